@@ -80,6 +80,16 @@ impl UnboundPorts {
         self.0.lock().keys().copied().collect()
     }
 
+    /// Forgets the NNTP ports, on which the node no longer tries to listen.
+    pub(crate) fn remove_nntp(&self) {
+        self.0.lock().retain(|(port, _), _| !port.is_nntp());
+    }
+
+    /// Returns an unbound port without which the node is not ready.
+    pub(crate) fn first_essential(&self) -> Option<UnboundPort> {
+        self.problems().into_iter().find(UnboundPort::is_essential)
+    }
+
     /// Describes each unbound port for the administrator.
     pub(crate) fn problems(&self) -> Vec<UnboundPort> {
         let unbound = self.0.lock();

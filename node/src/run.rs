@@ -2,16 +2,19 @@
 
 mod acme;
 mod alerts;
+mod antivirus;
 mod backups;
 mod certificate_sync;
 mod cluster;
 mod dkim_keys;
 mod etrn;
+mod http_proxy;
 mod listeners;
 mod machine_accounts;
 mod mail;
 mod mailbox_provisioner;
 mod metrics;
+mod quarantine;
 mod quota_warnings;
 mod remote_images;
 mod scrubber;

@@ -70,6 +70,9 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::Relay | DocumentSpace::SplitDomain => vec![json::<directory::Relay>("")],
         DocumentSpace::SenderList => vec![json::<rules::SenderList>("")],
         DocumentSpace::MailRules => vec![json::<Vec<rules::MailRule>>("")],
+        DocumentSpace::SpamScoring => {
+            vec![json::<posthouse_filter::spam_score::ScoringConfig>("")]
+        }
         DocumentSpace::SieveScript => vec![
             json::<rules::StoredScript>(""),
             json::<posthouse_jmap::stored::SieveScript>("/jmap"),
@@ -110,6 +113,21 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
             json::<activesync::PingState>("/ping"),
             json::<activesync::Snapshot>("/snapshot"),
         ],
+        DocumentSpace::DomainLimits => vec![json::<directory::DomainLimits>("")],
+        DocumentSpace::HttpProxy => vec![json::<directory::HttpProxyConfig>("")],
+        DocumentSpace::MailingList => vec![json::<directory::MailingList>("")],
+        DocumentSpace::ListMember => vec![json::<directory::ListMember>("")],
+        DocumentSpace::GroupFolder => vec![json::<directory::GroupFolder>("")],
+        DocumentSpace::OutboundPolicy => vec![json::<posthouse_mta::queue::OutboundPolicy>("")],
+        DocumentSpace::ForwardingPolicy => vec![json::<posthouse_mta::queue::ForwardingPolicy>("")],
+        DocumentSpace::CollectionAccount => {
+            vec![json::<posthouse_collection::CollectionAccount>("")]
+        }
+        DocumentSpace::CollectionResult => vec![json::<posthouse_collection::CollectionResult>("")],
+        DocumentSpace::CollectionLedger => vec![json::<posthouse_collection::LedgerEntry>("")],
+        DocumentSpace::Newsgroup => vec![json::<posthouse_mailbox::news::NewsgroupRecord>("")],
+        DocumentSpace::Disclaimer => vec![json::<directory::Disclaimer>("")],
+        DocumentSpace::NoticeTranslation => vec![json::<directory::NoticeTranslation>("")],
         DocumentSpace::AlertChannel => vec![json::<posthouse_alerts::Channel>("")],
         DocumentSpace::AlertSilence => vec![json::<posthouse_alerts::Silence>("")],
         DocumentSpace::BackupPlan => vec![json::<posthouse_backup::stored::BackupPlan>("")],

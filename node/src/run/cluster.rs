@@ -2,6 +2,7 @@
 //! leader of the domain group decides the desired state, and administrators monitor and control the
 //! cluster through the API.
 
+mod antivirus;
 mod api;
 mod archive;
 mod ca;
@@ -35,7 +36,7 @@ mod view;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, atomic::AtomicBool},
+    sync::{Arc, OnceLock, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -55,7 +56,7 @@ use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use super::tasks::ServiceTasks;
+use super::{antivirus::Antivirus, tasks::ServiceTasks};
 use crate::{
     identity::{NodeIdentity, TrustStore},
     start::OpenNode,
@@ -113,6 +114,8 @@ pub(super) struct Cluster {
     sources: Arc<dyn SourceControl>,
     /// This node's message tracking log.
     tracking: Option<MessageTracker>,
+    /// This node's virus scanners. They are set after the MTA has been built.
+    pub(super) antivirus: OnceLock<Arc<Antivirus>>,
 }
 
 impl Cluster {
@@ -144,6 +147,7 @@ impl Cluster {
             floating: floating_address::FloatingState::new(config, open.unbound.clone()),
             sources,
             tracking,
+            antivirus: OnceLock::new(),
         };
         this.load_recovery();
         Arc::new(this)

@@ -8,7 +8,7 @@ use posthouse_directory::{Actor, DomainId};
 use posthouse_filter::dkim::DkimKeys;
 use posthouse_jobs::{Job, Leadership};
 use posthouse_mime::utc;
-use posthouse_mta::{QueueContext, SRS_SECRET, dkim_secret_name};
+use posthouse_mta::{QueueContext, dkim_secret_name, ensure_srs_key};
 use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 
@@ -39,14 +39,9 @@ pub(super) async fn run(parts: NodeState, sender: Arc<QueueContext>, stop: Cance
 }
 
 async fn create_missing_keys(parts: &NodeState) {
-    if parts.directory.secret(SRS_SECRET).is_none() {
-        let random = &parts.env.random;
-        let key = [random.u128().to_le_bytes(), random.u128().to_le_bytes()].concat();
-        let actor = Actor::System("SRS key generation".to_owned());
-        if let Err(error) = parts.auth.put_secret(actor, SRS_SECRET, &key).await {
-            tracing::warn!(target: "warning", %error,
-                "cannot create the SRS key for forwarded mail yet");
-        }
+    if let Err(error) = ensure_srs_key(&parts.directory, &parts.auth).await {
+        tracing::warn!(target: "warning", %error,
+            "cannot create the SRS key for forwarded mail yet");
     }
     for domain in parts.directory.domains() {
         // Keys that cannot be decrypted are not replaced, because their records are published in

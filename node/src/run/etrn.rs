@@ -3,14 +3,16 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_cluster::Timestamp;
-use posthouse_directory::{Actor, Change, EtrnServer, LocalTime, TimeSchedule};
+use posthouse_collection::schedule::PollSchedule;
+use posthouse_directory::{Actor, Change, EtrnServer};
 use posthouse_jobs::Job;
 use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(20);
+/// The lease of a daily poll outlasts the longest day, which has 25 hours.
+const DAILY_LEASE: Duration = Duration::from_secs(26 * 3600);
 /// The ephemeral space in the directory that holds the lease for each polled server.
 const POLL_LEASE_SPACE: &str = "pickup";
 
@@ -37,33 +39,28 @@ async fn send_etrn(mail: &posthouse_mta::Mta, poll: EtrnServer) {
     }
 }
 
-/// Converts a timestamp to the local time of this machine.
-fn to_local_time(at: Timestamp) -> Option<LocalTime> {
-    let at = jiff::Timestamp::from_millisecond(i64::try_from(at.0).ok()?).ok()?;
-    let at = at.to_zoned_datetime(jiff::tz::TimeZone::system());
-    let date = (i32::from(at.year()), at.month().unsigned_abs(), at.day().unsigned_abs());
-    let minute = u32::from(at.hour().unsigned_abs()) * 60 + u32::from(at.minute().unsigned_abs());
-    let weekday = u32::from(at.weekday().to_monday_zero_offset().unsigned_abs());
-    Some(LocalTime { date, minute, weekday })
+fn schedule(poll: &EtrnServer) -> PollSchedule<'_> {
+    PollSchedule { every: poll.interval_minutes, at: &poll.at, during: &poll.during }
 }
 
 fn is_active_now(parts: &NodeState, poll: &EtrnServer) -> bool {
-    if poll.disabled || poll.during.is_empty() {
-        return !poll.disabled;
-    }
-    let range = parts.directory.time_range(&poll.during).ok().flatten();
-    let times = range.and_then(|range| TimeSchedule::parse(&range.times).ok());
-    times.zip(to_local_time(parts.env.clock.now())).is_some_and(|(times, now)| times.contains(now))
+    !poll.disabled && schedule(poll).is_open(&parts.directory, parts.env.clock.now())
 }
 
 /// Takes the lease for one polling interval. Returns false if a node has already polled in this
 /// interval or the directory is not writable.
 async fn try_acquire_lease(parts: &NodeState, id: Uuid, poll: &EtrnServer) -> bool {
-    let key = id.as_bytes().to_vec();
+    let mut key = id.as_bytes().to_vec();
+    let mut ttl = Duration::from_secs(u64::from(poll.interval_minutes.max(1)) * 60);
+    let zone = jiff::tz::TimeZone::system();
+    if let Some(start) = schedule(poll).latest_daily_start(parts.env.clock.now(), zone) {
+        // Each day has its own lease, so a late poll does not postpone the next one.
+        key.extend(start.0.to_be_bytes());
+        ttl = DAILY_LEASE;
+    }
     if parts.directory.ephemeral(POLL_LEASE_SPACE, &key).is_some() {
         return false;
     }
-    let ttl = Duration::from_secs(u64::from(poll.interval_minutes.max(1)) * 60);
     let change = Change::PutEphemeral {
         space: POLL_LEASE_SPACE.to_owned(),
         key,
@@ -103,5 +100,12 @@ mod tests {
             try_acquire_lease(parts, other, &poll).await,
         ];
         assert_eq!(acquired, [true, false, true]);
+        // The time of day is far from now, so that both attempts fall on the same side of it.
+        let daily = EtrnServer {
+            at: format!("{}:00", (jiff::ZonedDateTime::now().hour() + 12) % 24),
+            ..poll
+        };
+        assert!(try_acquire_lease(parts, one, &daily).await);
+        assert!(!try_acquire_lease(parts, one, &daily).await);
     }
 }

@@ -9,8 +9,9 @@ use std::{
 use parking_lot::Mutex;
 use posthouse_api::MailControl;
 use posthouse_api_types::{
-    Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines, LogSearch, MailCount,
-    MailReport, MessageList, MessageSearch, RelayTest,
+    AntivirusStatus, Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines,
+    LogSearch, MailCount, MailReport, MailRuleUse, MessageList, MessageSearch, NodeAntivirus,
+    RelayTest,
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{Domain, DomainId, EtrnServer, Relay};
@@ -28,6 +29,8 @@ const DNS_CHECK_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 #[derive(Clone)]
 pub(super) struct MailService {
     mta: Arc<posthouse_mta::Mta>,
+    lists: posthouse_mta::MailingLists,
+    pub(super) collector: Arc<posthouse_collection::Collector>,
     cluster: Arc<Cluster>,
     /// The warnings from the last DNS check, by domain name.
     missing: Arc<Mutex<BTreeMap<String, String>>>,
@@ -79,8 +82,13 @@ fn are_verified(records: &[DnsRecord]) -> bool {
 }
 
 impl MailService {
-    pub(super) fn new(mta: Arc<posthouse_mta::Mta>, cluster: Arc<Cluster>) -> Self {
-        Self { mta, cluster, missing: Arc::default(), verified: Arc::default() }
+    pub(super) fn new(
+        mta: Arc<posthouse_mta::Mta>,
+        lists: posthouse_mta::MailingLists,
+        cluster: Arc<Cluster>,
+    ) -> Self {
+        let collector = posthouse_collection::Collector::new(mta.clone());
+        Self { mta, lists, collector, cluster, missing: Arc::default(), verified: Arc::default() }
     }
 
     /// Looks up the records of a domain, and remembers the result for the go-live checklist.
@@ -114,6 +122,18 @@ impl MailService {
 }
 
 impl MailControl for MailService {
+    fn mailing_lists(&self) -> Option<posthouse_mta::MailingLists> {
+        Some(self.lists.clone())
+    }
+
+    fn collector(&self) -> Option<Arc<posthouse_collection::Collector>> {
+        Some(self.collector.clone())
+    }
+
+    fn quarantine(&self) -> Option<posthouse_mta::Quarantine> {
+        Some(posthouse_mta::Quarantine::new(self.mta.clone()))
+    }
+
     fn records(&self, domain: DomainId) -> BoxFuture<Vec<DnsRecordView>> {
         let this = self.clone();
         Box::pin(async move {
@@ -173,6 +193,11 @@ impl MailControl for MailService {
         Box::pin(async move { cluster.counts(since).await })
     }
 
+    fn rule_use(&self) -> BoxFuture<MailRuleUse> {
+        let cluster = self.cluster.clone();
+        Box::pin(async move { cluster.rule_use().await })
+    }
+
     fn reports(&self, since: u64) -> BoxFuture<Vec<MailReport>> {
         let cluster = self.cluster.clone();
         Box::pin(async move { cluster.reports(since).await })
@@ -191,6 +216,15 @@ impl MailControl for MailService {
     fn debug_logging(&self, change: Option<DebugLoggingInput>) -> BoxFuture<DebugLogging> {
         let cluster = self.cluster.clone();
         Box::pin(async move { cluster.debug_logging(change).await })
+    }
+
+    fn antivirus(&self, update: bool) -> BoxFuture<AntivirusStatus> {
+        let cluster = self.cluster.clone();
+        Box::pin(async move { cluster.antivirus_status(update).await })
+    }
+
+    fn local_antivirus(&self) -> Option<NodeAntivirus> {
+        self.cluster.local_antivirus(false)
     }
 
     fn problems(&self) -> Vec<(String, String)> {

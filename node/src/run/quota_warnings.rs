@@ -9,7 +9,10 @@ use std::{sync::Arc, time::Duration};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, Actor, Change};
 use posthouse_jobs::Job;
-use posthouse_mta::Mta;
+use posthouse_mta::{
+    Mta,
+    notices::{Catalogue, Text},
+};
 use posthouse_provisioning::NodeState;
 use posthouse_store::{DeliveryId, MailboxId, Quota, Request, Response, Usage};
 use ring::digest::{SHA256, digest};
@@ -20,7 +23,6 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3600);
 const THRESHOLD_PERCENT: u64 = 90;
 /// The ephemeral space in the directory that records who was warned recently.
 const WARNED_SPACE: &str = "quota-warning";
-const SUBJECT: &str = "Your mailbox is almost full";
 
 /// Runs until the future is dropped.
 pub(super) async fn run(parts: NodeState, mail: Arc<Mta>) {
@@ -56,8 +58,10 @@ async fn check_mailbox(
     let Response::Quota { quota, usage } = response.map_err(|error| error.to_string())? else {
         return Ok(());
     };
-    let Some(text) = warning_text(quota, usage) else { return Ok(()) };
-    mail.notify_user(account, delivery_id(account, now), SUBJECT, &text).await?;
+    let texts = Catalogue::for_account(&parts.directory, account.id);
+    let Some(text) = warning_text(&texts, quota, usage) else { return Ok(()) };
+    mail.notify_user(account, delivery_id(account, now), texts.get(Text::QuotaSubject), &text)
+        .await?;
     tracing::info!(target: "operation", user = ?account.name, "quota warning sent");
     let change = Change::PutEphemeral {
         space: WARNED_SPACE.to_owned(),
@@ -78,22 +82,19 @@ fn delivery_id(account: &Account, now: Timestamp) -> DeliveryId {
 }
 
 /// Returns the warning, or `None` if the mailbox is below the threshold or has no room for it.
-fn warning_text(quota: Quota, usage: Usage) -> Option<String> {
+fn warning_text(texts: &Catalogue, quota: Quota, usage: Usage) -> Option<String> {
     let percent = |used: u64, limit: Option<u64>| used.saturating_mul(100).checked_div(limit?);
     let (by_size, by_count) =
         (percent(usage.bytes, quota.bytes), percent(usage.items, quota.items));
     let full = by_size.max(by_count).filter(|full| (THRESHOLD_PERCENT..100).contains(full))?;
-    let detail = if by_size >= by_count {
-        let mebibytes = |bytes: u64| bytes as f64 / f64::from(1 << 20);
-        format!("{:.1} of {:.1} MiB", mebibytes(usage.bytes), mebibytes(quota.bytes?))
+    let (unit, used, limit) = if by_size >= by_count {
+        let mebibytes = |bytes: u64| format!("{:.1}", bytes as f64 / f64::from(1 << 20));
+        (Text::QuotaSize, mebibytes(usage.bytes), mebibytes(quota.bytes?))
     } else {
-        format!("{} of {} items", usage.items, quota.items?)
+        (Text::QuotaItems, usage.items.to_string(), quota.items?.to_string())
     };
-    Some(format!(
-        "Your mailbox is {full}% full ({detail}). When it is full, you cannot receive mail.\n\n\
-         Delete messages that you no longer need and empty the Trash and Junk folders, or ask \
-         your administrator for a larger quota.\n"
-    ))
+    let usage = texts.format(unit, &[("used", &used), ("limit", &limit)]);
+    Some(texts.format(Text::Quota, &[("percent", &full.to_string()), ("usage", &usage)]))
 }
 
 #[cfg(test)]
@@ -108,12 +109,16 @@ mod tests {
     #[test]
     fn warning_starts_at_90_percent_of_either_limit() {
         let quota = Quota { bytes: Some(100 << 20), items: Some(1000) };
-        let text = |bytes, items| warning_text(quota, Usage { bytes, items });
+        let texts = Catalogue::default();
+        let text = |bytes, items| warning_text(&texts, quota, Usage { bytes, items });
         assert_eq!(text((90 << 20) - 1, 899), None);
         assert!(text(90 << 20, 1).unwrap().contains("90% full (90.0 of 100.0 MiB)"));
         assert!(text(1, 950).unwrap().contains("95% full (950 of 1000 items)"));
         assert_eq!(text(100 << 20, 1), None, "a full mailbox would reject the warning");
-        assert_eq!(warning_text(Quota::default(), Usage { bytes: 1 << 40, items: 1 }), None);
+        assert_eq!(
+            warning_text(&texts, Quota::default(), Usage { bytes: 1 << 40, items: 1 }),
+            None
+        );
     }
 
     async fn change(parts: &NodeState, change: Change) {

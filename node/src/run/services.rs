@@ -2,6 +2,7 @@
 
 mod components;
 mod http;
+mod nntp;
 mod port_status;
 mod protocols;
 mod readiness;
@@ -25,7 +26,7 @@ use super::{
     backups::BackupService,
     dkim_keys, etrn,
     listeners::{Listeners, local_addresses, write_address_file},
-    machine_accounts, mailbox_provisioner, quota_warnings, scrubber, signals,
+    machine_accounts, mailbox_provisioner, quarantine, quota_warnings, scrubber, signals,
     tasks::ServiceTasks,
 };
 use crate::{logging, start::OpenNode};
@@ -61,6 +62,7 @@ pub(super) async fn run(
     listeners: Listeners,
     stop: CancellationToken,
 ) -> Result<ExitReason> {
+    let _proxy = super::http_proxy::install(node.open.parts.clone());
     // The services have their own token, because they outlive `stop` during the handover of the
     // floating addresses.
     let mut tasks = ServiceTasks::new(CancellationToken::new());
@@ -68,7 +70,7 @@ pub(super) async fn run(
     let components = ServiceComponents::new(&node, training, stop.clone())?;
     let mut bound = local_addresses(&listeners)?;
     let api = Arc::new(http::api_context(&node, &components)?);
-    let servers = ProtocolServers::new(&node, &components, api.clone(), &bound, &stop);
+    let servers = Arc::new(ProtocolServers::new(&node, &components, api.clone(), &bound, &stop));
     bound.push((Port::Nodes, node.open.links.local_addr()));
     components.bound.set(&bound);
     // The addresses are published only now, because a CLI that finds them also needs the local
@@ -86,9 +88,18 @@ pub(super) async fn run(
         pending_binds.spawn(unbound.clone().bind_with_retry(port, address));
     }
     let NodeState { directory, stores, env, .. } = node.open.parts.clone();
+    let nntp = nntp::NntpListeners {
+        addresses: node.config.nntp_addresses(),
+        servers: servers.clone(),
+        directory: directory.clone(),
+        layout: node.layout.clone(),
+        bound: components.bound.clone(),
+        unbound: unbound.clone(),
+    };
+    tasks.spawn(nntp.run(tasks.stop.clone()));
     let context = TrainingContext { directory, stores, env };
     tasks.spawn(bayes_training::run(context, pending, tasks.stop.clone()));
-    start_jobs(&node, &components, &mut tasks);
+    start_jobs(&node, &components, &api, &mut tasks);
     alerts::start(api, &mut tasks);
     tracing::info!(target: "operation", host = node.config.host, version = VERSION, listening = shown.join(", "), "serving");
     signals::notify_ready("serving");
@@ -101,12 +112,9 @@ pub(super) async fn run(
                 break ended.context("no service is enabled in node.toml")?.map(|()| ExitReason::Stopped);
             }
             Some(Ok((port, listener))) = pending_binds.join_next() => {
-                bound.extend(listener.local_addr().map(|address| (port, address)));
-                components.bound.set(&bound);
+                let address = listener.local_addr().map(|address| (port, address));
+                components.bound.update(node.layout, |bound| bound.extend(address));
                 servers.start(port, listener, &mut tasks);
-                if let Err(error) = write_address_file(node.layout, &bound) {
-                    tracing::warn!(target: "warning", "the command line may not find {}: {error:#}", port.name());
-                }
             }
             () = &mut watchdog => break Ok(ExitReason::Restart),
             () = components.cluster.restart_requested() => break Ok(ExitReason::Restart),
@@ -127,7 +135,12 @@ pub(super) async fn run(
 }
 
 /// Starts the background jobs, the cluster tasks and the queue runner.
-fn start_jobs(node: &NodeResources<'_>, components: &ServiceComponents, tasks: &mut ServiceTasks) {
+fn start_jobs(
+    node: &NodeResources<'_>,
+    components: &ServiceComponents,
+    api: &Arc<posthouse_api::HttpContext>,
+    tasks: &mut ServiceTasks,
+) {
     let ServiceComponents { cluster, updates, mta, queue, mail, .. } = components;
     let (parts, stop) = (&node.open.parts, tasks.stop.clone());
     tasks.spawn(mailbox_provisioner::run(parts.clone(), stop.clone()));
@@ -141,11 +154,15 @@ fn start_jobs(node: &NodeResources<'_>, components: &ServiceComponents, tasks: &
     tasks.spawn(mail.clone().check_dns_daily(stop.clone()));
     tasks.spawn(dkim_keys::run(parts.clone(), queue.clone(), stop.clone()));
     tasks.spawn_interruptible(quota_warnings::run(parts.clone(), mta.clone()));
+    let held = posthouse_mta::Quarantine::new(mta.clone());
+    tasks.spawn_interruptible(quarantine::run(parts.clone(), cluster.clone(), api.clone(), held));
+    tasks.spawn_interruptible(mail.collector.clone().run_schedules(parts.node));
     tasks.spawn(etrn::run(parts.clone(), mta.clone(), stop.clone()));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     tasks.spawn_interruptible(backups.run_plans());
     tasks.spawn_interruptible(components.devices.clone().run_maintenance());
     cluster.start(tasks);
     updates.start(tasks);
+    components.antivirus.start(tasks);
     tasks.spawn(posthouse_mta::run_queue(queue.clone(), stop));
 }

@@ -8,7 +8,7 @@ use uuid::Uuid;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ConnectionKind {
-    /// An SMTP, IMAP, POP3, ManageSieve or LDAP connection.
+    /// An SMTP, IMAP, POP3, ManageSieve, NNTP or LDAP connection.
     Connection,
     /// A browser that is signed in to webmail or the admin console.
     WebSession,
@@ -34,7 +34,7 @@ pub struct ConnectionView {
     /// An opaque ID, which is unique in the cluster.
     pub id: String,
     pub kind: ConnectionKind,
-    /// `SMTP`, `IMAP`, `POP3`, `ManageSieve` or `LDAP`, or `HTTPS` for a web session.
+    /// `SMTP`, `IMAP`, `POP3`, `ManageSieve`, `NNTP` or `LDAP`, or `HTTPS` for a web session.
     pub protocol: String,
     /// The authenticated user. In a proxy session, this is the owner of the mailbox.
     pub user: Option<Uuid>,

@@ -19,6 +19,13 @@ pub struct DomainView {
     pub description: String,
     /// The number of accounts in the domain.
     pub accounts: usize,
+    /// The number of users, including disabled users and shared mailboxes.
+    #[serde(default)]
+    pub users: usize,
+    /// The maximum number of users, if it is limited.
+    pub max_users: Option<u32>,
+    /// The size limit in bytes for messages from users who have no limit of their own.
+    pub max_message_bytes: Option<u64>,
 }
 
 /// A domain to create or update.
@@ -35,4 +42,9 @@ pub struct DomainInput {
     /// Description for administrators.
     #[serde(default)]
     pub description: String,
+    /// The maximum number of users. 0 removes the limit. If this is omitted, the limit is kept.
+    pub max_users: Option<u32>,
+    /// The size limit in bytes for messages from users who have no limit of their own. 0 removes
+    /// the limit. If this is omitted, the limit is kept.
+    pub max_message_bytes: Option<u64>,
 }

@@ -18,6 +18,9 @@ pub struct EtrnServerView {
     pub domains: Vec<String>,
     /// The polling interval in minutes.
     pub every: u32,
+    /// The local time of one daily poll as `HH:MM`, which replaces the interval; empty for none.
+    #[serde(default)]
+    pub at: String,
     /// The name of the time range in which the server is polled; empty for always.
     pub during: String,
     /// A description for administrators.
@@ -38,6 +41,9 @@ pub struct EtrnServerInput {
     /// The polling interval in minutes.
     #[serde(default = "EtrnServerInput::default_interval")]
     pub every: u32,
+    /// The local time of one daily poll as `HH:MM`, which replaces the interval; empty for none.
+    #[serde(default)]
+    pub at: String,
     /// The name of the time range in which the server is polled; empty for always.
     #[serde(default)]
     pub during: String,

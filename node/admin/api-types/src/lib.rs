@@ -8,6 +8,7 @@
 mod accounts;
 mod alerts;
 mod aliases;
+mod antivirus;
 mod appearance;
 mod archive;
 mod audit;
@@ -15,26 +16,33 @@ mod backups;
 mod calendars;
 mod client_certificates;
 mod cluster;
+pub mod collection;
 mod connections;
 mod contacts;
 mod credentials;
 mod diagnostics;
+mod disclaimers;
 mod domain_join;
 mod domains;
 mod etrn;
 mod floating_address;
 mod groups;
+mod http_proxy;
 mod imports;
 mod leavers;
 mod login_failures;
 mod mail;
 mod mail_rules;
+mod mailing_lists;
 mod mapping;
 mod migrations;
 mod mobile_devices;
 mod networks;
+mod newsgroups;
+mod notice_languages;
 mod outlook;
 mod proxy_auth;
+mod quarantine;
 mod queue;
 mod recoverable_items;
 mod relay;
@@ -45,6 +53,7 @@ mod settings;
 mod sharing;
 mod sign_in;
 mod sources;
+mod spam_filter;
 mod status;
 mod templates;
 mod time_ranges;
@@ -59,6 +68,9 @@ pub use alerts::{
     AlertSilenceInput, AlertSilenceView, AlertView,
 };
 pub use aliases::{AliasInput, AliasPage, AliasView, DeadTarget};
+pub use antivirus::{
+    AntivirusRequirement, AntivirusStatus, BuiltinScannerState, ExternalScannerState, NodeAntivirus,
+};
 pub use appearance::{AppearanceForm, AppearanceLink, logo_url};
 pub use archive::{
     ArchiveRetention, ArchiveRules, ArchiveScope, ArchiveSearchResults, ArchiveVolume, HoldInput,
@@ -94,6 +106,7 @@ pub use diagnostics::{
     DebugLogging, DebugLoggingInput, DebugTopic, NodeDebugLogging, ServiceList, ServiceStatus,
     ServiceTls, UnboundAddress,
 };
+pub use disclaimers::{DisclaimerForm, DisclaimerPreview, DisclaimerPreviewInput};
 pub use domain_join::{
     AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, FindingView,
     JoinInput, JoinedView, KeysInput, LeaveInput, MembershipView, NamesInput, NotesView,
@@ -105,6 +118,7 @@ pub use floating_address::{
     FailoverTest, FloatingAddressInput, FloatingAddressNode, FloatingAddressView,
 };
 pub use groups::{GroupInput, GroupPage, GroupView, MemberChange, Senders};
+pub use http_proxy::{HttpProxyInput, HttpProxyView};
 pub use imports::{
     DirectoryTable, ImportInput, ImportReport, ImportRow, RowKind, RowState, TABLE_TOO_LARGE,
     TableReading, TableText, UserTable,
@@ -115,7 +129,11 @@ pub use mail::{
     Correction, DnsRecordView, DnsRecords, LogLine, LogLines, LogSearch, MailCount, MailReport,
     MessageEvent, MessageList, MessageReason, MessageSearch, SpamTrainingInput,
 };
-pub use mail_rules::{ScriptText, UserRulesView};
+pub use mail_rules::{MailRuleUse, ScriptText, UserRulesView};
+pub use mailing_lists::{
+    GroupFolderForm, ListMemberChange, ListMemberPage, ListMemberTable, ListMemberView,
+    MailingListInput, MailingListPage, MailingListView, ModerationInput,
+};
 pub use mapping::{
     ChooseInput, ClassView, EntryInput, FieldView, MappingInput, MappingView, ModeName,
     PasswordChangeName,
@@ -131,10 +149,17 @@ pub use mobile_devices::{
     DeviceWipeView, MobileDeviceList, MobileDeviceView, UserDevices,
 };
 pub use networks::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
+pub use newsgroups::{NewsgroupInput, NewsgroupList, NewsgroupView};
+pub use notice_languages::NoticeLanguageView;
 pub use outlook::{ClientSetupView, DEFAULT_OUTLOOK_PROFILE_PATH, FreeBusyView};
 pub use proxy_auth::{ProxyInput, ProxyView};
+pub use quarantine::{
+    DigestResult, HeldMessageList, HeldMessagePreview, HeldMessageView, HoldReasonKind,
+    ReleaseInput,
+};
 pub use queue::{
-    QueueAction, QueueBatch, QueueBatchResult, QueueEntry, QueueMatch, QueueMatches, QueueRecipient,
+    ForwardingForm, ForwardingModeName, QueueAction, QueueBatch, QueueBatchResult, QueueEntry,
+    QueueMatch, QueueMatches, QueueRecipient, SendingPatch, SendingView,
 };
 pub use recoverable_items::{
     FolderContentKind, ItemSelectionInput, MailboxAuditAction, MailboxAuditEntryView,
@@ -162,6 +187,10 @@ pub use sources::{
     KindName, ScimCredentials, ScimSourceInput, SourceEntryPreview, SourceFieldPreview,
     SourceFinding, SourcePreview, SourcePreviewEntry, SourceReport, SourceView, SyncConflictView,
     TlsName,
+};
+pub use spam_filter::{
+    DnsblEntry, DnsblSuggestion, FolderTrainingResult, SpamFilterPatch, SpamFilterView,
+    SpamRuleView, SpamTrainingState,
 };
 pub use status::{ChecklistItem, ChecklistState, Counts, RaftGroup, Status, StatusProblem};
 pub use templates::{Template, TemplateView};

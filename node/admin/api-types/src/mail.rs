@@ -49,7 +49,8 @@ pub struct MessageEvent {
     pub at: u64,
     /// The event type. On receipt it is `accepted`, `refused` or `postponed`. A mailbox's rules
     /// produce `sorted` or `discarded`. Delivery produces `delivered`, `sent`, `deferred` or
-    /// `failed`. An administrator's spam correction is `corrected`.
+    /// `failed`. An administrator's spam correction is `corrected`. The events of the quarantine
+    /// are `held` and `released`.
     pub what: String,
     /// The envelope sender; empty for the null sender.
     pub from: String,

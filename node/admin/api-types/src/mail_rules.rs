@@ -24,3 +24,13 @@ pub struct UserRulesView {
     /// The text of that script.
     pub text: String,
 }
+
+/// When the administrator's mail rules last matched a message.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+pub struct MailRuleUse {
+    /// The time of the last match in milliseconds since the Unix epoch, by rule name. A rule that
+    /// has never matched is absent.
+    pub last_used: std::collections::BTreeMap<String, u64>,
+    /// The nodes that did not respond, whose matches are missing.
+    pub unresponsive: Vec<String>,
+}

@@ -29,6 +29,8 @@ pub struct QueueRecipient {
     pub attempts: u32,
     /// The last response from the next hop.
     pub last_error: Option<String>,
+    /// Why no delivery is attempted: the hold, a schedule or a pending ETRN. It is null otherwise.
+    pub waiting: Option<String>,
 }
 
 /// A queued message that matches a search.
@@ -84,4 +86,51 @@ pub struct QueueBatchResult {
     pub failed: u32,
     /// The reason for the last failure, if there was one.
     pub error: Option<String>,
+}
+
+/// The hold and the sending window of the queue.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct SendingView {
+    /// Whether all mail for other servers is on hold.
+    pub held: bool,
+    /// The schedule during which mail for external domains is sent; empty for always.
+    pub schedule: String,
+    /// Whether new mail for external domains is sent at the moment.
+    pub is_sending: bool,
+}
+
+/// A change of the hold or the sending window. An absent field keeps its value.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SendingPatch {
+    /// Whether all mail for other servers is on hold.
+    pub held: Option<bool>,
+    /// The schedule during which mail for external domains is sent; empty for always.
+    pub schedule: Option<String>,
+}
+
+/// When mail is forwarded to the other server of a split domain.
+#[derive(Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum ForwardingModeName {
+    /// Mail is forwarded when it arrives.
+    Immediate,
+    /// Mail is forwarded during a schedule, and after ETRN.
+    Schedule,
+    /// Mail is forwarded only after ETRN.
+    Etrn,
+}
+
+/// The forwarding options of a split domain.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ForwardingForm {
+    /// When mail is forwarded.
+    pub mode: ForwardingModeName,
+    /// The name of the schedule. It applies only to the mode `schedule`.
+    #[serde(default)]
+    pub schedule: String,
+    /// Whether unknown recipients in an alias of the domain are rejected instead of being forwarded.
+    #[serde(default)]
+    pub exclude_aliases: bool,
 }

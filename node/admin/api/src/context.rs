@@ -88,6 +88,14 @@ pub struct UnboundPort {
     pub remedy: String,
 }
 
+impl UnboundPort {
+    /// Returns whether the node counts as not ready without this port. The NNTP ports do not count,
+    /// because enabling NNTP must not take a node out of service for mail.
+    pub fn is_essential(&self) -> bool {
+        !matches!(self.service, "nntp" | "nntps")
+    }
+}
+
 impl std::fmt::Display for UnboundPort {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} is not listening on {}: {}", self.service, self.address, self.reason)

@@ -4,6 +4,7 @@
 use std::{fmt::Display, time::Duration};
 
 use futures_util::future::join_all;
+use posthouse_api_types::BuiltinScannerState;
 use posthouse_cluster::{GroupId, GroupStatus, Timestamp};
 use posthouse_store::{Request, Response, SpoolId};
 
@@ -35,7 +36,10 @@ impl Gauge {
 }
 
 pub(crate) async fn render(context: &HttpContext) -> String {
-    replication(&(context.groups)()) + &queue(context).await + &backups(context)
+    replication(&(context.groups)())
+        + &queue(context).await
+        + &backups(context)
+        + &antivirus(context)
 }
 
 fn replication(groups: &[GroupStatus]) -> String {
@@ -94,6 +98,26 @@ fn backups(context: &HttpContext) -> String {
         }
     }
     age.text
+}
+
+/// Renders the built-in virus scanner, which has no samples while it is turned off.
+fn antivirus(context: &HttpContext) -> String {
+    let mut up = gauge("posthouse_antivirus_up", "Whether the built-in virus scanner responds.");
+    let mut info = gauge("posthouse_antivirus_info", "The versions of ClamAV and its signatures.");
+    let mut age =
+        gauge("posthouse_antivirus_signature_age_seconds", "The age of the virus signatures.");
+    let node = context.mail.local_antivirus().unwrap_or_default();
+    if node.builtin != BuiltinScannerState::Off {
+        up.sample(&[], u8::from(node.builtin == BuiltinScannerState::Running));
+    }
+    if let Some(engine) = &node.engine_version {
+        let signatures = node.signature_version.map(|version| version.to_string());
+        info.sample(&[("engine", engine), ("signatures", &signatures.unwrap_or_default())], 1);
+    }
+    if let Some(at) = node.signatures_at {
+        age.sample(&[], seconds_since(context, Timestamp(at)));
+    }
+    up.text + &info.text + &age.text
 }
 
 fn seconds_since(context: &HttpContext, time: Timestamp) -> u64 {

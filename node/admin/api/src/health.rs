@@ -43,7 +43,8 @@ pub(crate) fn disk_full(context: &HttpContext) -> Option<&'static str> {
 /// `?exclude=disk` skips the check for a full disk, for callers that test the software and not the
 /// capacity of its host.
 async fn ready(State(context): State<Arc<HttpContext>>, request: Request) -> (StatusCode, String) {
-    let (ready, unbound) = ((context.ready)(), (context.unbound_ports)());
+    let (ready, mut unbound) = ((context.ready)(), (context.unbound_ports)());
+    unbound.retain(crate::UnboundPort::is_essential);
     let checks_disk = request.uri().query() != Some("exclude=disk");
     let disk_full = disk_full(&context).filter(|_| checks_disk);
     if ready.is_ok() && unbound.is_empty() && disk_full.is_none() {

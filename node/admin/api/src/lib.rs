@@ -66,6 +66,7 @@ pub fn router(context: Arc<HttpContext>, ui: &'static WebUi) -> Router {
     web_ui::with_common_layers(
         api::router(context.clone())
             .merge(health::router(context.clone()))
+            .merge(api::one_click_router(context.clone()))
             .merge(mta_sts_router(context.directory.clone(), context.host.clone(), lookup_mx))
             .merge(with_negotiate(autodiscover, context.auth.clone(), Service::Http, |_| true))
             .merge(kdc_proxy_router(context.directory.clone(), context.env.clone())),

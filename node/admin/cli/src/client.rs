@@ -49,6 +49,10 @@ impl CliSession {
         self.client.call(Method::PUT, path, Some(&serde_json::to_value(body)?)).await
     }
 
+    pub(super) async fn patch(&self, path: &str, body: &impl Serialize) -> Result<Value> {
+        self.client.call(Method::PATCH, path, Some(&serde_json::to_value(body)?)).await
+    }
+
     pub(super) async fn delete(&self, path: &str) -> Result<Value> {
         self.client.call(Method::DELETE, path, None).await
     }

@@ -8,10 +8,11 @@ use posthouse_datadir::notice::SetupNotice;
 
 use crate::{
     CliSession, alerts, aliases, appearance, archive, audit, auth, calendars, certificate, cluster,
-    connections, contacts, demo, devices, directory, domains, etrn, export, floating_address,
-    groups, log, mail, migration, networks_and_times, outlook, queue, recover, recoverable_items,
-    relay, resolve, resources, retained_mailboxes, retention, selfcheck, settings, setup_notice,
-    sharing, sources, status, stores, support_bundle, templates, users,
+    connections, contacts, demo, devices, directory, disclaimers, domains, etrn, export,
+    floating_address, groups, http_proxy, log, mail, mail_flow, migration, networks_and_times,
+    newsgroups, notice_languages, outlook, quarantine, queue, recover, recoverable_items, relay,
+    resolve, resources, retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing,
+    sources, status, stores, support_bundle, templates, users,
 };
 
 // This is not a doc comment, because the binary flattens these subcommands into its top-level
@@ -110,9 +111,21 @@ pub enum ApiCommand {
         /// The domain. Defaults to the primary domain.
         domain: Option<String>,
     },
+    /// Turn the built-in virus scanner on or off, update its signatures and show its status.
+    #[command(subcommand)]
+    Antivirus(crate::antivirus::AntivirusCommand),
+    /// Preview, release and delete mail in the quarantine.
+    #[command(subcommand)]
+    Quarantine(quarantine::QuarantineCommand),
+    /// Manage spam scores and DNS block lists, and train the Bayes classifier.
+    #[command(subcommand)]
+    Spam(crate::spam_filter::SpamCommand),
     /// Manage the sender allow list and block list.
     #[command(subcommand)]
     Sender(mail::SenderCommand),
+    /// Manage the mail flow rules, which filter incoming mail and attachments.
+    #[command(subcommand)]
+    MailFlow(mail_flow::MailFlowCommand),
     /// Manage the global or per-domain Sieve script, which runs before the users' own rules.
     #[command(subcommand)]
     Script(mail::ScriptCommand),
@@ -122,6 +135,24 @@ pub enum ApiCommand {
     /// Migrate from another server or from files.
     #[command(subcommand)]
     Migration(migration::MigrationCommand),
+    /// Manage mailing lists, their members and the posts that await moderation.
+    #[command(subcommand)]
+    MailingList(crate::mailing_lists::MailingListCommand),
+    /// Manage the disclaimer that is added to the mail of a domain's users.
+    #[command(subcommand)]
+    Disclaimer(disclaimers::DisclaimerCommand),
+    /// Manage the languages of bounces and other notices to users.
+    #[command(subcommand)]
+    NoticeLanguage(notice_languages::NoticeLanguageCommand),
+    /// Manage the proxy for outgoing HTTP and HTTPS requests.
+    #[command(subcommand)]
+    HttpProxy(http_proxy::HttpProxyCommand),
+    /// List the newsgroups that NNTP serves, and allow anonymous reading.
+    #[command(subcommand)]
+    Newsgroup(newsgroups::NewsgroupCommand),
+    /// Collect mail from mailboxes at a provider, by POP3 or IMAP.
+    #[command(subcommand)]
+    Collection(crate::collection::CollectionCommand),
     /// Poll other servers for queued mail (ETRN).
     #[command(subcommand)]
     #[command(name = "etrn", alias = "pickup")]
@@ -212,11 +243,25 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::Connection(command) => connections::connection(&session()?, command).await,
         ApiCommand::Device(command) => devices::device(&session()?, command).await,
         ApiCommand::Dns { domain } => mail::dns(&session()?, domain).await,
+        ApiCommand::Antivirus(command) => crate::antivirus::antivirus(&session()?, command).await,
+        ApiCommand::Spam(command) => crate::spam_filter::spam(&session()?, command).await,
         ApiCommand::Sender(command) => mail::sender(&session()?, command).await,
         ApiCommand::Rules(command) => mail::rules(&session()?, command).await,
+        ApiCommand::MailFlow(command) => mail_flow::mail_flow(&session()?, command).await,
         ApiCommand::Script(command) => mail::script(&session()?, command).await,
         ApiCommand::Migration(command) => migration::migration(&session()?, command).await,
         ApiCommand::Outlook(command) => outlook::outlook(&session()?, command).await,
+        ApiCommand::MailingList(command) => crate::mailing_lists::run(&session()?, command).await,
+        ApiCommand::Disclaimer(command) => disclaimers::disclaimer(&session()?, command).await,
+        ApiCommand::Quarantine(command) => quarantine::run(&session()?, command).await,
+        ApiCommand::NoticeLanguage(command) => {
+            notice_languages::notice_language(&session()?, command).await
+        }
+        ApiCommand::HttpProxy(command) => http_proxy::http_proxy(&session()?, command).await,
+        ApiCommand::Newsgroup(command) => newsgroups::newsgroup(&session()?, command).await,
+        ApiCommand::Collection(command) => {
+            crate::collection::collection(&session()?, command).await
+        }
         ApiCommand::Pickup(command) => etrn::etrn(&session()?, command).await,
         ApiCommand::Network(command) => networks_and_times::network(&session()?, command).await,
         ApiCommand::Time(command) => networks_and_times::time(&session()?, command).await,

@@ -16,6 +16,9 @@ const DOMAINS: &[TableColumn<DomainView>] = &[
     ("DOMAIN", |domain| json!(domain.name)),
     ("PRIMARY", |domain| json!(domain.primary)),
     ("ALIASES", |domain| json!(domain.aliases)),
+    ("USERS", |domain| json!(domain.users)),
+    ("MAX USERS", |domain| json!(domain.max_users)),
+    ("MAX MESSAGE BYTES", |domain| json!(domain.max_message_bytes)),
     ("DESCRIPTION", |domain| json!(domain.description)),
 ];
 
@@ -56,6 +59,9 @@ pub enum DomainCommand {
         outside: Option<bool>,
     },
     /// Change fields of a domain: `description='Branch in Oslo' 'aliases=["example.no"]' primary=true`.
+    #[command(
+        after_help = "Example:\n  posthouse domain set example.com max_users=50 max_message_bytes=20MB\n\nThe value 0 removes a limit."
+    )]
     Set(SetArguments),
     /// Remove a domain that has no accounts.
     Remove {

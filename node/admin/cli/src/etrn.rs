@@ -17,6 +17,7 @@ const COLUMNS: &[TableColumn<EtrnServerView>] = &[
     ("SERVER", |etrn| json!(etrn.server.host)),
     ("DOMAINS", |etrn| json!(etrn.domains)),
     ("MINUTES", |etrn| json!(etrn.every)),
+    ("DAILY AT", |etrn| json!(etrn.at)),
     ("SCHEDULE", |etrn| json!(etrn.during)),
 ];
 
@@ -31,6 +32,9 @@ pub struct EtrnPollArguments {
     /// Polling interval in minutes, or with a unit such as 2h.
     #[arg(long, default_value_t = EtrnServerInput::default_interval(), value_parser = units::parse_minutes)]
     every: u32,
+    /// Poll once a day at this local time, instead of at an interval.
+    #[arg(long, value_name = "HH:MM", conflicts_with = "every")]
+    at: Option<String>,
     /// Poll only during this schedule, named as in `posthouse schedule list`.
     #[arg(long, default_value = "")]
     during: String,
@@ -83,17 +87,19 @@ pub(super) async fn etrn(session: &CliSession, command: EtrnCommand) -> Result<(
 }
 
 async fn add(session: &CliSession, arguments: EtrnPollArguments) -> Result<()> {
-    let EtrnPollArguments { server, domains, every, during } = arguments;
+    let EtrnPollArguments { server, domains, every, at, during } = arguments;
+    let when = at.as_ref().map_or(format!("every {every} minutes"), |at| format!("daily at {at}"));
     let input = EtrnServerInput {
         domains: if domains.is_empty() { all_domains(session).await? } else { domains },
         server: server.into_input()?,
         every,
+        at: at.unwrap_or_default(),
         during,
         description: String::new(),
         disabled: false,
     };
     let created = session.post_as::<EtrnServerView>("pickups", &input).await?;
-    let text = format!("{} is polled every {every} minutes.", created.server.host);
+    let text = format!("{} is polled {when}.", created.server.host);
     session.print_success(&text, &created.json)
 }
 

@@ -58,6 +58,13 @@ pub enum GroupCommand {
     /// Change fields of a group: `rights=read_only own_domain_only=true members_may_send_as=true senders=inside description='Night shift'
     /// 'addresses=["night"]'`.
     Set(SetArguments),
+    /// Show or set the public folder that receives the group's mail in addition to its members.
+    PublicFolder {
+        /// Group name.
+        name: String,
+        /// Name of the public folder. An empty name removes the assignment.
+        folder: Option<String>,
+    },
     /// Remove a group.
     Remove {
         /// Group name.
@@ -96,6 +103,9 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
             let replace = |group: &mut GroupInput| group.members.clone_from(&members);
             session.edit_as("groups", &name, replace).await?;
             session.print_success(&format!("{name} has {} members.", members.len()), &Value::Null)
+        }
+        GroupCommand::PublicFolder { name, folder } => {
+            super::mailing_lists::public_folder(session, "groups", &name, folder).await
         }
         GroupCommand::Set(change) => session.set("groups", &change).await,
         GroupCommand::Remove { name } => session.remove("groups", &name).await,

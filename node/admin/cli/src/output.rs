@@ -18,6 +18,7 @@ const TIME_FIELDS: &[&str] = &[
     "began",
     "certificate_expires",
     "changed",
+    "checked_at",
     "created",
     "ended",
     "ends",
@@ -38,6 +39,7 @@ const TIME_FIELDS: &[&str] = &[
     "removed",
     "reported",
     "requested",
+    "signatures_at",
     "since",
     "started",
 ];

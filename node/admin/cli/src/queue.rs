@@ -1,11 +1,15 @@
 //! `posthouse queue`: the outbound mail queue.
 
 use anyhow::Result;
-use clap::Subcommand;
-use posthouse_api_types::QueueEntry;
+use clap::{Args, Subcommand};
+use posthouse_api_types::{
+    ForwardingForm, ForwardingModeName, QueueEntry, SendingPatch, SendingView,
+};
 use serde_json::{Value, json};
 
 use super::{CliSession, output::TableColumn, time::format_utc};
+
+const SENDING: &str = "queue/sending";
 
 const QUEUE: &[TableColumn<QueueEntry>] = &[
     ("ID", |entry| json!(entry.id)),
@@ -16,6 +20,7 @@ const QUEUE: &[TableColumn<QueueEntry>] = &[
     ("SIZE", |entry| json!(entry.size)),
     ("NEXT ATTEMPT", |entry| json!(format_utc(entry.due))),
     ("LAST ERROR", |entry| json!(last_error(entry))),
+    ("WAITING", |entry| json!(entry.recipients.iter().find_map(|to| to.waiting.as_deref()))),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -32,6 +37,43 @@ pub enum QueueCommand {
         /// Queue id of the message.
         id: u64,
     },
+    /// Show whether the queue is on hold, and its sending window.
+    Status,
+    /// Stop sending mail to other servers, on all nodes. Local delivery continues.
+    Hold,
+    /// Resume sending mail to other servers.
+    Release,
+    /// Send mail to external domains only during a schedule.
+    Window {
+        /// Name of the schedule.
+        #[arg(required_unless_present = "always")]
+        schedule: Option<String>,
+        /// Remove the sending window.
+        #[arg(long, conflicts_with = "schedule")]
+        always: bool,
+    },
+    /// Send all queued mail now, including mail that waits for a schedule or for ETRN.
+    Flush,
+    /// Show or change when mail is forwarded to the other server of a split domain.
+    Forwarding(ForwardingArguments),
+}
+
+#[derive(Debug, Args)]
+pub struct ForwardingArguments {
+    /// Name of the split domain.
+    domain: String,
+    /// Forward mail when it arrives.
+    #[arg(long, group = "mode")]
+    immediate: bool,
+    /// Forward mail during this schedule, and after ETRN.
+    #[arg(long, group = "mode", value_name = "NAME")]
+    schedule: Option<String>,
+    /// Forward mail only after ETRN.
+    #[arg(long, group = "mode")]
+    etrn: bool,
+    /// Reject unknown recipients in the aliases of the domain instead of forwarding their mail.
+    #[arg(long, value_name = "BOOL")]
+    exclude_aliases: Option<bool>,
 }
 
 pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result<()> {
@@ -49,7 +91,56 @@ pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result
             session.delete(&format!("queue/{id}")).await?;
             session.print_success(&format!("{id} was removed from the queue."), &Value::Null)
         }
+        QueueCommand::Status => print_sending(session, session.get(SENDING).await?),
+        QueueCommand::Hold => change_sending(session, Some(true), None).await,
+        QueueCommand::Release => change_sending(session, Some(false), None).await,
+        QueueCommand::Window { schedule, .. } => {
+            change_sending(session, None, Some(schedule.unwrap_or_default())).await
+        }
+        QueueCommand::Flush => {
+            session.post("queue/flush", &json!({})).await?;
+            session.print_success("All queued mail is being sent now.", &Value::Null)
+        }
+        QueueCommand::Forwarding(arguments) => forwarding(session, arguments).await,
     }
+}
+
+async fn change_sending(
+    session: &CliSession,
+    held: Option<bool>,
+    schedule: Option<String>,
+) -> Result<()> {
+    print_sending(session, session.patch(SENDING, &SendingPatch { held, schedule }).await?)
+}
+
+fn print_sending(session: &CliSession, json: Value) -> Result<()> {
+    let SendingView { held, schedule, is_sending } = serde_json::from_value(json.clone())?;
+    let text = if held {
+        "The queue is on hold. No mail is sent to other servers.".to_owned()
+    } else if schedule.is_empty() {
+        "Outbound mail is sent immediately.".to_owned()
+    } else {
+        let state = if is_sending { "open" } else { "closed" };
+        format!("Outbound mail is sent during the schedule {schedule}. The window is {state}.")
+    };
+    session.print_success(&text, &json)
+}
+
+async fn forwarding(session: &CliSession, arguments: ForwardingArguments) -> Result<()> {
+    let ForwardingArguments { domain, immediate, schedule, etrn, exclude_aliases } = arguments;
+    let path = format!("domains/{}/split-domain/forwarding", session.id("domains", &domain).await?);
+    let stored = session.get_as::<ForwardingForm>(&path).await?;
+    let mode = match (immediate, etrn, &schedule) {
+        (true, ..) => ForwardingModeName::Immediate,
+        (_, true, _) => ForwardingModeName::Etrn,
+        (.., Some(_)) => ForwardingModeName::Schedule,
+        _ if exclude_aliases.is_none() => return session.print_object(&stored.json),
+        _ => stored.mode,
+    };
+    let schedule = schedule.unwrap_or_else(|| stored.schedule.clone());
+    let exclude_aliases = exclude_aliases.unwrap_or(stored.exclude_aliases);
+    let form = ForwardingForm { mode, schedule, exclude_aliases };
+    session.print_object(&session.put(&path, &form).await?)
 }
 
 /// Returns the error of the last recipient that has one.

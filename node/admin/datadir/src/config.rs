@@ -44,6 +44,10 @@ pub enum Port {
     Admin,
     /// Connections from other nodes of the cluster.
     Nodes,
+    /// NNTP with STARTTLS.
+    Nntp,
+    /// NNTP with implicit TLS.
+    Nntps,
 }
 
 /// The service, its name, its standard port and its port in the loopback profile.
@@ -58,6 +62,8 @@ const PORTS: &[(Port, &str, u16, u16)] = &[
     (Port::Sieve, "sieve", 4190, 2190),
     (Port::Ldap, "ldap", 389, 2389),
     (Port::Ldaps, "ldaps", 636, 2636),
+    (Port::Nntp, "nntp", 119, 2119),
+    (Port::Nntps, "nntps", 563, 2563),
     (Port::Http, "http", 80, 2080),
     (Port::Https, "https", 443, 2443),
     (Port::Admin, "admin", 4040, 4040),
@@ -72,6 +78,11 @@ impl Port {
 
     pub fn all() -> impl Iterator<Item = Self> {
         PORTS.iter().map(|row| row.0)
+    }
+
+    /// Returns whether the node listens on this port only while `nntp.enabled` is set.
+    pub fn is_nntp(self) -> bool {
+        matches!(self, Self::Nntp | Self::Nntps)
     }
 }
 
@@ -181,8 +192,17 @@ impl NodeConfig {
         limit.map_or(LEVEL, |limit| limit.clamp(1, LEVEL))
     }
 
-    /// Returns the listening addresses of all services.
+    /// Returns the addresses on which the node always listens.
     pub fn addresses(&self) -> Vec<(Port, SocketAddr)> {
+        self.all_addresses().into_iter().filter(|(port, _)| !port.is_nntp()).collect()
+    }
+
+    /// Returns the addresses on which the node listens while NNTP is enabled.
+    pub fn nntp_addresses(&self) -> Vec<(Port, SocketAddr)> {
+        self.all_addresses().into_iter().filter(|(port, _)| port.is_nntp()).collect()
+    }
+
+    pub(crate) fn all_addresses(&self) -> Vec<(Port, SocketAddr)> {
         let mut all = Vec::new();
         for (port, _, standard, loopback) in PORTS {
             match (self.listen.get(port), self.profile) {
@@ -219,6 +239,14 @@ mod tests {
         assert!(addresses.iter().all(|(port, _)| *port != Port::Smtp));
         assert!(addresses.contains(&(Port::Imap, "127.0.0.1:1143".parse().unwrap())));
         assert!(addresses.contains(&(Port::Imaps, "[::]:993".parse().unwrap())));
+    }
+
+    #[test]
+    fn nntp_ports_are_not_bound_at_startup() {
+        let config = NodeConfig::default();
+        assert!(config.addresses().iter().all(|(_, at)| ![119, 563].contains(&at.port())));
+        let ports: Vec<_> = config.nntp_addresses().iter().map(|(_, at)| at.port()).collect();
+        assert_eq!(ports, [119, 563]);
     }
 
     #[test]

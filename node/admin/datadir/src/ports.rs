@@ -62,7 +62,7 @@ impl PortChange {
                 config.listen.insert(self.port, Vec::new());
             }
             PortSetting::Number(number) => {
-                let usual = config.addresses().into_iter().filter(|(port, _)| *port == self.port);
+                let usual = config.all_addresses().into_iter().filter(|one| one.0 == self.port);
                 let usual = usual.map(|(_, address)| address).collect();
                 let mut listed: Vec<SocketAddr> = listed.unwrap_or(usual);
                 listed.iter_mut().for_each(|address| address.set_port(number));
@@ -75,7 +75,9 @@ impl PortChange {
 /// Applies all changes. Fails if two services would listen on the same address and port.
 pub fn apply_changes(config: &mut NodeConfig, changes: &[PortChange]) -> Result<()> {
     changes.iter().for_each(|change| change.apply(config));
-    let all = config.addresses();
+    // The default NNTP ports are usually unused, so other services may take them.
+    let mut all = config.all_addresses();
+    all.retain(|(port, _)| !port.is_nntp() || config.listen.contains_key(port));
     for (position, (port, address)) in all.iter().enumerate() {
         let same = all.iter().take(position).find(|(_, other)| other == address);
         // Port 0 cannot conflict, because a free port is assigned at startup.
@@ -88,11 +90,15 @@ pub fn apply_changes(config: &mut NodeConfig, changes: &[PortChange]) -> Result<
 
 /// Returns one line per service with its listening addresses.
 pub fn status_lines(config: &NodeConfig) -> Vec<String> {
-    let all = config.addresses();
+    let all = config.all_addresses();
     let line = |port: Port| {
         let listed = all.iter().filter(|one| one.0 == port).map(|one| one.1.to_string());
         let listed: Vec<_> = listed.collect();
-        let listed = if listed.is_empty() { "off".to_owned() } else { listed.join(", ") };
+        let listed = match listed.join(", ") {
+            none if none.is_empty() => "off".to_owned(),
+            listed if port.is_nntp() => format!("{listed} (while NNTP is enabled)"),
+            listed => listed,
+        };
         format!("{:12} {listed}", port.name())
     };
     Port::all().map(line).collect()

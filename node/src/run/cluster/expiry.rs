@@ -29,7 +29,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
 
 impl Cluster {
     /// Returns the median of the clocks of all responding nodes.
-    pub(super) fn median_time(&self) -> Timestamp {
+    pub(in crate::run) fn median_time(&self) -> Timestamp {
         let nodes = self.parts.directory.nodes().into_iter().filter(|node| node.is_member());
         let times = nodes.filter_map(|node| self.peer_status(node.id)).map(|status| status.now);
         median(times.collect(), self.parts.env.clock.now())

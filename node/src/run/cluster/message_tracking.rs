@@ -6,7 +6,7 @@ use std::{collections::HashSet, time::Duration};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use posthouse_api_types::{
-    Correction, MailCount, MailReport, MessageEvent, MessageList, MessageSearch,
+    Correction, MailCount, MailReport, MailRuleUse, MessageEvent, MessageList, MessageSearch,
 };
 use posthouse_filter::bayes_training::TrainingContext;
 use posthouse_mta::tracking::{MessageTracker, TrackingEvent, TrackingQuery};
@@ -53,6 +53,23 @@ impl Cluster {
         let Some(tracking) = self.tracking.clone() else { return Vec::new() };
         let counts = self.parts.env.blocking(move || tracking.counts(since)).await;
         counts.unwrap_or_default().into_iter().filter_map(convert).collect()
+    }
+
+    pub(super) async fn local_rule_use(&self) -> Vec<(String, u64)> {
+        let Some(tracking) = self.tracking.clone() else { return Vec::new() };
+        self.parts.env.blocking(move || tracking.rule_use()).await.unwrap_or_default()
+    }
+
+    pub(in crate::run) async fn rule_use(&self) -> MailRuleUse {
+        let request = NodeRequest::MailRuleUse;
+        let (own, (others, unresponsive)) =
+            tokio::join!(self.local_rule_use(), self.query_peers::<(String, u64)>(&request));
+        let mut usage = MailRuleUse { unresponsive, ..MailRuleUse::default() };
+        for (name, at) in own.into_iter().chain(others) {
+            let latest = usage.last_used.entry(name).or_default();
+            *latest = at.max(*latest);
+        }
+        usage
     }
 
     pub(super) async fn local_reports(&self, since: u64) -> Vec<MailReport> {

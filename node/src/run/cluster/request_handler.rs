@@ -69,6 +69,12 @@ impl RequestHandler for NodeRequestHandler {
                 NodeRequest::DebugLogging(change) => message_tracking::encode_response(&[
                     cluster.local_debug_logging(change.as_ref())
                 ]),
+                NodeRequest::Antivirus { update } => {
+                    message_tracking::encode_response(&cluster.local_antivirus(update).as_slice())
+                }
+                NodeRequest::MailRuleUse => {
+                    message_tracking::encode_response(&cluster.local_rule_use().await)
+                }
                 NodeRequest::MailCounts(since) => {
                     message_tracking::encode_response(&cluster.local_counts(since).await)
                 }

@@ -71,6 +71,13 @@ pub(super) enum NodeRequest {
     MessageEvents(Vec<String>),
     /// Concerns the floating addresses of a site.
     FloatingAddress(FloatingRequest),
+    /// Returns the status of the node's virus scanners.
+    Antivirus {
+        /// Also starts a signature update.
+        update: bool,
+    },
+    /// Returns when each mail rule last matched on the node.
+    MailRuleUse,
 }
 
 impl Cluster {

@@ -6,13 +6,14 @@ use anyhow::Result;
 use posthouse_datadir::NodeConfig;
 use posthouse_devices::DeviceService;
 use posthouse_filter::bayes_training::TrainingQueue;
-use posthouse_mta::{Mta, QueueContext};
+use posthouse_mta::{MailingLists, Mta, QueueContext};
 use posthouse_net::dns::Resolver;
 use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 
 use super::{NodeResources, port_status::BoundPorts};
 use crate::run::{
+    antivirus::Antivirus,
     cluster::{Cluster, ClusterSources, UpdateManager, message_tracking},
     mail::MailService,
     sources::LocalSources,
@@ -27,6 +28,7 @@ pub(super) struct ServiceComponents {
     pub(super) mta: Arc<Mta>,
     pub(super) queue: Arc<QueueContext>,
     pub(super) mail: MailService,
+    pub(super) antivirus: Arc<Antivirus>,
     pub(super) devices: Arc<DeviceService>,
     pub(super) bound: BoundPorts,
 }
@@ -77,7 +79,15 @@ impl ServiceComponents {
             queue = queue.with_tracker(tracking);
         }
         let mta = Arc::new(mta);
-        let mail = MailService::new(mta.clone(), cluster.clone());
+        let bound = BoundPorts::default();
+        let lists = MailingLists::new(mta.clone(), {
+            let (directory, host, bound) = (directory.clone(), host.clone(), bound.clone());
+            move || directory.public_url(&host, bound.https_port())
+        });
+        let queue = queue.with_mailing_lists(lists.clone());
+        let antivirus = Antivirus::new(node.open.parts.clone(), host.clone(), mta.clone());
+        cluster.antivirus.get_or_init(|| antivirus.clone());
+        let mail = MailService::new(mta.clone(), lists, cluster.clone());
         Ok(Self {
             cluster,
             sources,
@@ -86,8 +96,9 @@ impl ServiceComponents {
             mta,
             queue: Arc::new(queue),
             mail,
+            antivirus,
             devices: DeviceService::start(&node.open.node, directory.clone(), auth.clone()),
-            bound: BoundPorts::default(),
+            bound,
         })
     }
 }

@@ -5,7 +5,9 @@ use std::{net::SocketAddr, sync::Arc};
 use parking_lot::Mutex;
 use posthouse_api::UnboundPort;
 use posthouse_api_types::{ServiceStatus, ServiceTls, UnboundAddress};
-use posthouse_datadir::Port;
+use posthouse_datadir::{DataDirectory, Port};
+
+use crate::run::listeners::write_address_file;
 
 /// The addresses of the listeners, as the operating system reports them.
 #[derive(Clone, Default)]
@@ -14,6 +16,28 @@ pub(super) struct BoundPorts(Arc<Mutex<Vec<(Port, SocketAddr)>>>);
 impl BoundPorts {
     pub(super) fn set(&self, bound: &[(Port, SocketAddr)]) {
         *self.0.lock() = bound.to_vec();
+    }
+
+    /// Changes the addresses and publishes them in the address file.
+    pub(super) fn update(
+        &self,
+        layout: &DataDirectory,
+        change: impl FnOnce(&mut Vec<(Port, SocketAddr)>),
+    ) {
+        let mut bound = self.0.lock();
+        change(&mut bound);
+        if let Err(error) = write_address_file(layout, &bound) {
+            tracing::warn!(target: "warning", "cannot publish the listening addresses: {error:#}");
+        }
+    }
+
+    /// Returns the port number of the HTTPS listener, or the default if it is not bound.
+    pub(super) fn https_port(&self) -> u16 {
+        let bound = self.0.lock();
+        bound
+            .iter()
+            .find(|(port, _)| *port == Port::Https)
+            .map_or(443, |(_, address)| address.port())
     }
 
     pub(super) fn contains(&self, port: Port) -> bool {
@@ -56,6 +80,8 @@ fn tls_mode(port: Port) -> ServiceTls {
         Port::Submissions | Port::Imaps | Port::Pop3s | Port::Ldaps | Port::Https | Port::Admin => {
             ServiceTls::Implicit
         }
+        Port::Nntp => ServiceTls::Starttls,
+        Port::Nntps => ServiceTls::Implicit,
         Port::Nodes => ServiceTls::Mutual,
     }
 }

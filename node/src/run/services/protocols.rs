@@ -25,6 +25,7 @@ pub(super) struct ProtocolServers {
     pop3: Arc<posthouse_pop3::Pop3Context>,
     ldap: Arc<posthouse_ldap::LdapContext>,
     sieve: Arc<posthouse_managesieve::ManageSieveContext>,
+    nntp: Arc<posthouse_nntp::NntpContext>,
     http: axum::Router,
     plain_http: axum::Router,
     http_limiter: ConnectionLimiter,
@@ -65,6 +66,13 @@ impl ProtocolServers {
             env: env.clone(),
             host,
         });
+        let nntp = posthouse_nntp::NntpContext::new(
+            directory.clone(),
+            stores.clone(),
+            auth.clone(),
+            components.mta.clone(),
+            tls.clone(),
+        );
         let ldap = posthouse_ldap::LdapContext::new(
             directory.clone(),
             auth.clone(),
@@ -89,6 +97,7 @@ impl ProtocolServers {
             pop3,
             ldap: Arc::new(ldap),
             sieve: Arc::new(sieve),
+            nntp,
             http: http::router(node, components, api, stop),
             plain_http: http::plain_router(node, https_port),
             http_limiter: ConnectionLimiter::new(),
@@ -149,7 +158,22 @@ impl ProtocolServers {
             }
             // The cluster links listen on this port.
             Port::Nodes => {}
+            // `NntpListeners` binds these ports when NNTP is enabled.
+            Port::Nntp | Port::Nntps => {}
         }
+    }
+
+    /// Serves NNTP on `listener` until `stop` is cancelled.
+    pub(super) async fn serve_nntp(
+        &self,
+        port: Port,
+        listener: TcpListener,
+        stop: CancellationToken,
+    ) {
+        use posthouse_nntp::TlsMode::{Implicit, StartTls};
+        let mode = if port == Port::Nntp { StartTls } else { Implicit };
+        let listener = self.with_trusted_proxies(port, listener);
+        posthouse_nntp::serve(listener, mode, self.nntp.clone(), stop).await;
     }
 
     /// Applies the PROXY protocol settings to a listener. The command line is exempt from them, so

@@ -98,7 +98,7 @@ pub(super) async fn watch(node: &NodeResources<'_>, parts: &NodeState) {
                 Err(error) => tracing::error!(target: "error", "{error:#}"),
             }
         }
-        let state = ready().and_then(|()| match node.open.unbound.problems().first() {
+        let state = ready().and_then(|()| match node.open.unbound.first_essential() {
             Some(port) => Err(port.to_string()),
             None => Ok(()),
         });

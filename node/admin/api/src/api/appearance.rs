@@ -93,7 +93,7 @@ fn colour(text: &str) -> Result<String, Problem> {
     Ok(text.to_ascii_lowercase())
 }
 
-fn language(text: &str) -> Result<String, Problem> {
+pub(super) fn language(text: &str) -> Result<String, Problem> {
     let is_part = |part: &str| {
         (2..=8).contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_alphanumeric())
     };

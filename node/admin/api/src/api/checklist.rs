@@ -27,6 +27,12 @@ pub(super) fn items(context: &HttpContext) -> Vec<ChecklistItem> {
             done_if(has_own_certificate(context)),
             "Install a TLS certificate for the server name",
         ),
+        item(
+            "dnsbl",
+            "/spam-filter",
+            done_if(super::spam_filter::has_decided_on_lists(&context.directory)),
+            "Choose DNS block lists and review their terms of use",
+        ),
         item("backup", "/backup", done_if(has_backup(context)), "Create and run a backup job"),
     ]
 }

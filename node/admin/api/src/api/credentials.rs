@@ -110,10 +110,21 @@ async fn issue_app_password(
     input: AppPasswordInput,
 ) -> Result<(StatusCode, Json<NewAppPassword>), Problem> {
     let AppPasswordInput { name, services } = input;
+    check_service_levels(context, &services)?;
     let created = context.auth.create_app_password(caller.actor.clone(), account, &name, services);
     let (id, text) = created.await?;
     let password = text.to_string();
     Ok((StatusCode::CREATED, Json(NewAppPassword { id: id.0, password })))
+}
+
+/// Refuses to store the keyword of a service that some node does not know.
+fn check_service_levels(context: &HttpContext, keywords: &[String]) -> Result<(), Problem> {
+    let mut services = keywords.iter().filter_map(|word| Service::from_keyword(word));
+    let Some(service) = services.find(|one| !context.directory.supports_level(one.level())) else {
+        return Ok(());
+    };
+    let text = format!("some nodes run a release that does not support {}", service.title());
+    Err(Problem::invalid("services", text).remedy("Update all nodes first."))
 }
 
 async fn revoke(
@@ -470,6 +481,7 @@ async fn put_rule(
     input: AccessRuleInput,
 ) -> Result<Json<AccessRuleView>, Problem> {
     let AccessRuleInput { name, services, group, networks, disabled } = input;
+    check_service_levels(context, &services)?;
     let rule = AccessRule { name: name.trim().to_owned(), services, group, networks, disabled };
     if let Some((field, problem)) = rule.problem() {
         return Err(Problem::invalid(field, problem));

@@ -5,13 +5,16 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{DomainInput, DomainView};
-use posthouse_directory::{AccountFilter, Change, Domain, DomainId, LeaverPolicy, new_id};
+use posthouse_directory::{
+    AccountFilter, Change, Domain, DomainId, DomainLimits, LeaverPolicy, new_id,
+};
 use uuid::Uuid;
 
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 fn domain_view(context: &HttpContext, domain: &Domain) -> DomainView {
     let listing = AccountFilter { domain: Some(domain.id), limit: 1, ..AccountFilter::default() };
+    let limits = context.directory.domain_limits(domain.id).unwrap_or_default();
     DomainView {
         id: domain.id.0,
         name: domain.name.clone(),
@@ -19,6 +22,9 @@ fn domain_view(context: &HttpContext, domain: &Domain) -> DomainView {
         primary: domain.primary,
         description: domain.description.clone(),
         accounts: context.directory.list(&listing).1,
+        users: context.directory.list(&AccountFilter { kind: Some("user"), ..listing }).1,
+        max_users: limits.max_users,
+        max_message_bytes: limits.message_bytes,
     }
 }
 
@@ -47,14 +53,36 @@ pub(super) fn find(
         .ok_or_else(|| Problem::not_found("domain"))
 }
 
+/// Returns the changes that set a domain's limits and write an audit entry. The list is empty if
+/// the limits are unchanged.
+fn limit_changes(context: &HttpContext, domain: &Domain, input: &DomainInput) -> Vec<Change> {
+    let stored = context.directory.domain_limits(domain.id).ok();
+    let before = stored.unwrap_or_default();
+    let limits = DomainLimits {
+        max_users: input.max_users.or(before.max_users).filter(|max| *max > 0),
+        message_bytes: input.max_message_bytes.or(before.message_bytes).filter(|max| *max > 0),
+    };
+    if stored == Some(limits) || (input.max_users.is_none() && input.max_message_bytes.is_none()) {
+        return Vec::new();
+    }
+    let [users, bytes] = [limits.max_users.map(u64::from), limits.message_bytes]
+        .map(|max| max.map_or_else(|| "unlimited".to_owned(), |max| max.to_string()));
+    let text =
+        format!("set the limits of {}: {users} users, {bytes} bytes per message", domain.name);
+    vec![Change::put_unless_default(domain.id, &limits), Change::Audit(text)]
+}
+
 async fn put(
     context: &HttpContext,
     caller: &Caller,
-    domain: Domain,
+    id: DomainId,
+    input: &DomainInput,
 ) -> Result<Json<DomainView>, Problem> {
-    let id = domain.id.0;
-    context.directory.change(caller.actor.clone(), Change::PutDomain(domain)).await?;
-    Ok(Json(domain_view(context, &*find(context, caller, id)?)))
+    let domain = validate_domain(input, id)?;
+    let limits = limit_changes(context, &domain, input);
+    let changes = Change::All([vec![Change::PutDomain(domain)], limits].concat());
+    context.directory.change(caller.actor.clone(), changes).await?;
+    Ok(Json(domain_view(context, &*find(context, caller, id.0)?)))
 }
 
 /// Lists the domains that the caller may see, the primary one first.
@@ -85,8 +113,7 @@ async fn create_domain(
     caller: Caller,
     Input(input): Input<DomainInput>,
 ) -> Result<(StatusCode, Json<DomainView>), Problem> {
-    let domain = validate_domain(&input, DomainId(new_id()))?;
-    Ok((StatusCode::CREATED, put(&context, &caller, domain).await?))
+    Ok((StatusCode::CREATED, put(&context, &caller, DomainId(new_id()), &input).await?))
 }
 
 /// Updates or renames a domain.
@@ -102,7 +129,7 @@ async fn update_domain(
         return Err(Problem::invalid("primary", "exactly one domain must be the primary domain")
             .remedy("Make another domain the primary domain instead."));
     }
-    put(&context, &caller, validate_domain(&input, before.id)?).await
+    put(&context, &caller, before.id, &input).await
 }
 
 /// Removes a domain. The domain must have no accounts.

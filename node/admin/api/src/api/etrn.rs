@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{EtrnServerInput, EtrnServerView, RelayTest};
+use posthouse_collection::schedule::PollSchedule;
 use posthouse_directory::{Change, EtrnServer, name};
 use uuid::Uuid;
 
@@ -12,12 +13,13 @@ use super::relay::{apply_audited, validate_relay};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 fn view((id, etrn): (Uuid, EtrnServer)) -> EtrnServerView {
-    let EtrnServer { server, domains, interval_minutes, during, description, disabled } = etrn;
+    let EtrnServer { server, domains, interval_minutes, at, during, description, disabled } = etrn;
     EtrnServerView {
         id,
         server: server.into(),
         domains,
         every: interval_minutes,
+        at,
         during,
         description,
         disabled,
@@ -48,8 +50,12 @@ fn validate_server(
         );
         return Err(Problem::invalid("domains", text));
     }
-    if !(1..=24 * 60).contains(&input.every) {
-        return Err(Problem::invalid("every", "between 1 and 1440 minutes"));
+    let at = input.at;
+    let checked =
+        PollSchedule { every: input.every, at: &at, during: "" }.validate(&context.directory);
+    checked.map_err(|invalid| Problem::invalid(invalid.field, invalid.message))?;
+    if !at.is_empty() && !context.directory.supports_level(EtrnServer::TIME_OF_DAY_LEVEL) {
+        return Err(Problem::invalid("at", "update all nodes before you set a time of day"));
     }
     let during = input.during.trim().to_lowercase();
     if !during.is_empty() && context.directory.time_range(&during)?.is_none() {
@@ -58,7 +64,7 @@ fn validate_server(
     }
     let description = validate::line("description", &input.description)?;
     let (interval_minutes, disabled) = (input.every, input.disabled);
-    Ok(EtrnServer { server, domains, interval_minutes, during, description, disabled })
+    Ok(EtrnServer { server, domains, interval_minutes, at, during, description, disabled })
 }
 
 async fn put(

@@ -28,7 +28,10 @@ pub async fn findings(context: &HttpContext) -> Vec<Finding> {
     all.extend(low_disk(context).await);
     all.extend(directory::findings(context));
     all.extend(mail_flow(context));
+    all.extend(super::collection::findings(context));
+    all.extend(super::antivirus::findings(context));
     all.extend(context.queue_backlog.finding());
+    all.extend(super::queue::sending::hold_finding(context));
     all.extend(backups(context));
     all.extend(unreadable_documents(context));
     all.extend(tls::findings(context));

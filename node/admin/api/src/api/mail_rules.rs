@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
-use posthouse_api_types::UserRulesView;
+use posthouse_api_types::{MailRuleUse, UserRulesView};
 use posthouse_directory::{Account, Actor, Change};
 use posthouse_filter::rules::{
     self, MAX_RULES, MAX_SCRIPTS, MailRule, SenderList, StoredScript, UserRules, WEB_UI_SCRIPT,
@@ -22,7 +22,7 @@ use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 #[serde(deny_unknown_fields)]
 pub(crate) struct MailRules {
     /// The rules, in order. Evaluation stops at the first rule that accepts a message, files it as
-    /// junk or rejects it.
+    /// junk, holds it or rejects it.
     rules: Vec<MailRule>,
 }
 
@@ -118,6 +118,12 @@ async fn get_mail_rules(
     Ok(Json(MailRules { rules: rules::mail_rules(&context.directory)? }))
 }
 
+/// Returns when each of the administrator's rules last matched a message on any node.
+#[operation(GET "/mail-rules/last-use", Read, tag = "mail")]
+async fn get_mail_rule_use(State(context): State<Arc<HttpContext>>) -> Json<MailRuleUse> {
+    Json(context.mail.rule_use().await)
+}
+
 /// Replaces the administrator's rules for inbound external mail.
 #[operation(PUT "/mail-rules", Full, tag = "mail")]
 async fn put_mail_rules(
@@ -130,6 +136,11 @@ async fn put_mail_rules(
     }
     if let Some(problem) = rules.iter().find_map(MailRule::validation_error) {
         return Err(Problem::invalid("rules", &problem));
+    }
+    if let Some(rule) = rules.iter().find(|rule| !context.directory.supports_level(rule.level())) {
+        let text =
+            format!("some nodes run a release that does not support the rule {:?}", rule.name);
+        return Err(Problem::invalid("rules", &text).remedy("Update all nodes first.".to_owned()));
     }
     for condition in rules.iter().flat_map(|rule| &rule.conditions) {
         let text = &condition.text;

@@ -33,7 +33,7 @@ pub(crate) struct MessageFilter {
     /// address or message ID from the logs; empty for all messages.
     text: String,
     /// Matches messages with this event: `accepted`, `refused`, `postponed`, `sorted`, `discarded`,
-    /// `corrected`, `delivered`, `sent`, `deferred` or `failed`.
+    /// `corrected`, `delivered`, `sent`, `deferred`, `failed`, `held` or `released`.
     what: Option<String>,
     /// Matches only messages that were delivered to the Junk folder.
     junk: bool,
@@ -100,6 +100,8 @@ async fn list_messages(
         "sent",
         "deferred",
         "failed",
+        "held",
+        "released",
     ];
     let what = what.filter(|what| !what.is_empty());
     if what.as_deref().is_some_and(|what| !known.contains(&what)) {

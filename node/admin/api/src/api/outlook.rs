@@ -16,14 +16,10 @@ use posthouse_http::{
     outlook::{OutlookProfile, registry_file},
 };
 use serde::Deserialize;
-use tokio::sync::Mutex;
 use utoipa::IntoParams;
 
 use super::devices::{certified_host, own_mailbox};
 use crate::{Caller, HttpContext, Problem, problem::Params, validate};
-
-/// Keeps concurrent first requests from generating two keys.
-static GENERATING_KEY: Mutex<()> = Mutex::const_new(());
 
 /// The domain whose users are set up.
 #[derive(Deserialize, IntoParams)]
@@ -56,12 +52,9 @@ async fn free_busy_url(context: &HttpContext, domain: DomainId) -> Result<Option
     if !context.directory.flag(key::FREE_BUSY_PUBLISH) {
         return Ok(None);
     }
-    let _generating = GENERATING_KEY.lock().await;
-    let key = match FreeBusyKey::load(&context.auth) {
-        Some(key) => key,
-        None => FreeBusyKey::generate(&context.auth, Actor::System("free/busy".to_owned())).await?,
-    };
-    Ok(Some(key.url(&context.directory, &context.public_url(), domain)))
+    FreeBusyKey::ensure(&context.auth, Actor::System("free/busy".to_owned())).await?;
+    let key = FreeBusyKey::load(&context.auth);
+    Ok(key.map(|key| key.url(&context.directory, &context.public_url(), domain)))
 }
 
 fn profile_file(

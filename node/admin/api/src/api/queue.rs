@@ -2,6 +2,7 @@
 
 mod batch;
 mod search;
+pub(super) mod sending;
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,6 +11,7 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::{QueueEntry, QueueRecipient};
 use posthouse_cluster::GroupId;
 use posthouse_directory::Change;
+use posthouse_mta::queue::SendingGate;
 use posthouse_store::{Request, Response, SpoolEntry, SpoolId};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -39,22 +41,20 @@ impl QueuePage {
     }
 }
 
-fn view(entry: SpoolEntry) -> QueueEntry {
+fn view(gate: &SendingGate<'_>, entry: SpoolEntry) -> QueueEntry {
+    let recipients = entry.recipients.iter().map(|state| QueueRecipient {
+        address: state.recipient.address.clone(),
+        attempts: state.attempts,
+        last_error: state.last_error.clone(),
+        waiting: gate.wait_reason(&entry, state).map(|reason| reason.to_string()),
+    });
     QueueEntry {
         id: entry.id.0,
         accepted: entry.accepted.0,
         due: entry.due.0,
+        recipients: recipients.collect(),
         sender: entry.envelope.sender,
         size: entry.size,
-        recipients: entry
-            .recipients
-            .into_iter()
-            .map(|recipient| QueueRecipient {
-                address: recipient.recipient.address,
-                attempts: recipient.attempts,
-                last_error: recipient.last_error,
-            })
-            .collect(),
     }
 }
 
@@ -130,7 +130,8 @@ async fn list_queue(
 ) -> Result<Json<Vec<QueueEntry>>, Problem> {
     let limit = page.limit.min(QueuePage::MAX);
     let entries = entries(&context, SpoolId(page.after), limit).await?;
-    Ok(Json(entries.into_iter().map(view).collect()))
+    let gate = sending::gate(&context);
+    Ok(Json(entries.into_iter().map(|entry| view(&gate, entry)).collect()))
 }
 
 /// Retries all queued messages now.

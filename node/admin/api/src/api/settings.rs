@@ -52,6 +52,7 @@ fn validate_syntax(name: &str, text: &str) -> Result<(), String> {
         key::FILTER_SCANNERS | key::FILTER_EXTERNAL_SCORER => {
             ScannerAddress::parse_list(text).map(drop)
         }
+        key::ANTIVIRUS_MIRROR => super::antivirus::check_mirror(text),
         _ => Ok(()),
     }
 }
@@ -82,6 +83,9 @@ async fn set_setting(
         let list = input.value.as_str().unwrap_or_default();
         super::networks::check(&context, list).map_err(|problem| problem.field("value"))?;
         admin_networks::check_new_list(&context.directory, &caller, list)?;
+    }
+    if spec.name == key::ANTIVIRUS_ENABLED && input.value == true {
+        super::antivirus::check_requirements(context.mail.antivirus(false).await)?;
     }
     super::trusted_proxies::check_setting(&context, &caller, spec.name, input.value.as_str())?;
     let change = Change::Set(SettingChange { name: spec.name.to_owned(), value });

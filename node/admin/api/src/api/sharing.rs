@@ -2,6 +2,7 @@
 
 mod delegates;
 mod folders;
+mod group_folders;
 pub(super) mod mailbox_access;
 mod mailboxes;
 pub(super) mod shares;

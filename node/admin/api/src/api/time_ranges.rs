@@ -14,6 +14,8 @@ fn view(context: &HttpContext, name: String, range: TimeRange) -> TimesView {
     let uses = context.directory.get_all::<EtrnServer>().into_iter();
     let uses = uses.filter(|(_, etrn)| etrn.during.to_lowercase() == name.to_lowercase());
     let used_by = uses.map(|(_, etrn)| format!("ETRN server {}", etrn.server.host)).collect();
+    let used_by = [used_by, super::collection::users_of_schedule(context, &name)].concat();
+    let used_by = [used_by, super::queue::sending::users_of_schedule(context, &name)].concat();
     TimesView { name, times: range.times, description: range.description, used_by }
 }
 

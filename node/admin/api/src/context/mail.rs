@@ -3,8 +3,9 @@
 use std::future::ready;
 
 use posthouse_api_types::{
-    Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines, LogSearch, MailCount,
-    MailReport, MessageList, MessageSearch, RelayTest,
+    AntivirusStatus, Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines,
+    LogSearch, MailCount, MailReport, MailRuleUse, MessageList, MessageSearch, NodeAntivirus,
+    RelayTest,
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{DomainId, EtrnServer, Relay};
@@ -26,22 +27,38 @@ pub trait MailControl: Send + Sync {
     fn test_relay(&self, relay: Relay, sender: String, recipient: String) -> BoxFuture<RelayTest>;
     /// Polls a server with ETRN.
     fn poll_etrn(&self, server: EtrnServer) -> BoxFuture<RelayTest>;
+    /// Returns the collection service, or `None` if there is no mail service.
+    fn collector(&self) -> Option<std::sync::Arc<posthouse_collection::Collector>> {
+        None
+    }
     /// Searches the message tracking log.
     fn messages(&self, search: MessageSearch) -> BoxFuture<MessageList>;
     /// Returns the daily counts from the day `since` onwards.
     fn counts(&self, since: u64) -> BoxFuture<Vec<MailCount>>;
+    /// Returns when each mail rule last matched on any node.
+    fn rule_use(&self) -> BoxFuture<MailRuleUse>;
     /// Returns the reports received from other servers since `since`, in seconds since the Unix
     /// epoch.
     fn reports(&self, since: u64) -> BoxFuture<Vec<MailReport>>;
     /// Trains the Bayes filter on a message as spam or ham. Returns `None` if no responding node
     /// knows the message.
     fn correct(&self, id: String, is_spam: bool) -> BoxFuture<Option<Correction>>;
+    /// Returns the quarantine, or `None` if there is no mail service.
+    fn quarantine(&self) -> Option<posthouse_mta::Quarantine>;
+    /// Returns the mailing list service, or `None` if there is no mail service.
+    fn mailing_lists(&self) -> Option<posthouse_mta::MailingLists> {
+        None
+    }
     /// Returns the newest log lines of all nodes.
     fn log(&self, search: LogSearch) -> BoxFuture<LogLines>;
     /// Applies `change`, if there is one, on all nodes and returns their debug topics.
     fn debug_logging(&self, change: Option<DebugLoggingInput>) -> BoxFuture<DebugLogging>;
     /// Returns the name of each failing component of the filter, with a sentence about it.
     fn problems(&self) -> Vec<(String, String)>;
+    /// Returns the virus scanners of all nodes. With `update`, each starts a signature update.
+    fn antivirus(&self, update: bool) -> BoxFuture<AntivirusStatus>;
+    /// Returns the virus scanners of this node.
+    fn local_antivirus(&self) -> Option<NodeAntivirus>;
 }
 
 /// A [`MailControl`] without a mail service, for tests.
@@ -85,6 +102,10 @@ impl MailControl for NoMail {
         Box::pin(ready(Vec::new()))
     }
 
+    fn rule_use(&self) -> BoxFuture<MailRuleUse> {
+        Box::pin(ready(MailRuleUse::default()))
+    }
+
     fn reports(&self, _: u64) -> BoxFuture<Vec<MailReport>> {
         Box::pin(ready(Vec::new()))
     }
@@ -93,12 +114,24 @@ impl MailControl for NoMail {
         Box::pin(ready(None))
     }
 
+    fn quarantine(&self) -> Option<posthouse_mta::Quarantine> {
+        None
+    }
+
     fn log(&self, _: LogSearch) -> BoxFuture<LogLines> {
         Box::pin(ready(LogLines::default()))
     }
 
     fn debug_logging(&self, _: Option<DebugLoggingInput>) -> BoxFuture<DebugLogging> {
         Box::pin(ready(DebugLogging::default()))
+    }
+
+    fn antivirus(&self, _: bool) -> BoxFuture<AntivirusStatus> {
+        Box::pin(ready(AntivirusStatus::default()))
+    }
+
+    fn local_antivirus(&self) -> Option<NodeAntivirus> {
+        None
     }
 
     fn problems(&self) -> Vec<(String, String)> {

@@ -83,7 +83,12 @@ async fn unauthenticated_clients_reach_only_anonymous_operations() {
     assert_eq!(
         anonymous,
         [
+            "/list-link/confirm",
+            "/list-link/preview",
+            "/list-link/request",
             "/logos/{name}",
+            "/quarantine-link/preview",
+            "/quarantine-link/release",
             "/session",
             "/session/negotiate",
             "/session/oidc",

@@ -13,6 +13,7 @@ mod cluster;
 mod connections;
 mod devices;
 mod domain_isolation;
+mod limits;
 mod mail_settings;
 mod mobile_devices;
 mod outlook;

@@ -10,7 +10,7 @@ use crate::run::cluster::Cluster;
 impl Cluster {
     /// Returns the reason why a service would not accept connections to one of `addresses`.
     pub(super) fn listener_problem(&self, addresses: &[IpAddr]) -> Option<String> {
-        if let Some(port) = self.floating.unbound.problems().first() {
+        if let Some(port) = self.floating.unbound.first_essential() {
             return Some(port.to_string());
         }
         let listeners = self.config.addresses();

@@ -205,6 +205,40 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/antivirus": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the status of the virus scanners on all nodes. */
+        get: operations["antivirus_status"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/antivirus/update": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Starts a signature update of the built-in scanner on all nodes, and does not wait for it. */
+        post: operations["update_virus_signatures"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/appearance": {
         parameters: {
             query?: never;
@@ -921,6 +955,76 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/collection": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the provider mailboxes from which mail is collected, with their last results. */
+        get: operations["list_collection_accounts"];
+        put?: never;
+        /** Adds a provider mailbox. Unless it is disabled, collection starts within seconds. */
+        post: operations["create_collection_account"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/collection/test": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Logs in to a provider mailbox and examines it. Nothing is saved, delivered or deleted. */
+        post: operations["test_collection_account"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/collection/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Replaces the settings of a provider mailbox. */
+        put: operations["update_collection_account"];
+        post?: never;
+        /** Stops collecting from a provider mailbox, and discards the record of its collected messages. */
+        delete: operations["remove_collection_account"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/collection/{id}/run": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Collects the mail of a provider mailbox now, regardless of its schedule. */
+        post: operations["run_collection"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/connections": {
         parameters: {
             query?: never;
@@ -1266,6 +1370,44 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/domains/{id}/disclaimer": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the disclaimer of a domain. */
+        get: operations["get_disclaimer"];
+        /** Replaces the disclaimer of a domain. */
+        put: operations["put_disclaimer"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/domains/{id}/disclaimer/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Returns a disclaimer with the directory fields of a sender filled in. This operation changes
+         *     nothing.
+         */
+        post: operations["preview_disclaimer"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/domains/{id}/elsewhere": {
         parameters: {
             query?: never;
@@ -1468,6 +1610,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/domains/{id}/spam-training": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Trains a domain's Bayes classifier on the newest mail of its users: Junk as spam, and Sent and
+         *     the read messages in the inbox as legitimate. A message that is already trained counts once.
+         */
+        post: operations["train_spam_filter"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/domains/{id}/split-domain": {
         parameters: {
             query?: never;
@@ -1485,6 +1647,27 @@ export interface paths {
          *     or for a backup MX.
          */
         put: operations["set_split_domain_host"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/domains/{id}/split-domain/forwarding": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns when mail is forwarded to the other server of a split domain. */
+        get: operations["get_split_domain_forwarding"];
+        /**
+         * Sets when mail is forwarded to the other server of a split domain, and whether mail for the
+         *     domain's aliases is forwarded.
+         */
+        put: operations["set_split_domain_forwarding"];
         post?: never;
         delete?: never;
         options?: never;
@@ -1656,6 +1839,45 @@ export interface paths {
          *     concurrently.
          */
         post: operations["change_members"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/groups/{id}/public-folder": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the public folder of a group or mailing list. */
+        get: operations["get_group_folder"];
+        /**
+         * Sets the public folder of a group or mailing list. A group without members and with a folder
+         *     gives that folder an address.
+         */
+        put: operations["set_group_folder"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/http-proxy": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the proxy for outgoing HTTP and HTTPS requests. */
+        get: operations["get_http_proxy"];
+        /** Sets or removes the proxy for outgoing HTTP and HTTPS requests. */
+        put: operations["put_http_proxy"];
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -1875,6 +2097,60 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/list-link/confirm": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Carries out or rejects the request of a link. */
+        post: operations["confirm_list_link"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/list-link/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Describes the request of a link, and changes nothing. */
+        post: operations["preview_list_link"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/list-link/request": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Sends a confirmation request to an address. The response does not say whether the address is a
+         *     member or whether a message was sent.
+         */
+        post: operations["request_list_subscription"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/logos/{name}": {
         parameters: {
             query?: never;
@@ -1965,6 +2241,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/mail-rules/last-use": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns when each of the administrator's rules last matched a message on any node. */
+        get: operations["get_mail_rule_use"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/mailboxes/{id}/export": {
         parameters: {
             query?: never;
@@ -1979,6 +2272,115 @@ export interface paths {
         get: operations["export_mailbox"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/mailing-lists": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the mailing lists. */
+        get: operations["list_mailing_lists"];
+        put?: never;
+        /** Creates a mailing list without members. */
+        post: operations["create_mailing_list"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/mailing-lists/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a mailing list. */
+        get: operations["get_mailing_list"];
+        /** Updates a mailing list. Its name and addresses stay as they are. */
+        put: operations["update_mailing_list"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/mailing-lists/{id}/members": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the members of a mailing list, including those of nested groups. */
+        get: operations["list_mailing_list_members"];
+        put?: never;
+        /**
+         * Adds and removes members. Users, groups and contacts become members of the list's group, so that
+         *     the list follows the directory. Only applicants are notified.
+         */
+        post: operations["change_mailing_list_members"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/mailing-lists/{id}/members/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns all members as a CSV table in which no cell is a formula. */
+        get: operations["export_mailing_list_members"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/mailing-lists/{id}/posts": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the posts that await moderation, oldest first. */
+        get: operations["list_held_posts"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/mailing-lists/{id}/posts/{post}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a held post as plain text. The access is recorded in the audit log. */
+        get: operations["preview_held_post"];
+        put?: never;
+        /** Distributes or rejects a held post. */
+        post: operations["moderate_held_post"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2300,6 +2702,85 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/newsgroups": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists the newsgroups of all domains. The setting `nntp.enabled` determines whether they are
+         *     served.
+         */
+        get: operations["list_newsgroups"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/newsgroups/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Allows or forbids reading a newsgroup without signing in. */
+        put: operations["update_newsgroup"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/notice-languages": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the languages in which the server writes bounces and other notices. */
+        get: operations["list_notice_languages"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/notice-languages/{language}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns all texts by their keys, as readers of a language get them. The result is a valid
+         *     translation file.
+         */
+        get: operations["get_notice_texts"];
+        /**
+         * Replaces the uploaded texts of a language with those of a translation file, which is a JSON
+         *     object of keys and texts.
+         */
+        put: operations["put_notice_texts"];
+        post?: never;
+        /** Removes the uploaded texts of a language. Built-in texts remain. */
+        delete: operations["remove_notice_texts"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/oidc": {
         parameters: {
             query?: never;
@@ -2563,6 +3044,115 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/quarantine": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the mail in the quarantine. */
+        get: operations["list_quarantine"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/quarantine-link/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Returns the message that a digest link names, and changes nothing. The method is POST so that the
+         *     token does not appear in the logs of proxies.
+         */
+        post: operations["preview_by_link"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/quarantine-link/release": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Scans the message that a digest link names again and delivers it. */
+        post: operations["release_by_link"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/quarantine/digests": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Sends the digests now, to all mailboxes that have held mail which no digest has listed yet. */
+        post: operations["send_quarantine_digests"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/quarantine/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a held message as plain text. The access is recorded in the audit log. */
+        get: operations["preview_held_message"];
+        put?: never;
+        post?: never;
+        /** Permanently deletes a held message. Returns 409 `held` while a legal hold covers the mailbox. */
+        delete: operations["delete_held_message"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/quarantine/{id}/release": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Scans a held message again and delivers it. Returns 409 `infected` if the scanner finds a virus.
+         *     The request can safely be repeated.
+         */
+        post: operations["release_held_message"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/queue": {
         parameters: {
             query?: never;
@@ -2591,6 +3181,26 @@ export interface paths {
         put?: never;
         /** Retries or deletes up to 100 queued messages. Deleted messages are lost, and no bounce is sent. */
         post: operations["change_queue_entries"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/queue/flush": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Sends all queued mail now, including mail that waits for a schedule or for ETRN. The request
+         *     fails while the queue is on hold.
+         */
+        post: operations["flush_queue"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2632,6 +3242,24 @@ export interface paths {
         options?: never;
         head?: never;
         patch?: never;
+        trace?: never;
+    };
+    "/queue/sending": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the hold and the sending window of the queue. */
+        get: operations["get_queue_sending"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        /** Holds or releases outbound mail on all nodes, or sets the sending window. */
+        patch: operations["change_queue_sending"];
         trace?: never;
     };
     "/queue/{id}": {
@@ -3918,6 +4546,58 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/session/quarantine": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the mail that is held for the caller and for the caller's shared mailboxes. */
+        get: operations["list_own_quarantine"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/quarantine/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns one of the caller's held messages as plain text. */
+        get: operations["preview_own_held_message"];
+        put?: never;
+        post?: never;
+        /** Permanently deletes one of the caller's held messages. */
+        delete: operations["delete_own_held_message"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/quarantine/{id}/release": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Scans one of the caller's held messages again and delivers it. */
+        post: operations["release_own_held_message"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/session/recoverable-items": {
         parameters: {
             query?: never;
@@ -4443,6 +5123,27 @@ export interface paths {
         options?: never;
         head?: never;
         patch?: never;
+        trace?: never;
+    };
+    "/spam-filter": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the rule scores, the DNS block lists and the training state of each domain. */
+        get: operations["get_spam_filter"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        /**
+         * Changes rule scores, and adds or changes DNS block lists. To remove a list, edit the setting
+         *     `filter.dnsbl` or `filter.uribl`.
+         */
+        patch: operations["patch_spam_filter"];
         trace?: never;
     };
     "/start": {
@@ -6150,6 +6851,20 @@ export interface components {
             /** @description The time ranges, sorted by name. */
             items: components["schemas"]["TimesView"][];
         };
+        /** @description A requirement of ClamAV that a node does not meet. */
+        AntivirusRequirement: {
+            /** @description What the node lacks. */
+            message: string;
+            /** @description What the administrator must do. */
+            remedy: string;
+        };
+        /** @description The virus scanners of all nodes. */
+        AntivirusStatus: {
+            /** @description The nodes that responded, beginning with this one. */
+            nodes: components["schemas"]["NodeAntivirus"][];
+            /** @description The host names of the nodes that did not respond. */
+            silent: string[];
+        };
         /** @description An app password to create. */
         AppPasswordInput: {
             /** @description A name, such as that of the device. */
@@ -6934,6 +7649,12 @@ export interface components {
             /** @description Whether the caller's clients show the resource's calendar. */
             subscribed: boolean;
         };
+        /**
+         * @description The state of the built-in scanner. With `no_signatures` and `unsupported`, mail is delivered
+         *     without its scan. With `starting` and `failed`, mail is deferred.
+         * @enum {string}
+         */
+        BuiltinScannerState: "off" | "unsupported" | "no_signatures" | "starting" | "running" | "failed";
         /** @description The result of an import. */
         CalendarImport: {
             /** @description The number of existing entries that were replaced by a newer version. */
@@ -7532,6 +8253,264 @@ export interface components {
             /** @description The display name. */
             name: string;
         };
+        /** @description A mailbox at a provider from which to collect mail. */
+        CollectionAccountInput: {
+            /** @description The password. It can be omitted while the server, the user and the TLS settings are unchanged. */
+            password?: string | null;
+            /** @description The settings. */
+            settings: components["schemas"]["CollectionSettings"];
+        };
+        /** @description A mailbox at a provider, and the result of its last run. */
+        CollectionAccountView: {
+            /**
+             * Format: uuid
+             * @description The ID of the account.
+             */
+            id: string;
+            last_result?: components["schemas"]["CollectionResult"] | null;
+            /** @description The settings. */
+            settings: components["schemas"]["CollectionSettings"];
+        };
+        /** @description A header field that may name the envelope recipient. */
+        CollectionEnvelopeSample: {
+            /** @description The first address in the field. */
+            address: string;
+            /** @description The name of the field. */
+            field: string;
+            /**
+             * Format: int32
+             * @description The position among the fields of that name, starting at 1.
+             */
+            position: number;
+        };
+        /**
+         * @description The protocol by which mail is collected.
+         * @enum {string}
+         */
+        CollectionProtocol: "pop3" | "imap";
+        /** @description The result of the last run of a collection account. */
+        CollectionResult: {
+            /**
+             * Format: int64
+             * @description The number of messages that were accepted, including those held in the quarantine.
+             */
+            collected: number;
+            /**
+             * Format: int64
+             * @description The number of messages that were deleted on the server.
+             */
+            deleted: number;
+            /** @description The reason why the run failed or missed a folder; empty if it succeeded. */
+            error: string;
+            /** @description The host name of the node that ran it. */
+            node: string;
+            /**
+             * Format: int64
+             * @description The number of messages that a limit or an error left for a later run.
+             */
+            remaining: number;
+            /**
+             * Format: int64
+             * @description The number of messages that cannot be collected and remain on the server.
+             */
+            skipped: number;
+            /** @description The first of the skipped messages. */
+            skipped_messages: components["schemas"]["CollectionSkippedMessage"][];
+            /**
+             * Format: int64
+             * @description The start of the run, in milliseconds since the Unix epoch.
+             */
+            started: number;
+        };
+        /** @description A rule that maps a recipient at the provider to another address. */
+        CollectionRule: {
+            /** @description A whole address, or `*@domain` for all addresses of a domain. */
+            address: string;
+            /** @description A local or external address, or `*@domain` for the same local part in a local domain. */
+            deliver_to: string;
+        };
+        /** @description The outcome of a request to collect mail now. */
+        CollectionRun: {
+            result?: components["schemas"]["CollectionResult"] | null;
+        };
+        /** @description The server, recipients, limits and schedule of a mailbox at a provider. */
+        CollectionSettings: {
+            /**
+             * @description Whether POP3 authenticates with APOP instead of USER and PASS.
+             * @default false
+             */
+            apop: boolean;
+            /**
+             * @description The local time of one daily run as `HH:MM`, which replaces the interval; empty for none.
+             * @default
+             */
+            at: string;
+            /**
+             * @description The address that receives all mail or, with `sorting`, the mail that has no other recipient.
+             * @default
+             */
+            deliver_to: string;
+            /**
+             * @description A description for administrators.
+             * @default
+             */
+            description: string;
+            /**
+             * @description Whether scheduled collection is disabled.
+             * @default false
+             */
+            disabled: boolean;
+            /**
+             * @description Whether copies of one message that have the same recipients are delivered only once.
+             * @default false
+             */
+            drop_duplicates: boolean;
+            /**
+             * @description The name of the schedule during which mail is collected; empty for always.
+             * @default
+             */
+            during: string;
+            /**
+             * Format: int32
+             * @description The interval in minutes.
+             * @default 5
+             */
+            every: number;
+            /**
+             * @description The SHA-256 fingerprint of the only trusted certificate; empty to trust the system's CAs.
+             * @default
+             */
+            fingerprint: string;
+            /**
+             * @description The IMAP folders to collect, with `/` between levels; empty for INBOX.
+             * @default []
+             */
+            folders: string[];
+            /**
+             * @description The host name or IP address of the provider's server.
+             * @default
+             */
+            host: string;
+            /**
+             * @description Whether collected messages remain on the server.
+             * @default false
+             */
+            leave_on_server: boolean;
+            /**
+             * Format: int32
+             * @description The maximum number of megabytes to download in one run; 0 for no limit.
+             * @default 0
+             */
+            max_megabytes: number;
+            /**
+             * Format: int32
+             * @description The maximum number of messages to download in one run; 0 for no limit.
+             * @default 0
+             */
+            max_messages: number;
+            /**
+             * Format: int32
+             * @description The port; 0 selects the standard port of the protocol and the TLS mode.
+             * @default 0
+             */
+            port: number;
+            /**
+             * @description The protocol.
+             * @default pop3
+             */
+            protocol: components["schemas"]["CollectionProtocol"];
+            /**
+             * Format: int32
+             * @description The days after which a collected message that was left on the server is deleted; 0 for never.
+             * @default 0
+             */
+            remove_after_days: number;
+            /**
+             * Format: int32
+             * @description The position of the sending server among the public addresses in the Received fields,
+             *     counted from the top; 0 skips SPF, DKIM, DMARC and the DNS block lists.
+             * @default 1
+             */
+            sender_hop: number;
+            /** @default null */
+            sorting: components["schemas"]["CollectionSorting"] | null;
+            /**
+             * @description The TLS mode.
+             * @default tls
+             */
+            tls: components["schemas"]["CollectionTlsMode"];
+            /**
+             * @description The user name at the provider.
+             * @default
+             */
+            user: string;
+        };
+        /** @description A message that cannot be collected. */
+        CollectionSkippedMessage: {
+            /** @description The message's folder and unique id on the server. */
+            message: string;
+            /** @description The reason. */
+            reason: string;
+        };
+        /** @description How the recipients of a message in a catch-all mailbox are determined. */
+        CollectionSorting: {
+            /**
+             * @description The header field in which the provider records the envelope recipient. For `Received`, the
+             *     `for` clause is used.
+             * @default Delivered-To
+             */
+            field: string;
+            /**
+             * Format: int32
+             * @description Which field of that name is used, counted from the top and starting at 1.
+             * @default 1
+             */
+            position: number;
+            /**
+             * @description A prefix that the provider adds to the address, and that is removed.
+             * @default
+             */
+            prefix: string;
+            /**
+             * @description The rules, of which the first match applies. An address in a local domain needs no rule.
+             * @default []
+             */
+            rules: components["schemas"]["CollectionRule"][];
+            /**
+             * @description Whether Resent-To and Resent-Cc, or else To and Cc, are used if the field names no recipient.
+             * @default false
+             */
+            use_to_and_cc: boolean;
+        };
+        /** @description The result of a connection test. */
+        CollectionTest: {
+            /** @description The fields of the newest message that may name its envelope recipient. */
+            envelope_fields: components["schemas"]["CollectionEnvelopeSample"][];
+            /** @description The reason why the test failed; empty if it succeeded. */
+            error: string;
+            /** @description The IMAP folders that the server offers. */
+            folders: string[];
+            /**
+             * Format: int64
+             * @description The number of messages in the collected folders.
+             */
+            messages: number;
+        };
+        /** @description An account to test, which need not be saved. */
+        CollectionTestInput: {
+            /** @description The account. */
+            account: components["schemas"]["CollectionAccountInput"];
+            /**
+             * Format: uuid
+             * @description The saved account whose password is used if `account` has none.
+             */
+            id?: string | null;
+        };
+        /**
+         * @description Implicit TLS, mandatory STARTTLS (STLS in POP3), or no encryption.
+         * @enum {string}
+         */
+        CollectionTlsMode: "tls" | "starttls" | "none";
         /** @description Commands for a domain administrator, for use when this cluster may not create its own account. */
         CommandsView: {
             /** @description The commands, one per line. */
@@ -7545,7 +8524,8 @@ export interface components {
              * @description The field to test: `from`, `to` (including Cc), `subject`, any other header field, `body` or
              *     `size`. Administrator rules can also test `sender` and `recipient` (from the envelope),
              *     `client` (IP addresses, networks and network groups), `attachment` (`program`, `macros`,
-             *     `encrypted`, `unchecked` or `page`) and `group` (the address of a local group or user).
+             *     `encrypted`, `unchecked` or `page`), `attachment-name` (a file name), `attachment-type` (a
+             *     MIME type) and `group` (the address of a local group or user).
              * @default
              */
             field: string;
@@ -7595,7 +8575,7 @@ export interface components {
             kind: components["schemas"]["ConnectionKind"];
             /** @description The host name of the node. It is absent for a web session that is valid on all nodes. */
             node?: string | null;
-            /** @description `SMTP`, `IMAP`, `POP3`, `ManageSieve` or `LDAP`, or `HTTPS` for a web session. */
+            /** @description `SMTP`, `IMAP`, `POP3`, `ManageSieve`, `NNTP` or `LDAP`, or `HTTPS` for a web session. */
             protocol: string;
             /**
              * Format: int64
@@ -7715,7 +8695,7 @@ export interface components {
          * @description The action of a mail rule.
          * @enum {string}
          */
-        Decision: "take" | "junk" | "refuse" | "rate";
+        Decision: "take" | "junk" | "refuse" | "rate" | "hold" | "remove";
         /** @description The demo users to create. */
         DemoInput: {
             /**
@@ -7832,6 +8812,15 @@ export interface components {
             /** @description The progress. */
             state: components["schemas"]["DeviceWipeState"];
         };
+        /** @description The result of sending the digests. */
+        DigestResult: {
+            /** @description The number of mailboxes whose digest could not be delivered. The log has the reasons. */
+            failed: number;
+            /** @description Whether mailboxes may have been skipped because a store did not respond. */
+            incomplete: boolean;
+            /** @description The number of digests that were delivered. */
+            sent: number;
+        };
         /** @description The result of probing a directory without signing in. */
         DirectoryLook: {
             certificate?: components["schemas"]["ShownCertificate"] | null;
@@ -7882,6 +8871,46 @@ export interface components {
             /** @description The number of users in the tables. */
             users: number;
         };
+        /** @description A domain's disclaimer. The templates can contain placeholders such as `{name}` and `{phone}`. */
+        DisclaimerForm: {
+            /**
+             * @description Whether the disclaimer is added to messages.
+             * @default false
+             */
+            enabled: boolean;
+            /**
+             * @description Whether only recipients outside the local domains get the disclaimer.
+             * @default false
+             */
+            external_only: boolean;
+            /**
+             * @description The HTML template. If it is empty, the HTML is derived from the plain text template.
+             * @default
+             */
+            html: string;
+            /**
+             * @description The plain text template. If it is empty, the text is derived from the HTML template.
+             * @default
+             */
+            text: string;
+        };
+        /** @description A disclaimer as recipients get it. */
+        DisclaimerPreview: {
+            /** @description The markup that is added to HTML parts. It is not sanitised. */
+            html: string;
+            /** @description The text that is added to plain text parts. */
+            text: string;
+        };
+        /** @description A disclaimer to preview. It need not have been saved. */
+        DisclaimerPreviewInput: {
+            /** @description The disclaimer. */
+            disclaimer: components["schemas"]["DisclaimerForm"];
+            /**
+             * @description The address of the sender whose directory fields are filled in. Sample values are used if it
+             *     is omitted.
+             */
+            sender?: string | null;
+        };
         /** @description The result of a disconnect. */
         DisconnectOutcome: {
             /** @description Whether the connection has closed. If not, it closes after its current command. */
@@ -7926,6 +8955,31 @@ export interface components {
             /** @description The records, each with its current value in DNS. */
             items: components["schemas"]["DnsRecordView"][];
         };
+        /** @description A DNS block list. */
+        DnsblEntry: {
+            enabled: boolean;
+            kind: components["schemas"]["DnsblKind"];
+            /**
+             * Format: int32
+             * @description The score of a listing in tenths of a point. Without it, the rules `listed`, `listed-twice`
+             *     and `link-listed` apply.
+             */
+            score?: number | null;
+            /** @description The DNS zone, including the access key if the list requires one. */
+            zone: string;
+        };
+        /**
+         * @description The kind of entry that a DNSBL contains.
+         * @enum {string}
+         */
+        DnsblKind: "addresses" | "domains";
+        /** @description A public DNS block list. */
+        DnsblSuggestion: {
+            kind: components["schemas"]["DnsblKind"];
+            /** @description The operator's website, which has the terms of use. */
+            website: string;
+            zone: string;
+        };
         /** @description The Raft group that replicates the directory. */
         DomainGroupView: {
             /**
@@ -7952,6 +9006,17 @@ export interface components {
             aliases?: string[];
             /** @description Description for administrators. */
             description?: string;
+            /**
+             * Format: int64
+             * @description The size limit in bytes for messages from users who have no limit of their own. 0 removes
+             *     the limit. If this is omitted, the limit is kept.
+             */
+            max_message_bytes?: number | null;
+            /**
+             * Format: int32
+             * @description The maximum number of users. 0 removes the limit. If this is omitted, the limit is kept.
+             */
+            max_users?: number | null;
             /** @description The domain name. Changing it renames the domain and keeps the old name as an alias. */
             name: string;
             /** @description Whether the domain becomes the primary domain. */
@@ -7970,10 +9035,22 @@ export interface components {
              * @description The domain ID.
              */
             id: string;
+            /**
+             * Format: int64
+             * @description The size limit in bytes for messages from users who have no limit of their own.
+             */
+            max_message_bytes?: number | null;
+            /**
+             * Format: int32
+             * @description The maximum number of users, if it is limited.
+             */
+            max_users?: number | null;
             /** @description The domain name. */
             name: string;
             /** @description Whether names without a domain belong to this domain. Exactly one domain is primary. */
             primary: boolean;
+            /** @description The number of users, including disabled users and shared mailboxes. */
+            users?: number;
         };
         /** @description An entry on which to preview a mapping. */
         EntryInput: {
@@ -7981,6 +9058,12 @@ export interface components {
             entry: string;
             mapping?: components["schemas"]["MappingInput"] | null;
         };
+        /**
+         * @description The state of the external scanners, as of the last message. `unused` means that no message has
+         *     been sent to them yet.
+         * @enum {string}
+         */
+        ExternalScannerState: "off" | "unused" | "running" | "failed";
         /** @description A test that moves the floating addresses to another node. */
         FailoverTest: {
             /**
@@ -8114,6 +9197,31 @@ export interface components {
             /** @description The name of the site. */
             site: string;
         };
+        /** @description The numbers of stored messages that were read for training. */
+        FolderTrainingResult: {
+            /** Format: int32 */
+            ham: number;
+            /** @description The offset of the next portion, or `null` if the training is complete. */
+            next_offset?: number | null;
+            /** Format: int32 */
+            spam: number;
+            /** @description The number of messages in all portions. */
+            total: number;
+        };
+        /** @description The forwarding options of a split domain. */
+        ForwardingForm: {
+            /** @description Whether unknown recipients in an alias of the domain are rejected instead of being forwarded. */
+            exclude_aliases?: boolean;
+            /** @description When mail is forwarded. */
+            mode: components["schemas"]["ForwardingModeName"];
+            /** @description The name of the schedule. It applies only to the mode `schedule`. */
+            schedule?: string;
+        };
+        /**
+         * @description When mail is forwarded to the other server of a split domain.
+         * @enum {string}
+         */
+        ForwardingModeName: "immediate" | "schedule" | "etrn";
         /** @description A person whose files were found at a migration source. */
         FoundOwner: {
             /** @description The name at the source. */
@@ -8139,6 +9247,14 @@ export interface components {
         GroupDetail: components["schemas"]["GroupView"] & {
             /** @description The direct members that are visible to the caller. */
             members: components["schemas"]["Member"][];
+        };
+        /** @description The public folder that receives the mail of a group, or archives the posts of a mailing list. */
+        GroupFolderForm: {
+            /**
+             * @description The name of a public mail folder of the group's domain, such as `Lists/News`. It is empty
+             *     if the group has no folder.
+             */
+            folder: string;
         };
         /** @description A group to create or update. */
         GroupInput: components["schemas"]["AccountInput"] & {
@@ -8180,6 +9296,58 @@ export interface components {
              */
             senders_decided_here: boolean;
         };
+        /** @description Held messages, newest first. */
+        HeldMessageList: {
+            /** @description Whether messages may be missing because a store did not respond. */
+            incomplete: boolean;
+            /** @description The newest matching messages. */
+            items: components["schemas"]["HeldMessageView"][];
+            /** @description The number of matching messages. */
+            total: number;
+        };
+        /** @description A held message as plain text. */
+        HeldMessagePreview: {
+            /** @description The file names of the attachments. */
+            attachments: string[];
+            /** @description The held copy. */
+            message: components["schemas"]["HeldMessageView"];
+            /** @description The beginning of the text. HTML is converted to text. */
+            text: string;
+        };
+        /** @description The copy of a held message for one recipient. */
+        HeldMessageView: {
+            /** @description The spam score, or the name of the domain, rule, attachment or virus. */
+            detail: string;
+            /**
+             * Format: int64
+             * @description When the message is deleted.
+             */
+            expires: number;
+            /** @description The ID of the copy. */
+            id: string;
+            /** @description The check that caused the message to be held. */
+            reason: components["schemas"]["HoldReasonKind"];
+            /**
+             * Format: int64
+             * @description When the message was received.
+             */
+            received: number;
+            /** @description The address to which the message is delivered when it is released. */
+            recipient: string;
+            /** @description Whether the recipient may preview, release and delete the message. */
+            self_service: boolean;
+            /** @description The name and address in the From field, which the sender may have forged. */
+            sender: string;
+            /**
+             * Format: int32
+             * @description The size in bytes.
+             */
+            size: number;
+            /** @description The subject. */
+            subject: string;
+            /** @description The ID of the message in message tracking. */
+            tracking_id: string;
+        };
         /** @description A hold to be placed. */
         HoldInput: {
             /**
@@ -8200,6 +9368,11 @@ export interface components {
              */
             since?: number | null;
         };
+        /**
+         * @description The check that caused a message to be held.
+         * @enum {string}
+         */
+        HoldReasonKind: "spam" | "dmarc" | "spf" | "rule" | "attachment" | "virus" | "moderation";
         /** @description A hold, which protects mail from being erased. */
         HoldView: {
             /** @description The address whose mail is held; null for all mail. */
@@ -8235,7 +9408,48 @@ export interface components {
          * @description How a value is compared. Comparisons ignore case.
          * @enum {string}
          */
-        How: "contains" | "lacks" | "is" | "matches" | "exists" | "missing" | "over";
+        How: "contains" | "lacks" | "is" | "matches" | "exists" | "missing" | "over" | "regex";
+        /** @description The HTTP proxy to use. */
+        HttpProxyInput: {
+            /**
+             * @description The comma-separated networks that are reached directly. If this is omitted, the stored list
+             *     is kept, which initially has the loopback and private networks.
+             * @default null
+             */
+            bypass_networks: string | null;
+            /**
+             * @description The host name or IP address. An empty value removes the proxy.
+             * @default
+             */
+            host: string;
+            /**
+             * @description The password. If it is omitted, the stored password is kept for the same host, port and user.
+             * @default null
+             */
+            password: string | null;
+            /**
+             * Format: int32
+             * @description The port. The default is 3128.
+             * @default null
+             */
+            port: number | null;
+            /**
+             * @description The user name for Basic authentication; empty for none.
+             * @default
+             */
+            user: string;
+        };
+        /** @description The HTTP proxy. Its password is never returned. */
+        HttpProxyView: {
+            /** @description The comma-separated networks that are reached directly. */
+            bypass_networks: string;
+            /** @description The host name or IP address; empty if no proxy is used. */
+            host: string;
+            /** Format: int32 */
+            port: number;
+            /** @description The user name; empty if the proxy needs no authentication. */
+            user: string;
+        };
         /** @description A table of users. */
         ImportInput: {
             /**
@@ -8642,6 +9856,73 @@ export interface components {
             /** @description The forwarding address; empty if mail is not forwarded. */
             to: string;
         };
+        /** @description A link from a message of a mailing list. */
+        ListLinkInput: {
+            /** @description Whether the request is carried out or rejected. A preview ignores this field. */
+            accept?: boolean;
+            /** @description The text after `#` in the link. */
+            token: string;
+        };
+        /**
+         * @description What a link does.
+         * @enum {string}
+         */
+        ListLinkKind: "subscribe" | "unsubscribe" | "admit" | "moderate";
+        /** @description The request that a link stands for. */
+        ListLinkView: {
+            /** @description The address of the member. It is empty for a post. */
+            address: string;
+            kind: components["schemas"]["ListLinkKind"];
+            /** @description The address of the mailing list. */
+            list: string;
+            post?: components["schemas"]["HeldMessagePreview"] | null;
+        };
+        /**
+         * @description A change of the members. Adding also resumes a suspended member and approves a pending one, and
+         *     removing also rejects a pending one. If one address is invalid, nothing is changed.
+         */
+        ListMemberChange: {
+            /**
+             * @description The addresses to add.
+             * @default []
+             */
+            add: string[];
+            /**
+             * @description A CSV table of members to add, with the columns address, name and status. Only the address
+             *     is required. Addresses that the list already knows keep their status.
+             * @default
+             */
+            csv: string;
+            /**
+             * @description The addresses to remove.
+             * @default []
+             */
+            remove: string[];
+        };
+        /** @description The members of a mailing list, sorted by address. */
+        ListMemberPage: {
+            items: components["schemas"]["ListMemberView"][];
+            /** @description The number of matching members. */
+            total: number;
+        };
+        /** @description The members of a mailing list as a CSV table. */
+        ListMemberTable: {
+            csv: string;
+        };
+        /** @description An address on a mailing list. */
+        ListMemberView: {
+            address: string;
+            /** @description The full name, which may be empty. */
+            name: string;
+            status: components["schemas"]["MemberStatus"];
+        };
+        /** @description A request to subscribe or unsubscribe an address. */
+        ListSubscriptionInput: {
+            address: string;
+            /** @description The address of the mailing list. */
+            list: string;
+            subscribe: boolean;
+        };
         /** @description The user or IP address to unlock. */
         Locked: {
             /** @description A user name or an IP address. */
@@ -8809,11 +10090,23 @@ export interface components {
              */
             sent: boolean;
         };
+        /** @description When the administrator's mail rules last matched a message. */
+        MailRuleUse: {
+            /**
+             * @description The time of the last match in milliseconds since the Unix epoch, by rule name. A rule that
+             *     has never matched is absent.
+             */
+            last_used: {
+                [key: string]: number;
+            };
+            /** @description The nodes that did not respond, whose matches are missing. */
+            unresponsive: string[];
+        };
         /** @description The administrator's rules for inbound external mail. */
         MailRules: {
             /**
              * @description The rules, in order. Evaluation stops at the first rule that accepts a message, files it as
-             *     junk or rejects it.
+             *     junk, holds it or rejects it.
              */
             rules: components["schemas"]["MailRule"][];
         };
@@ -8822,6 +10115,88 @@ export interface components {
          * @enum {string}
          */
         MailboxPurpose: "person" | "shared" | "public";
+        /** @description A new or changed mailing list. The name is the local part of its address and cannot be changed. */
+        MailingListInput: components["schemas"]["AccountInput"] & {
+            options?: components["schemas"]["MailingListOptions"];
+        };
+        /** @description The options of a mailing list. */
+        MailingListOptions: {
+            /** @default true */
+            allow_empty_subject: boolean;
+            /**
+             * @description The text that is added to each post.
+             * @default
+             */
+            footer: string;
+            /**
+             * @description Whether the list address replaces the author's address.
+             * @default false
+             */
+            hide_sender: boolean;
+            /**
+             * @description The language tag for automatic messages. The default is the language of the domain.
+             * @default
+             */
+            language: string;
+            /** @default allowed */
+            member_posts: components["schemas"]["PostingRule"];
+            /** @default allowed */
+            moderator_posts: components["schemas"]["PostingRule"] | null;
+            /**
+             * @description The addresses of the moderators. If there are none, postmaster receives their mail.
+             * @default []
+             */
+            moderators: string[];
+            /** @default denied */
+            non_member_posts: components["schemas"]["PostingRule"];
+            /**
+             * @description Whether moderators are told about bounces. They are always told about suspensions.
+             * @default false
+             */
+            notify_bounces: boolean;
+            /**
+             * @description Whether moderators are told when members subscribe or unsubscribe themselves.
+             * @default false
+             */
+            notify_membership: boolean;
+            /**
+             * @description Whether authors and applicants are told that a moderator must approve their request.
+             * @default true
+             */
+            notify_pending: boolean;
+            /**
+             * @description The address for the Reply-To mode `address`.
+             * @default
+             */
+            reply_address: string;
+            /** @default sender */
+            reply_to: components["schemas"]["ReplyToMode"];
+            /**
+             * @description The text that is put before the subject in square brackets.
+             * @default
+             */
+            subject_prefix: string;
+            /** @default closed */
+            subscription: components["schemas"]["SubscriptionPolicy"];
+            /**
+             * @description The text for members who have subscribed themselves.
+             * @default
+             */
+            welcome_text: string;
+        };
+        /** @description The mailing lists that the caller can see, sorted by address. */
+        MailingListPage: {
+            items: components["schemas"]["MailingListView"][];
+            total: number;
+        };
+        /** @description A mailing list. It is a group, so `DELETE /groups/{id}` removes it. */
+        MailingListView: components["schemas"]["AccountView"] & {
+            /** @description The number of addresses that receive posts. */
+            member_count: number;
+            options: components["schemas"]["MailingListOptions"];
+            /** @description The page on which people subscribe and unsubscribe. */
+            subscription_url: string;
+        };
         /** @description The managers of a resource. */
         ManagersInput: {
             /**
@@ -8912,6 +10287,11 @@ export interface components {
             /** @description The accounts to remove. */
             remove?: string[];
         };
+        /**
+         * @description The state of an address on a mailing list. Only subscribed addresses receive posts.
+         * @enum {string}
+         */
+        MemberStatus: "subscribed" | "pending" | "suspended" | "unsubscribed";
         /** @description An unfinished Raft membership change (joint consensus). Until it finishes, the group needs a majority of both sets of voters. */
         MembershipChange: {
             /** @description The voters after the change. */
@@ -9049,7 +10429,8 @@ export interface components {
             /**
              * @description The event type. On receipt it is `accepted`, `refused` or `postponed`. A mailbox's rules
              *     produce `sorted` or `discarded`. Delivery produces `delivered`, `sent`, `deferred` or
-             *     `failed`. An administrator's spam correction is `corrected`.
+             *     `failed`. An administrator's spam correction is `corrected`. The events of the quarantine
+             *     are `held` and `released`.
              * @default
              */
             what: string;
@@ -9491,6 +10872,10 @@ export interface components {
          * @enum {string}
          */
         ModeName: "all" | "chosen";
+        /** @description A moderator's decision. */
+        ModerationInput: {
+            approve: boolean;
+        };
         /**
          * @description The state of a mailbox move.
          * @enum {string}
@@ -9726,6 +11111,88 @@ export interface components {
             /** @description The URI to scan as a QR code. */
             uri: string;
         };
+        /** @description The options of a newsgroup. */
+        NewsgroupInput: {
+            /** @description Whether clients may read the group without signing in. */
+            anonymous: boolean;
+        };
+        /** @description The newsgroups, and whether they are served. */
+        NewsgroupList: {
+            /** @description The value of the setting `nntp.enabled`. */
+            enabled: boolean;
+            /** @description One newsgroup for each public mail folder, sorted by name. */
+            items: components["schemas"]["NewsgroupView"][];
+        };
+        /** @description A public mail folder and its newsgroup. */
+        NewsgroupView: {
+            /** @description Whether clients may read the group without signing in. */
+            anonymous: boolean;
+            /**
+             * Format: int32
+             * @description The number of articles.
+             */
+            articles: number;
+            /** @description The path of the folder within the public folders of its domain. */
+            folder: string;
+            /** @description The name of the newsgroup. It is fixed from its first use. */
+            name: string;
+        };
+        /**
+         * @description The virus scanners of one node. Times are in milliseconds since the Unix epoch, and counts begin
+         *     when the node starts.
+         */
+        NodeAntivirus: {
+            /**
+             * Format: int64
+             * @description The number of attachments whose type was checked, including the files in archives.
+             */
+            attachments_checked: number;
+            /** @description The state of the built-in ClamAV. */
+            builtin: components["schemas"]["BuiltinScannerState"];
+            /**
+             * Format: int64
+             * @description When the node last checked for new signatures.
+             */
+            checked_at?: number | null;
+            /** @description The version of ClamAV; null unless clamd is running. */
+            engine_version?: string | null;
+            /** @description Why clamd has failed; null once it responds again. */
+            error?: string | null;
+            /** @description The state of the scanners in `filter.scanners`. */
+            external: components["schemas"]["ExternalScannerState"];
+            /**
+             * Format: int64
+             * @description How often clamd has exited or stopped responding.
+             */
+            failures: number;
+            /**
+             * Format: int64
+             * @description The number of messages that a virus scanner has scanned.
+             */
+            messages_scanned: number;
+            /** @description The host name of the node. */
+            node: string;
+            /**
+             * Format: int32
+             * @description The version of the official signatures that clamd has loaded; null if there are none.
+             */
+            signature_version?: number | null;
+            /**
+             * Format: int64
+             * @description When the loaded official signatures were built, or else when the newest were downloaded.
+             */
+            signatures_at?: number | null;
+            unmet_requirement?: components["schemas"]["AntivirusRequirement"] | null;
+            /** @description Why the last signature update failed; null if it succeeded. */
+            update_error?: string | null;
+            /** @description Whether a signature update is running. */
+            updating: boolean;
+            /**
+             * Format: int64
+             * @description The number of messages in which a virus scanner has found a virus.
+             */
+            viruses_found: number;
+        };
         /** @description The debug topics that are enabled on one node. */
         NodeDebugLogging: {
             /** @description The host name of the node. */
@@ -9781,6 +11248,17 @@ export interface components {
         NotesView: {
             /** @description One sentence or name each. */
             notes: string[];
+        };
+        /** @description A language in which the server writes bounces and other notices. */
+        NoticeLanguageView: {
+            /** @description Whether the server has built-in texts in this language. */
+            built_in: boolean;
+            /** @description The language tag in lower case, such as `fr` or `pt-br`. */
+            language: string;
+            /** @description The keys of the texts that fall back to another language. */
+            missing: string[];
+            /** @description The number of uploaded texts. They take precedence over built-in texts. */
+            uploaded: number;
         };
         /** @description An update that was uploaded or fetched. */
         OfferedUpdate: {
@@ -10180,6 +11658,8 @@ export interface components {
         };
         /** @description A server to poll with ETRN. */
         PickupInput: {
+            /** @description The local time of one daily poll as `HH:MM`, which replaces the interval; empty for none. */
+            at?: string;
             /** @description A description for administrators. */
             description?: string;
             /** @description Whether polling is disabled. */
@@ -10198,6 +11678,8 @@ export interface components {
         };
         /** @description A server that is polled with ETRN, and its schedule. */
         PickupView: {
+            /** @description The local time of one daily poll as `HH:MM`, which replaces the interval; empty for none. */
+            at?: string;
             /** @description A description for administrators. */
             description: string;
             /** @description Whether polling is disabled. */
@@ -10336,6 +11818,11 @@ export interface components {
             /** @description The reason for the action. */
             reason: string;
         };
+        /**
+         * @description What happens to a post.
+         * @enum {string}
+         */
+        PostingRule: "allowed" | "moderated" | "denied";
         /** @description The certificate that one node presents. */
         PresentedCertificate: {
             /**
@@ -10458,6 +11945,11 @@ export interface components {
             /** @description Whether only free/busy information is published. */
             busy_only: boolean;
         };
+        /** @description A link from a digest. */
+        QuarantineLinkInput: {
+            /** @description The text after `#` in the link. */
+            token: string;
+        };
         /**
          * @description An action on queued messages.
          * @enum {string}
@@ -10552,6 +12044,8 @@ export interface components {
             attempts: number;
             /** @description The last response from the next hop. */
             last_error?: string | null;
+            /** @description Why no delivery is attempted: the hold, a schedule or a pending ETRN. It is null otherwise. */
+            waiting?: string | null;
         };
         /** @description One Raft group. */
         RaftGroup: {
@@ -10701,6 +12195,14 @@ export interface components {
             /** @description The user name for SMTP authentication; empty for no authentication. */
             user: string;
         };
+        /** @description The options of a release by an administrator. */
+        ReleaseInput: {
+            /**
+             * @description Releases the message without a new virus scan, for a false positive of the scanner. This
+             *     requires full administrative rights.
+             */
+            skip_virus_scan?: boolean;
+        };
         /** @description The effects of removing a user. */
         RemovalView: {
             /** @description The addresses that become aliases of the recipient because of `keep_addresses`. */
@@ -10719,6 +12221,11 @@ export interface components {
             stays: boolean;
             successor?: components["schemas"]["SuccessorView"] | null;
         };
+        /**
+         * @description Where replies to a post go.
+         * @enum {string}
+         */
+        ReplyToMode: "sender" | "list" | "sender_and_list" | "address";
         /** @description Where mail for an address goes, and why. */
         ResolutionView: {
             /** @description Whether mail for the address would be accepted. */
@@ -11270,6 +12777,22 @@ export interface components {
          * @enum {string}
          */
         Senders: "anyone" | "inside" | "members" | "some" | "directory";
+        /** @description A change of the hold or the sending window. An absent field keeps its value. */
+        SendingPatch: {
+            /** @description Whether all mail for other servers is on hold. */
+            held?: boolean | null;
+            /** @description The schedule during which mail for external domains is sent; empty for always. */
+            schedule?: string | null;
+        };
+        /** @description The hold and the sending window of the queue. */
+        SendingView: {
+            /** @description Whether all mail for other servers is on hold. */
+            held: boolean;
+            /** @description Whether new mail for external domains is sent at the moment. */
+            is_sending: boolean;
+            /** @description The schedule during which mail for external domains is sent; empty for always. */
+            schedule: string;
+        };
         /** @description The services of one node. */
         ServiceList: {
             /** @description The host name of the node. */
@@ -11651,6 +13174,84 @@ export interface components {
             /** @description An LDAP filter that users must match; empty for all users. */
             user_filter: string;
         };
+        /** @description Changes to the spam filter. Whatever is not mentioned stays as it is. */
+        SpamFilterPatch: {
+            /**
+             * @description Lists to add or change. By adding a list, you accept its operator's terms of use.
+             * @default []
+             */
+            lists: components["schemas"]["DnsblEntry"][];
+            /** @default null */
+            lists_declined: boolean | null;
+            /**
+             * @description Scores in tenths of a point, by rule name. `null` restores the default.
+             * @default {}
+             */
+            rules: {
+                [key: string]: number | null;
+            };
+        };
+        /** @description The configuration and training state of the spam filter. */
+        SpamFilterView: {
+            /** @description The lists in the settings `filter.dnsbl` and `filter.uribl`. */
+            lists: components["schemas"]["DnsblEntry"][];
+            /** @description Whether an administrator has decided to use no list. */
+            lists_declined: boolean;
+            /**
+             * Format: int32
+             * @description The number of legitimate messages that a domain's classifier needs before it is used.
+             */
+            required_ham: number;
+            /**
+             * Format: int32
+             * @description The number of spam messages that a domain's classifier needs before it is used.
+             */
+            required_spam: number;
+            rules: components["schemas"]["SpamRuleView"][];
+            /** @description Public lists that are not configured. They are never queried until they are added. */
+            suggested_lists: components["schemas"]["DnsblSuggestion"][];
+            training: components["schemas"]["SpamTrainingState"][];
+        };
+        /** @description A built-in scoring rule. */
+        SpamRuleView: {
+            /** Format: int32 */
+            default_score: number;
+            description: string;
+            name: string;
+            /**
+             * Format: int32
+             * @description The score in tenths of a point. A rule with the score 0 is disabled.
+             */
+            score: number;
+        };
+        /** @description The state of a domain's Bayes classifier. */
+        SpamTrainingState: {
+            /** @description Whether the classifier has enough training to contribute to the spam score. */
+            active: boolean;
+            /** Format: uuid */
+            domain: string;
+            /**
+             * Format: int32
+             * @description The number of legitimate messages trained.
+             */
+            ham: number;
+            /**
+             * Format: int32
+             * @description The number of messages that users have marked as not spam or moved out of Junk.
+             */
+            marked_ham: number;
+            /**
+             * Format: int32
+             * @description The number of messages that users have marked as spam or moved to Junk.
+             */
+            marked_spam: number;
+            name: string;
+            /**
+             * Format: int32
+             * @description The number of spam messages trained.
+             */
+            spam: number;
+        };
         /** @description The initial data of the web UI. */
         Start: {
             /**
@@ -11756,6 +13357,11 @@ export interface components {
             /** @description Whether the caller's clients show the folder. */
             subscribed: boolean;
         };
+        /**
+         * @description Who can subscribe to a mailing list without an administrator.
+         * @enum {string}
+         */
+        SubscriptionPolicy: "open" | "moderated" | "closed";
         /** @description The transfer of a removed user's mailbox to another user. */
         SuccessorView: {
             /** @description The destination folder in the target's mailbox. */
@@ -13084,6 +14690,62 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    antivirus_status: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AntivirusStatus"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    update_virus_signatures: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AntivirusStatus"];
+                };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
@@ -14682,6 +16344,190 @@ export interface operations {
             };
         };
     };
+    list_collection_accounts: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CollectionAccountView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    create_collection_account: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CollectionAccountInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CollectionAccountView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    test_collection_account: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CollectionTestInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CollectionTest"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    update_collection_account: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["CollectionAccountInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CollectionAccountView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_collection_account: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    run_collection: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CollectionRun"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_connections: {
         parameters: {
             query?: {
@@ -15526,6 +17372,104 @@ export interface operations {
             };
         };
     };
+    get_disclaimer: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DisclaimerForm"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_disclaimer: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DisclaimerForm"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DisclaimerForm"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_disclaimer: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DisclaimerPreviewInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DisclaimerPreview"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_elsewhere: {
         parameters: {
             query?: never;
@@ -16105,6 +18049,42 @@ export interface operations {
             };
         };
     };
+    train_spam_filter: {
+        parameters: {
+            query?: {
+                /**
+                 * @description Reads 200 messages from this position. Begin with 0 and continue with `next_offset`. If this
+                 *     is omitted, the request reads all messages, which can exceed the HTTP timeout.
+                 */
+                offset?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FolderTrainingResult"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_split_domain_host: {
         parameters: {
             query?: never;
@@ -16156,6 +18136,70 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["RelayView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_split_domain_forwarding: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ForwardingForm"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_split_domain_forwarding: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ForwardingForm"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ForwardingForm"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -16677,6 +18721,130 @@ export interface operations {
             };
         };
     };
+    get_group_folder: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["GroupFolderForm"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_group_folder: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["GroupFolderForm"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["GroupFolderForm"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_http_proxy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HttpProxyView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_http_proxy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["HttpProxyInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HttpProxyView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_keeping: {
         parameters: {
             query?: never;
@@ -17091,6 +19259,98 @@ export interface operations {
             };
         };
     };
+    confirm_list_link: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ListLinkInput"];
+            };
+        };
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_list_link: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ListLinkInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ListLinkView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    request_list_subscription: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ListSubscriptionInput"];
+            };
+        };
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_logo: {
         parameters: {
             query?: never;
@@ -17325,6 +19585,34 @@ export interface operations {
             };
         };
     };
+    get_mail_rule_use: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MailRuleUse"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     export_mailbox: {
         parameters: {
             query?: {
@@ -17360,6 +19648,323 @@ export interface operations {
             };
         };
     };
+    list_mailing_lists: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MailingListPage"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    create_mailing_list: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MailingListInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MailingListView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_mailing_list: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MailingListView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    update_mailing_list: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MailingListInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MailingListView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_mailing_list_members: {
+        parameters: {
+            query?: {
+                /** @description Matches the address, the name or the status, ignoring case. */
+                search?: string;
+                /** @description The maximum number of members. The default is 200. */
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ListMemberPage"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    change_mailing_list_members: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ListMemberChange"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MailingListView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    export_mailing_list_members: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ListMemberTable"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_held_posts: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HeldMessageList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_held_post: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                post: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HeldMessagePreview"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    moderate_held_post: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                post: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ModerationInput"];
+            };
+        };
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_messages: {
         parameters: {
             query?: {
@@ -17370,7 +19975,7 @@ export interface operations {
                 text?: string;
                 /**
                  * @description Matches messages with this event: `accepted`, `refused`, `postponed`, `sorted`, `discarded`,
-                 *     `corrected`, `delivered`, `sent`, `deferred` or `failed`.
+                 *     `corrected`, `delivered`, `sent`, `deferred`, `failed`, `held` or `released`.
                  */
                 what?: string;
                 /** @description Matches only messages that were delivered to the Junk folder. */
@@ -18054,6 +20659,190 @@ export interface operations {
             };
         };
     };
+    list_newsgroups: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NewsgroupList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    update_newsgroup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NewsgroupInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NewsgroupView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_notice_languages: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NoticeLanguageView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_notice_texts: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                language: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        [key: string]: string;
+                    };
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_notice_texts: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                language: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/octet-stream": number[];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NoticeLanguageView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_notice_texts: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                language: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     oidc_provider: {
         parameters: {
             query?: never;
@@ -18630,6 +21419,222 @@ export interface operations {
             };
         };
     };
+    list_quarantine: {
+        parameters: {
+            query?: {
+                /**
+                 * @description Matches the recipient, the sender, the subject, the detail of the reason or the tracking ID,
+                 *     ignoring case.
+                 */
+                search?: string;
+                /** @description The maximum number of messages. The default is 200, and the maximum is 2000. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HeldMessageList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_by_link: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["QuarantineLinkInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HeldMessagePreview"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    release_by_link: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["QuarantineLinkInput"];
+            };
+        };
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    send_quarantine_digests: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DigestResult"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_held_message: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HeldMessagePreview"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    delete_held_message: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    release_held_message: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ReleaseInput"];
+            };
+        };
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_queue: {
         parameters: {
             query?: {
@@ -18695,6 +21700,33 @@ export interface operations {
             };
         };
     };
+    flush_queue: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Delivery started */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     retry_queue: {
         parameters: {
             query?: never;
@@ -18745,6 +21777,66 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["QueueMatches"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_queue_sending: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SendingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    change_queue_sending: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SendingPatch"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SendingView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -21532,6 +24624,128 @@ export interface operations {
             };
         };
     };
+    list_own_quarantine: {
+        parameters: {
+            query?: {
+                /**
+                 * @description Matches the recipient, the sender, the subject, the detail of the reason or the tracking ID,
+                 *     ignoring case.
+                 */
+                search?: string;
+                /** @description The maximum number of messages. The default is 200, and the maximum is 2000. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HeldMessageList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_own_held_message: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HeldMessagePreview"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    delete_own_held_message: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    release_own_held_message: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     own_recoverable_items: {
         parameters: {
             query?: {
@@ -22720,6 +25934,66 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ScimCredentials"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_spam_filter: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SpamFilterView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    patch_spam_filter: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SpamFilterPatch"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SpamFilterView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */

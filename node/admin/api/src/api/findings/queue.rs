@@ -5,9 +5,10 @@ use std::{collections::BTreeMap, time::Duration};
 use parking_lot::Mutex;
 use posthouse_alerts::{Finding, kind};
 use posthouse_cluster::{GroupId, Timestamp};
-use posthouse_store::{Request, Response, SpoolId};
+use posthouse_directory::key;
+use posthouse_store::{Request, Response, SpoolEntry, SpoolId};
 
-use crate::HttpContext;
+use crate::{HttpContext, api::queue::sending};
 
 /// The timeout for reading the queue of one store.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -57,6 +58,10 @@ pub(in crate::api) async fn queue_summary(context: &HttpContext) -> QueueSummary
     let (stores, all) = (context.stores.with_timeout(QUEUE_TIMEOUT), context.stores.all());
     let (backlog, now) = (&context.queue_backlog, context.env.clock.now());
     backlog.0.lock().retain(|store, _| all.contains(store));
+    let gate = sending::gate(context);
+    let lifetime = Duration::from_secs(context.directory.integer(key::QUEUE_LIFETIME_HOURS) * 3600);
+    // Mail that waits by policy counts only after the queue lifetime, because it never expires.
+    let counts = |entry: &&SpoolEntry| !gate.holds(entry) || now.since(entry.accepted) > lifetime;
     let mut summary = QueueSummary::default();
     for store in all {
         let request =
@@ -65,7 +70,7 @@ pub(in crate::api) async fn queue_summary(context: &HttpContext) -> QueueSummary
             summary.is_incomplete = true;
             continue;
         };
-        backlog.record(store, entries.iter().map(|entry| entry.accepted), now);
+        backlog.record(store, entries.iter().filter(counts).map(|entry| entry.accepted), now);
         summary.count = (summary.count + entries.len()).min(MAX_COUNTED_QUEUE as usize);
         summary.oldest = entries.iter().map(|entry| entry.accepted.0).chain(summary.oldest).min();
     }

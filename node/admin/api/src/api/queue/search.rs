@@ -11,7 +11,7 @@ use posthouse_store::{Request, Response, SpoolEntry, SpoolId};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::{send_request, view};
+use super::{send_request, sending, view};
 use crate::{HttpContext, Problem, problem::Params, validate};
 
 /// The maximum number of entries that one request examines.
@@ -73,7 +73,7 @@ fn is_match(entry: &SpoolEntry, subject: Option<&str>, folded: &str) -> bool {
 /// Examines entries of one store. `next` is set only if that store may have more.
 async fn scan(context: &HttpContext, entries: Vec<SpoolEntry>, folded: &str) -> QueueMatches {
     let deadline = context.env.clock.monotonic() + TIME_LIMIT;
-    let mut found = QueueMatches::default();
+    let (mut found, gate) = (QueueMatches::default(), sending::gate(context));
     for entry in entries {
         let id = entry.id.0;
         found.scanned += 1;
@@ -84,7 +84,7 @@ async fn scan(context: &HttpContext, entries: Vec<SpoolEntry>, folded: &str) -> 
                 let subject = loaded.ok();
                 found.incomplete |= subject.is_none();
                 if is_match(&entry, subject.as_deref(), folded) {
-                    found.items.push(QueueMatch { entry: view(entry), subject });
+                    found.items.push(QueueMatch { entry: view(&gate, entry), subject });
                 }
             }
         }

@@ -92,7 +92,7 @@ async fn create_shared_mailbox(
     Ok((StatusCode::CREATED, Json(view(&context, &created))))
 }
 
-fn public_folders_view(context: &HttpContext, domain: DomainId) -> PublicFoldersView {
+pub(super) fn public_folders_view(context: &HttpContext, domain: DomainId) -> PublicFoldersView {
     let (domain, disabled_reason) = (Some(domain), Some(AccountState::PUBLIC));
     let (found, _) = context.directory.list(&AccountFilter {
         domain,

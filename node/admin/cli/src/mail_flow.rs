@@ -1,0 +1,155 @@
+//! `posthouse mail-flow`: the administrator's mail flow rules.
+
+use anyhow::{Context, Result, ensure};
+use clap::{Args, Subcommand};
+use posthouse_api_types::MailRuleUse;
+use posthouse_filter::rules::{Condition, Decision, MailRule};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{CliSession, output::TableColumn, time::format_utc};
+
+const PATH: &str = "mail-rules";
+
+const ACTIONS: [(&str, Decision); 6] = [
+    ("accept", Decision::Accept),
+    ("junk", Decision::Junk),
+    ("hold", Decision::Hold),
+    ("reject", Decision::Reject),
+    ("remove", Decision::Remove),
+    ("score", Decision::Score),
+];
+
+const COLUMNS: &[TableColumn<(MailRule, Option<u64>)>] = &[
+    ("NAME", |(rule, _)| json!(rule.name)),
+    ("CONDITIONS", |(rule, _)| json!(format_conditions(rule))),
+    ("ACTION", |(rule, _)| json!(action_name(rule.decision))),
+    ("MAIL", |(rule, _)| json!(if rule.sent { "outgoing" } else { "incoming" })),
+    ("ENABLED", |(rule, _)| json!(!rule.disabled)),
+    ("LAST USED", |(_, last_used)| json!(last_used.map(format_utc))),
+];
+
+#[derive(Serialize, Deserialize)]
+struct MailRules {
+    rules: Vec<MailRule>,
+}
+
+/// A mail flow rule.
+#[derive(Debug, Args)]
+pub struct MailFlowRuleArguments {
+    /// The name of the rule.
+    name: String,
+    /// A condition as "FIELD COMPARISON VALUE". The comparisons are contains, lacks, is, matches,
+    /// regex, exists, missing and over. Can be repeated.
+    #[arg(long = "if", value_name = "CONDITION", required = true, value_parser = parse_condition)]
+    conditions: Vec<Condition>,
+    /// Apply the rule if one condition is met, instead of all.
+    #[arg(long)]
+    any: bool,
+    /// The action: accept, junk, hold, reject, remove (the attachment) or score.
+    #[arg(long, value_parser = parse_action)]
+    action: Decision,
+    /// The amount that the action score adds to the spam score.
+    #[arg(long, default_value_t = 0.0, allow_negative_numbers = true)]
+    score: f32,
+    /// Apply the rule to attachments that your users and devices send.
+    #[arg(long)]
+    outgoing: bool,
+    /// Insert the rule at this position, counted from 1. Defaults to the end.
+    #[arg(long)]
+    position: Option<usize>,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum MailFlowCommand {
+    /// List the rules in the order in which they apply.
+    List,
+    /// Add a rule.
+    #[command(
+        after_help = "Example:\n  posthouse mail-flow add Videos --if 'attachment-type matches video/*' --action remove"
+    )]
+    Add(MailFlowRuleArguments),
+    /// Remove a rule.
+    Remove {
+        /// The name of the rule.
+        name: String,
+    },
+}
+
+pub(super) async fn mail_flow(session: &CliSession, command: MailFlowCommand) -> Result<()> {
+    let stored = session.get_as::<MailRules>(PATH).await?;
+    let mut rules = stored.body.rules;
+    let text = match command {
+        MailFlowCommand::List => return list(session, &stored.json, rules).await,
+        MailFlowCommand::Add(arguments) => {
+            let MailFlowRuleArguments { name, conditions, any, action, score, outgoing, position } =
+                arguments;
+            ensure!(
+                rules.iter().all(|rule| rule.name != name),
+                "a rule named {name:?} exists already"
+            );
+            let text = format!("The rule {name:?} was added.");
+            let index = position
+                .map_or(rules.len(), |position| position.saturating_sub(1).min(rules.len()));
+            let points = (score * 10.0).round() as i32;
+            let rule = MailRule {
+                name,
+                disabled: false,
+                sent: outgoing,
+                any,
+                conditions,
+                decision: action,
+                points,
+            };
+            rules.insert(index, rule);
+            text
+        }
+        MailFlowCommand::Remove { name } => {
+            let index = rules.iter().position(|rule| rule.name == name);
+            rules.remove(index.with_context(|| {
+                format!("no rule is named {name:?}: see posthouse mail-flow list")
+            })?);
+            format!("The rule {name:?} was removed.")
+        }
+    };
+    let response = session.put(PATH, &MailRules { rules }).await?;
+    session.print_success(&text, &response)
+}
+
+async fn list(session: &CliSession, response: &Value, rules: Vec<MailRule>) -> Result<()> {
+    let usage = session.get_as::<MailRuleUse>("mail-rules/last-use").await?.body;
+    for node in &usage.unresponsive {
+        eprintln!("{node} did not respond, so a rule may have been used more recently.");
+    }
+    let with_last_use = |rule: MailRule| {
+        let last_used = usage.last_used.get(&rule.name).copied();
+        (rule, last_used)
+    };
+    let rows: Vec<_> = rules.into_iter().map(with_last_use).collect();
+    session.print_rows(response, &rows, None, COLUMNS)
+}
+
+fn parse_condition(text: &str) -> Result<Condition, String> {
+    let mut words = text.trim().splitn(3, ' ').map(str::to_owned);
+    let (field, how) = words.next().zip(words.next()).ok_or("expected FIELD COMPARISON VALUE")?;
+    let how =
+        serde_json::from_value(json!(how)).map_err(|_| format!("{how:?} is not a comparison"))?;
+    Ok(Condition { field, how, text: words.next().unwrap_or_default() })
+}
+
+fn parse_action(text: &str) -> Result<Decision, String> {
+    let found = ACTIONS.iter().find(|(name, _)| *name == text).map(|(_, action)| *action);
+    found.ok_or_else(|| format!("expected one of {}", ACTIONS.map(|(name, _)| name).join(", ")))
+}
+
+fn action_name(action: Decision) -> Option<&'static str> {
+    ACTIONS.iter().find(|(_, one)| *one == action).map(|(name, _)| *name)
+}
+
+fn format_conditions(rule: &MailRule) -> String {
+    let format = |Condition { field, how, text }: &Condition| {
+        format!("{field} {} {text}", json!(how).as_str().unwrap_or_default())
+    };
+    let conditions: Vec<String> = rule.conditions.iter().map(format).collect();
+    conditions.join(if rule.any { " or " } else { " and " })
+}
