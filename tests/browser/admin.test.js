@@ -511,7 +511,7 @@ test("whoever has fewer rights sees fewer pages, and no rights only the own acco
     if (rights !== "none") {
       await go(other.page, "Domains");
       const tabs = await other.page.getByRole("navigation", { name: "Mail flow", exact: true }).getByRole("link").allInnerTexts();
-      assert.deepEqual(tabs, ["Domains", "DNS records", "Address lookup", "Retention"]);
+      assert.deepEqual(tabs, ["Domains", "DNS records", "Address lookup", "Quarantine", "Disclaimers", "Retention"]);
     }
     await shot(other.page, `rights-${rights}`);
     await other.page.goto(`${URL}/settings`);

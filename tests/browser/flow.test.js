@@ -170,3 +170,32 @@ test("selected messages are retried, and all matches of a search are deleted fro
   await button("Sorry").click();
   await inspect("queue-message");
 });
+
+test("the queue is held, gets a sending window and is flushed", async () => {
+  const waiting = async () => (await api("GET", "/queue")).at(-1).recipients[0];
+  await api("PUT", "/schedules/never", { times: "1999-12-31" });
+  await closeDialog();
+  await button("Hold the queue").click();
+  await page.getByText("The queue is on hold").waitFor();
+  assert.match(await send("anna@example.test", "carla@honest.test", "Held"), /^250/);
+  await search("Held");
+  await page.getByRole("row", { name: /Held/ }).getByText("outbound mail is on hold").waitFor();
+  await inspect("queue-held");
+
+  await button("Sending window").click();
+  await page.getByRole("dialog").getByLabel("Schedule").selectOption("never");
+  await page.getByRole("dialog").getByRole("button", { name: "Save" }).click();
+  await page.getByRole("dialog").waitFor({ state: "hidden" });
+  await button("Release the queue").click();
+  await page.getByRole("row", { name: /Held/ }).getByText("waiting for the sending window").waitFor();
+  assert.equal((await waiting()).attempts, 0);
+  await button("Send waiting mail now").click();
+  await eventually(async () => (await waiting()).attempts > 0);
+
+  await go(page, "Outbound mail");
+  await button("Forwarding options").click();
+  await page.getByLabel("When to forward mail").selectOption("etrn");
+  await inspect("forwarding");
+  await page.getByRole("dialog").getByRole("button", { name: "Save" }).click();
+  await page.getByText("Mail is forwarded only after ETRN.").waitFor();
+});

@@ -212,3 +212,40 @@ test("rules are reordered with the keyboard, and a block entry with a wildcard t
   assert.match(await send("anna@example.test"), /^5/);
   assert.match(await send("anna@example.test", "sender@other.example"), /^250/);
 });
+
+test("the limits of a domain and the HTTP proxy are saved", async () => {
+  await go(page, "Domains");
+  await page.getByRole("main").getByText("example.test", { exact: true }).first().click();
+  await dialog.getByLabel("Maximum number of users").fill("500");
+  await dialog.getByLabel("Maximum outgoing message size (MB)").fill("20");
+  await saveDialog();
+  const [domain] = await api("get", "domains");
+  assert.deepEqual([domain.max_users, domain.max_message_bytes], [500, 20 * 1048576]);
+
+  await go(page, "Networks and schedules");
+  await page.getByRole("button", { name: "Configure the proxy" }).click();
+  await dialog.getByLabel("Host name").fill("127.0.0.1");
+  await dialog.getByLabel("Port", { exact: true }).fill(new globalThis.URL(URL).port);
+  await saveDialog();
+  await page.getByText("requests through 127.0.0.1 on port").waitFor();
+  assert.match((await api("get", "http-proxy")).bypass_networks, /^127\.0\.0\.0\/8/);
+  await api("put", "http-proxy", {});
+});
+
+test("NNTP is enabled, and a newsgroup is opened to anonymous readers", async () => {
+  const [domain] = await api("get", "domains");
+  const { mailbox } = await api("post", `domains/${domain.id}/public-folders`);
+  await api("post", `users/${mailbox}/folders`, { name: "Company News" });
+  await go(page, "Newsgroups");
+  const notice = page.getByText("NNTP is disabled");
+  await notice.waitFor();
+  const name = "Allow reading example.test.company-news without signing in";
+  await page.getByRole("checkbox", { name }).click();
+  await page.getByRole("checkbox", { name, checked: true, disabled: false }).waitFor();
+  await assertAccessible(page);
+  await page.getByText("Enable NNTP", { exact: true }).click();
+  await save(page.getByRole("main"));
+  await notice.waitFor({ state: "hidden" });
+  const { enabled, items } = await api("get", "newsgroups");
+  assert.deepEqual([enabled, items.map((group) => group.anonymous)], [true, [true]]);
+});

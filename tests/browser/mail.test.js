@@ -88,7 +88,8 @@ test("a user is out of office and sorts the mail", async () => {
   const dialog = tab.page.getByRole("dialog");
   await dialog.getByRole("textbox", { name: "Name" }).fill("Bills");
   await dialog.getByLabel("Value").fill("billing@shop.example");
-  await dialog.getByLabel("Folder", { exact: true }).fill("Bills");
+  await dialog.getByLabel("Folder", { exact: true }).selectOption("New folder…");
+  await dialog.getByLabel("Name of the new folder").fill("Bills");
   await dialog.getByRole("button", { name: "Save", exact: true }).click();
   await tab.page.getByRole("button", { name: "Bills", exact: true }).waitFor();
   await shot(tab.page, "mail-sorting");

@@ -175,8 +175,9 @@ test("the account menu switches to German, and every page opens in German", asyn
     await visit(page, path);
     const text = await page.locator("body").innerText();
     assert.doesNotMatch(text, /Something went wrong|Noch einmal versuchen|undefined/, path);
-    // The appearance page lists the placeholders of a signature.
-    if (path !== "/admin/appearance") assert.doesNotMatch(text, /\{\w+\}/, path);
+    // The appearance page lists the placeholders of a signature, and the disclaimers page lists its own.
+    const checked = path === "/admin/disclaimers" ? text.replace(/\{name\}( \{\w+\})+/, "") : text;
+    if (path !== "/admin/appearance") assert.doesNotMatch(checked, /\{\w+\}/, path);
   }
   await page.setViewportSize(PHONE);
   await page.getByRole("button", { name: "Schnellsuche" }).click();

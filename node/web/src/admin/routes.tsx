@@ -23,9 +23,12 @@ import { ClusterPage } from "./pages/cluster/cluster";
 import { ConnectionsPage } from "./pages/connections/connections";
 import { ContactsPage } from "./pages/contacts";
 import { DevicesPage } from "./pages/devices/devices";
+import { CollectionPage } from "./pages/collection";
+import { DisclaimersPage } from "./pages/disclaimers";
 import { DomainsPage } from "./pages/domains";
 import { FailuresPage } from "./pages/failures";
 import { FiguresPage } from "./pages/figures";
+import { AntivirusPage } from "./pages/antivirus";
 import { FilterPage } from "./pages/filter";
 import { GroupsPage } from "./pages/groups";
 import { JoinPage } from "./pages/join";
@@ -33,12 +36,17 @@ import { KeepingPage } from "./pages/keeping";
 import { KeptPage } from "./pages/kept/kept";
 import { KerberosPage } from "./pages/kerberos";
 import { LogPage } from "./pages/log";
+import { MailingListsPage } from "./pages/mailing-lists/mailing-lists";
 import { MessagesPage } from "./pages/messages";
 import { MovingPage } from "./pages/moving/moving";
 import { NetworksPage } from "./pages/networks";
 import { NotFoundPage } from "./pages/not-found";
+import { NewsgroupsPage } from "./pages/newsgroups";
+import { NoticeLanguagesPage } from "./pages/notice-languages";
 import { OutlookPage } from "./pages/outlook";
 import { PublicFoldersPage } from "./pages/public-folders";
+import { SpamFilterPage } from "./pages/spam-filter";
+import { QuarantinePage } from "./pages/quarantine";
 import { QueuePage } from "./pages/queue";
 import { RecordsPage } from "./pages/records";
 import { ResourcesPage } from "./pages/resources";
@@ -74,6 +82,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/aliases", component: AliasesPage }),
   createRoute({ getParentRoute: () => shell, path: "/contacts", component: ContactsPage }),
   createRoute({ getParentRoute: () => shell, path: "/resources", component: ResourcesPage }),
+  createRoute({ getParentRoute: () => shell, path: "/mailing-lists", component: MailingListsPage }),
   createRoute({ getParentRoute: () => shell, path: "/shared-mailboxes", component: SharedMailboxesPage }),
   createRoute({ getParentRoute: () => shell, path: "/public-folders", component: PublicFoldersPage }),
   createRoute({ getParentRoute: () => shell, path: "/kept", component: KeptPage }),
@@ -92,12 +101,15 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/causes", component: CausesPage }),
   createRoute({ getParentRoute: () => shell, path: "/access", component: AccessPage }),
   createRoute({ getParentRoute: () => shell, path: "/admin-access", component: AdminAccessPage }),
+  createRoute({ getParentRoute: () => shell, path: "/quarantine", component: QuarantinePage }),
   createRoute({ getParentRoute: () => shell, path: "/queue", component: QueuePage }),
   createRoute({ getParentRoute: () => shell, path: "/archive", component: ArchiveSearchPage }),
   createRoute({ getParentRoute: () => shell, path: "/archive-rules", component: ArchiveRulesPage }),
   createRoute({ getParentRoute: () => shell, path: "/archive-volumes", component: VolumesPage }),
   createRoute({ getParentRoute: () => shell, path: "/figures", component: FiguresPage }),
   createRoute({ getParentRoute: () => shell, path: "/filter", component: FilterPage }),
+  createRoute({ getParentRoute: () => shell, path: "/spam-filter", component: SpamFilterPage }),
+  createRoute({ getParentRoute: () => shell, path: "/antivirus", component: AntivirusPage }),
   createRoute({ getParentRoute: () => shell, path: "/messages", component: MessagesPage }),
   createRoute({ getParentRoute: () => shell, path: "/networks", component: NetworksPage }),
   createRoute({ getParentRoute: () => shell, path: "/records", component: RecordsPage }),
@@ -105,6 +117,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/sorting", component: SortingPage }),
   createRoute({ getParentRoute: () => shell, path: "/log", component: LogPage }),
   createRoute({ getParentRoute: () => shell, path: "/services", component: ServicesPage }),
+  createRoute({ getParentRoute: () => shell, path: "/newsgroups", component: NewsgroupsPage }),
   createRoute({ getParentRoute: () => shell, path: "/support", component: SupportPage }),
   createRoute({ getParentRoute: () => shell, path: "/cluster", component: ClusterPage }),
   createRoute({ getParentRoute: () => shell, path: "/oidc", component: OidcPage }),
@@ -120,6 +133,9 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/sessions", component: SessionsPage }),
   createRoute({ getParentRoute: () => shell, path: "/passwords", component: PasswordsPage }),
   createRoute({ getParentRoute: () => shell, path: "/appearance", component: AppearancePage }),
+  createRoute({ getParentRoute: () => shell, path: "/collection", component: CollectionPage }),
+  createRoute({ getParentRoute: () => shell, path: "/disclaimers", component: DisclaimersPage }),
+  createRoute({ getParentRoute: () => shell, path: "/notice-languages", component: NoticeLanguagesPage }),
   createRoute({ getParentRoute: () => shell, path: "/certificate", component: CertificatePage }),
   createRoute({ getParentRoute: () => shell, path: "/help/$", component: lazyRouteComponent(() => import("./help/manual"), "ManualPage") }),
   createRoute({ getParentRoute: () => shell, path: "/audit", component: AuditPage, validateSearch: auditPageSearch }),

@@ -2,7 +2,10 @@ import { Anchor } from "@mantine/core";
 import { Link, useNavigate } from "@tanstack/react-router";
 
 import { AccountPage as Account } from "../../shared/account/account";
+import { Rooms } from "../../shared/account/rooms";
 import { t } from "../../shared/language";
+import { Calendars } from "../../shared/parts/sharing/calendars";
+import { OWN } from "../../shared/parts/sharing/home";
 import { useSessionChange } from "../../shared/session";
 
 export function AccountPage() {
@@ -10,6 +13,9 @@ export function AccountPage() {
   const navigate = useNavigate();
   return (
     <Account signedOff={() => { change(null); return navigate({ to: "/sign-on" }); }}
-      about={<><Anchor component={Link} to="/sorting">{t("Mail rules and out of office")}</Anchor> · <Anchor component={Link} to="/sharing">{t("Sharing and delegates")}</Anchor></>} />
+      about={<><Anchor component={Link} to="/sorting">{t("Mail rules and out of office")}</Anchor> · <Anchor component={Link} to="/sharing">{t("Sharing and delegates")}</Anchor></>}>
+      <Calendars home={OWN} />
+      <Rooms />
+    </Account>
   );
 }

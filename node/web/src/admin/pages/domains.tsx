@@ -1,4 +1,4 @@
-import { Badge, Button, Checkbox, Group, Stack, Textarea, TextInput } from "@mantine/core";
+import { Badge, Button, Checkbox, Group, NumberInput, Stack, Textarea, TextInput } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
@@ -19,6 +19,8 @@ import { Sortable } from "../parts/sortable";
 
 type Domain = Schemas["DomainView"];
 
+const MIB = 1048576;
+
 export function DomainsPage() {
   const domains = useDomains();
   const rights = useRights();
@@ -34,6 +36,7 @@ export function DomainsPage() {
               { title: t("Role"), cell: (domain) => (domain.primary ? <Badge variant="light">{t("primary")}</Badge> : "—") },
               { title: t("Domain aliases"), cell: (domain) => domain.aliases.join(", ") || "—", by: true },
               { title: t("Accounts"), cell: (domain) => domain.accounts, by: true },
+              { title: t("User limit"), cell: ({ users = 0, max_users }) => (max_users ? t("{users} of {max}", { users, max: max_users }) : "—") },
             ]} />
         )}
       </Loaded>
@@ -49,9 +52,12 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
   const [aliases, setAliases] = useState(before?.aliases.join("\n") ?? "");
   const [primary, setPrimary] = useState(before?.primary ?? false);
   const [description, setDescription] = useState(before?.description ?? "");
+  const [maxUsers, setMaxUsers] = useState<number | string>(before?.max_users ?? "");
+  const [maxMessageMib, setMaxMessageMib] = useState<number | string>(before?.max_message_bytes ? before.max_message_bytes / MIB : "");
   const save = useMutation({
     mutationFn: () => {
-      const body = { name: name.trim(), aliases: lines(aliases), primary, description };
+      const limits = { max_users: Number(maxUsers), max_message_bytes: Math.round(Number(maxMessageMib) * MIB) };
+      const body = { name: name.trim(), aliases: lines(aliases), primary, description, ...limits };
       return before ? api("put", "/domains/{id}", { at: { id: before.id }, body }) : api("post", "/domains", { body });
     },
     onSuccess: async () => {
@@ -73,6 +79,10 @@ function DomainEditor({ before, close }: { before?: Domain; close: () => void })
         <Textarea label={t("Domain aliases")} description={t("One per line")} value={aliases} readOnly={readOnly} autosize minRows={2}
           onChange={(e) => setAliases(e.currentTarget.value)} error={fieldError(save.error, "aliases")} autoCapitalize="none" spellCheck={false} />
         <TextInput label={t("Description")} value={description} readOnly={readOnly} onChange={(e) => setDescription(e.currentTarget.value)} />
+        <NumberInput label={t("Maximum number of users")} description={t("Disabled users and shared mailboxes count. Directory synchronisation can exceed the limit.")}
+          placeholder={t("Unlimited")} value={maxUsers} onChange={setMaxUsers} min={0} allowDecimal={false} readOnly={readOnly} />
+        <NumberInput label={t("Maximum outgoing message size (MB)")} description={t("This limit applies to users who have no size limit of their own.")}
+          placeholder={t("default")} value={maxMessageMib} onChange={setMaxMessageMib} min={0} readOnly={readOnly} />
         <Group>
           <Checkbox label={t("Primary domain")} checked={primary} disabled={readOnly || before?.primary}
             onChange={(e) => setPrimary(e.currentTarget.checked)} />

@@ -3,6 +3,7 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
+import { when } from "../../shared/format";
 import { locale, t } from "../../shared/language";
 import { Conditions, inWords, NEW_CONDITION } from "../../shared/parts/conditions";
 import { Editor } from "../../shared/parts/editor";
@@ -18,12 +19,15 @@ type Rule = Schemas["MailRule"];
 const DECISIONS = [
   { value: "take", label: t("Accept regardless of spam score") },
   { value: "junk", label: t("Deliver to Junk") },
+  { value: "hold", label: t("Hold in quarantine") },
+  { value: "remove", label: t("Remove the attachment and leave a notice") },
   { value: "refuse", label: t("Reject (the sender is notified)") },
   { value: "rate", label: t("Adjust the spam score") },
 ];
 
 const OF_FILES: Record<string, string> = { take: t("Allow the attachment"), rate: t("Mark the message and adjust the spam score") };
-const decisions = (forFiles: boolean) => DECISIONS.map((one) => ({ ...one, label: (forFiles && OF_FILES[one.value]) || one.label }));
+const decisions = (forFiles: boolean) => DECISIONS.filter((one) => forFiles || one.value !== "remove").map((one) => ({ ...one, label: (forFiles && OF_FILES[one.value]) || one.label }));
+const isAttachmentRule = (rule: Rule) => (rule.conditions ?? []).some((one) => ["attachment", "attachment-name", "attachment-type"].includes(one.field ?? ""));
 
 export function FilterPage() {
   const readOnly = !useRights().full;
@@ -42,6 +46,12 @@ export function FilterPage() {
 function Rules({ readOnly }: { readOnly: boolean }) {
   const queries = useQueryClient();
   const rules = useQuery({ queryKey: ["mail-rules"], queryFn: () => api("get", "/mail-rules") });
+  const usage = useQuery({ queryKey: ["mail-rule-use"], queryFn: () => api("get", "/mail-rules/last-use") }).data;
+  const lastUse = (rule: Rule): string => {
+    const at = new Map(Object.entries(usage?.last_used ?? {})).get(rule.name ?? "");
+    if (at !== undefined) return when(at);
+    return usage?.unresponsive.length === 0 ? t("Never") : "—";
+  };
   const [opened, setOpened] = useState<number | null>(null);
   const save = useMutation({
     mutationFn: (next: Rule[]) => api("put", "/mail-rules", { body: { rules: next } }),
@@ -58,7 +68,7 @@ function Rules({ readOnly }: { readOnly: boolean }) {
           <Title order={2} size="h4">{t("Mail flow rules")}</Title>
           {!readOnly && <Button variant="default" onClick={() => setOpened(-1)}>{t("Add a rule")}</Button>}
         </Group>
-        <Text size="sm">{t("Rules apply to external mail, in order. Processing stops at the first rule that accepts, rejects or delivers to Junk. A rule with an attachment condition affects only the matching files and overrides the attachment settings for them. It can also be set to apply to outgoing mail.")}</Text>
+        <Text size="sm">{t("Rules apply to external mail, in order. Processing stops at the first rule that accepts, rejects, holds or delivers to Junk. A rule with an attachment condition affects only the matching files, and can also be set to apply to outgoing mail. Only a rule with the condition “Attachment is” overrides the attachment settings.")}</Text>
         <Loaded query={rules}>
           {(found) => {
             const all = found.rules;
@@ -74,12 +84,14 @@ function Rules({ readOnly }: { readOnly: boolean }) {
                       { title: t("Rule"), cell: ({ rule }) => rule.name },
                       { title: t("Conditions"), cell: ({ rule }) => conditionsOf(rule) },
                       { title: t("Action"), cell: ({ rule }) => <Then rule={rule} /> },
+                      { title: t("Last used"), cell: ({ rule }) => lastUse(rule) },
                       ...(readOnly || all.length < 2 ? [] : [{
                         title: t("Order"),
                         cell: ({ at }: { at: number }) => <MoveButtons rules={all} at={at} onMove={(by) => move.isPending || move.mutate({ rules: all, at, by })} />,
                       }]),
                     ]} />
                 )}
+                {usage && usage.unresponsive.length > 0 && <Text size="sm">{t("A rule may have been used more recently on these nodes, which did not respond: {nodes}", { nodes: usage.unresponsive.join(", ") })}</Text>}
                 <ProblemAlert error={move.error} />
                 <VisuallyHidden aria-live="polite">{move.data}</VisuallyHidden>
                 {opened !== null && (
@@ -133,12 +145,12 @@ function conditionsOf(rule: Rule): string {
 function Then({ rule }: { rule: Rule }) {
   if (rule.disabled) return <Badge variant="light" color="gray">{t("disabled")}</Badge>;
   if (rule.decision === "rate") return <>{t("Adjust the spam score by {points}", { points: ((rule.points ?? 0) / 10).toLocaleString(locale, { minimumFractionDigits: 1 }) })}</>;
-  return <>{decisions((rule.conditions ?? []).some((one) => one.field === "attachment")).find((one) => one.value === rule.decision)?.label}</>;
+  return <>{decisions(isAttachmentRule(rule)).find((one) => one.value === rule.decision)?.label}</>;
 }
 
 function RuleEditor(props: { before?: Rule; readOnly: boolean; busy: boolean; error: unknown; close: () => void; save: (rule: Rule | null) => void }) {
   const [rule, setRule] = useState<Rule>(props.before ?? { name: "", disabled: false, sent: false, any: false, conditions: [NEW_CONDITION], decision: "junk", points: 30 });
-  const forFiles = (rule.conditions ?? []).some((one) => one.field === "attachment");
+  const forFiles = isAttachmentRule(rule);
   return (
     <Editor title={props.before?.name ?? t("Add a rule")} opened onClose={props.close} busy={props.busy} onSave={props.readOnly ? undefined : () => props.save({ ...rule, sent: forFiles && rule.sent })}
       extra={props.before && !props.readOnly && <Button variant="default" color="red" onClick={() => props.save(null)}>{t("Delete rule")}</Button>}>

@@ -9,6 +9,7 @@ import { AddressFields, useAddresses } from "../parts/addresses";
 import { Editor } from "../../shared/parts/editor";
 import { ExportButton } from "../parts/export";
 import { useFound } from "../parts/found";
+import { GroupFolderField } from "../parts/group-folder";
 import { chosenAccount, People } from "../parts/people";
 import { RemoveButton } from "../../shared/parts/remove";
 import { RIGHTS, rightsLabel, useRights } from "../../shared/session";
@@ -92,6 +93,7 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
         <People title={t("Members")} add={t("Add a member")} none={t("No members")} people={members} set={setMembers} readOnly={readOnly || Boolean(before?.mapped)}
           self={before?.id} />
         {before && <Group><ExportButton group={before} label={t("Export members (CSV)")} /></Group>}
+        {before && <GroupFolderField id={before.id} label={t("Also deliver to this public folder")} readOnly={readOnly} />}
         <Select label={t("Admin role of members")} data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
           onChange={(value) => setRights((value ?? "none") as Schemas["RightsName"])} />
         <Select label={t("Allowed senders")} data={sendersFor(before)} value={senders} allowDeselect={false} disabled={readOnly}

@@ -16,13 +16,14 @@ type Event = Schemas["MessageEvent"];
 
 const COLORS: Record<string, string> = {
   accepted: "green", delivered: "green", sent: "green", refused: "red", failed: "red", deferred: "yellow", postponed: "yellow",
-  sorted: "blue", discarded: "gray", corrected: "blue",
+  sorted: "blue", discarded: "gray", corrected: "blue", held: "yellow", released: "green",
 };
 
 /** The display names of the event types. Some API values are not the usual term. */
 const EVENT_LABELS: Record<string, string> = {
   accepted: t("accepted|message"), delivered: t("delivered"), sent: t("sent|message"), refused: t("rejected"), failed: t("failed|delivery"), deferred: t("deferred"),
   postponed: t("temporarily rejected"), sorted: t("filed by rule"), discarded: t("discarded"), corrected: t("reclassified"),
+  held: t("held in quarantine"), released: t("released|quarantine"),
 };
 const eventLabel = (what?: string) => EVENT_LABELS[what ?? ""] ?? what ?? "";
 

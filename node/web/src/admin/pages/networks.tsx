@@ -11,6 +11,7 @@ import { Page } from "../../shared/parts/page";
 import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
 import { Sortable } from "../parts/sortable";
+import { HttpProxySection } from "./http-proxy";
 
 /** Something that has a name, and parts with commas between them. */
 interface Named {
@@ -61,6 +62,7 @@ export function NetworksPage() {
   return (
     <Page title={t("Networks and schedules")} about={t("Define network groups and schedules once, then refer to them by name in other settings.")}>
       {KINDS.map((kind) => <All key={kind.path} kind={kind} />)}
+      <HttpProxySection />
     </Page>
   );
 }

@@ -4,7 +4,7 @@ import { type FormEvent, useState } from "react";
 
 import { api } from "../../shared/api/client";
 import { bytes, when } from "../../shared/format";
-import { locale, plural, t } from "../../shared/language";
+import { locale, plural, said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Pages } from "../../shared/parts/listing";
@@ -13,6 +13,7 @@ import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
 import { type Batch, BatchDialog } from "../parts/queue-batch";
 import { type QueuedMessage as Entry, useQueueSearch } from "../parts/queue-search";
+import { QueueSending } from "../parts/queue-sending";
 import { type Order, type SortColumn, Sorted } from "../parts/sortable";
 
 const PAGE_SIZE = 50;
@@ -20,6 +21,8 @@ const COLLATOR = new Intl.Collator(locale, { numeric: true });
 
 const subjectOf = (entry: Entry) => (entry.subject === "" ? t("(no subject)") : entry.subject ?? t("(message cannot be read)"));
 const lastError = (entry: Entry) => entry.recipients.map((one) => one.last_error).filter(Boolean).pop() ?? "";
+const waitReason = (entry: Entry) => entry.recipients.find((one) => one.waiting)?.waiting;
+const nextAttempt = (entry: Entry) => (entry.recipients.every((one) => one.waiting) ? said(waitReason(entry) ?? "") : when(entry.due));
 
 const COLUMNS: SortColumn<Entry, (entry: Entry) => string | number>[] = [
   { title: t("Subject"), cell: subjectOf, by: subjectOf },
@@ -27,7 +30,7 @@ const COLUMNS: SortColumn<Entry, (entry: Entry) => string | number>[] = [
   { title: t("To"), cell: summary, by: summary },
   { title: t("Last error"), cell: (entry) => <Text size="sm" lineClamp={6}>{lastError(entry) || "—"}</Text>, by: lastError },
   { title: t("Accepted"), cell: (entry) => when(entry.accepted), by: (entry) => entry.accepted },
-  { title: t("Next attempt"), cell: (entry) => when(entry.due), by: (entry) => entry.due },
+  { title: t("Next attempt"), cell: nextAttempt, by: (entry) => entry.due },
 ];
 
 export function QueuePage() {
@@ -57,6 +60,7 @@ export function QueuePage() {
       actions={rights.full && !text && messages.length > 0 && (
         <Button variant="default" loading={retry.isPending} onClick={() => retry.mutate()}>{t("Retry all now")}</Button>
       )}>
+      <QueueSending canChange={rights.full} hasWaiting={messages.some(waitReason)} />
       <form onSubmit={search}>
         <Group align="flex-end">
           <TextInput type="search" label={t("Sender, recipient, subject or error")} value={typed} flex="1 1 12rem" maw={420}
@@ -148,6 +152,7 @@ function EntryDialog({ entry, close, full }: { entry: Entry; close: () => void; 
           {entry.recipients.map((recipient) => (
             <List.Item key={recipient.address} className="wrap">
               {recipient.address} <Text span size="sm" c="dimmed">{plural(recipient.attempts, "{n} attempt", "{n} attempts")}</Text>
+              {recipient.waiting && <Text size="sm">{said(recipient.waiting)}</Text>}
               {recipient.last_error && <Text size="sm" c="red" className="wrap">{recipient.last_error}</Text>}
             </List.Item>
           ))}

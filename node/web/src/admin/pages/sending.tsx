@@ -8,6 +8,7 @@ import { Loaded } from "../../shared/parts/feedback";
 import { confirmDiscard } from "../../shared/parts/form";
 import { Page } from "../../shared/parts/page";
 import { Pickups } from "../parts/pickups";
+import { SplitDomainForwarding } from "../parts/queue-sending";
 import { RelayForm } from "../parts/relay";
 
 export function SendingPage() {
@@ -38,6 +39,7 @@ export function SendingPage() {
                 <Text size="sm">{t("Use this while you migrate from another server. Recipients that do not exist here are verified with that server, and their mail is relayed to it.")}</Text>
                 <RelayForm key={`elsewhere ${id}`} of={`elsewhere ${id}`} without={t("mail for unknown recipients is rejected")} load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
                   save={(body) => api("put", "/domains/{id}/elsewhere", { at: { id }, body })} />
+                <SplitDomainForwarding key={`forwarding ${id}`} id={id} />
               </Stack>
             </Paper>
           );

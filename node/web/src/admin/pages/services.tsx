@@ -11,6 +11,7 @@ import { Page } from "../../shared/parts/page";
 type Service = Schemas["ServiceStatus"];
 
 const ACCESS_RULES = { to: "/access", label: t("Access rules") };
+const NEWSGROUPS = { to: "/newsgroups", label: t("Newsgroups") };
 const ADMIN_ACCESS = { to: "/admin-access", label: t("Admin access") };
 
 /** The services by their names in `node.toml`, with the pages that restrict access to them. */
@@ -25,6 +26,8 @@ const SERVICES: Record<string, { title: string; access: (typeof ACCESS_RULES)[] 
   sieve: { title: "ManageSieve", access: [ACCESS_RULES] },
   ldap: { title: t("LDAP address list"), access: [ACCESS_RULES] },
   ldaps: { title: t("LDAP address list"), access: [ACCESS_RULES] },
+  nntp: { title: "NNTP", access: [ACCESS_RULES, NEWSGROUPS] },
+  nntps: { title: "NNTP", access: [ACCESS_RULES, NEWSGROUPS] },
   http: { title: t("Redirect to HTTPS"), access: [] },
   https: { title: t("Webmail, DAV, JMAP and ActiveSync"), access: [ACCESS_RULES, ADMIN_ACCESS] },
   admin: { title: t("Admin console"), access: [ADMIN_ACCESS] },

@@ -1,4 +1,4 @@
-import { Button, Group, NumberInput, Paper, Select, Stack, Switch, Text, Textarea, Title } from "@mantine/core";
+import { Button, Group, Paper, Stack, Switch, Text, Textarea, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
@@ -7,6 +7,7 @@ import { lines } from "../../shared/format";
 import { t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import { describeSchedule, type PollSchedule, PollScheduleFields } from "./poll-schedule";
 import { serverInput, ServerFields, Talk } from "./relay";
 import { RemoveButton } from "../../shared/parts/remove";
 import { Sortable } from "./sortable";
@@ -31,7 +32,7 @@ export function Pickups({ domains }: { domains: string[] }) {
               columns={[
                 { title: t("Server"), cell: (one) => one.server.host, by: true },
                 { title: t("Domains"), cell: (one) => one.domains.join(", "), by: true },
-                { title: t("Polling"), cell: (one) => (one.disabled ? t("disabled") : [t("every {n} min", { n: one.every }), one.during].filter(Boolean).join(", ")) },
+                { title: t("Polling"), cell: (one) => (one.disabled ? t("disabled") : describeSchedule({ ...one, at: one.at ?? "" })) },
               ]} />
           )}
         </Loaded>
@@ -43,15 +44,13 @@ export function Pickups({ domains }: { domains: string[] }) {
 
 function PickupEditor({ before, domains, close }: { before?: Pickup; domains: string[]; close: () => void }) {
   const queries = useQueryClient();
-  const times = useQuery({ queryKey: ["times"], queryFn: () => api("get", "/times") });
   const [server, setServer] = useState(serverInput(before?.server));
   const [wanted, setWanted] = useState((before?.domains ?? domains).join("\n"));
-  const [every, setEvery] = useState<number | string>(before?.every ?? 15);
-  const [during, setDuring] = useState(before?.during ?? "");
+  const [schedule, setSchedule] = useState<PollSchedule>({ every: before?.every ?? 15, at: before?.at ?? "", during: before?.during ?? "" });
   const [disabled, setDisabled] = useState(before?.disabled ?? false);
   const save = useMutation({
     mutationFn: () => {
-      const body = { server, domains: lines(wanted), every: Number(every), during, disabled, description: before?.description ?? "" };
+      const body = { server, domains: lines(wanted), ...schedule, disabled, description: before?.description ?? "" };
       return before ? api("put", "/pickups/{id}", { at: { id: before.id }, body }) : api("post", "/pickups", { body });
     },
     onSuccess: async () => {
@@ -65,10 +64,7 @@ function PickupEditor({ before, domains, close }: { before?: Pickup; domains: st
       extra={before && <RemoveButton what={before.server.host} consequence={t("This server will no longer be polled for mail.")} onRemoved={close} remove={() => api("delete", "/pickups/{id}", { at: { id: before.id } })} />}>
       <ServerFields value={server} found={before?.server} error={save.error} onChange={setServer} />
       <Textarea label={t("Domains to request mail for")} description={t("One per line")} required autosize minRows={2} value={wanted} error={fieldError(save.error, "domains")} onChange={(e) => setWanted(e.currentTarget.value)} autoCapitalize="none" spellCheck={false} />
-      <Group align="flex-start" grow>
-        <NumberInput label={t("Polling interval")} suffix=" min" min={1} max={1440} value={every} error={fieldError(save.error, "every")} onChange={setEvery} />
-        <Select label={t("Schedule")} placeholder={t("Always")} clearable data={(times.data?.items ?? []).map((one) => one.name)} value={during || null} error={fieldError(save.error, "during")} onChange={(value) => setDuring(value ?? "")} />
-      </Group>
+      <PollScheduleFields value={schedule} error={save.error} onChange={(change) => setSchedule({ ...schedule, ...change })} />
       <Switch label={t("Enabled")} checked={!disabled} onChange={(e) => setDisabled(!e.currentTarget.checked)} />
       {before && (
         <>

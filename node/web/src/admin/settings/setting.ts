@@ -21,14 +21,17 @@ export const settingsOf = (section: Section, all: Setting[]) => Object.keys(sect
 
 export const helpOf = (setting: Setting) => homeOf(setting.name).help ?? said(setting.description).replaceAll("`", "");
 
-const ATTACHMENT_ACTIONS = { refuse: t("Reject"), junk: t("Deliver to Junk"), mark: t("Mark and deliver") };
+const ATTACHMENT_ACTIONS = { refuse: t("Reject"), hold: t("Hold in quarantine"), remove: t("Remove the attachment and leave a notice"), junk: t("Deliver to Junk"), mark: t("Mark and deliver") };
 
 /** The labels of choices. The server types `auth.scram` as text, although it has only these values. */
 const CHOICES: Record<string, Record<string, string>> = {
-  "filter.policy": { domain: t("Follow the sender’s DMARC policy"), junk: t("Deliver to Junk"), nothing: t("Count only") },
+  "filter.policy": { domain: t("Follow the sender’s DMARC policy"), hold: t("Hold in quarantine"), junk: t("Deliver to Junk"), nothing: t("Count only") },
+  "filter.spf_fail": { ...ATTACHMENT_ACTIONS, score: t("Only add to the spam score") },
+  "smtp.reverse_dns_check": { off: t("No check"), exists: t("Require a PTR record"), confirmed: t("Require a forward-confirmed name") },
   "smtp.mta_sts": { none: t("No policy"), testing: t("Testing (report TLS failures)"), enforce: t("Enforce (require TLS)") },
   "smtp.subaddress_sign": { "": t("No separator") },
   "clients.autoconfig_kerberos": { first: t("Kerberos first"), last: t("Password first"), off: t("Password only") },
+  "quarantine.user_release": { none: t("None|quarantine"), spam: t("Spam, including DMARC and SPF failures"), all: t("Everything except viruses") },
   "activesync.new_devices": { allow: t("Allow|device"), quarantine: t("Quarantine|device"), block: t("Block|device") },
   "auth.scram": { auto: t("If it works for all users"), always: t("Always"), never: t("Never") },
 };
@@ -48,6 +51,7 @@ const LIST_EXAMPLES: Record<string, string> = {
   "filter.traps": "trap@example.com",
   "filter.scanners": "clamd://host:3310",
   "attachments.exempt": "partner.example",
+  "filter.partner_domains": "partner.example",
   "proxy.protocol_services": "imaps",
   "hosts": "mail.example.com",
   "networks": "192.0.2.0/24",

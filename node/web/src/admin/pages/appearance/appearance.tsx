@@ -4,13 +4,14 @@ import { type ReactNode, useState } from "react";
 
 import { request, type Schemas } from "../../../shared/api/client";
 import { lines } from "../../../shared/format";
-import { language, LANGUAGES, t } from "../../../shared/language";
+import { LANGUAGES, t } from "../../../shared/language";
 import { fieldError, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { confirmDiscard, useUnsavedWarning } from "../../../shared/parts/form";
 import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
 import { useDomains } from "../../parts/accounts";
 import { amount, AmountInput, BYTES, SECONDS } from "../../settings/amount";
+import { languageName, useNoticeLanguages } from "../notice-languages";
 import { Preview, USUAL } from "./preview";
 
 type Look = Partial<Schemas["AppearanceForm"]>;
@@ -93,7 +94,7 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
     ],
     onChange: (e: { currentTarget: { value: string } }) => set({ [field]: e.currentTarget.value ? e.currentTarget.value === "true" : null }),
   });
-  const names = new Intl.DisplayNames(language, { type: "language" });
+  const languages = new Set([...LANGUAGES, ...(useNoticeLanguages().data ?? []).map((one) => one.language)]);
   return (
     <Flex gap="xl" direction={{ base: "column", lg: "row" }}>
       <Box flex={{ lg: 7 }} miw={0}>
@@ -129,8 +130,9 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
             </Part>
             <Part title={t("Defaults for users")}>
               <SimpleGrid cols={{ base: 1, sm: 2 }}>
-                <NativeSelect label={t("Fallback language")} value={look.language ?? ""} disabled={readOnly} onChange={(e) => set({ language: e.currentTarget.value })}
-                  data={[{ value: "", label: domain ? t("Same as all domains") : t("Default: English") }, ...LANGUAGES.map((value) => ({ value, label: names.of(value) ?? value }))]} />
+                <NativeSelect label={t("Fallback language")} description={t("It also applies to bounces and other notices.")} inputWrapperOrder={["label", "input", "description"]}
+                  value={look.language ?? ""} disabled={readOnly} onChange={(e) => set({ language: e.currentTarget.value })}
+                  data={[{ value: "", label: domain ? t("Same as all domains") : t("Default: English") }, ...[...languages].map((value) => ({ value, label: languageName(value) }))]} />
                 <NativeSelect label={t("Conversation view")} {...answer("conversations")} />
               </SimpleGrid>
               <Textarea label={t("Signature")} description={t("The placeholders {name}, {title}, {department}, {company}, {phone} and {mail} are replaced with the user’s details. A line is omitted if all its placeholders are empty.")} autosize minRows={3} {...text("signature")} />

@@ -17,7 +17,7 @@ export function ConnectionsPage(): ReactElement {
   const [search, setSearch] = useState("");
   const [contains] = useDebouncedValue(search.trim(), 300);
   return (
-    <Page title={t("Connections")} about={t("These clients are connected to a node over SMTP, IMAP, POP3, ManageSieve or LDAP, or are signed in with a browser.")}>
+    <Page title={t("Connections")} about={t("These clients are connected to a node over SMTP, IMAP, POP3, ManageSieve, NNTP or LDAP, or are signed in with a browser.")}>
       <Group align="flex-end">
         <TextInput type="search" label={t("Search")} placeholder={t("User, protocol, IP address or node")} flex="1 1 14rem" maw={420} autoCapitalize="none"
           value={search} onChange={(event) => setSearch(event.currentTarget.value)} />

@@ -7,6 +7,7 @@ import type { ReactNode } from "react";
 import type { Schemas } from "../../../shared/api/client";
 import { bytes, span, when } from "../../../shared/format";
 import { locale, plural, t } from "../../../shared/language";
+import { BUILTIN_STATES, EXTERNAL_STATES, useAntivirus, worstState } from "./antivirus";
 import { type Severity, SeverityIcon } from "./panel";
 import { useNodes } from "./queries";
 
@@ -14,6 +15,8 @@ type Status = Schemas["Status"];
 type Nodes = Schemas["ClusterNode"][] | undefined;
 
 const DAY = 86_400_000;
+/** The server reports older virus signatures as a problem. */
+const MAX_SIGNATURE_AGE = 2 * DAY;
 /** The server stops counting queued messages at this number. */
 const MAX_COUNTED_QUEUE = 1000;
 
@@ -26,6 +29,7 @@ export function Cards({ status }: { status: Status }) {
       <QueueCard status={status} />
       <BackupCard status={status} />
       <CertificateCard status={status} />
+      <AntivirusCard status={status} />
       <Card to="/users" title={t("Users")} value={status.counts.users.toLocaleString(locale)}
         detail={plural(status.counts.domains, "In {n} domain", "In {n} domains")} />
     </SimpleGrid>
@@ -98,6 +102,26 @@ function BackupCard({ status }: { status: Status }) {
     <Card to="/backup" title={t("Last backup")} severity={severityOf(status, "/backup")}
       value={last ? t("{age} ago", { age: span(Math.max(0, status.now - last)) }) : t("Never|backup")} detail={last ? when(last) : t("No backup has completed yet.")} />
   );
+}
+
+/** Shows the scanner state that needs the most attention, and the oldest signatures of any node. */
+function AntivirusCard({ status }: { status: Status }) {
+  const card = { to: "/antivirus", title: t("Virus scanner") };
+  const { data, isError } = useAntivirus(30_000);
+  if (!data || isError) return <Card {...card} value="—" severity="unknown" />;
+  const builtin = worstState(BUILTIN_STATES, data.nodes.map((node) => node.builtin));
+  const external = worstState(EXTERNAL_STATES, data.nodes.map((node) => node.external));
+  const state = external?.severity === "critical" && builtin?.severity !== "critical" ? external : (builtin ?? external);
+  if (!state) return <Card {...card} value={t("No scanner")} detail={t("Mail is not scanned for viruses.")} />;
+  const oldest = data.nodes.filter((node) => node.signatures_at).sort((one, other) => (one.signatures_at ?? 0) - (other.signatures_at ?? 0)).at(0);
+  const age = oldest?.signatures_at ? Math.max(0, status.now - oldest.signatures_at) : undefined;
+  const detail = [
+    oldest?.engine_version && `ClamAV ${[oldest.engine_version, oldest.signature_version].filter(Boolean).join("/")}`,
+    age !== undefined && t("Signature age: {age}", { age: span(age) }),
+    data.silent.length > 0 && t("Unreachable: {hosts}", { hosts: data.silent.join(", ") }),
+  ].filter(Boolean).join(" · ");
+  const severity = state.severity === "ok" && (age ?? 0) > MAX_SIGNATURE_AGE ? "warning" : state.severity;
+  return <Card {...card} value={state.label} severity={severity} detail={detail} />;
 }
 
 function CertificateCard({ status }: { status: Status }) {

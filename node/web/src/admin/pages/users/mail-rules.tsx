@@ -79,7 +79,7 @@ function Form({ id, view }: { id: string; view: View }) {
         </Stack>
       </Paper>
       <Paper withBorder p="md"><Stack><AwayFields before={stored.away} away={away} set={setAway} /></Stack></Paper>
-      <RuleList rules={stored.rules} busy={saveRules.isPending} error={saveRules.error} reset={saveRules.reset} save={(rules) => saveRules.mutateAsync({ rules })} />
+      <RuleList home={`/users/${id}`} rules={stored.rules} busy={saveRules.isPending} error={saveRules.error} reset={saveRules.reset} save={(rules) => saveRules.mutateAsync({ rules })} />
     </Stack>
   );
 }
