@@ -114,7 +114,7 @@ test("a signature keeps its colours, and a message is written and sent by keyboa
   await page.getByRole("button", { name: /^Edit Anna/ }).click();
   const signature = page.getByRole("textbox", { name: "Signature" });
   await signature.focus();
-  await paste(signature, { html: '<style>b { color: red }</style><b style="letter-spacing: 1px">Anna Example</b> · Sales<img src="x" onerror="alert(1)">' });
+  await paste(signature, { html: '<style>b { color: darkred }</style><b style="letter-spacing: 1px">Anna Example</b> · Sales<img src="x" onerror="alert(1)">' });
   await signature.getByText("Sales").waitFor();
   await assertAccessible(page);
   await page.getByRole("button", { name: "Save" }).click();

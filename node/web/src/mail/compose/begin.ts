@@ -1,67 +1,60 @@
-// What stands in the editor when it opens.
+// The draft for a reply, a forward, a copy or a saved draft.
 import { t } from "../../shared/language";
 import { accountOf } from "../inbox/data/account";
 import { type Details, viewAddress } from "../inbox/reading/details";
 import { longTime } from "../inbox/words";
 import { ask, call, downloadAddress, type Got, isPassing, problemOf } from "../jmap/client";
-import { jmapSession, ownAccount } from "../jmap/session";
+import { notify } from "../notices";
 import { preferences } from "../preferences";
 import { queries } from "../queries";
-import { distinct, isSame, leadsTo, readMailto, written } from "./addresses";
+import { distinct, isSame, leadsTo, written } from "./addresses";
 import { type Draft, following, type Ids, type Piece, randomId } from "./draft";
 import { cleaned, escaped, htmlOf, isPicture, linesOf, loadSanitiser, quotedText, textOf } from "./html";
+import { bodyHtml, hasStylesOrImageParts, type MessageBody, type Part, partText } from "./message-body";
+import { blank, sharedAddress } from "./new-draft";
 import type { Address, Wish } from "./open";
-import { identities, type Identity, signatureHtml, signatureText, writerOf } from "./writers";
+import { identities, type Identity } from "./writers";
 
-interface Part { partId: string; blobId: string; name: string | null; type: string; size: number; cid: string | null }
-
-interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Address[] | null>, Ids {
+interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Address[] | null>, Ids, MessageBody {
+  blobId: string;
+  size: number;
   subject: string | null;
   sentAt: string | null;
   receivedAt: string;
   keywords: Record<string, boolean>;
-  attachments: Part[];
-  textBody: Part[];
-  htmlBody: Part[];
-  bodyValues?: Record<string, { value: string }>;
   quotedHtml?: string;
   "header:Delivered-To:asText": string | null;
+  "header:Importance:asText": string | null;
+  "header:Disposition-Notification-To:asText": string | null;
 }
 
-const PROPERTIES = "from to cc bcc replyTo messageId inReplyTo references subject sentAt receivedAt keywords attachments textBody htmlBody header:Delivered-To:asText".split(" ");
+const PROPERTIES = ("blobId size from to cc bcc replyTo messageId inReplyTo references subject sentAt receivedAt keywords attachments textBody htmlBody bodyValues " +
+  "header:Delivered-To:asText header:Importance:asText header:Disposition-Notification-To:asText").split(" ");
 
 /** A draft, and the bytes of its pieces that had to be fetched. */
 export type Begun = [Draft, Map<string, Blob>];
 
-function blank(identity: Identity, isPlain: boolean, text = ""): Draft {
-  const signature = signatureHtml(identity);
-  return {
-    id: randomId(), accountId: ownAccount(), messageId: `${randomId()}@${identity.email.split("@").at(-1)}`, version: 0, saved: 0,
-    ...writerOf(identity), to: [], cc: [], bcc: identity.bcc ?? [], typed: {}, subject: "", pieces: [], isPlain,
-    body: isPlain ? text + signatureText(identity) : linesOf(text) + (signature && `${linesOf("")}<div data-signature="">${signature}</div>`),
-  };
-}
-
-export async function begin(wish: Exclude<Wish, { kind: "kept" }>): Promise<Begun> {
-  if (wish.kind === "new" || wish.kind === "mailto") {
-    const { to = [], cc = [], bcc = [], subject = "", text } = wish.kind === "mailto" ? readMailto(wish.url) : { cc: [], bcc: [], ...wish };
-    const [identity] = await identities();
-    if (identity.htmlSignature) await loadSanitiser();
-    const draft = blank(identity, preferences().plainText, text);
-    return [{ ...draft, to, cc, bcc: distinct([...bcc, ...draft.bcc]), subject }, new Map()];
-  }
+export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<Begun> {
   const isDraft = wish.kind === "draft";
-  const asked = { accountId: wish.accountId, ids: [wish.emailId], properties: [...PROPERTIES, isDraft ? "bodyValues" : "quotedHtml"], fetchAllBodyValues: isDraft };
+  const isEdited = isDraft || wish.kind === "copy";
+  const asked = { accountId: wish.accountId, ids: [wish.emailId], properties: isEdited ? PROPERTIES : [...PROPERTIES, "quotedHtml"], fetchHTMLBodyValues: true, fetchTextBodyValues: isEdited };
   const got = call<Got<Source>>("Email/get", asked).catch((error: unknown) => (isPassing(error) && /reply|all/.test(wish.kind) ? asKept(wish, error) : Promise.reject(error)));
   const [{ accountId, list: [source], state }, all] = await Promise.all([got, identities(), loadSanitiser()]);
   if (!source) throw problemOf({ type: "notFound" });
-  const identity = await identityFor(source, accountId, all, isDraft);
-  const draft = isDraft ? reopened(source, identity) : answer(wish.kind, source, identity, all);
+  const identity = await identityFor(source, accountId, all, isEdited);
+  const draft = isDraft ? reopened(source, identity) : isEdited ? copyOf(source, identity) : answer(wish.kind, source, identity, all);
   if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId, firstId: wish.emailId });
   if (!state) draft.answers = { accountId, emailId: wish.emailId };
-  const keyword = wish.kind === "forward" ? "$forwarded" : "$answered";
-  if (!isDraft && !source.keywords[keyword]) draft.source = { accountId, emailId: wish.emailId, keyword };
-  return [draft, await takePieces(draft, source, accountId, isDraft || wish.kind === "forward")];
+  if (wish.kind === "attach" && source.bcc?.length) notify({ text: t("The attached message shows its Bcc recipients to everyone who receives it.") });
+  const isForward = wish.kind === "forward" || wish.kind === "attach";
+  const keyword = isForward ? "$forwarded" : "$answered";
+  if (!isEdited && !source.keywords[keyword]) draft.source = { accountId, emailId: wish.emailId, keyword };
+  return [draft, await takePieces(draft, wish.kind === "attach" ? asAttachment(source) : source, accountId, isEdited || isForward)];
+}
+
+function asAttachment({ blobId, size, subject }: Source): MessageBody {
+  const name = `${subject?.replace(/[\\/:*?"<>|]/g, "").trim().slice(0, 100) || t("Message")}.eml`;
+  return { attachments: [{ partId: "", blobId, size, name, type: "message/rfc822", cid: null }], textBody: [], htmlBody: [] };
 }
 
 /** Without the node, a message is answered as this browser has kept it for reading. */
@@ -77,7 +70,7 @@ async function asKept({ accountId, emailId }: { accountId: string; emailId: stri
 /** The one that wrote the message, or else got it. In somebody else's mailbox that is theirs. */
 async function identityFor(source: Source, accountId: string, all: Identity[], isDraft: boolean): Promise<Identity> {
   const among = (people: (Address | undefined)[] | null, some = all) => some.find((one) => people?.some((other) => other && leadsTo(other, one)));
-  const owner = accountId === ownAccount() ? undefined : (await jmapSession().catch(() => undefined))?.accounts[accountId]?.name;
+  const owner = await sharedAddress(accountId);
   const named = [...(source.to ?? []), ...(source.cc ?? []), { email: source["header:Delivered-To:asText"] ?? "" }];
   const own = all.filter((one) => one.isOwn);
   const author = source.from?.[0];
@@ -86,18 +79,21 @@ async function identityFor(source: Source, accountId: string, all: Identity[], i
   return (isDraft ? wrote : undefined) ?? among([{ email: owner ?? "" }]) ?? among(named, own) ?? (wrote?.isOwn ? wrote : undefined) ?? among(named) ?? all[0];
 }
 
-function reopened(source: Source, identity: Identity): Draft {
+function copyOf(source: Source, identity: Identity): Draft {
   const isPlain = !source.htmlBody.some(({ type }) => type === "text/html");
-  const value = ({ partId, type }: Part) => {
-    const text = source.bodyValues?.[partId]?.value ?? "";
-    return isPlain || type === "text/html" ? text : text && linesOf(text);
-  };
-  const body = (isPlain ? source.textBody : source.htmlBody).map(value).join("");
   const draft = blank(identity, isPlain);
   return {
-    ...draft, to: source.to ?? [], cc: source.cc ?? [], bcc: source.bcc ?? [], replyTo: source.replyTo ?? draft.replyTo, subject: source.subject ?? "",
-    inReplyTo: source.inReplyTo ?? undefined, references: source.references ?? undefined,
-    body: isPlain ? body : htmlOf(cleaned(body)),
+    ...draft, to: source.to ?? [], cc: source.cc ?? [], bcc: distinct([...(source.bcc ?? []), ...draft.bcc]), subject: source.subject ?? "",
+    body: isPlain ? source.textBody.map((part) => partText(source, part)).join("") : bodyHtml(source),
+  };
+}
+
+function reopened(source: Source, identity: Identity): Draft {
+  const draft = copyOf(source, identity);
+  return {
+    ...draft, bcc: source.bcc ?? [], replyTo: source.replyTo ?? draft.replyTo, inReplyTo: source.inReplyTo ?? undefined, references: source.references ?? undefined,
+    importance: (["high", "low"] as const).find((level) => level === source["header:Importance:asText"]?.toLowerCase()),
+    requestsReceipt: !!source["header:Disposition-Notification-To:asText"],
   };
 }
 
@@ -106,12 +102,14 @@ function answer(kind: string, source: Source, identity: Identity, all: Identity[
   const [from, to, cc] = [source.from ?? [], source.to ?? [], source.cc ?? []];
   const [subject, time] = [source.subject ?? "", longTime(source.sentAt ?? source.receivedAt)];
   const names = (people: Address[]) => people.map(written).join(", ");
-  const quoted = htmlOf(cleaned(source.quotedHtml ?? ""));
+  const forwardSubject = /^(fwd?|wg):/i.test(subject) ? subject : `Fwd: ${subject}`;
   draft.references = following(source).references;
+  if (kind === "attach") return { ...draft, subject: forwardSubject };
+  const quoted = hasStylesOrImageParts(source) ? bodyHtml(source) : htmlOf(cleaned(source.quotedHtml ?? ""));
   if (kind === "forward") {
     const fields = [[t("From"), names(from)], [t("Date"), time], [t("Subject"), subject], [t("To"), names(to)], [t("Cc"), names(cc)]];
     const head = ["", `----- ${t("Forwarded message")} -----`, ...fields.filter(([, value]) => value).map((pair) => pair.join(": ")), ""].join("\n");
-    draft.subject = /^(fwd?|wg):/i.test(subject) ? subject : `Fwd: ${subject}`;
+    draft.subject = forwardSubject;
     draft.body += draft.isPlain ? `\n${head}\n${textOf(quoted)}` : `<div data-quoted="">${linesOf(head)}${quoted}</div>`;
     return draft;
   }
@@ -131,7 +129,7 @@ function answer(kind: string, source: Source, identity: Identity, all: Identity[
 }
 
 /** A part is a picture of the text if the text names it, whatever it says of itself. Blobs belong to an account, so those of another are fetched. */
-async function takePieces(draft: Draft, source: Source, accountId: string, withFiles: boolean): Promise<Map<string, Blob>> {
+async function takePieces(draft: Draft, source: MessageBody, accountId: string, withFiles: boolean): Promise<Map<string, Blob>> {
   const bytes = new Map<string, Blob>();
   const parts = [...source.attachments, ...source.htmlBody.filter(({ type }) => !type.startsWith("text/"))];
   const take = async ({ blobId, name, type, size, cid }: Part): Promise<Piece[]> => {

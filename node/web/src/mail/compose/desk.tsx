@@ -2,13 +2,15 @@
 import "./compose.css";
 
 import { useEffect, useState } from "react";
+import { createPortal } from "react-dom";
 
 import { t } from "../../shared/language";
 import { complain } from "../notices";
-import { begin } from "./begin";
 import { Editor } from "./editor";
 import { claim, keptBytes, keptDraft, keptIds } from "./keep";
+import { newDraft } from "./new-draft";
 import { closeEditor, compose, KEPT, useEditors, type Wish } from "./open";
+import { usePlacement } from "./placement";
 import { Writing, writings } from "./writing";
 
 /** Takes up what a tab has left that is no more. */
@@ -48,13 +50,15 @@ async function writingFor(wish: Wish): Promise<Writing | undefined> {
   const isIt = ({ draft }: Writing) => wish.kind === "draft" && draft.emailId === wish.emailId && draft.accountId === wish.accountId;
   const known = [...writings.values()].find(isIt);
   if (known) return known;
-  const [draft, bytes] = await begin(wish);
+  const [draft, bytes] = "emailId" in wish ? await (await import("./begin")).begin(wish) : [await newDraft(wish), new Map<string, Blob>()];
   return new Writing(draft, bytes, await claim(draft.id));
 }
 
 function Opening({ id, wish, isInFront, show }: { id: number; wish: Wish; isInFront: boolean; show: (id: number) => void }) {
   const [writing, setWriting] = useState<Writing>();
   const [opener] = useState(document.activeElement);
+  // The editor is minimised, because it would cover the next conversation.
+  const { container, home, popOut } = usePlacement(wish, () => isInFront && show(0));
   useEffect(() => {
     const opened = (found: Writing | undefined) => {
       const other = found && editors.get(found);
@@ -70,14 +74,16 @@ function Opening({ id, wish, isInFront, show }: { id: number; wish: Wish; isInFr
       complain(error);
     });
   }, [id, wish, show]);
-  if (!writing) return <div className="compose-tab" role="status">{t("Opening…")}</div>;
   const done = () => {
     const hasFocus = document.activeElement === document.body || document.activeElement?.closest(".compose");
-    editors.delete(writing);
+    editors.delete(writing!);
     closeEditor(id);
     if (hasFocus) (opener instanceof HTMLElement && opener.isConnected && opener !== document.body ? opener : document.querySelector("main"))?.focus();
   };
-  return <Editor writing={writing} isInFront={isInFront} show={(is) => show(is ? id : 0)} done={done} />;
+  const content = writing
+    ? <Editor writing={writing} isInFront={isInFront} popOut={popOut} show={(is) => show(is ? id : 0)} done={done} />
+    : <div className="compose-tab" role="status">{t("Opening…")}</div>;
+  return <div ref={home} className="compose-place">{createPortal(content, container)}</div>;
 }
 
 export default function Desk() {

@@ -8,6 +8,8 @@ export const FIELDS: Field[] = ["to", "cc", "bcc"];
 /** An attached file, or with `cid` a picture of the text. Its bytes are in the browser, at the node, or both. */
 export interface Piece { key: string; name: string; type: string; size: number; cid?: string; blobId?: string }
 
+export type Importance = "high" | "low";
+
 /** What people see of a draft. */
 export interface Content extends Record<Field, Address[]> {
   identityId: string;
@@ -20,6 +22,8 @@ export interface Content extends Record<Field, Address[]> {
   /** Text or HTML. Pictures have `data-cid` and no `src`. */
   body: string;
   pieces: Piece[];
+  importance?: Importance;
+  requestsReceipt?: boolean;
 }
 
 export interface Draft extends Content {
@@ -87,6 +91,10 @@ export function emailOf(draft: Draft, folder: string) {
     messageId: [draft.messageId],
     inReplyTo: draft.inReplyTo,
     references: draft.references,
+    // Outlook reads Importance (RFC 2156), and Thunderbird and Apple Mail read X-Priority.
+    "header:Importance:asText": draft.importance,
+    "header:X-Priority:asText": draft.importance && { high: "1", low: "5" }[draft.importance],
+    "header:Disposition-Notification-To:asAddresses": draft.requestsReceipt ? [draft.from] : undefined,
     textBody: part("plain"),
     ...(draft.isPlain ? { bodyValues: text } : { htmlBody: part("html"), bodyValues: { ...text, html: { value: outgoing(draft.body) } } }),
     attachments: attachments.length > 0 ? attachments : undefined,

@@ -1,7 +1,7 @@
 // The window in which a message is written.
-import { Button, Menu } from "@mantine/core";
+import { Menu } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { type KeyboardEvent, useEffect, useId, useRef, useState, useSyncExternalStore } from "react";
+import { type KeyboardEvent, lazy, Suspense, useEffect, useId, useRef, useState, useSyncExternalStore } from "react";
 import type Squire from "squire-rte";
 
 import { Problem } from "../../shared/api/client";
@@ -16,15 +16,20 @@ import { distinct, isSame, readAddresses, written } from "./addresses";
 import { Body } from "./body";
 import { doubt, mistake, tooLarge } from "./checks";
 import { type Field, FIELDS, filesOf, usedPieces } from "./draft";
-import { cleaned, isPicture, linesOf, loadSanitiser, textOf } from "./html";
+import { isPicture, linesOf, loadSanitiser, textOf } from "./html";
 import { claim } from "./keep";
 import { Later, usualTimes } from "./later";
 import { compose } from "./open";
+import { OptionsMenu, OptionsSummary } from "./options";
 import { Recipients } from "./recipients";
-import { choose, insertPicture, Lines } from "./rich";
+import { choose, insertPicture } from "./rich";
 import { carryOn, send } from "./sending";
+import type { TemplateContent } from "./templates";
+import { Lines } from "./toolbar";
 import { IDENTITIES, type Identity, signatureHtml, signatureText, writerOf } from "./writers";
 import { mayWorkLater, Writing } from "./writing";
+
+const TemplateBar = lazy(() => import("./template-bar"));
 
 /** The signature and the hidden copies go with the identity. */
 async function writeAs(writing: Writing, squire: Squire | null, before: Identity | undefined, next: Identity) {
@@ -35,11 +40,9 @@ async function writeAs(writing: Writing, squire: Squire | null, before: Identity
     const at = old ? body.indexOf(old) : body.search(/\n\n.*\n>|\n\n----- |$/);
     if (at >= 0) writing.change({ body: body.slice(0, at) + signatureText(next) + body.slice(at + old.length) });
   } else if (squire) {
-    await loadSanitiser();
-    const root = squire.saveUndoState().getRoot();
-    const [old, html] = [root.querySelector(":scope > [data-signature]"), signatureHtml(next)];
-    root.insertBefore(cleaned(html && `${old ? "" : linesOf("")}<div data-signature="">${html}</div>`), old ?? root.querySelector(":scope > [data-quoted]"));
-    old?.remove();
+    const [{ replaceSignature }] = await Promise.all([import("./signature"), loadSanitiser()]);
+    const isReplaced = replaceSignature(squire.saveUndoState().getRoot(), before ? signatureHtml(before) : "", signatureHtml(next));
+    if (!isReplaced) notify({ text: t("The signature was not replaced because you have edited it.") });
   }
 }
 
@@ -74,7 +77,10 @@ function statusOf({ draft, trouble, isSaved, isKept }: Writing): string {
   return draft.emailId && isSaved ? t("Saved") : "";
 }
 
-export function Editor({ writing, isInFront, show, done }: { writing: Writing; isInFront: boolean; show: (is: boolean) => void; done: () => void }) {
+/** `popOut` is defined while the editor is inline, below the conversation that it answers. */
+interface Props { writing: Writing; isInFront: boolean; popOut?: () => void; show: (is: boolean) => void; done: () => void }
+
+export function Editor({ writing, isInFront, popOut, show, done }: Props) {
   useSyncExternalStore(writing.subscribe, () => writing.shown);
   const { draft, trouble } = writing;
   const id = useId();
@@ -87,10 +93,12 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
   const [opened, setOpened] = useState<Field[]>(["to"]);
   const [isLarge, setLarge] = useState(false);
   const [complaint, setComplaint] = useState<string>();
-  const [question, setQuestion] = useState<{ text: string; yes: string; run: () => void } | "later">();
+  const [question, setQuestion] = useState<{ text: string; yes: string; run: () => void } | "later" | "insert" | "save">();
   /** Plain text is drawn anew when something else than typing has changed it. */
   const [round, setRound] = useState(0);
   const isSending = !!draft.sending;
+  const isVisible = isInFront || !!popOut;
+  useEffect(() => void (popOut && document.getElementById(id)?.scrollIntoView({ block: "nearest" })), []);
 
   const latest = useRef({ done, show });
   latest.current = { done, show };
@@ -107,12 +115,17 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
     }
   };
   useEffect(() => {
-    if (!isInFront) return undefined;
+    if (!isVisible) return undefined;
     const over = (event: DragEvent) => {
       if (!event.dataTransfer?.types.includes("Files")) return;
       event.preventDefault();
       event.stopPropagation();
-      if (event.type === "drop") take([...event.dataTransfer.files], !!(event.target as Element).closest(".compose-text"));
+      // An inline editor and a floating one can be visible together.
+      const target = (event.target as Element).closest(".compose");
+      const isForThis = target ? target.id === id : isInFront || !document.querySelector(".compose-desk .compose:not([hidden])");
+      if (event.type !== "drop" || !isForThis) return;
+      event.stopImmediatePropagation();
+      take([...event.dataTransfer.files], !!(event.target as Element).closest(".compose-text"));
     };
     const stop = new AbortController();
     for (const name of ["dragover", "drop"] as const) addEventListener(name, over, { capture: true, signal: stop.signal });
@@ -145,10 +158,19 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
     });
     done();
   };
+  const textElement = () => document.getElementById(id)?.querySelector<HTMLElement>(".compose-text");
   const answer = (run?: () => void) => {
     setQuestion(undefined);
-    document.getElementById(id)?.querySelector<HTMLElement>(".compose-text")?.focus();
+    textElement()?.focus();
     run?.();
+  };
+  const insertTemplate = ({ html, text, files }: TemplateContent) => {
+    const element = textElement();
+    if (element instanceof HTMLTextAreaElement) {
+      element.setRangeText(text, element.selectionStart, element.selectionEnd, "end");
+      writing.change({ body: element.value });
+    } else squire.current?.focus().insertHTML(html);
+    take(files);
   };
   const onKeyDown = (event: KeyboardEvent) => {
     if (event.key !== "Escape" || event.defaultPrevented || (event.target as Element).closest('[role="menu"]')) return;
@@ -165,18 +187,20 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
   };
 
   const title = draft.subject.trim() || t("New message");
+  const sizeLabel = popOut ? t("Pop out") : t("Full screen");
   const labels = { to: t("To"), cc: t("Cc"), bcc: t("Bcc") };
   const isShown = (field: Field) => opened.includes(field) || draft[field].length > 0 || !!draft.typed[field];
   const refusal = complaint ?? (trouble instanceof Problem && !mayWorkLater(trouble) ? `${trouble.message} ${trouble.remedy}` : undefined);
   const plain = () => (draft.isPlain ? togglePlain(writing) : setQuestion({ text: t("Plain text removes all formatting, and images become attachments."), yes: t("Continue"), run: () => togglePlain(writing) }));
   return (
     <>
-      {!isInFront && <button type="button" className="compose-tab" dir="auto" onClick={() => show(true)}>{title}</button>}
-      <section id={id} className="compose" role="dialog" aria-label={title} hidden={!isInFront} data-large={isLarge || undefined} onKeyDown={onKeyDown} onKeyDownCapture={onKeyDownCapture}>
+      {!isVisible && <button type="button" className="compose-tab" dir="auto" onClick={() => show(true)}>{title}</button>}
+      <section id={id} className="compose" role="dialog" aria-label={title} hidden={!isVisible} data-large={(isLarge && !popOut) || undefined} onKeyDown={onKeyDown} onKeyDownCapture={onKeyDownCapture}>
         <div className="compose-head">
           <h2 dir="auto">{title}</h2>
-          <Tool icon="down" label={t("Minimise")} onClick={() => show(false)} />
-          <button type="button" className="shell-tool compose-wide" aria-label={t("Full screen")} title={t("Full screen")} aria-pressed={isLarge} onClick={() => setLarge(!isLarge)}>
+          {!popOut && <Tool icon="down" label={t("Minimise")} onClick={() => show(false)} />}
+          <button type="button" className="shell-tool compose-wide" aria-label={sizeLabel} title={sizeLabel} aria-pressed={popOut ? undefined : isLarge}
+            onClick={() => (popOut ? [popOut(), show(true)] : setLarge(!isLarge))}>
             <Lines d="M14 5h5v5M19 5l-6 6M10 19H5v-5M5 19l6-6" />
           </button>
           <Tool icon="close" label={t("Save and close")} keys="Esc" onClick={close} />
@@ -216,10 +240,14 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
           </div>
           <Body key={`${draft.isPlain}${round}`} writing={writing} squire={squire} take={take} hasFocus={hasRecipients && round === 0} />
           <Files writing={writing} />
+          <OptionsSummary draft={draft} />
         </fieldset>
         {refusal && <p className="compose-bar" data-wrong role="alert">{refusal}</p>}
         {question === "later" && <Later done={(at) => answer(at && (() => go(at)))} />}
-        {question && question !== "later" && (
+        <Suspense>
+          {(question === "insert" || question === "save") && <TemplateBar key={question} action={question} writing={writing} insert={insertTemplate} done={() => answer()} />}
+        </Suspense>
+        {typeof question === "object" && (
           <div className="compose-bar" role="alertdialog" aria-label={question.text}>
             <span>{question.text}</span>
             <button type="button" className="shell-button" onClick={() => answer(question.run)}>{question.yes}</button>
@@ -227,10 +255,10 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
           </div>
         )}
         <div className="compose-foot">
-          <Button.Group>
-            <Button disabled={isSending} title={`${t("Send")} (${t("Ctrl+Enter")})`} onClick={() => go()}>{t("Send")}</Button>
+          <div className="compose-send">
+            <button type="button" disabled={isSending} title={`${t("Send")} (${t("Ctrl+Enter")})`} onClick={() => go()}>{t("Send")}</button>
             <Menu position="top-start" shadow="md" returnFocus={false} withInitialFocusPlaceholder={false}>
-              <Menu.Target><Button disabled={isSending} px={6} aria-label={t("Send later")} title={t("Send later")}><Icon name="up" size={18} /></Button></Menu.Target>
+              <Menu.Target><button type="button" disabled={isSending} aria-label={t("Send later")} title={t("Send later")}><Icon name="up" size={18} /></button></Menu.Target>
               <Menu.Dropdown>
                 {usualTimes().map((at) => (
                   <Menu.Item key={at.getTime()} onClick={() => go(at)}>
@@ -242,11 +270,9 @@ export function Editor({ writing, isInFront, show, done }: { writing: Writing; i
                 <Menu.Item component="a" {...linkTo("/settings/waiting")}>{t("Scheduled messages")}</Menu.Item>
               </Menu.Dropdown>
             </Menu>
-          </Button.Group>
+          </div>
           <Tool icon="clip" label={t("Attach files")} disabled={isSending} onClick={() => choose(take)} />
-          <button type="button" className="shell-tool" aria-label={t("Plain text")} title={t("Plain text")} aria-pressed={draft.isPlain} disabled={isSending} onClick={plain}>
-            <Lines d="M5 7h14M5 12h14M5 17h8" />
-          </button>
+          <OptionsMenu writing={writing} togglePlain={plain} openTemplates={setQuestion} onClose={() => document.activeElement?.closest('[role="menu"]') && textElement()?.focus()} />
           <span role="status">{statusOf(writing)}</span>
           {isSending && !draft.sending?.submitted && (!!trouble || writing.progress.size > 0) && (
             <button type="button" className="shell-button" onClick={() => void writing.note({ sending: undefined }).then(() => writing.saveIn(0))}>{t("Keep writing")}</button>

@@ -18,10 +18,10 @@ export const isPicture = (type: string) => PICTURE.test(`data:${type};base64,`);
 export const escaped = (text: string) => text.replace(/[&<>"]/g, (sign) => `&#${sign.charCodeAt(0)};`);
 
 /** Only ever before the sanitiser: it also cuts within attributes, which makes markup of what was text. */
-const stripped = (html: string) => html.replace(/<style\b[^]*?(<\/style\s*>|$)|<(link|base|meta)\b[^<>]*>/gi, "");
+export const stripped = (html: string) => html.replace(/<style\b[^]*?(<\/style\s*>|$)|<(link|base|meta)\b[^<>]*>/gi, "");
 
 /** No protection: that is for the sanitiser. It only keeps the parser from meeting what the policy would report. */
-function disarmed(html: string): string {
+export function disarmed(html: string): string {
   return html.replace(/<[a-z](?:"[^"]*"|'[^']*'|[^<>"'])*>/gi, (tag) => tag.replace(/"[^"]*"|'[^']*'|(?<=[\s"'/])(?:style|on[a-z]+)(?=\s*=)/gi, (word) => (/^["']/.test(word) ? word : `data-${word}`)));
 }
 
@@ -107,6 +107,11 @@ export function outgoing(html: string): string {
     if (cid || src) picture.setAttribute("src", cid ? `cid:${cid}` : src!);
     delete picture.dataset.cid;
     delete picture.dataset.src;
+    // Dragging a handle sets the style, but Outlook reads only the attributes.
+    if (picture.style.width.endsWith("px") && picture.style.height === "auto") {
+      picture.width = parseFloat(picture.style.width);
+      picture.removeAttribute("height");
+    }
   }
   for (const quote of fragment.querySelectorAll<HTMLElement>("blockquote:not([style])")) {
     quote.style.cssText = "margin: 0 0 0 4px; padding-left: 12px; border-left: 2px solid #c4c9cf";
@@ -139,7 +144,7 @@ function textIn(parent: Node, isVerbatim: boolean): string {
     if (name === "HR") inner = "----";
     if (name === "IMG") inner = node.getAttribute("alt") ? `[${node.getAttribute("alt")}]` : "";
     if (name === "BLOCKQUOTE") inner = quotedText(inner.trimEnd());
-    if (name === "LI") inner = (parent.nodeName === "OL" ? `${[...node.parentElement!.children].indexOf(node) + 1}. ` : "- ") + inner.trimEnd().replaceAll("\n", "\n  ");
+    if (name === "LI") inner = (parent.nodeName === "OL" ? `${[...node.parentElement!.children].indexOf(node) + (parent as HTMLOListElement).start}. ` : "- ") + inner.trimEnd().replaceAll("\n", "\n  ");
     if (/^T[DH]$/.test(name) && inner && !inner.endsWith("\n")) inner += " ";
     const target = name === "A" && node.getAttribute("href");
     if (target && !target.includes(inner.trim())) inner += ` <${target}>`;

@@ -13,13 +13,15 @@ import { set } from "../jmap/client";
 import { complain, notify } from "../notices";
 import { queries } from "../queries";
 import { isAddress, readAddresses, written } from "./addresses";
-import { cleaned, htmlOf, isPicture, loadSanitiser, textOf } from "./html";
+import { isPicture, loadSanitiser, textOf } from "./html";
 import { insertPicture, Rich } from "./rich";
+import { fittedSignature } from "./signature";
 import { IDENTITIES, type Identity, signatureHtml } from "./writers";
 import { useUnsavedWarning } from "../../shared/parts/form";
 
 /** Bytes of a signature that the node takes. */
 const LARGEST = 48 * 1024;
+const MAX_LOGO_WIDTH = 320;
 
 const reload = () => queries.invalidateQueries({ queryKey: IDENTITIES.queryKey });
 
@@ -74,8 +76,8 @@ function Form({ identity, done }: { identity: Identity; done: () => void }) {
         if (wrong) throw new Problem(400, "invalid", t("“{text}” is not a valid email address. Correct it or remove it.", { text: wrong.email }));
         return all.length > 0 ? all : null;
       };
-      const html = htmlOf(cleaned(squire.current!.getHTML()));
-      if (new Blob([html]).size > LARGEST) throw new Problem(400, "tooLarge", t("The signature is too large. Use an image of at most 30 kB."));
+      const html = await fittedSignature(squire.current!.getHTML(), LARGEST);
+      if (new Blob([html]).size > LARGEST) throw new Problem(400, "tooLarge", t("The signature is too large. Remove some text or images."));
       const textSignature = textOf(html).trim();
       // one that was not touched goes on following the company's
       const signature = isTouched && { textSignature, htmlSignature: textSignature || html.includes("<img") ? html : "" };
@@ -102,7 +104,7 @@ function Form({ identity, done }: { identity: Identity; done: () => void }) {
           <Text size="sm" fw={600} mb={2} aria-hidden>{t("Signature")}</Text>
           <div className="compose-signature">
             <Rich label={t("Signature")} html={signatureHtml(identity)} ready={(editor) => (squire.current = editor)} change={() => setTouched(true)}
-              take={(files) => files.filter(({ type }) => isPicture(type)).forEach((file) => void insertPicture(squire.current!, file))} />
+              take={(files) => files.filter(({ type }) => isPicture(type)).forEach((file) => void insertPicture(squire.current!, file, MAX_LOGO_WIDTH))} />
           </div>
         </div>
         {save.error && <Alert color="red">{save.error.message}</Alert>}

@@ -6,7 +6,7 @@ export interface Address { name?: string | null; email: string }
 export type Wish =
   | { kind: "new"; to?: Address[]; subject?: string; text?: string }
   | { kind: "mailto"; url: string }
-  | { kind: "reply" | "all" | "forward" | "draft"; accountId: string; emailId: string }
+  | { kind: "reply" | "all" | "forward" | "draft" | "attach" | "copy"; accountId: string; emailId: string }
   /** One that this tab has already. */
   | { kind: "kept"; id: string };
 
@@ -17,6 +17,9 @@ const wishes = signal<{ id: number; wish: Wish }[]>([]);
 let count = 0;
 
 export const compose = (wish: Wish) => wishes.set([...wishes.get(), { id: ++count, wish }]);
+export const forwardAsAttachment = (accountId: string, emailId: string): void => compose({ kind: "attach", accountId, emailId });
+/** Opens a copy of a message, with its recipients and attachments. The original is not changed. */
+export const editAsNew = (accountId: string, emailId: string): void => compose({ kind: "copy", accountId, emailId });
 export const closeEditor = (id: number) => wishes.set(wishes.get().filter((one) => one.id !== id));
 
 /** Editors that are open. */

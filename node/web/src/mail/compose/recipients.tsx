@@ -1,9 +1,8 @@
-// A field of addresses that completes colleagues and contacts.
+// A field of addresses with autocomplete.
 import { useQuery } from "@tanstack/react-query";
 import { type KeyboardEvent, type ReactNode, useEffect, useId, useRef, useState } from "react";
 
 import { t } from "../../shared/language";
-import { calls, from, type Got } from "../jmap/client";
 import { Avatar } from "../shell/avatar";
 import { Icon } from "../shell/icon";
 import { distinct, isAddress, isSame, readAddresses, written } from "./addresses";
@@ -11,20 +10,7 @@ import type { Address } from "./open";
 
 const MOST = 8;
 
-interface Card { name?: { full?: string; components?: { value: string }[] }; emails?: Record<string, { address: string }> }
-
-async function matching(text: string, signal: AbortSignal): Promise<Address[]> {
-  // one may fail without the other
-  const among = <T,>(type: string, properties: string[]) => calls<[unknown, Got<T>]>([
-    [`${type}/query`, { filter: { text }, limit: MOST }],
-    [`${type}/get`, { "#ids": from(0, `${type}/query`, "/ids"), properties }],
-  ], { signal }).then(([, { list }]) => list, (): T[] => []);
-  const [people, cards] = await Promise.all([among<Address>("Principal", ["name", "email"]), among<Card>("ContactCard", ["name", "emails"])]);
-  const ofCard = ({ name, emails }: Card) => Object.values(emails ?? {}).map(({ address }) => ({ name: name?.full ?? name?.components?.map(({ value }) => value).join(" "), email: address }));
-  const all = [...people.map(({ name, email }) => ({ name, email })), ...cards.flatMap(ofCard)].filter(({ email }) => email);
-  const begins = (one: Address) => Number(` ${one.name} ${one.email}`.toLowerCase().includes(` ${text.toLowerCase()}`));
-  return distinct(all).sort((one, other) => begins(other) - begins(one));
-}
+const matching = async (text: string, signal: AbortSignal): Promise<Address[]> => (await import("./suggestions")).suggestions(text, MOST, signal);
 
 interface Props { label: string; people: Address[]; typed: string; change: (people: Address[], typed: string) => void; type: (typed: string) => void; autoFocus?: boolean; children?: ReactNode }
 

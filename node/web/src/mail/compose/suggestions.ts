@@ -1,0 +1,51 @@
+// Finds the recipients that match typed text: colleagues, contacts, and people whom the user has written to.
+import { accountOf } from "../inbox/data/account";
+import { calls, from, type Got, ownAccount } from "../jmap/client";
+import { distinct, isAddress } from "./addresses";
+import { type Field, FIELDS } from "./draft";
+import type { Address } from "./open";
+import { foldersOf } from "./writing";
+
+/** The number of matching sent messages, newest first, whose recipients are considered. */
+const SENT_MESSAGES = 50;
+
+interface Card { name?: { full?: string; components?: { value: string }[] }; emails?: Record<string, { address: string }> }
+
+/** Returns no records if the request fails, so that the other sources still contribute. */
+function search<T>(type: string, query: object, properties: string[], signal: AbortSignal): Promise<T[]> {
+  return calls<[unknown, Got<T>]>([[`${type}/query`, { ...query }], [`${type}/get`, { "#ids": from(0, `${type}/query`, "/ids"), properties }]], { signal })
+    .then(([, { list }]) => list, () => []);
+}
+
+const wordsOf = (text: string): string[] => text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
+
+/** Returns a matching recipient once for each message. The Sent folder also has the messages of the user's other clients. */
+async function sentRecipients(text: string, signal: AbortSignal): Promise<Address[]> {
+  const typed = wordsOf(text);
+  const inMailbox = accountOf().folder("sent")?.id ?? (await foldersOf(ownAccount()).catch(() => undefined))?.sent;
+  if (!inMailbox || typed.length === 0) return [];
+  const filter = { operator: "AND", conditions: [{ inMailbox }, { operator: "OR", conditions: FIELDS.map((field) => ({ [field]: text })) }] };
+  const query = { filter, sort: [{ property: "receivedAt", isAscending: false }], limit: SENT_MESSAGES };
+  const messages = await search<Record<Field, Address[] | null>>("Email", query, FIELDS, signal);
+  return messages.flatMap((message) => FIELDS.flatMap((field) => message[field] ?? [])).filter(({ name, email }) => {
+    const words = wordsOf(`${name ?? ""} ${email}`);
+    return isAddress(email) && typed.every((prefix) => words.some((word) => word.startsWith(prefix)));
+  });
+}
+
+const addressesOf = ({ name, emails }: Card): Address[] =>
+  Object.values(emails ?? {}).map(({ address }) => ({ name: name?.full ?? name?.components?.map(({ value }) => value).join(" "), email: address }));
+
+/** Those whose name or address begins with the text come first, and among them those written to most often. */
+export async function suggestions(text: string, limit: number, signal: AbortSignal): Promise<Address[]> {
+  const query = { filter: { text }, limit };
+  const [people, cards, sent] = await Promise.all([
+    search<Address>("Principal", query, ["name", "email"], signal), search<Card>("ContactCard", query, ["name", "emails"], signal), sentRecipients(text, signal),
+  ]);
+  const counts = new Map<string, number>();
+  for (const { email } of sent) counts.set(email.toLowerCase(), (counts.get(email.toLowerCase()) ?? 0) + 1);
+  const count = ({ email }: Address): number => counts.get(email.toLowerCase()) ?? 0;
+  const begins = ({ name, email }: Address): number => Number(` ${name ?? ""} ${email}`.toLowerCase().includes(` ${text.toLowerCase()}`));
+  const all = [...people, ...cards.flatMap(addressesOf), ...sent.filter(({ name }) => name), ...sent].filter(({ email }) => email);
+  return distinct(all).map(({ name, email }) => ({ name, email })).sort((one, other) => begins(other) - begins(one) || count(other) - count(one));
+}
