@@ -12,8 +12,8 @@ let count = 0;
 const encoded = (text) => (/^[ -~]*$/.test(text) ? text : `=?utf-8?B?${Buffer.from(text).toString("base64")}?=`);
 const base64 = (bytes) => Buffer.from(bytes).toString("base64").replace(/.{76}/g, "$&\r\n");
 
-/** A message. `files`: `{ name, type, bytes, cid }`; `more`: further lines of its header. */
-export function letter({ subject, name = "Carla Weiss", from = "carla@paper.example", to = "anna@example.test", id, answers, text = "Hello.", html, files = [], more = [] }) {
+/** A message. `files`: `{ name, type, bytes, cid }`; `more`: further lines of its header; `mime`: the content, from its Content-Type field on. */
+export function letter({ subject, name = "Carla Weiss", from = "carla@paper.example", to = "anna@example.test", id, answers, text = "Hello.", html, files = [], more = [], mime, date = new Date().toUTCString() }) {
   const part = (type, bytes, lines = []) => [`Content-Type: ${type}`, "Content-Transfer-Encoding: base64", ...lines, "", base64(bytes)].join("\r\n");
   const body = part(`text/${html ? "html" : "plain"}; charset=utf-8`, html ?? text);
   const attached = files.map(({ name, type, bytes, cid }) => part(type, bytes, [
@@ -22,9 +22,9 @@ export function letter({ subject, name = "Carla Weiss", from = "carla@paper.exam
   ]));
   const shown = /^[\w ]*$/.test(name) ? name : `=?utf-8?B?${Buffer.from(name).toString("base64")}?=`;
   return [
-    ...more, `From: ${shown} <${from}>`, `To: ${to}`, `Subject: ${encoded(subject)}`, `Date: ${new Date().toUTCString()}`, `Message-ID: <${id ?? `m${++count}`}@paper.example>`,
+    ...more, `From: ${shown} <${from}>`, `To: ${to}`, `Subject: ${encoded(subject)}`, `Date: ${date}`, `Message-ID: <${id ?? `m${++count}`}@paper.example>`,
     ...(answers ? [`In-Reply-To: <${answers}@paper.example>`, `References: <${answers}@paper.example>`] : []), "MIME-Version: 1.0",
-    files.length === 0 ? body : `Content-Type: multipart/mixed; boundary=cut\r\n\r\n${[body, ...attached].map((one) => `--cut\r\n${one}\r\n`).join("")}--cut--`, "",
+    mime ?? (files.length === 0 ? body : `Content-Type: multipart/mixed; boundary=cut\r\n\r\n${[body, ...attached].map((one) => `--cut\r\n${one}\r\n`).join("")}--cut--`), "",
   ].join("\r\n");
 }
 
@@ -61,9 +61,9 @@ export async function reader(browser, name, { viewport = DESK, isPublic, ...opti
   async function put(which, ...letters) {
     const id = (await folder(which))?.id ?? (await call("Mailbox/set", { create: { made: { name: which } } })).created.made.id;
     const emails = {};
-    for (const [at, { isRead, ...one }] of letters.entries()) {
+    for (const [at, { isRead, receivedAt: time, ...one }] of letters.entries()) {
       const upload = await context.request.post(`${URL}/jmap/upload/me`, { headers: { ...headers, "content-type": "message/rfc822" }, data: Buffer.from(letter(one)) });
-      const receivedAt = new Date((clock += 60_000)).toISOString().replace(/\.\d+/, "");
+      const receivedAt = new Date(time ?? (clock += 60_000)).toISOString().replace(/\.\d+/, "");
       emails[`k${String(at).padStart(3, "0")}`] = { blobId: (await upload.json()).blobId, mailboxIds: { [id]: true }, keywords: isRead ? { $seen: true } : {}, receivedAt };
     }
     const { created } = await call("Email/import", { emails });
@@ -96,6 +96,14 @@ export async function reader(browser, name, { viewport = DESK, isPublic, ...opti
   };
 }
 
+/** Waits until the page's routes are in effect. A busy page can handle a key, and send its request, before it has learnt of the first route. */
+async function intercepting(page) {
+  if (!page.url().startsWith(URL)) return;
+  const probe = `${URL}/icon.svg?probe`;
+  await page.route(probe, (route) => route.fulfill({ status: 202 }), { times: 1 });
+  await until(() => page.evaluate(async (address) => (await fetch(address, { cache: "no-store" })).status === 202, probe));
+}
+
 /** Lets what `pattern` finds in requests of the API wait until the result is called; with an answer, that is given in the node's place. */
 export async function hold(page, pattern) {
   let release;
@@ -106,5 +114,6 @@ export async function hold(page, pattern) {
     return answer ? route.fulfill({ json: { methodResponses: [answer], sessionState: "" } }) : route.fallback();
   };
   await page.route(API, handler);
+  await intercepting(page);
   return release;
 }

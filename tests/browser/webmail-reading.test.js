@@ -43,7 +43,7 @@ test("the inbox in light and dark, on a phone, and from right to left", async ()
   }, { subject: "Lunch on Thursday?", name: "Chen Example", from: "chen@example.test", text: "The new place by the river has opened. Shall we try it at noon?" });
   await anna.visit();
   await until(async () => (await page.title()) === "(4) Mail – Posthouse");
-  await anna.row(/^unread, Carla Weiss, me, Re: Offer for the new catalogue, .*, has attachment, 3 messages$/).click();
+  await anna.row(/^unread, Carla, me, Re: Offer for the new catalogue, .*, has attachment, 3 messages$/).click();
   await anna.text().getByText("150 grams").waitFor();
   await link("Inbox, 3 unread").waitFor();
   await shot(page, "webmail-mail");
@@ -251,7 +251,7 @@ test("new mail is pushed, announced, and fetched as a change", async () => {
   page.off("request", note);
   assert.ok(asked.some((body) => body.includes("Email/changes")));
   // what a neighbour of the cursor needs to be shown may be asked for at any time
-  const forRows = asked.filter((body) => !body.includes('"trust"'));
+  const forRows = asked.filter((body) => body.includes('"Email/') && !body.includes('"trust"'));
   assert.deepEqual(forRows.filter((body) => body.includes(`"${known}"`) || body.includes('"resultOf":"0"')), []);
   // The counters and the changes are separate calls, so the counters can be one push behind.
   await same(() => page.title(), `(${(await anna.folder("inbox")).unreadEmails}) Mail – Posthouse`);
@@ -281,6 +281,7 @@ test("a long folder: search goes on when scrolled, all is selected, marked, drag
   await page.getByRole("searchbox").fill('"hall 12" -from:dora after:2001-02-03 larger:1k before:soon');
   await page.getByText("Not understood: before:soon").waitFor();
   await page.getByText("No results.").waitFor();
+  await anna.button("Remove Not understood: before:soon").click();
   await anna.button("Remove Larger than: 1k").click();
   await subjects("Report 12");
   await page.reload();
@@ -333,7 +334,7 @@ test("each of a million rows can be reached, with few requests", async () => {
   assert.ok(middle < 510_000, `${middle}`);
   await anna.row(`Number ${middle},`).waitFor();
   // the wheel goes row by row there too
-  await anna.list.evaluate((list) => (list.scrollTop += 3 * 76));
+  await anna.list.evaluate((list) => (list.scrollTop += 3 * 68));
   await same(top, middle + 3);
   await anna.list.evaluate((list) => (list.scrollTop = list.scrollHeight));
   const [last, list] = [await anna.row("Number 1000000,").boundingBox(), await anna.list.boundingBox()];

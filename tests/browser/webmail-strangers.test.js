@@ -160,6 +160,8 @@ test("senders are doubted, Junk says why, and pictures of other servers wait for
   await shot(page, "webmail-junk");
   await read({ subject: "A favour", name: "Bob Example", more: ["X-Posthouse-Rating: pass, 3.0; named-like-colleague 3.0"] });
   await anna.shown.getByText("uses the name of a colleague, but the message comes from the external address carla@paper.example").waitFor();
+  await read({ subject: "An offer", more: ["X-Posthouse-External: yes"] });
+  await anna.shown.locator("[role=note]:not([data-warning])").getByText("This message comes from outside your organisation.").waitFor();
 
   const pictured = { subject: "Pictures", html: `<p>See</p><img src="${there}/seen.png" width="40" height="40">` };
   const proven = { ...pictured, more: ["X-Posthouse-Proven: paper.example"] };

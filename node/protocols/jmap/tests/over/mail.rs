@@ -150,12 +150,13 @@ async fn spam_verdict_and_sender_trust_are_reported() {
     for (results, sender) in [
         ("Authentication-Results: here;\r\n\tdmarc=fail header.from=bank.example\r\n", "failed"),
         ("Authentication-Results: here; dmarc=none\r\n", "unproven"),
-        ("X-Posthouse-Proven: bank.example\r\n", "proven"),
+        ("X-Posthouse-Proven: bank.example\r\nX-Posthouse-External: yes\r\n", "proven"),
     ] {
         let id = server.deliver_to_anna(&format!("{results}{verdict}Subject: x\r\n\r\nx")).await;
         let email = server.anna.get_email(&id, &["trust", "rating"]).await;
         let (trust, spam_score) = (&email["trust"], &email["rating"]);
         assert_eq!(json!([trust["sender"], trust["isNamedLikeColleague"]]), json!([sender, true]));
+        assert_eq!(trust["isExternal"], sender == "proven");
         assert_eq!(
             json!([
                 spam_score["isJunk"],

@@ -14,7 +14,7 @@ type Known = Pick<Email, "id" | "mailboxIds" | "keywords">;
 export type Target = { account: Account; emails: Email[] } | { account: Account; listing: Listing; except: Set<string> };
 
 export const countOf = (target: Target) =>
-  ("emails" in target ? target.emails.length : (target.account.folders?.find(({ id }) => target.listing.source.folder && target.listing.source.holds(id))?.totalEmails ?? target.listing.total) - target.except.size);
+  ("emails" in target ? target.emails.length : (target.account.folders?.find(({ id }) => target.listing.source.folder && !target.listing.source.isFiltered && target.listing.source.holds(id))?.totalEmails ?? target.listing.total) - target.except.size);
 
 type Back = [ids: string[], edit: Edit][];
 
@@ -106,9 +106,12 @@ export function toggleStar(account: Account, emails: Email[]) {
   return star({ account, emails: has ? emails : emails.slice(-1) }, !has);
 }
 
+export const setLabel = (target: Target, keyword: string, value: boolean) => apply(target, { keyword, value });
+
 export const destroy = (target: Target) => apply(target, { destroy: true }, (n) => plural(n, "{n} message deleted", "{n} messages deleted"));
 
-const movedTo = (folder: Folder) => (n: number) => plural(n, "{n} message moved to {folder}", "{n} messages moved to {folder}", { folder: folderName(folder) });
+const movedTo = (folder: Folder, { name }: Account) => (n: number) =>
+  plural(n, "{n} message moved to {folder}", "{n} messages moved to {folder}", { folder: name ? `${folderName(folder)} (${name})` : folderName(folder) });
 
 /** Between accounts a message is copied and then removed, and has a new id afterwards. */
 async function carry(fromAccountId: string, accountId: string, moves: { id: string; folder: string }[]): Promise<SetAnswer> {
@@ -129,11 +132,11 @@ async function moveAcross(target: Target, to: Account, folder: Folder) {
     for (const some of portions(back)) whole(await carry(to.id, target.account.id, some));
     await settle();
   };
-  if (back.length > 0) notify({ text: movedTo(folder)(back.length), undo });
+  if (back.length > 0) notify({ text: movedTo(folder, to)(back.length), undo });
 }
 
 export const move = (target: Target, folder: Folder, to = target.account) =>
-  (to === target.account ? apply(target, { folder: folder.id }, movedTo(folder)) : moveAcross(target, to, folder));
+  (to === target.account ? apply(target, { folder: folder.id }, movedTo(folder, to)) : moveAcross(target, to, folder));
 
 /** To the folder with a role, which is made if there is none. */
 export async function file(target: Target, role: Role) {

@@ -1,3 +1,4 @@
+import type { Label } from "../preferences";
 import { signal } from "../shell/signal";
 import type { Target } from "./actions";
 import type { Account, Email, Folder } from "./data/account";
@@ -6,6 +7,8 @@ export type Question =
   | { kind: "new folder"; account: Account; parent?: Folder }
   | { kind: "rename" | "move folder" | "remove" | "empty" | "share"; account: Account; folder: Folder }
   | { kind: "move"; target: Target; choose: (folder: Folder, account: Account) => void }
+  | { kind: "labels"; target: Target }
+  | { kind: "edit label" | "delete label"; label: Label }
   | { kind: "destroy"; count: number; run: () => void }
   | { kind: "link"; href: string; host: string; text: string }
   | { kind: "headers" | "source"; account: Account; email: Email }

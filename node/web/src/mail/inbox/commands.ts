@@ -1,10 +1,11 @@
 // What keys, buttons and menus do, to the ticked rows, or else the open conversation, or else the row of the cursor.
 import { compose } from "../compose/open";
 import { complain } from "../notices";
+import { preferences } from "../preferences";
 import { countOf, destroy, file, markRead, move, star, type Target, toggleStar } from "./actions";
 import { ask } from "./asking";
 import { type Account, type Email, type Folder, folderOf, isUnread, type Rights } from "./data/account";
-import type { Listing } from "./data/listing";
+import type { Listing, Row } from "./data/listing";
 import type { Choice } from "./list/choice";
 import { go, type Place } from "./place";
 
@@ -12,16 +13,22 @@ export const ONE_PANE = "(width < 720px)";
 
 export type Commands = ReturnType<typeof commandsOf>;
 
-export function commandsOf(place: Place, listing: Listing, choice: Choice, opened: Email | undefined) {
+/** With `row`, the commands act on that row alone, whatever is selected or open. */
+export function commandsOf(place: Place, listing: Listing, choice: Choice, opened: Email | undefined, row?: Row) {
   const { account } = listing;
   // a conversation that a link has opened may be far down the list, or not in it
-  const current = opened ? (listing.rowOf(opened.id)?.emails ?? [opened]) : (listing.at(choice.index)?.emails ?? []);
-  const target: Target | undefined = choice.target() ?? (current.length > 0 ? { account, emails: current } : undefined);
+  const openEmails = opened && (listing.rowOf(opened.id)?.emails ?? [opened]);
+  const current = row?.emails ?? openEmails ?? listing.at(choice.index)?.emails ?? [];
+  const selection = row ? undefined : choice.target();
+  const target: Target | undefined = selection ?? (current.length > 0 ? { account, emails: current } : undefined);
   const emails = target && "emails" in target ? target.emails : undefined;
   const folders = [...new Set(emails?.map(folderOf) ?? [listing.source.folder])].flatMap((name) => account.folder(name) ?? []);
   const may = (right: keyof Rights) => !!target && folders.every((folder) => folder.myRights[right]);
   const isIn = (role: string) => folders.length > 0 && folders.every((folder) => folder.role === role);
   const mayFile = (role: string) => may("mayRemoveItems") && !isIn(role) && (account.folder(role)?.myRights.mayAddItems ?? !place.accountId);
+  const includesOpen = (what: Target) => !!openEmails && ("emails" in what ? what.emails.some(({ id }) => openEmails.some((one) => one.id === id)) : true);
+  const hasStar = ({ keywords }: Email) => keywords.$flagged;
+  const isStarred = selection ? !!emails?.every(hasStar) : current.some(hasStar);
 
   const close = () => {
     if (!place.emailId) return;
@@ -31,14 +38,14 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
 
   /** When the open conversation leaves the list, the next one is shown. */
   function leaving(what: Target, run: () => unknown) {
-    const isOpenGoing = opened && ("emails" in what ? what.emails.some(({ id }) => current.some((one) => one.id === id)) : true);
+    const isOpenGoing = includesOpen(what);
     const stays = ({ emails }: { emails: Email[] }) => "emails" in what && emails.length > 0 && !what.emails.some(({ id }) => id === emails[0].id);
     const at = choice.index - listing.position;
     const next = listing.rows.slice(at + 1).find(stays) ?? listing.rows.slice(0, Math.max(0, at)).reverse().find(stays);
-    choice.clear();
-    choice.moveTo(choice.index, !!isOpenGoing);
+    if (!row) choice.clear();
+    choice.moveTo(choice.index, isOpenGoing);
     run();
-    if (isOpenGoing) go({ ...place, emailId: matchMedia(ONE_PANE).matches ? undefined : next?.id }, true);
+    if (isOpenGoing) go({ ...place, emailId: matchMedia(ONE_PANE).matches || preferences().readingPane === "off" ? undefined : next?.id }, true);
   }
 
   const filing = (role: "archive" | "junk" | "trash" | "inbox") => (mayFile(role) ? () => leaving(target!, () => file(target!, role)) : undefined);
@@ -48,8 +55,8 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
   const forGood = may("mayRemoveItems") ? () => ask({ kind: "destroy", count: countOf(target!), run: () => leaving(target!, () => destroy(target!)) }) : undefined;
   const marking = (value: boolean) => (!may("maySetSeen") ? undefined : () => {
     // it would be read again at once
-    if (!value && choice.count === 0) close();
-    void markRead(value || choice.count > 0 || !emails ? target! : { account, emails: emails.slice(-1) }, value);
+    if (!value && !selection && includesOpen(target!)) close();
+    void markRead(value || selection || !emails ? target! : { account, emails: emails.slice(-1) }, value);
   });
   // An open conversation handles these keys itself, because it knows which messages are expanded.
   const answering = (kind: "reply" | "all" | "forward") => (place.emailId ? undefined : () => {
@@ -57,13 +64,13 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
     if (email && !email.keywords.$draft) compose({ kind, accountId: account.id, emailId: email.id });
   });
   const show = (index: number, replace: boolean) => {
-    const row = listing.at(index);
+    const emailId = listing.at(index)?.id;
     choice.moveTo(index);
-    if (row) go({ ...place, emailId: row.id }, replace);
+    if (emailId) go({ ...place, emailId }, replace);
   };
 
   return {
-    close, moveTo,
+    close, moveTo, isStarred,
     isJunk: isIn("junk"),
     hasUnread: emails?.some(isUnread) ?? true,
     open(index: number) {
@@ -85,8 +92,8 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
     move: may("mayRemoveItems") ? () => ask({ kind: "move", target: target!, choose: (folder, to) => moveTo(target!, folder, to) }) : undefined,
     read: marking(true),
     unread: marking(false),
-    star: !may("maySetKeywords") ? undefined
-      : () => (choice.count > 0 ? star(target!, !emails?.every(({ keywords }) => keywords.$flagged)) : toggleStar(account, current)),
+    star: may("maySetKeywords") ? () => (selection ? star(selection, !isStarred) : toggleStar(account, current)) : undefined,
+    label: may("maySetKeywords") ? () => ask({ kind: "labels", target: target! }) : undefined,
     reply: answering("reply"),
     replyAll: answering("all"),
     forward: answering("forward"),

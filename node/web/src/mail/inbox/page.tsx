@@ -11,12 +11,14 @@ import { Icon } from "../shell/icon";
 import { useKeys } from "../shell/keys";
 import { question } from "./asking";
 import { commandsOf, ONE_PANE } from "./commands";
-import { type Role, version } from "./data/account";
+import { accountOf, type Role, version } from "./data/account";
 import { Folders } from "./folders/tree";
+import { labelWithKeyword } from "./labels";
 import { useChoice } from "./list/choice";
 import { List } from "./list/list";
-import { ListHead } from "./list/tools";
-import { listingAt } from "./listings";
+import { ListHead, ViewChips } from "./list/tools";
+import { listingAt, STARRED } from "./listings";
+import { OutOfOfficeBanner } from "./out-of-office";
 import { place } from "./place";
 import { Reading } from "./reading/pane";
 import { Chips, SearchBox } from "./search/box";
@@ -30,25 +32,26 @@ export default function InboxPage() {
   version.use();
   const here = place.use();
   const asked = question.use();
-  const { conversations } = usePreferences();
-  const isOnePane = useMediaQuery(ONE_PANE, false, { getInitialValueInEffect: false });
+  const { conversations, readingPane } = usePreferences();
+  const isPhone = useMediaQuery(ONE_PANE, false, { getInitialValueInEffect: false });
+  const pane = isPhone ? "off" : readingPane;
   const [showsFolders, setShowsFolders] = useState(false);
 
-  const wanted = useMemo(() => listingAt(here), [here.accountId, here.folder, here.words, conversations]);
+  const wanted = useMemo(() => listingAt(here), [here.accountId, here.folder, here.words, here.filter, here.sort, conversations]);
   useEffect(() => {
     const again = () => {
       wanted.outdate();
       void wanted.look();
     };
     // results are not kept up to date as folders are
-    if (wanted.window && !wanted.source.folder) again();
+    if (wanted.window && wanted.source.isSnapshot) again();
     else void wanted.look();
     const timer = setInterval(() => wanted.window?.isIncomplete && again(), INDEXING);
     return () => clearInterval(timer);
   }, [wanted]);
   // while somebody types, the last results stay until the next are there
   const shown = useRef(wanted);
-  if (wanted.source.folder || wanted.window || wanted.error || shown.current.source.folder) shown.current = wanted;
+  if (!wanted.source.isSearch || wanted.window || wanted.error || !shown.current.source.isSearch) shown.current = wanted;
   const listing = shown.current;
   const { account } = listing;
 
@@ -58,7 +61,7 @@ export default function InboxPage() {
   const commands = commandsOf(here, listing, choice, opened);
   useKeys({
     j: () => commands.step(choice.index + 1), k: () => commands.step(choice.index - 1), o: () => commands.open(choice.index), u: commands.close,
-    x: commands.tick, e: commands.archive, "#": commands.remove, Delete: commands.remove, "!": commands.junk, v: commands.move, s: commands.star,
+    x: commands.tick, e: commands.archive, "#": commands.remove, Delete: commands.remove, "!": commands.junk, v: commands.move, s: commands.star, l: commands.label,
     I: commands.read, U: commands.unread, r: commands.reply, a: commands.replyAll, f: commands.forward,
     Escape: showsFolders ? () => setShowsFolders(false) : choice.count > 0 ? choice.clear : commands.close,
   });
@@ -72,16 +75,20 @@ export default function InboxPage() {
   }, [isReading, listing, showsFolders, choice.count === 0]);
 
   const folder = account.folder(listing.source.folder);
-  const title = !listing.source.folder ? t("Search results") : folder ? folderName(folder) : (roleName(here.folder as Role) ?? t("Mail"));
+  const viewTitle = here.folder === STARRED ? t("Starred") : (labelWithKeyword(here.folder)?.name ?? roleName(here.folder as Role) ?? t("Mail"));
+  const title = listing.source.isSearch ? t("Search results") : folder ? folderName(folder) : viewTitle;
   return (
-    <div className="mail" data-reading={isReading || undefined} data-folders={showsFolders || undefined}>
+    <div className="mail" data-pane={pane} data-reading={isReading || undefined} data-folders={showsFolders || undefined}>
       <SearchBox account={account} here={here} />
       <Folders here={here} isReady={!!listing.window || !!listing.error} isOver={showsFolders} onClose={() => setShowsFolders(false)} />
-      <section className="mail-list" aria-label={t("Messages")} inert={(isOnePane && isReading) || showsFolders}>
-        <ListHead listing={listing} title={title} choice={choice} commands={commands} showFolders={() => setShowsFolders(true)} />
-        {here.words !== undefined && <Chips here={here} />}
+      <section className="mail-list" aria-label={t("Messages")} inert={(pane === "off" && isReading) || showsFolders}>
+        <ListHead listing={listing} here={here} title={title} choice={choice} commands={commands} showFolders={() => setShowsFolders(true)} />
+        {accountOf().folders && <OutOfOfficeBanner />}
+        {here.words !== undefined && <Chips account={account} here={here} />}
+        <ViewChips here={here} />
         {listing.window?.isIncomplete && <p className="mail-hint" role="status">{t("Older mail is still being indexed. There may be more.")}</p>}
-        <List key={`${account.id} ${listing.source.key}`} listing={listing} label={title} choice={choice} commands={commands} openKey={openKey} />
+        <List key={`${account.id} ${listing.source.key}`} listing={listing} label={title} choice={choice} commands={commands} openKey={openKey}
+          commandsFor={(row) => commandsOf(here, listing, choice, opened, row)} isWide={!isPhone && pane !== "right"} />
         <button type="button" className="mail-write mail-write-floating" onClick={() => compose({ kind: "new" })}><Icon name="drafts" />{t("New message")}</button>
       </section>
       <Reading listing={listing} here={here} opened={opened} choice={choice} commands={commands} />

@@ -1,16 +1,25 @@
 // Where in the mail one is. The address says it: /mail[/account]/folder[/message], and /mail[/account]/search[/message]#q=words.
+// The fragment also holds the filter and the sort order.
 import { ownAccount } from "../jmap/session";
 import { history } from "../shell/address";
 import { signal } from "../shell/signal";
 
+export const QUICK_FILTERS = ["unread", "starred", "attachments"] as const;
+export const SORT_ORDERS = ["oldest", "from", "to", "subject", "size"] as const;
+export type QuickFilter = (typeof QUICK_FILTERS)[number];
+export type SortOrder = (typeof SORT_ORDERS)[number];
+
 export interface Place {
   /** Missing: one's own. */
   accountId?: string;
-  /** An id, a role, or `search`. */
+  /** An id, a role, the keyword of a label, `starred` or `search`. */
   folder: string;
   emailId?: string;
   /** What is searched for. It stands behind the `#`, which no server sees. */
   words?: string;
+  filter?: QuickFilter;
+  /** The default is newest first. */
+  sort?: SortOrder;
 }
 
 export const isMail = (pathname: string) => /^\/(mail(\/|$)|$)/.test(pathname);
@@ -19,13 +28,15 @@ function read({ pathname, hash }: { pathname: string; hash: string }): Place {
   const parts = pathname.split("/").slice(2).filter((part) => /^[\w-]+$/.test(part));
   const accountId = /^a[0-9a-f]{32}$/.test(parts[0] ?? "") ? parts.shift() : undefined;
   const [folder = "inbox", emailId] = parts;
-  const words = folder === "search" ? (new URLSearchParams(hash.slice(1)).get("q") ?? "") : undefined;
-  return { accountId, folder, emailId, words };
+  const options = new URLSearchParams(hash.slice(1));
+  const words = folder === "search" ? (options.get("q") ?? "") : undefined;
+  return { accountId, folder, emailId, words, filter: QUICK_FILTERS.find((one) => one === options.get("filter")), sort: SORT_ORDERS.find((one) => one === options.get("sort")) };
 }
 
-export function addressOf({ accountId, folder, emailId, words }: Place): string {
+export function addressOf({ accountId, folder, emailId, words, filter, sort }: Place): string {
   const path = ["/mail", accountId === ownAccount() ? undefined : accountId, folder, emailId].filter(Boolean).join("/");
-  return path === "/mail/inbox" ? "/" : words === undefined ? path : `${path}#${new URLSearchParams({ q: words })}`;
+  const options = String(new URLSearchParams({ ...(words !== undefined && { q: words }), ...(filter && { filter }), ...(sort && { sort }) }));
+  return (path === "/mail/inbox" ? "/" : path) + (options && `#${options}`);
 }
 
 export const place = signal<Place>(isMail(history.location.pathname) ? read(history.location) : { folder: "inbox" });

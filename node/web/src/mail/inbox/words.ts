@@ -4,12 +4,25 @@ import { start } from "../../shared/start";
 import type { Address } from "../compose/open";
 import { timeZone } from "../preferences";
 import { type Account, type Email, type Folder, type Role, ROLES } from "./data/account";
+import type { QuickFilter, SortOrder } from "./place";
 
 export function roleName(role: Role): string {
   return { inbox: t("Inbox"), drafts: t("Drafts"), sent: t("Sent"), archive: t("Archive|folder"), junk: t("Junk"), trash: t("Trash") }[role];
 }
 
-export const folderName = (folder: Folder) => (folder.role && roleName(folder.role)) || folder.name;
+export function folderName(folder: Folder): string {
+  // The server creates this read-only folder in shared mailboxes. It has a fixed name and no role.
+  if (folder.name === "Who did what" && !folder.parentId && !folder.myRights.mayAddItems) return t("Activity log");
+  if (folder.name === "Templates" && !folder.parentId) return t("Templates");
+  return (folder.role && roleName(folder.role)) || folder.name;
+}
+
+export function viewName(view: QuickFilter | SortOrder): string {
+  return {
+    unread: t("Unread"), starred: t("Starred"), attachments: t("With attachment"),
+    oldest: t("Oldest first"), from: t("By sender"), to: t("By recipient"), subject: t("By subject"), size: t("Largest first"),
+  }[view];
+}
 
 export interface Branch { folder: Folder; depth: number; path: string; above: string[]; hasChildren: boolean }
 
@@ -33,6 +46,14 @@ export const plain = (text: string) => text.replace(/[\u202a-\u202e\u2066-\u2069
 
 export const subjectOf = (email: Email) => plain(email.subject ?? "").trim() || t("(no subject)");
 export const nameOf = (who: Address | undefined) => plain(who?.name?.trim() || who?.email || "") || t("(no name)");
+
+/** Returns "Carla" for "Carla Keller", "Keller, Carla" and "Dr. Carla Keller". */
+export function firstNameOf(who: Address | undefined): string {
+  const [beforeComma, afterComma = ""] = nameOf(who).split(",");
+  const firstWord = (text: string) => text.split(/\s+/).find((word) => word !== "" && !word.endsWith("."));
+  return who?.name?.trim() ? (firstWord(afterComma) ?? firstWord(beforeComma) ?? nameOf(who)) : nameOf(who);
+}
+
 export const isMe = (who: Address | undefined) => who?.email.toLowerCase() === start.session?.mail.toLowerCase();
 
 const formats = new Map<string, Intl.DateTimeFormat>();
@@ -40,6 +61,15 @@ const formats = new Map<string, Intl.DateTimeFormat>();
 function format(date: Date, options: Intl.DateTimeFormatOptions): string {
   const key = JSON.stringify(options);
   return (formats.get(key) ?? formats.set(key, new Intl.DateTimeFormat(locale, { ...options, timeZone: timeZone() })).get(key)!).format(date);
+}
+
+/** Returns a function that converts a time to the number of calendar days since 1970 in the user's time zone. */
+export function dayCounter(): (time: string | number) => number {
+  const dates = new Intl.DateTimeFormat("en-US", { timeZone: timeZone() });
+  return (time) => {
+    const [month, day, year] = dates.format(new Date(time)).split("/").map(Number);
+    return Date.UTC(year, month - 1, day) / 86_400_000;
+  };
 }
 
 /** Only as much as tells it from today. */

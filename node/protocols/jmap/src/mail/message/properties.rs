@@ -422,7 +422,13 @@ fn sender_trust(header: &Header<'_>) -> Value {
     };
     let is_impersonation = StoredVerdict::from_header(header)
         .is_some_and(|verdict| verdict.has_hit("named-like-colleague"));
-    json!({ "sender": sender, "domain": domain, "isNamedLikeColleague": is_impersonation })
+    let is_external = header.all(posthouse_filter::auth_results::EXTERNAL_FIELD).next().is_some();
+    json!({
+        "sender": sender,
+        "domain": domain,
+        "isNamedLikeColleague": is_impersonation,
+        "isExternal": is_external,
+    })
 }
 
 fn spam_score(verdict: &StoredVerdict) -> Value {

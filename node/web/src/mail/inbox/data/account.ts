@@ -40,7 +40,7 @@ export const HEADER = ["blobId", "threadId", "mailboxIds", "keywords", "received
 
 export interface Thread { id: string; emailIds: string[] }
 
-export type Edit = { folder: string } | { keyword: "$seen" | "$flagged"; value: boolean } | { destroy: true };
+export type Edit = { folder: string } | { keyword: string; value: boolean } | { destroy: true };
 
 /** One `Email/set`. */
 export interface Change {
@@ -81,6 +81,8 @@ export class Account {
   isSynchronized = false;
   /** What was asked for before this tick is shown until it has been asked for again. */
   freshSince = 1;
+  /** The display name of another user's mailbox or of a shared mailbox. */
+  name?: string;
   /** Why there are no folders. */
   error?: unknown;
   private told?: { list: Folder[]; asked: number };

@@ -57,6 +57,12 @@ export async function needHeaders(account: Account, ids: string[]) {
 
 export const folderCall = (accountId: string): Call => ["Mailbox/get", { accountId, ids: null, properties: FOLDER }];
 
+/** The session object names an account only by its address. */
+export async function loadName(account: Account): Promise<void> {
+  account.name = (await call<Got<{ name: string }>>("Principal/get", { ids: [account.id], properties: ["name"] })).list[0]?.name;
+  changed();
+}
+
 export async function loadFolders(account: Account) {
   const asked = tick();
   try {

@@ -16,6 +16,8 @@ export interface Row {
   emails: Email[];
 }
 
+export interface Comparator { property: string; isAscending: boolean }
+
 export interface Source {
   /** Names the list within its account. */
   key: string;
@@ -28,6 +30,14 @@ export interface Source {
   collapse: boolean;
   /** The filter cannot be made before the folders are known. */
   needsFolders?: boolean;
+  /** The rows show the words that were found. */
+  isSearch?: boolean;
+  /** The default is newest first. */
+  sort?: Comparator[];
+  /** The list shows only some messages of its folder. */
+  isFiltered?: boolean;
+  /** The list is reloaded only when it is opened or mail arrives, so that a message does not vanish from a list of unread ones while it is being read. */
+  isSnapshot?: boolean;
 }
 
 export const NEWEST_FIRST = [{ property: "receivedAt", isAscending: false }];
@@ -85,7 +95,7 @@ export class Listing {
     const { ids, asked, position, total } = this.window;
     const rows = [...new Map(ids.flatMap((id) => this.rowOf(id) ?? []).map((row) => [row.key, row])).values()];
     // what is moved here, mostly by undo, takes its place before the node says so
-    const arrived = this.source.folder ? this.account.movedSince(asked) : [];
+    const arrived = this.source.folder && !this.source.isFiltered && !this.source.sort ? this.account.movedSince(asked) : [];
     for (const row of arrived.flatMap(({ id }) => this.rowOf(id) ?? [])) {
       if (rows.some(({ key, id }) => key === row.key || id === row.id)) continue;
       const at = rows.findIndex(({ email }) => email && email.receivedAt <= row.email!.receivedAt);
@@ -141,7 +151,7 @@ export class Listing {
     if (source.needsFolders && !account.folders) this.takeFolders((await settled([folderCall(account.id)]))[0], tick());
     const limit = withHeaders ? Math.max(BLOCK, last - first + 1) : PORTION;
     const position = withHeaders ? first : Math.max(0, Math.floor((first + last - PORTION) / 2));
-    const query = { accountId: account.id, filter: source.filter(), sort: NEWEST_FIRST, collapseThreads: source.collapse, position, limit, calculateTotal: true };
+    const query = { accountId: account.id, filter: source.filter(), sort: source.sort ?? NEWEST_FIRST, collapseThreads: source.collapse, position, limit, calculateTotal: true };
     const needsFolders = !account.folders;
     const calls: Call[] = [["Email/query", query]];
     if (withHeaders) calls.push(...headerCalls(account.id, 1, { "#ids": from(0, "Email/query", "/ids") }));
@@ -180,7 +190,7 @@ export function listingOf(account: Account, source: Source): Listing {
 }
 
 /** `folder` is an id or a role: the inbox is asked for before its id is known. */
-export function folderListing(account: Account, folder: string, collapse: boolean): Listing {
+export function folderSource(account: Account, folder: string, collapse: boolean): Source {
   const name = account.folder(folder)?.role ?? folder;
   const filter = () => {
     const id = account.folder(name)?.id;
@@ -188,5 +198,7 @@ export function folderListing(account: Account, folder: string, collapse: boolea
   };
   let known: string | undefined;
   const holds = (id: string) => id === (known ??= account.folder(name)?.id);
-  return listingOf(account, { key: `${name} ${collapse}`, folder: name, collapse, filter, holds });
+  return { key: `${name} ${collapse}`, folder: name, collapse, filter, holds };
 }
+
+export const folderListing = (account: Account, folder: string, collapse: boolean): Listing => listingOf(account, folderSource(account, folder, collapse));

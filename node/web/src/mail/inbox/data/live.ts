@@ -1,6 +1,7 @@
 // Keeps mail up to date in whatever area one is.
 import { plural, t } from "../../../shared/language";
 import { onNews } from "../../jmap/news";
+import { preferences, reloadPreferences } from "../../preferences";
 import { followNews } from "../../shell/connection";
 import { beforeSignOff } from "../../shell/sign-off";
 import { announcement, reachable, signedOff, unread } from "../../shell/state";
@@ -16,6 +17,10 @@ function announce() {
   const { account, emails } = arrived.get()!;
   const news = emails.filter((email) => account === accountOf() && isUnread(email) && folderOf(email) === account.folder("inbox")?.id);
   if (news.length === 0) return;
+  if (preferences().notifyNewMail && globalThis.Notification?.permission === "granted") {
+    // Browsers on phones refuse to create notifications outside a service worker.
+    import("../desktop-notifications").then(({ notifyOfNewMail }) => notifyOfNewMail(news)).catch(() => undefined);
+  }
   const text = news.length === 1
     ? t("New message from {name}: {subject}", { name: nameOf(news[0].from?.[0]), subject: subjectOf(news[0]) })
     : plural(news.length, "{n} new message", "{n} new messages");
@@ -25,7 +30,7 @@ function announce() {
 }
 
 function catchUpAll() {
-  listings.forEach((listing) => listing.source.folder && listing.outdate());
+  listings.forEach((listing) => listing.source.isSnapshot || listing.outdate());
   accounts.forEach((account) => void catchUp(account));
 }
 
@@ -36,8 +41,12 @@ export async function beginMail() {
   beforeSignOff.add({ finish: work, isLeft: () => waiting.get().length > 0 });
   await (isMail(location.pathname) ? listingAt(place.get()).look() : loadFolders(accountOf()));
   onNews(["Email", "Mailbox"], (id) => (id ? accounts.has(id) && void catchUp(accountOf(id)) : catchUpAll()));
+  onNews(["Preferences"], () => void reloadPreferences().catch(() => undefined));
   reachable.subscribe(() => reachable.get() && catchUpAll());
   signedOff.subscribe(() => signedOff.get() || catchUpAll());
   followNews();
+  // The menus must also open if the connection is lost later.
+  import("../list/menus").catch(() => undefined);
+  setTimeout(() => void import("../../reminders/bar").then(({ showReminders }) => showReminders()).catch(() => undefined), 200);
   setTimeout(() => void import("../../offline/keep").then(({ keep }) => keep()).catch(() => undefined), 200);
 }

@@ -12,6 +12,7 @@ import type { Account, Email } from "../data/account";
 import { plain } from "../words";
 import { Dialog, Form } from "./dialog";
 import { Empty, MoveFolder, Name, Pick, Remove, Share } from "./folders";
+import { ChooseLabels, DeleteLabel, EditLabel } from "./labels";
 import { SearchForm } from "./search";
 
 /** Characters of a source that are shown. */
@@ -45,6 +46,9 @@ export default function Dialogs({ question }: { question: Question }) {
     case "empty": return <Empty {...question} />;
     case "share": return <Share {...question} />;
     case "move": return <Pick first={question.target.account} choose={question.choose} />;
+    case "labels": return <ChooseLabels {...question} />;
+    case "edit label": return <EditLabel {...question} />;
+    case "delete label": return <DeleteLabel {...question} />;
     case "search": return <SearchForm {...question} />;
     case "headers": case "source": return <Source {...question} isWhole={question.kind === "source"} />;
     case "destroy":

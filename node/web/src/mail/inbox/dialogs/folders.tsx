@@ -101,7 +101,7 @@ export function Pick({ first, choose }: { first: Account; choose: (folder: Folde
   const session = useJmapSession();
   const combobox = useCombobox({ opened: true });
   const offered = [...new Set([first, ...accounts.values()])]
-    .flatMap((account) => treeOf(account).map(({ folder, path }) => ({ account, folder, path: account === first ? path : `${session?.accounts[account.id]?.name ?? ""}: ${path}` })))
+    .flatMap((account) => treeOf(account).map(({ folder, path }) => ({ account, folder, path: account === first ? path : `${account.name ?? session?.accounts[account.id]?.name ?? ""}: ${path}` })))
     .filter(({ folder, path }) => folder.myRights.mayAddItems && path.toLowerCase().includes(text.trim().toLowerCase()));
   useEffect(() => void (text !== "" && combobox.selectFirstOption()), [text]);
   const take = (at: string) => {

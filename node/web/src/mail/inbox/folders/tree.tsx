@@ -4,13 +4,15 @@ import { type DragEvent, memo, useEffect, useRef, useState } from "react";
 import { locale, plural, t } from "../../../shared/language";
 import { compose } from "../../compose/open";
 import { accountsWith, ownAccount, useJmapSession } from "../../jmap/session";
+import { type Label, usePreferences } from "../../preferences";
 import { linkTo } from "../../shell/address";
 import { Icon, Tool } from "../../shell/icon";
-import { markRead } from "../actions";
+import { markRead, setLabel, star } from "../actions";
 import { ask, dragged } from "../asking";
 import { type Account, accountOf, type Folder, ROLES } from "../data/account";
-import { loadFolders } from "../data/headers";
+import { loadFolders, loadName } from "../data/headers";
 import { folderListing } from "../data/listing";
+import { STARRED } from "../listings";
 import { addressOf, type Place } from "../place";
 import { folderName, treeOf } from "../words";
 
@@ -87,6 +89,7 @@ function Tree({ account, name, here, onClose }: { account: Account; name?: strin
   const shown = (here.accountId ?? ownAccount()) === account.id ? account.folder(here.folder) : undefined;
   useEffect(() => {
     if (name && !account.folders) void loadFolders(account);
+    if (name && !account.name) loadName(account).catch(() => undefined);
   }, [account, name]);
   if (!account.folders?.length) return null;
   const list = (
@@ -97,12 +100,32 @@ function Tree({ account, name, here, onClose }: { account: Account; name?: strin
       ))}
     </ul>
   );
-  return name ? <details open><summary><bdi>{name}</bdi></summary>{list}</details> : list;
+  return name ? <details open><summary title={name}><bdi>{account.name ?? name}</bdi></summary>{list}</details> : list;
+}
+
+/** Links to the starred messages, or to those with a label. Dropping messages on it adds the star or the label. */
+function KeywordLink({ label, here, onClose }: { label?: Label; here: Place; onClose: () => void }) {
+  const folder = label?.keyword ?? STARRED;
+  const isShown = here.folder === folder;
+  const onDrop = (event: DragEvent) => {
+    event.preventDefault();
+    const target = dragged.get()?.target;
+    if (target) void (label ? setLabel(target, label.keyword, true) : star(target, true));
+  };
+  return (
+    <li className="mail-folder" data-shown={isShown || undefined} onDragOver={(event) => dragged.get() && event.preventDefault()} onDrop={onDrop}>
+      <a {...linkTo(addressOf({ folder }), onClose)} className="mail-keyword" aria-current={isShown ? "page" : undefined} draggable={false}>
+        <span style={{ color: label?.colour }}><Icon name={label ? "label" : "star"} size={18} /></span><bdi>{label?.name ?? t("Starred")}</bdi>
+      </a>
+      {label && <Tool icon="more" className="mail-folder-more" label={t("Edit label {name}", { name: label.name })} tabIndex={isShown ? 0 : -1} onClick={() => ask({ kind: "edit label", label })} />}
+    </li>
+  );
 }
 
 /** `isReady`: the first screen stands, so the accounts of others may be asked for. `isOver`: it lies over the list, in a narrow window. */
 export function Folders({ here, isReady, isOver, onClose }: { here: Place; isReady: boolean; isOver: boolean; onClose: () => void }) {
   const session = useJmapSession(isReady);
+  const { labels } = usePreferences();
   const own = accountOf();
   const nav = useRef<HTMLElement>(null);
   useEffect(() => {
@@ -118,6 +141,9 @@ export function Folders({ here, isReady, isOver, onClose }: { here: Place; isRea
         <button type="button" className="mail-write" onClick={() => compose({ kind: "new" })}><Icon name="drafts" />{t("New message")}</button>
         <Tree account={own} here={here} onClose={onClose} />
         <button type="button" className="mail-add" onClick={() => ask({ kind: "new folder", account: own })}><Icon name="plus" size={18} />{t("New folder")}</button>
+        <ul className="mail-keywords" aria-label={t("Labels")}>
+          {[undefined, ...labels].map((label) => <KeywordLink key={label?.keyword ?? STARRED} label={label} here={here} onClose={onClose} />)}
+        </ul>
         {accountsWith(session, "mail").slice(1).map((id) => <Tree key={id} account={accountOf(id)} name={session!.accounts[id].name} here={here} onClose={onClose} />)}
       </nav>
     </>

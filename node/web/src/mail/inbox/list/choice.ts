@@ -49,14 +49,21 @@ export function useChoice(listing: Listing, openKey: string | undefined) {
       const index = Math.max(0, Math.min(wanted, listing.total - 1));
       update(({ cursor }) => ({ cursor: { index, key: listing.at(index)?.key, moves: cursor.moves + Number(reveal) } }));
     },
-    /** `stretch`: all rows since the one that was ticked last. */
+    /** `stretch`: all rows since the one that was ticked last, or else since the open or current row. */
     async toggle(at: number, stretch = false) {
       const row = listing.at(at);
       if (!row?.email) return;
-      if (!stretch || anchor === undefined) return tick([row], !isTicked(row), at);
-      const between = () => listing.rows.slice(Math.max(0, Math.min(at, anchor) - listing.position), Math.max(at, anchor) + 1 - listing.position);
+      if (!stretch) return tick([row], !isTicked(row), at);
+      const from = count > 0 || !openKey ? (anchor ?? index) : index;
+      const between = () => listing.rows.slice(Math.max(0, Math.min(at, from) - listing.position), Math.max(at, from) + 1 - listing.position);
       await needHeaders(listing.account, between().map(({ id }) => id));
       tick(between(), true, at);
+    },
+    /** Handles Ctrl-click. The open row looks selected, so a new selection includes it. */
+    extend(at: number) {
+      const row = listing.at(at);
+      const open = count === 0 && listing.indexOf(openKey) !== undefined ? listing.at(index) : undefined;
+      if (row) tick(open ? [open, row] : [row], !isTicked(row), at);
     },
     tickAll: () => update(() => ({ ticks: { all: true, rows: new Map() } })),
     clear: () => update(() => ({ ticks: NONE, anchor: undefined })),

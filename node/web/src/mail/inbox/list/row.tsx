@@ -1,11 +1,14 @@
 import { memo, type ReactNode } from "react";
 
 import { plural, t } from "../../../shared/language";
-import { Icon } from "../../shell/icon";
-import { type Email, folderOf, isUnread } from "../data/account";
+import type { Address } from "../../compose/open";
+import { usePreferences } from "../../preferences";
+import { Icon, Tool } from "../../shell/icon";
+import { accountOf, type Email, folderOf, isUnread } from "../data/account";
 import type { Listing, Row } from "../data/listing";
+import { labelsOn, labelWithKeyword } from "../labels";
 import { shownOf } from "../reading/shown";
-import { folderName, isMe, nameOf, plain, shortTime, subjectOf } from "../words";
+import { firstNameOf, folderName, isMe, nameOf, plain, shortTime, subjectOf } from "../words";
 
 /** With the words that were found, as the node marks them (RFC 8621 §5). */
 export interface Snippet { subject: string | null; preview: string | null }
@@ -18,9 +21,12 @@ function marked(snippet: string): ReactNode {
   return snippet.split(/<\/?mark>/).map((part, at) => (at % 2 === 1 ? <mark key={at}>{text(part)}</mark> : text(part)));
 }
 
+/** Several people are listed by their first names, because a full name can itself contain a comma. */
 function people(email: Email, shown: Email[], isOutgoing: boolean): string {
-  if (isOutgoing) return t("To: {names}", { names: [...(email.to ?? []), ...(email.cc ?? [])].slice(0, 5).map(nameOf).join(", ") || "…" });
-  const names = [...new Set(shown.map(({ from }) => (isMe(from?.[0]) ? t("me") : nameOf(from?.[0]))))];
+  const all: (Address | undefined)[] = isOutgoing ? [...(email.to ?? []), ...(email.cc ?? [])].slice(0, 5) : shown.map(({ from }) => from?.[0]);
+  const distinct = [...new Map(all.map((who) => [who?.email.toLowerCase(), who])).values()];
+  const names = distinct.map((who) => (!isOutgoing && isMe(who) ? t("me") : distinct.length > 1 ? firstNameOf(who) : nameOf(who)));
+  if (isOutgoing) return t("To: {names}", { names: names.join(", ") || "…" });
   return (names.length > 3 ? [names[0], "…", ...names.slice(-2)] : names).join(", ");
 }
 
@@ -41,26 +47,43 @@ export function factsOf({ account, source }: Listing, { email, emails }: Row) {
     hasDraft: shown.some(({ keywords }) => keywords.$draft),
     hasAttachment: shown.some((one) => one.hasAttachment),
     folder: !source.folder && folder ? folderName(folder) : undefined,
+    labelKeywords: labelsOn(emails).map(({ keyword }) => keyword).join(" "),
+    canMove: !!folder?.myRights.mayRemoveItems,
+    canArchive: folder?.role !== "archive" && (account.folder("archive")?.myRights.mayAddItems ?? account === accountOf()),
   };
 }
 
-type Props = Partial<NonNullable<ReturnType<typeof factsOf>>> & { index: number; top: number; isTicked: boolean; isCursor: boolean; isOpen: boolean; snippet?: Snippet };
+type Props = Partial<NonNullable<ReturnType<typeof factsOf>>> & { index: number; top: number; isTicked: boolean; isCursor: boolean; isOpen: boolean; hasMenu: boolean; snippet?: Snippet };
 
 export const rowId = (index: number) => `mail-row-${index}`;
+
+/** These buttons are only for the mouse. The keyboard and screen readers reach the same commands through the context menu. */
+function HoverActions({ canArchive, isUnread }: Props) {
+  return (
+    <span className="mail-row-actions" aria-hidden>
+      {canArchive && <Tool icon="archive" label={t("Archive")} tabIndex={-1} data-do="archive" />}
+      <Tool icon="trash" label={t("Delete")} tabIndex={-1} data-do="remove" />
+      <Tool icon={isUnread ? "read" : "mail"} label={isUnread ? t("Mark as read") : t("Mark as unread")} tabIndex={-1} data-do={isUnread ? "read" : "unread"} />
+    </span>
+  );
+}
 
 /** Clicks and drags are the list's business: it knows the row by `data-index`. */
 export const RowView = memo(function RowView(props: Props) {
   const { index, who, subject, received, count = 0, snippet } = props;
+  // The row is redrawn when a label is renamed.
+  usePreferences();
+  const labels = props.labelKeywords?.split(" ").flatMap((keyword) => labelWithKeyword(keyword) ?? []) ?? [];
   const common = { id: rowId(index), role: "row", className: "mail-row", "aria-rowindex": index + 1, "data-index": index, style: { top: props.top } };
   if (!received) return <div {...common} data-waiting><div role="gridcell"><span className="unseen">{t("Loading")}</span></div></div>;
   const time = shortTime(received);
   const name = [
     props.isUnread && t("unread"), who, subject, time, props.hasAttachment && t("has attachment"), props.isStarred && t("starred"),
-    count > 1 && plural(count, "{n} message", "{n} messages"), props.folder,
+    count > 1 && plural(count, "{n} message", "{n} messages"), ...labels.map((label) => label.name), props.folder,
   ];
   return (
     <div {...common} draggable aria-label={name.filter(Boolean).join(", ")} aria-selected={props.isTicked} aria-current={props.isOpen || undefined}
-      data-unread={props.isUnread || undefined} data-cursor={props.isCursor || undefined}>
+      data-unread={props.isUnread || undefined} data-cursor={props.isCursor || undefined} data-menu={props.hasMenu || undefined}>
       <div role="gridcell" className="mail-row-marks">
         <button type="button" role="checkbox" className="mail-tick" tabIndex={-1} data-do="tick" aria-checked={props.isTicked} aria-label={t("Select")} />
         <button type="button" className="mail-star" tabIndex={-1} data-do="star" aria-pressed={props.isStarred} aria-label={t("Star")}><Icon name="star" size={17} /></button>
@@ -76,10 +99,12 @@ export const RowView = memo(function RowView(props: Props) {
           {props.isAnswered && <Icon name="reply" size={14} />}
           <bdi className="mail-row-subject">{snippet?.subject ? marked(snippet.subject) : subject}</bdi>
           <span className="mail-row-gap" />
+          {labels.map((label) => <bdi key={label.keyword} className="mail-chip mail-label" style={{ color: label.colour }}><span>{label.name}</span></bdi>)}
           {props.hasAttachment && <Icon name="clip" size={15} />}
           {props.folder && <bdi className="mail-chip">{props.folder}</bdi>}
         </div>
         <div><bdi className="mail-row-preview">{snippet?.preview ? marked(snippet.preview) : props.preview}</bdi></div>
+        {props.canMove && <HoverActions {...props} />}
       </div>
     </div>
   );

@@ -2,7 +2,8 @@
 // dragging it jumps in proportion, while wheel, finger and keys still move pixel for pixel.
 import { useCallback, useLayoutEffect, useRef, useState } from "react";
 
-export const ROW = 76;
+/** The height of a date heading. */
+export const HEADING = 26;
 const TALLEST = 8_000_000;
 /** At both ends the bar is true to scale, so that it arrives there together with the list. */
 const EDGE = 100_000;
@@ -14,14 +15,17 @@ function rescale(place: number, from: number, to: number): number {
   return EDGE + ((place - EDGE) * (to - 2 * EDGE)) / (from - 2 * EDGE);
 }
 
-export function useScroll(total: number) {
+/** `row` is the height of a row, and `headings` has the indexes of the rows that have a heading above them. */
+export function useScroll(total: number, row: number, headings: number[]) {
   const element = useRef<HTMLDivElement>(null);
   /** `top`: of what is in sight, within the whole list; `bar`: within the element. */
   const [place, setPlace] = useState({ top: 0, bar: 0 });
   const [view, setView] = useState(innerHeight);
-  const height = Math.min(total * ROW, TALLEST);
+  const topOf = (index: number) => index * row + headings.filter((one) => one <= index).length * HEADING;
+  const indexAt = (y: number) => Math.max(0, Math.floor((y - headings.filter((one) => topOf(one) <= y).length * HEADING) / row));
+  const height = Math.min(topOf(total), TALLEST);
   const latest = useRef({ ...place, whole: 0, range: 0 });
-  Object.assign(latest.current, { whole: Math.max(0, total * ROW - view), range: Math.max(0, height - view) });
+  Object.assign(latest.current, { whole: Math.max(0, topOf(total) - view), range: Math.max(0, height - view) });
 
   const take = useCallback((top: number) => {
     const next = { top, bar: element.current!.scrollTop };
@@ -53,17 +57,18 @@ export function useScroll(total: number) {
   /** Brings a row into sight. */
   const reveal = (index: number) => {
     const { top } = latest.current;
-    if (index * ROW < top) scrollTo(index * ROW);
-    else if ((index + 1) * ROW > top + view) scrollTo((index + 1) * ROW - view);
+    const start = topOf(index - 1) + row;
+    if (start < top) scrollTo(start);
+    else if (topOf(index) + row > top + view) scrollTo(topOf(index) + row - view);
   };
 
   const top = Math.min(place.top, latest.current.whole);
   return {
     element, height, onScroll, onScrollEnd, reveal, top,
-    scrollBy: (rows: number) => scrollTo(latest.current.top + rows * ROW),
-    first: Math.max(0, Math.floor(top / ROW)),
-    last: Math.floor((top + view) / ROW),
+    scrollBy: (rows: number) => scrollTo(latest.current.top + rows * row),
+    first: indexAt(top),
+    last: indexAt(top + view),
     /** Where a row stands within the element. */
-    offsetOf: (index: number) => index * ROW - place.top + place.bar,
+    offsetOf: (index: number) => topOf(index) - place.top + place.bar,
   };
 }

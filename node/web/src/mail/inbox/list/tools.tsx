@@ -1,36 +1,76 @@
 import { plural, t } from "../../../shared/language";
+import { compose } from "../../compose/open";
 import { ownAccount } from "../../jmap/session";
 import { history } from "../../shell/address";
-import { Tool } from "../../shell/icon";
+import { Icon, Tool } from "../../shell/icon";
 import { ask } from "../asking";
 import type { Commands } from "../commands";
 import type { Listing } from "../data/listing";
+import { go, type Place } from "../place";
+import { replyTarget } from "../reading/reply-target";
+import { viewName } from "../words";
 import type { Choice } from "./choice";
+import { openMenu, pointBelow } from "./open-menu";
+
+function ReplyTools() {
+  const target = replyTarget.use();
+  const button = (kind: "reply" | "all" | "forward", label: string, keys: string) => (
+    <Tool icon={kind} className="mail-reply-tool" label={label} caption={label} keys={keys} disabled={!target} onClick={() => target && compose({ kind, ...target })} />
+  );
+  return <>{button("reply", t("Reply"), "r")}{button("all", t("Reply all"), "a")}{button("forward", t("Forward"), "f")}</>;
+}
+
+/** Shows as many captions as fit into the toolbar. Their width depends on the language and the font. */
+function fitCaptions(tools: HTMLDivElement): () => void {
+  const bar = tools.parentElement!;
+  const observer = new ResizeObserver(() => {
+    for (const captions of ["all", "some", "none"]) {
+      tools.dataset.captions = captions;
+      if (bar.scrollWidth <= bar.clientWidth) break;
+    }
+  });
+  observer.observe(bar);
+  return () => observer.disconnect();
+}
 
 /** For the ticked rows, or the open conversation. */
 export function Tools({ commands, isOpen }: { commands: Commands; isOpen?: boolean }) {
   const button = (run: (() => unknown) | undefined) => ({ onClick: run, disabled: !run });
   return (
-    <>
-      <Tool icon="archive" label={t("Archive")} keys="e" {...button(commands.archive)} />
-      <Tool icon="trash" label={t("Delete")} keys="#" {...button(commands.remove)} />
-      <Tool icon={commands.isJunk ? "inbox" : "junk"} label={commands.isJunk ? t("Not junk") : t("Report as junk")} keys="!" {...button(commands.junk)} />
-      <Tool icon="move" label={t("Move to…")} keys="v" {...button(commands.move)} />
+    <div className="mail-tools" ref={fitCaptions}>
+      {isOpen && <ReplyTools />}
+      <Tool icon="archive" label={t("Archive")} caption={t("Archive")} keys="e" {...button(commands.archive)} />
+      <Tool icon="trash" label={t("Delete")} caption={t("Delete")} keys="#" {...button(commands.remove)} />
+      {commands.isJunk
+        ? <Tool icon="inbox" label={t("Not junk")} caption={t("Not junk")} keys="!" {...button(commands.junk)} />
+        : <Tool icon="junk" label={t("Report as junk")} caption={t("Junk")} keys="!" {...button(commands.junk)} />}
+      <Tool icon="move" label={t("Move to…")} caption={t("Move")} keys="v" {...button(commands.move)} />
       {commands.hasUnread && !isOpen
-        ? <Tool icon="read" label={t("Mark as read")} keys="Shift+I" {...button(commands.read)} />
-        : <Tool icon="mail" label={t("Mark as unread")} keys="Shift+U" {...button(commands.unread)} />}
-      <Tool icon="star" label={t("Star")} keys="s" {...button(commands.star)} />
-    </>
+        ? <Tool icon="read" label={t("Mark as read")} caption={t("Read|state")} keys="Shift+I" {...button(commands.read)} />
+        : <Tool icon="mail" label={t("Mark as unread")} caption={t("Unread")} keys="Shift+U" {...button(commands.unread)} />}
+      <Tool icon="more" label={t("More")} caption={t("More")} aria-haspopup="menu"
+        onClick={({ currentTarget }) => openMenu(({ showActions }) => showActions(pointBelow(currentTarget), commands))} />
+    </div>
   );
 }
 
-interface Props { listing: Listing; title: string; choice: Choice; commands: Commands; showFolders: () => void }
+/** Shows the filter and the sort order that are in effect. */
+export function ViewChips({ here }: { here: Place }) {
+  const chip = (name: "filter" | "sort") => here[name] && (
+    <button type="button" aria-label={t("Remove {name}", { name: viewName(here[name]) })} onClick={() => go({ ...here, [name]: undefined })}>
+      {viewName(here[name])}<Icon name="close" size={13} />
+    </button>
+  );
+  return (here.filter || here.sort) && <div className="mail-chips">{chip("filter")}{chip("sort")}</div>;
+}
 
-export function ListHead({ listing, title, choice, commands, showFolders }: Props) {
+interface Props { listing: Listing; here: Place; title: string; choice: Choice; commands: Commands; showFolders: () => void }
+
+export function ListHead({ listing, here, title, choice, commands, showFolders }: Props) {
   const { account, source, total } = listing;
   const folder = account.folder(source.folder);
-  const mayEmpty = (folder?.role === "trash" || folder?.role === "junk") && folder.myRights.mayRemoveItems && total > 0;
-  const length = !source.folder ? plural(total, "{n} result", "{n} results")
+  const mayEmpty = (folder?.role === "trash" || folder?.role === "junk") && folder.myRights.mayRemoveItems && total > 0 && !source.isFiltered;
+  const length = here.words !== undefined ? plural(total, "{n} result", "{n} results")
     : source.collapse ? plural(total, "{n} conversation", "{n} conversations") : plural(total, "{n} message", "{n} messages");
   return (
     <div className="mail-bar">
@@ -45,7 +85,14 @@ export function ListHead({ listing, title, choice, commands, showFolders }: Prop
       {choice.count === 0 && folder?.role === "trash" && account.id === ownAccount() && (
         <button type="button" className="shell-button" title={t("Recover deleted items")} onClick={() => history.push("/settings/recover")}>{t("Recover…")}</button>
       )}
+      {choice.count === 0 && folder?.role === "junk" && account.id === ownAccount() && (
+        <button type="button" className="shell-button" onClick={() => history.push("/settings/quarantine")}>{t("Quarantine")}</button>
+      )}
       {choice.count === 0 && mayEmpty && <button type="button" className="shell-button" onClick={() => ask({ kind: "empty", account, folder })}>{t("Empty")}</button>}
+      {choice.count === 0 && (
+        <Tool icon="sort" label={t("Filter and sort")} caption={t("Filter")} aria-haspopup="menu"
+          onClick={({ currentTarget }) => openMenu(({ showViewOptions }) => showViewOptions(pointBelow(currentTarget), here))} />
+      )}
     </div>
   );
 }

@@ -1,6 +1,10 @@
+import "./reading.css";
+
+import { useWindowEvent } from "@mantine/hooks";
 import { Fragment, memo, useEffect, useLayoutEffect, useRef, useState } from "react";
 
 import { plural, t } from "../../../shared/language";
+import { InlineReply } from "../../compose/inline-reply";
 import { compose } from "../../compose/open";
 import { Icon } from "../../shell/icon";
 import { useKeys } from "../../shell/keys";
@@ -10,6 +14,7 @@ import { subjectOf } from "../words";
 import { viewAddress } from "./details";
 import { print } from "./frame";
 import { Folded, Message } from "./message";
+import { replyTarget } from "./reply-target";
 
 /** Each message that is unfolded is a frame. Of more unread ones than these the rest stays folded, and unread. */
 const MOST = 10;
@@ -69,12 +74,29 @@ export const Conversation = memo(function Conversation({ account, email, emails,
   // A collapsed message is never answered or forwarded: the user cannot see its recipients or its text.
   const expanded = emails.filter((one) => isUnfolded(one) && !one.keywords.$draft);
   const current = expanded.find(({ id }) => id === lastExpanded) ?? expanded.at(-1);
+  useLayoutEffect(() => {
+    if (!isActive || !current) return;
+    replyTarget.set({ accountId: account.id, emailId: current.id });
+    return () => replyTarget.set(undefined);
+  }, [isActive, account.id, current?.id]);
   const write = (kind: ReplyKind, one: Email | undefined) => one && compose({ kind, accountId: account.id, emailId: one.id });
   const shortcut = (kind: ReplyKind) => () => {
     const focused = document.activeElement?.closest<HTMLElement>(".mail-message")?.dataset.email;
     write(kind, expanded.find(({ id }) => id === focused) ?? current);
   };
   useKeys(isActive ? { r: shortcut("reply"), a: shortcut("all"), f: shortcut("forward") } : {});
+
+  const printAll = () => {
+    // The user allows remote images for one message at a time, so a conversation is printed without them.
+    const remote = emails.length === 1 && !!element.current!.querySelector('.mail-frame iframe[src*="&remote=1"]');
+    print(viewAddress(account.id, email.id, { print: true, thread: emails.length > 1, remote }));
+  };
+  useWindowEvent("keydown", (event) => {
+    const isPrintKey = (event.ctrlKey || event.metaKey) && !event.shiftKey && !event.altKey && event.key?.toLowerCase() === "p";
+    if (!isActive || !isPrintKey || document.querySelector('[aria-modal="true"]')) return;
+    event.preventDefault();
+    printAll();
+  });
   return (
     <div className="mail-conversation" ref={element} data-active={isActive || undefined} inert={!isActive}>
       <div className="mail-subject">
@@ -83,7 +105,7 @@ export const Conversation = memo(function Conversation({ account, email, emails,
           <>
             <span>{plural(emails.length, "{n} message", "{n} messages")}</span>
             {!emails.every(isUnfolded) && <button type="button" onClick={unfoldAll}>{t("Expand all")}</button>}
-            <button type="button" onClick={() => print(viewAddress(account.id, email.id, { print: true, thread: true }))}>{t("Print all")}</button>
+            <button type="button" onClick={printAll}>{t("Print all")}</button>
           </>
         )}
       </div>
@@ -101,6 +123,7 @@ export const Conversation = memo(function Conversation({ account, email, emails,
           )}
         </Fragment>
       ))}
+      {isActive && <InlineReply accountId={account.id} emailIds={emails.map(({ id }) => id)} />}
     </div>
   );
 }, rests);

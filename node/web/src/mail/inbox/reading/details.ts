@@ -7,18 +7,29 @@ import { call, type Got, isPassing, problemOf } from "../../jmap/client";
 
 export interface Attached { blobId: string; name: string | null; type: string; size: number }
 
-export interface Details {
+/** The properties that stored and attached messages have in common. Header fields are optional, because older offline copies lack them. */
+export interface Content {
+  files: Attached[];
+  invitation?: { uid: string; method: string | null; blobId: string } | null;
+  "header:Content-Type:asText"?: string | null;
+}
+
+export interface Details extends Content {
   id: string;
   sender: Address[] | null;
   replyTo: Address[] | null;
   bcc: Address[] | null;
-  files: Attached[];
-  trust: { sender: "proven" | "failed" | "unproven" | "unchecked"; domain: string | null; isNamedLikeColleague: boolean };
+  trust: { sender: "proven" | "failed" | "unproven" | "unchecked"; domain: string | null; isNamedLikeColleague: boolean; isExternal?: boolean };
   rating: { isJunk: boolean; points: number; by: string; name: string | null; text: string; reasons: { name: string; points: number; text: string }[] } | null;
   remotePictures: "none" | "blocked" | "forbidden";
-  invitation: { uid: string; method: string | null; blobId: string } | null;
+  "header:Importance:asText"?: string | null;
+  "header:X-Priority:asText"?: string | null;
+  "header:List-Unsubscribe:asURLs"?: string[] | null;
 }
-export const DETAILS = ["sender", "replyTo", "bcc", "files", "trust", "rating", "remotePictures", "invitation"];
+export const DETAILS = [
+  "sender", "replyTo", "bcc", "files", "trust", "rating", "remotePictures", "invitation",
+  "header:Content-Type:asText", "header:Importance:asText", "header:X-Priority:asText", "header:List-Unsubscribe:asURLs",
+];
 
 async function detailsOf(accountId: string, id: string): Promise<Details> {
   try {

@@ -7,6 +7,7 @@ import { t } from "../../../shared/language";
 import { compose } from "../../compose/open";
 import { complain } from "../../notices";
 import { ask } from "../asking";
+import { longTime } from "../words";
 
 const SANDBOX = "allow-same-origin allow-popups allow-popups-to-escape-sandbox";
 /** Mail that is too wide is made smaller down to this, and scrolls sideways beyond. */
@@ -17,9 +18,11 @@ const MARGIN = 16;
 const TALLEST = 100_000;
 /** How often a mail may change its own size between two things that the reader does. */
 const CHANGES = 20;
+/** The width in pixels that fits on both A4 and Letter paper. */
+const PAPER_WIDTH = 680;
+const EMPTY_VIEW = '<!doctype html><html data-kind="fixed"><body>';
 
-function fit(holder: HTMLElement, frame: HTMLIFrameElement, root: HTMLElement) {
-  const room = holder.clientWidth;
+function fit(holder: HTMLElement, frame: HTMLIFrameElement, root: HTMLElement, room = holder.clientWidth) {
   if (room === 0) return;
   // measured in a frame without height, so that what is as tall as its window does not grow for ever
   root.style.setProperty("overflow-y", "hidden", "important");
@@ -71,7 +74,14 @@ function attach(holder: HTMLElement, frame: HTMLIFrameElement, inner: Document):
     const copy = { key, ctrlKey, altKey, metaKey, shiftKey, modifierAltGraph: event.getModifierState("AltGraph"), bubbles: true, cancelable: true };
     if (!frame.dispatchEvent(new KeyboardEvent("keydown", copy))) event.preventDefault();
   });
-  return () => observer.disconnect();
+  const fitPaper = () => fit(holder, frame, inner.documentElement, PAPER_WIDTH);
+  addEventListener("beforeprint", fitPaper);
+  addEventListener("afterprint", refit);
+  return () => {
+    observer.disconnect();
+    removeEventListener("beforeprint", fitPaper);
+    removeEventListener("afterprint", refit);
+  };
 }
 
 /** The document of a frame, if it is the view of a message and has been read to its end. */
@@ -82,8 +92,17 @@ function viewIn(frame: HTMLIFrameElement): Document | undefined {
 
 export interface Seen { isCut: boolean; sheet?: string }
 
+interface Props {
+  /** Without an address, the frame starts with an empty document, which has the page's Content-Security-Policy. */
+  address?: string;
+  title: string;
+  /** Changes the document once, before it is measured and displayed. */
+  prepare: (view: Document) => void;
+  onSeen?: (seen: Seen) => void;
+}
+
 /** Give it the address as its key: a frame that changes its address adds to the browser's history. */
-export function Frame({ address, title, onSeen }: { address: string; title: string; onSeen: (seen: Seen) => void }) {
+export function Frame({ address, title, prepare, onSeen }: Props) {
   const holder = useRef<HTMLDivElement>(null);
   const frame = useRef<HTMLIFrameElement>(null);
   const [state, setState] = useState<"coming" | "shown" | "failed">("coming");
@@ -98,8 +117,9 @@ export function Frame({ address, title, onSeen }: { address: string; title: stri
       clearInterval(timer);
       setState(inner ? "shown" : "failed");
       if (!inner) return;
+      prepare(inner);
       detach = attach(holder.current!, element, inner);
-      onSeen({ isCut: "cut" in inner.documentElement.dataset, sheet: inner.documentElement.dataset.sheet });
+      onSeen?.({ isCut: "cut" in inner.documentElement.dataset, sheet: inner.documentElement.dataset.sheet });
     };
     // `load` waits for the last picture
     const timer = setInterval(look, 10);
@@ -118,7 +138,16 @@ export function Frame({ address, title, onSeen }: { address: string; title: stri
       </div>
     );
   }
-  return <div className="mail-frame" ref={holder} data-state={state}><iframe ref={frame} src={address} title={title} sandbox={SANDBOX} referrerPolicy="no-referrer" /></div>;
+  return <div className="mail-frame" ref={holder} data-state={state}><iframe ref={frame} src={address} srcDoc={address ? undefined : EMPTY_VIEW} title={title} sandbox={SANDBOX} referrerPolicy="no-referrer" /></div>;
+}
+
+/** The server prints each date in the sender's time zone, as in `2026-12-21 06:47:55 UTC` or `2026-12-21 01:47:55-05:00`. */
+function localiseDates(view: Document): void {
+  for (const field of view.querySelectorAll(".posthouse-head bdi")) {
+    const [, day, time, offset] = /^(\d{4}-\d\d-\d\d) ([\d:]{8}) ?(UTC|[+-]\d\d:\d\d)$/.exec(field.textContent) ?? [];
+    const date = `${day}T${time}${offset === "UTC" ? "Z" : offset}`;
+    if (day && !Number.isNaN(Date.parse(date))) field.textContent = longTime(date);
+  }
 }
 
 /** Prints a document of its own: a frame within a page would be printed as a box, and cut. */
@@ -126,6 +155,11 @@ export function print(address: string) {
   document.querySelector(".mail-print")?.remove();
   const frame = Object.assign(document.createElement("iframe"), { className: "mail-print", src: address, title: t("Print"), tabIndex: -1 });
   frame.setAttribute("sandbox", "allow-same-origin allow-modals");
-  frame.onload = () => (viewIn(frame) ? frame.contentWindow!.print() : complain(new Problem(0, "view", t("The text of this message cannot be loaded at the moment."))));
+  frame.onload = () => {
+    const view = viewIn(frame);
+    if (!view) return complain(new Problem(0, "view", t("The text of this message cannot be loaded at the moment.")));
+    localiseDates(view);
+    frame.contentWindow!.print();
+  };
   document.body.append(frame);
 }

@@ -1,57 +1,43 @@
 import { Menu, useComputedColorScheme } from "@mantine/core";
-import { Component, lazy, type ReactNode, Suspense, useState } from "react";
+import { lazy, useState } from "react";
 
 import { t } from "../../../shared/language";
-import { type Address, compose } from "../../compose/open";
+import { type Address, compose, editAsNew, forwardAsAttachment } from "../../compose/open";
 import { downloadAddress } from "../../jmap/client";
 import { prefer, usePreferences } from "../../preferences";
 import { Avatar } from "../../shell/avatar";
-import { Tool } from "../../shell/icon";
+import { Icon, Tool } from "../../shell/icon";
 import { reachable } from "../../shell/state";
+import { createTaskFromMessage } from "../../tasks/open";
 import { destroy, file, markRead, toggleStar } from "../actions";
 import { ask } from "../asking";
 import { type Account, type Email, folderOf } from "../data/account";
-import { longTime, nameOf, plain, shortTime, subjectOf } from "../words";
+import { isMe, longTime, nameOf, plain, shortTime, subjectOf } from "../words";
+import { adaptToDarkTheme } from "./dark-theme";
 import { useDetails, viewAddress } from "./details";
-import { fileName, Files } from "./files";
+import { fileName } from "./files";
 import { Frame, print, type Seen } from "./frame";
-import { Note, Pictures, Warnings, WhyJunk } from "./notes";
+import { Importance, Note, Pictures, Unsubscribe, Warnings, WhyJunk } from "./notes";
+import { Optional } from "./optional";
+import { PartList } from "./part-list";
+import { People } from "./people";
+import { prepareQuotes } from "./quoted-text";
+import { SenderMenu } from "./sender-menu";
 
 const Invitation = lazy(() => import("../../calendar/invitation"));
-
-/** A message is read even if the calendar cannot be loaded. */
-class Optional extends Component<{ children: ReactNode }, { hasFailed: boolean }> {
-  state = { hasFailed: false };
-  static getDerivedStateFromError = () => ({ hasFailed: true });
-  render() {
-    return this.state.hasFailed ? null : <Suspense>{this.props.children}</Suspense>;
-  }
-}
-
-/** Recipients beyond these are shown on request. */
-const FEW = 6;
-
-function People({ label, people }: { label: string; people: Address[] | null | undefined }) {
-  const [showsAll, setShowsAll] = useState(false);
-  if (!people?.length) return null;
-  return (
-    <div className="mail-people">
-      {label}{": "}
-      {people.slice(0, showsAll ? undefined : FEW).map((one, at) => (
-        <span key={at}>{at > 0 && ", "}<bdi>{one.name ? `${plain(one.name)} <${plain(one.email)}>` : plain(one.email)}</bdi></span>
-      ))}
-      {!showsAll && people.length > FEW && <button type="button" onClick={() => setShowsAll(true)}>{t("and {n} more", { n: people.length - FEW })}</button>}
-    </div>
-  );
-}
 
 /** A message of a conversation that is not being read. */
 export function Folded({ email, unfold }: { email: Email; unfold: () => void }) {
   const from = email.from?.[0];
+  const names = [...(email.to ?? []), ...(email.cc ?? [])].slice(0, 10).map((one) => (isMe(one) ? t("me") : nameOf(one))).join("; ");
   return (
-    <button type="button" className="mail-folded" aria-expanded={false} onClick={unfold}>
+    <button type="button" className="mail-folded" data-draft={email.keywords.$draft} aria-expanded={false} onClick={unfold}>
       <Avatar name={from?.name ?? ""} address={from?.email ?? ""} />
-      <span><bdi>{nameOf(from)}</bdi><bdi>{plain(email.preview)}</bdi></span>
+      <span>
+        <span className="mail-folded-names"><bdi>{nameOf(from)}</bdi>{names && <bdi>{t("To: {names}", { names })}</bdi>}</span>
+        <bdi>{plain(email.preview)}</bdi>
+      </span>
+      {email.hasAttachment && <span role="img" aria-label={t("has attachment")}><Icon name="clip" size={18} /></span>}
       <time dateTime={email.receivedAt}>{shortTime(email.receivedAt)}</time>
     </button>
   );
@@ -73,7 +59,15 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
   const isTrusted = isProven && picturesFrom.includes(sender);
   // the sender is not told of a message that is only made ready
   const remote = details?.remotePictures === "blocked" && isActive && (wishes.remote ?? (isTrusted && isReachable));
-  const address = viewAddress(account.id, email.id, { remote, whole: !!wishes.whole, dark: isDark && (wishes.dark ?? 1) });
+  // Mode 0 keeps the original colours, 1 adapts them unless the message is designed, and 2 removes them.
+  const dark = isDark && (wishes.dark ?? 1);
+  const address = viewAddress(account.id, email.id, { remote, whole: !!wishes.whole, dark });
+  const prepare = (view: Document) => {
+    prepareQuotes(view);
+    if (dark === 1) adaptToDarkTheme(view);
+  };
+  // Unsubscribing from spam would confirm the address to its sender.
+  const mayUnsubscribe = folder?.role !== "junk" && details?.trust.sender !== "failed";
   const write = (kind: "reply" | "all" | "forward" | "draft") => () => compose({ kind, accountId: account.id, emailId: email.id });
   const alone = { account, emails: [email] };
   const hasTrash = folder?.role !== "trash" && account.folder("trash")?.myRights.mayAddItems;
@@ -85,12 +79,13 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
       <header>
         <Avatar name={from?.name ?? ""} address={sender} />
         <div className="mail-sender">
-          <div><b><bdi>{nameOf(from)}</bdi></b> {from?.name && <bdi className="mail-address">{`<${plain(from.email)}>`}</bdi>}</div>
+          <div>{from ? <SenderMenu accountId={account.id} sender={from} /> : <b>{nameOf(from)}</b>} {from?.name && <bdi className="mail-address">{`<${plain(from.email)}>`}</bdi>}</div>
           <People label={t("To|recipient")} people={email.to} />
           <People label={t("Cc")} people={email.cc} />
           <People label={t("Bcc")} people={details?.bcc} />
           <People label={t("Sent by")} people={others(details?.sender)} />
           <People label={t("Reply-To")} people={others(details?.replyTo)} />
+          {details && <Importance details={details} />}
         </div>
         <time dateTime={email.receivedAt}>{longTime(email.receivedAt)}</time>
         <div className="mail-message-tools">
@@ -112,9 +107,13 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
                 <Menu.Item onClick={() => void (hasTrash ? file(alone, "trash") : ask({ kind: "destroy", count: 1, run: () => void destroy(alone) }))}>{t("Delete this message")}</Menu.Item>
               )}
               {isDark && (
-                <Menu.Item onClick={() => setWishes({ ...wishes, dark: seen?.sheet === "dark" ? 0 : 2 })}>{seen?.sheet === "dark" ? t("Show with light background") : t("Show with dark background")}</Menu.Item>
+                <Menu.Item onClick={() => setWishes({ ...wishes, dark: dark !== 1 ? 1 : seen?.sheet === "dark" ? 0 : 2 })}>{seen?.sheet === "dark" ? t("Show original colours") : t("Show with dark background")}</Menu.Item>
               )}
               {isTrusted && <Menu.Item onClick={() => void prefer({ picturesFrom: picturesFrom.filter((one) => one !== sender) })}>{t("Block images from this sender")}</Menu.Item>}
+              <Menu.Divider />
+              <Menu.Item onClick={() => forwardAsAttachment(account.id, email.id)}>{t("Forward as attachment")}</Menu.Item>
+              <Menu.Item onClick={() => editAsNew(account.id, email.id)}>{t("Edit as new")}</Menu.Item>
+              <Menu.Item onClick={() => createTaskFromMessage(account.id, email.id)}>{t("Create task")}</Menu.Item>
               <Menu.Divider />
               <Menu.Item onClick={() => print(viewAddress(account.id, email.id, { print: true, whole: true, remote }))}>{t("Print")}</Menu.Item>
               <Menu.Item component="a" href={downloadAddress(account.id, email.blobId, saved, "message/rfc822")} download={saved}>{t("Save as file")}</Menu.Item>
@@ -131,9 +130,10 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
         <Pictures state={details.remotePictures} show={() => setWishes({ ...wishes, remote: true })}
           always={isProven && !isTrusted ? () => void prefer({ picturesFrom: [...picturesFrom, sender] }) : undefined} />
       )}
-      {details?.invitation && isActive && <Optional><Invitation accountId={account.id} invitation={details.invitation} /></Optional>}
-      {details && <Files accountId={account.id} files={details.files} />}
-      <Frame key={address} address={address} title={t("Text of the message")} onSeen={setSeen} />
+      {mayUnsubscribe && <Unsubscribe urls={details?.["header:List-Unsubscribe:asURLs"] ?? []} />}
+      {details?.invitation && isActive && <Optional fallback={<p role="status">{t("Loading the invitation…")}</p>}><Invitation accountId={account.id} invitation={details.invitation} /></Optional>}
+      {details && <PartList accountId={account.id} content={details} preview={email.preview} isActive={isActive} />}
+      <Frame key={address} address={address} title={t("Text of the message")} prepare={prepare} onSeen={setSeen} />
       {seen?.isCut && !wishes.whole && (
         <Note><p>{t("This message is long. Only its beginning is shown.")}</p><button type="button" onClick={() => setWishes({ ...wishes, whole: true })}>{t("Show all")}</button></Note>
       )}

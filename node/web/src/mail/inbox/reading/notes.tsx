@@ -2,6 +2,7 @@
 import type { ReactNode } from "react";
 
 import { locale, said, t } from "../../../shared/language";
+import { compose } from "../../compose/open";
 import { Icon, type IconName } from "../../shell/icon";
 import { plain } from "../words";
 import type { Details } from "./details";
@@ -15,9 +16,11 @@ export function Warnings({ trust, address }: { trust: Details["trust"]; address:
   if (trust.sender === "failed") {
     return <Note icon="warning" isWarning><p>{t("This message probably does not come from {address}. Do not open its links or attachments.", values)}</p></Note>;
   }
-  return trust.isNamedLikeColleague && (
-    <Note icon="warning" isWarning><p>{t("The sender uses the name of a colleague, but the message comes from the external address {address}.", values)}</p></Note>
-  );
+  if (trust.isNamedLikeColleague) {
+    return <Note icon="warning" isWarning><p>{t("The sender uses the name of a colleague, but the message comes from the external address {address}.", values)}</p></Note>;
+  }
+  // Most external mail is harmless, so the warning colour is reserved for the two cases above.
+  return trust.isExternal && <Note><p>{t("This message comes from outside your organisation.")}</p></Note>;
 }
 
 export function WhyJunk({ rating }: { rating: Details["rating"] }) {
@@ -42,6 +45,26 @@ export function Pictures({ state, show, always }: { state: Details["remotePictur
       <p>{t("Remote images are blocked.")}</p>
       <button type="button" onClick={show}>{t("Show images")}</button>
       {always && <button type="button" onClick={always}>{t("Always from this sender")}</button>}
+    </Note>
+  );
+}
+
+/** Outlook sets `Importance`; Thunderbird and Apple Mail set `X-Priority`, from 1 (highest) to 5. */
+export function Importance({ details }: { details: Details }): ReactNode {
+  const value = (details["header:Importance:asText"] ?? details["header:X-Priority:asText"] ?? "").trim();
+  if (/^(high|[12]\b)/i.test(value)) return <div className="mail-importance" data-high><span aria-hidden>! </span>{t("High importance")}</div>;
+  return /^(low|[45]\b)/i.test(value) && <div className="mail-importance">{t("Low importance")}</div>;
+}
+
+/** Offers the first web link and the first address of `List-Unsubscribe` (RFC 2369). Other URL schemes are ignored. */
+export function Unsubscribe({ urls }: { urls: string[] }): ReactNode {
+  const link = urls.find((url) => /^https?:\/\//i.test(url) && URL.canParse(url));
+  const mailto = urls.find((url) => /^mailto:/i.test(url));
+  return (link || mailto) && (
+    <Note>
+      <p>{t("This message is from a mailing list.")}</p>
+      {link && <a className="mail-link" href={link} target="_blank" rel="noopener noreferrer">{t("Unsubscribe at {host}", { host: new URL(link).hostname })}</a>}
+      {mailto && <button type="button" onClick={() => compose({ kind: "mailto", url: mailto })}>{t("Unsubscribe by email")}</button>}
     </Note>
   );
 }

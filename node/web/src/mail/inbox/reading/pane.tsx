@@ -1,3 +1,4 @@
+import { useQuery } from "@tanstack/react-query";
 import { useEffect, useRef, useState } from "react";
 
 import { t } from "../../../shared/language";
@@ -12,11 +13,13 @@ import { caughtUp } from "../data/queue";
 import type { Choice } from "../list/choice";
 import { Tools } from "../list/tools";
 import type { Place } from "../place";
-import { Conversation } from "./conversation";
 import { shownOf } from "./shown";
 
 /** The neighbours are made ready when the keys have rested so long. */
 const REST = 80;
+
+/** The conversation view is not part of the first screen. It is loaded as soon as the list is displayed, without the delay that Suspense adds. */
+const VIEW = { queryKey: ["conversation-view"], queryFn: () => import("./conversation"), staleTime: Infinity, gcTime: Infinity, networkMode: "always" } as const;
 
 interface Props { listing: Listing; here: Place; opened: Email | undefined; choice: Choice; commands: Commands }
 
@@ -24,6 +27,8 @@ interface Props { listing: Listing; here: Place; opened: Email | undefined; choi
 export function Reading({ listing, here, opened, choice, commands }: Props) {
   const { account } = listing;
   const { conversations } = usePreferences();
+  const view = useQuery({ ...VIEW, enabled: !!listing.window || !!here.emailId });
+  const Conversation = view.data?.Conversation;
   const [failure, setFailure] = useState<{ id: string; error: Error }>();
   const news = caughtUp.use();
   useEffect(() => {
@@ -64,7 +69,13 @@ export function Reading({ listing, here, opened, choice, commands }: Props) {
       <div className="mail-stack">
         {!here.emailId && <div className="shell-empty"><Icon name="read" size={64} /><p>{t("Select a message.")}</p></div>}
         {error && <div className="shell-empty" role="alert"><p>{error.message}</p></div>}
-        {order.current.map((key) => {
+        {shown && view.error && (
+          <div className="shell-empty" role="alert">
+            <p>{t("This page cannot be shown.")}</p>
+            <button type="button" className="shell-button" onClick={() => location.reload()}>{t("Reload")}</button>
+          </div>
+        )}
+        {Conversation && order.current.map((key) => {
           const email = wanted.get(key)!;
           return <Conversation key={key} account={account} email={email} emails={conversations ? shownOf(account, email) : [email]} isActive={email === shown} />;
         })}

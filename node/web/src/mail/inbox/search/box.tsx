@@ -9,7 +9,8 @@ import { headRoom } from "../../shell/state";
 import { ask } from "../asking";
 import type { Account } from "../data/account";
 import { go, type Place, place } from "../place";
-import { ANYWHERE, conditionOf, type Term, termsOf, textOf } from "./terms";
+import { conditionOf } from "./filter";
+import { ANYWHERE, type Term, termsOf, textOf } from "./terms";
 
 /** Letters from which on it searches while one types. */
 const ENOUGH = 3;
@@ -50,7 +51,8 @@ export function SearchBox({ account, here }: { account: Account; here: Place }) 
     clearTimeout(timer.current);
     const terms = termsOf(words);
     // three letters of Chinese are a whole sentence
-    const isEnough = ({ value }: Term) => value.length >= ENOUGH || /[\u0e00-\u0eff\u3040-\u9fff\uac00-\ud7af]/.test(value);
+    const isEnough = ({ value, field, group }: Term): boolean => (group ? group.terms.slice(-1).some(isEnough) : value.length >= ENOUGH || (!!field && /^(me|no|\d+\w)$/.test(value)))
+      || /[\u0e00-\u0eff\u3040-\u9fff\uac00-\ud7af]/.test(value);
     if (words === "" || (terms.length > 0 && isEnough(terms.at(-1)!))) timer.current = setTimeout(() => send(words), PAUSE);
   };
   const finish = (words: string) => {
@@ -74,26 +76,27 @@ export function SearchBox({ account, here }: { account: Account; here: Place }) 
   );
 }
 
-function meaningOf({ field, value, not }: Term): string {
+function meaningOf({ field, value, not, group }: Term, isNested = false): string {
   const states: Record<string, string | undefined> = {
     "is unread": t("Unread"), "is read": t("Read|state"), "is starred": t("Starred"), "is answered": t("Answered"), "has attachment": t("With attachment"),
     [`in ${ANYWHERE}`]: t("With Trash and Junk"),
   };
   const fields: Record<string, string | undefined> = {
-    from: t("From|sender"), to: t("To|recipient"), cc: t("Cc"), subject: t("Subject"), body: t("Text"), file: t("Attachment name"), in: t("Folder"),
-    before: t("Before"), after: t("Since"), larger: t("Larger than"), smaller: t("Smaller than"),
+    from: t("From|sender"), to: t("To|recipient"), cc: t("Cc"), bcc: t("Bcc"), label: t("Label"), subject: t("Subject"), body: t("Text"), file: t("Attachment name"), in: t("Folder"),
+    older_than: t("Older than"), newer_than: t("Newer than"), before: t("Before"), after: t("Since"), larger: t("Larger than"), smaller: t("Smaller than"),
   };
-  const text = states[`${field} ${value.toLowerCase()}`] ?? (field ? `${fields[field] ?? field}: ${value}` : value);
+  const parts = group?.terms.map((term) => meaningOf(term, true)).join(` ${group.operator === "OR" ? t("or") : t("and")} `);
+  const text = parts === undefined ? (states[`${field} ${value.toLowerCase()}`] ?? (field ? `${fields[field] ?? field}: ${value}` : value)) : isNested || not ? `(${parts})` : parts;
   return not ? t("Not: {what}", { what: text }) : text;
 }
 
 /** How the search was understood. */
-export function Chips({ here }: { here: Place }) {
+export function Chips({ account, here }: { account: Account; here: Place }) {
   const terms = termsOf(here.words ?? "");
   return (
     <div className="mail-chips">
       {terms.map((term, at) => {
-        const isUnderstood = term.field === "in" || !!conditionOf(term);
+        const isUnderstood = !!conditionOf(term, account);
         const text = isUnderstood ? meaningOf(term) : t("Not understood: {what}", { what: textOf([term]) });
         return (
           <button key={at} type="button" data-wrong={!isUnderstood || undefined} aria-label={t("Remove {name}", { name: text })}

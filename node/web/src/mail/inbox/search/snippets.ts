@@ -13,7 +13,7 @@ const all = new WeakMap<Listing, Map<string, Snippet | undefined>>();
 export function useSnippets(listing: Listing, ids: string[]) {
   const [, redraw] = useReducer((count: number) => count + 1, 0);
   const known = all.get(listing) ?? all.set(listing, new Map()).get(listing)!;
-  const lacking = listing.source.folder ? "" : ids.filter((id) => !known.has(id)).join();
+  const lacking = !listing.source.isSearch ? "" : ids.filter((id) => !known.has(id)).join();
   useEffect(() => {
     if (lacking === "") return;
     const timer = setTimeout(() => {

@@ -1,75 +1,91 @@
-// What is typed into the search box, and the filter that it means.
-import type { Account } from "../data/account";
-import { folderName } from "../words";
+// Parses the text of the search box into terms, and writes terms back as text.
 
 export interface Term {
-  /** Such as `from`; empty for words. */
+  /** An operator such as `from`. It is empty for plain words and for groups. */
   field: string;
   value: string;
   not?: boolean;
-  /** It stood in quotes. */
+  /** The value was quoted. */
   phrase?: boolean;
+  group?: { operator: "AND" | "OR"; terms: Term[] };
+  /** The value is a misplaced `OR`, `AND`, `NOT` or closing bracket. */
+  isStray?: boolean;
 }
 
-type Filter = Record<string, unknown>;
-
-const TEXTS: Record<string, string> = { "": "text", from: "from", to: "to", cc: "cc", subject: "subject", body: "body", file: "attachmentName" };
-const FIELDS = [...Object.keys(TEXTS), "in", "has", "is", "before", "after", "larger", "smaller"];
-const STATES = new Map<string, Filter>([
-  ["is unread", { notKeyword: "$seen" }], ["is read", { hasKeyword: "$seen" }], ["is starred", { hasKeyword: "$flagged" }],
-  ["is answered", { hasKeyword: "$answered" }], ["has attachment", { hasAttachment: true }],
-]);
 export const ANYWHERE = "anywhere";
 
+/** The names that Gmail and Outlook use for our operators. */
+const ALIASES = new Map(Object.entries({
+  filename: "file", attachment: "file", attachments: "file", folder: "in", category: "label", older: "before", newer: "after", since: "after",
+  date: "received", sent: "received", hasattachments: "hasattachment", isread: "read", isflagged: "flagged",
+}));
+const FIELDS = new Set([
+  "from", "to", "cc", "bcc", "participants", "subject", "body", "file", "list", "in", "label", "has", "is", "hasattachment", "read", "flagged",
+  "before", "after", "received", "older_than", "newer_than", "larger", "smaller", "size",
+]);
+
+/** A minus sign, an operator (but not the scheme of a URL), and then a bracket, a phrase or a word. */
+const TOKEN = /(-?)(?:([a-z_]+):(?!\/\/))?(?:([(){}])|["“„]([^"“”]*)["”“]?|([^\s(){}]*))/gi;
+
+/** A longer search is not understood. The limit bounds the recursion of the parser. */
+const MAX_TOKENS = 200;
+
+interface Token extends Term { syntax?: string }
+
+function tokenize(text: string): Token[] {
+  const fieldOf = (name: string) => ALIASES.get(name.toLowerCase()) ?? name.toLowerCase();
+  // Outlook allows a space after the colon. Quoted phrases are matched first, so that they stay unchanged.
+  const joined = text.replace(/["“„][^"“”]*["”“]?|\b([a-z_]+):\s+/gi, (whole, name?: string) => (name && FIELDS.has(fieldOf(name)) ? whole.trimEnd() : whole));
+  return [...joined.matchAll(TOKEN)].flatMap(([, minus, name = "", bracket, quoted, word]): Token[] => {
+    const token = { field: fieldOf(name), value: bracket ?? quoted ?? word, not: minus !== "", phrase: quoted !== undefined };
+    if (bracket || (!name && /^(OR|AND|NOT)$/.test(word ?? ""))) return [{ ...token, syntax: token.value }];
+    // "Re:" is a word, not an unknown operator.
+    if (name && token.value === "" && !FIELDS.has(token.field)) return [{ ...token, field: "", value: name }];
+    // The index contains no punctuation or symbols, such as the "&" of "Smith & Sons".
+    return name || /[\p{L}\p{N}]/u.test(token.value) ? [token] : [];
+  });
+}
+
+const isClosing = (token: Token | undefined): boolean => token?.syntax === ")" || token?.syntax === "}";
+const startsTerm = (token: Token | undefined): boolean => !!token && !isClosing(token) && token.syntax !== "OR" && token.syntax !== "AND";
+const grouped = (operator: "AND" | "OR", terms: Term[]): Term => (terms.length === 1 ? terms[0] : { field: "", value: "", group: { operator, terms } });
+
+/** Consumes one term. `field` is the operator in front of the enclosing brackets, as in `from:(anna OR bob)`. */
+function parseTerm(tokens: Token[], field: string): Term {
+  const { syntax, ...token } = tokens.shift()!;
+  const negated = (term: Term, not?: boolean): Term => ({ ...term, not: !!term.not !== !!not });
+  if (syntax === "NOT" && startsTerm(tokens[0])) return negated(parseTerm(tokens, field), true);
+  if (syntax !== "(" && syntax !== "{") return syntax ? { field: "", value: syntax, isStray: true } : { ...token, field: token.field || field };
+  const terms = parseSequence(tokens, token.field || field, true);
+  tokens.shift();
+  return negated(grouped(syntax === "{" ? "OR" : "AND", terms), token.not);
+}
+
+/** As in Gmail, `OR` binds more tightly than the space between terms. A missing closing bracket is assumed at the end. */
+function parseSequence(tokens: Token[], field: string, isNested: boolean): Term[] {
+  const terms: Term[] = [];
+  while (tokens.length > 0 && !(isNested && isClosing(tokens[0]))) {
+    if (tokens[0].syntax === "AND" && terms.length > 0 && startsTerm(tokens[1])) tokens.shift();
+    const alternatives = [parseTerm(tokens, field)];
+    while (tokens[0]?.syntax === "OR" && startsTerm(tokens[1])) {
+      tokens.shift();
+      alternatives.push(parseTerm(tokens, field));
+    }
+    terms.push(grouped("OR", alternatives));
+  }
+  return terms;
+}
+
+/** A message must match all of the returned terms. */
 export function termsOf(text: string): Term[] {
-  return [...text.matchAll(/(-?)(?:([a-z]+):)?(?:["“„]([^"“”]*)["”“]?|(\S*))/gi)].flatMap(([whole, minus, name = "", quoted, word]) => {
-    const field = name.toLowerCase();
-    const not = minus !== "";
-    const term = FIELDS.includes(field) ? { field, value: quoted ?? word, not, phrase: quoted !== undefined } : { field: "", value: whole.slice(minus.length), not };
-    return term.value.trim() === "" ? [] : [term];
-  });
+  const tokens = tokenize(text);
+  return tokens.length > MAX_TOKENS ? [{ field: "", value: `${text.slice(0, 40)}…`, isStray: true }] : parseSequence(tokens, "", false);
 }
 
-export function textOf(terms: Term[]): string {
-  const one = ({ field, value, not, phrase }: Term) =>
-    `${not ? "-" : ""}${field && `${field}:`}${phrase || /\s/.test(value) ? `"${value.replaceAll('"', "")}"` : value}`;
-  return terms.map(one).join(" ");
-}
-
-/** `undefined` if it makes no sense, such as half a date. */
-export function conditionOf({ field, value, phrase }: Term): Filter | undefined {
-  if (field in TEXTS) return { [TEXTS[field]]: phrase ? `"${value}"` : value };
-  if (field === "before" || field === "after") {
-    const [, year, month, day] = /^(\d{4})[-/](\d\d?)[-/](\d\d?)$/.exec(value)?.map(Number) ?? [];
-    const date = new Date(year, month - 1, day);
-    return date.getMonth() === month - 1 ? { [field]: date.toISOString().replace(/\.\d+/, "") } : undefined;
-  }
-  if (field === "larger" || field === "smaller") {
-    const [, number, unit] = /^(\d{1,9}(?:[.,]\d+)?)([km]?)b?$/i.exec(value) ?? [];
-    const bytes = number && Math.round(Number(number.replace(",", ".")) * ({ k: 1e3, m: 1e6 }[unit.toLowerCase()] ?? 1));
-    return bytes === undefined ? undefined : { [field === "larger" ? "minSize" : "maxSize"]: bytes };
-  }
-  return STATES.get(`${field} ${value.toLowerCase()}`);
-}
-
-/** Ids of the folders that are searched. Trash and Junk only if they are named. */
-export function foldersOf(terms: Term[], account: Account): Set<string> {
-  const all = account.folders ?? [];
-  const named = (not: boolean) => terms.filter((term) => term.field === "in" && !!term.not === not).map(({ value }) => value.toLowerCase());
-  const [wanted, unwanted] = [named(false), named(true)];
-  return new Set(all.filter((folder) => {
-    const names = [ANYWHERE, folder.role, folder.name.toLowerCase(), folderName(folder).toLowerCase()];
-    const isAmong = (list: string[]) => list.some((name) => names.includes(name));
-    return !isAmong(unwanted) && (wanted.length > 0 ? isAmong(wanted) : folder.role !== "trash" && folder.role !== "junk");
-  }).map(({ id }) => id));
-}
-
-export function filterOf(terms: Term[], account: Account): Filter {
-  const searched = foldersOf(terms, account);
-  const others = (account.folders ?? []).map(({ id }) => id).filter((id) => !searched.has(id));
-  const conditions = terms.flatMap((term) => {
-    const condition = conditionOf(term);
-    return condition ? [term.not ? { operator: "NOT", conditions: [condition] } : condition] : [];
-  });
-  return { operator: "AND", conditions: [...conditions, searched.size === 1 ? { inMailbox: [...searched][0] } : { inMailboxOtherThan: others }] };
+export function textOf(terms: Term[], separator = " "): string {
+  const write = ({ field, value, phrase, group, isStray }: Term) => {
+    if (group) return `(${textOf(group.terms, group.operator === "OR" ? " OR " : " ")})`;
+    return `${field && `${field}:`}${phrase || (!isStray && /[\s(){}]/.test(value)) ? `"${value.replaceAll('"', "")}"` : value}`;
+  };
+  return terms.map((term) => (term.not ? "-" : "") + write(term)).join(separator);
 }

@@ -1,0 +1,36 @@
+import { plural } from "../../shared/language";
+import type { Email } from "./data/account";
+import { go } from "./place";
+import { nameOf, subjectOf } from "./words";
+
+/** More messages than this share one notification. */
+const MAX_SEPARATE = 3;
+/** A background tab can learn of a message minutes after the other tabs. */
+const CLAIM_DURATION_MS = 10 * 60_000;
+
+/** Every tab sees each new message. Only the tab that obtains the message's lock notifies the user. */
+function claim({ id }: Email): Promise<boolean> {
+  return new Promise((resolve, reject) => {
+    navigator.locks.request(`posthouse-notified-${id}`, { ifAvailable: true }, async (lock) => {
+      resolve(!!lock);
+      if (lock) await new Promise((release) => setTimeout(release, CLAIM_DURATION_MS));
+    }).catch(reject);
+  });
+}
+
+function show(title: string, body: string, emailId?: string): void {
+  const notification = new Notification(title, { body, icon: "/icon-192.png" });
+  notification.onclick = () => {
+    window.focus();
+    go({ folder: "inbox", emailId });
+    notification.close();
+  };
+}
+
+export async function notifyOfNewMail(emails: Email[]): Promise<void> {
+  const claims = await Promise.all(emails.map(claim));
+  const claimed = emails.filter((_, at) => claims[at]);
+  const sender = (email: Email) => nameOf(email.from?.[0]);
+  if (claimed.length > MAX_SEPARATE) show(plural(claimed.length, "{n} new message", "{n} new messages"), [...new Set(claimed.map(sender))].join("; "));
+  else for (const email of claimed) show(sender(email), subjectOf(email), email.id);
+}

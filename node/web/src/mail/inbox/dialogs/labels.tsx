@@ -1,0 +1,99 @@
+import { Button, Checkbox, Group, NativeSelect, Stack, Text, TextInput } from "@mantine/core";
+import { type FormEvent, useState } from "react";
+
+import { t } from "../../../shared/language";
+import { colours } from "../../groupware/folders";
+import { type Label, prefer, preferences, usePreferences } from "../../preferences";
+import { setLabel, type Target } from "../actions";
+import { ask } from "../asking";
+import { accountOf } from "../data/account";
+import { Listing } from "../data/listing";
+import { LABEL_PREFIX, labelNamed, labelWithKeyword } from "../labels";
+import { go, place } from "../place";
+import { close, Dialog, Form } from "./dialog";
+
+const MAX_NAME_LENGTH = 40;
+
+/** An IMAP keyword must be ASCII. It resembles the name, so that users recognise it in a mail client. */
+function newKeyword(name: string): string {
+  const base = LABEL_PREFIX + (name.toLowerCase().normalize("NFD").replace(/\p{M}/gu, "").match(/[a-z0-9]+/g)?.join("-") ?? Date.now().toString(36));
+  let keyword = base;
+  for (let number = 2; labelWithKeyword(keyword); number++) keyword = `${base}-${number}`;
+  return keyword;
+}
+
+const nextColour = (): string => colours()[preferences().labels.length % colours().length][0];
+
+function saveLabel(label: Label): Promise<boolean> {
+  const others = preferences().labels.filter(({ keyword }) => keyword !== label.keyword);
+  return prefer({ labels: [...others, label].sort((a, b) => a.name.localeCompare(b.name)) });
+}
+
+/** Adds labels to messages and removes them. Each change takes effect immediately. */
+export function ChooseLabels({ target }: { target: Target }) {
+  const { labels } = usePreferences();
+  const [name, setName] = useState("");
+  const [changes, setChanges] = useState<Record<string, boolean>>({});
+  /** The state is `undefined` if the messages differ, or if they are too many to be loaded. */
+  const stateOf = ({ keyword }: Label): boolean | undefined => {
+    const states = new Set("emails" in target ? target.emails.map(({ keywords }) => !!keywords[keyword]) : []);
+    return changes[keyword] ?? (states.size === 1 ? states.has(true) : undefined);
+  };
+  const change = (label: Label, value: boolean) => {
+    setChanges((before) => ({ ...before, [label.keyword]: value }));
+    const { account } = target;
+    void setLabel("emails" in target ? { account, emails: target.emails.map((email) => account.email(email.id) ?? email) } : target, label.keyword, value);
+  };
+  const add = async (event: FormEvent) => {
+    event.preventDefault();
+    const label = labelNamed(name.trim()) ?? { keyword: newKeyword(name), name: name.trim(), colour: nextColour() };
+    if (!label.name || !(await saveLabel(label))) return;
+    setName((typed) => (typed === name ? "" : typed));
+    change(label, true);
+  };
+  return (
+    <Dialog title={t("Labels")} size="sm">
+      <Stack component="form" onSubmit={(event) => void add(event)}>
+        {labels.map((label, at) => (
+          <Checkbox key={label.keyword} label={<bdi>{label.name}</bdi>} color={label.colour} data-autofocus={at === 0 || undefined}
+            checked={stateOf(label) === true} indeterminate={stateOf(label) === undefined} onChange={() => change(label, !stateOf(label))} />
+        ))}
+        <Group align="end" gap="xs">
+          <TextInput label={t("New label")} dir="auto" flex={1} maxLength={MAX_NAME_LENGTH} data-autofocus value={name} onChange={(event) => setName(event.currentTarget.value)} />
+          <Button type="submit" variant="default">{t("Add")}</Button>
+        </Group>
+        <Group justify="flex-end"><Button onClick={close}>{t("Done")}</Button></Group>
+      </Stack>
+    </Dialog>
+  );
+}
+
+export function EditLabel({ label }: { label: Label }) {
+  const [name, setName] = useState(label.name);
+  const [colour, setColour] = useState(label.colour);
+  const isTaken = (labelNamed(name.trim()) ?? label).keyword !== label.keyword;
+  return (
+    <Form title={t("Edit label")} action={t("Save")} run={() => saveLabel({ ...label, name: name.trim(), colour })}>
+      <TextInput label={t("Name")} dir="auto" required pattern=".*\S.*" maxLength={MAX_NAME_LENGTH} data-autofocus value={name} onChange={(event) => setName(event.currentTarget.value)}
+        error={isTaken && t("Another label has this name.")} ref={(input) => input?.setCustomValidity(isTaken ? t("Another label has this name.") : "")} />
+      <NativeSelect label={t("Colour")} value={colour} data={colours().map(([value, text]) => ({ value, label: text }))} onChange={(event) => setColour(event.currentTarget.value)} />
+      <Group><Button variant="default" onClick={() => ask({ kind: "delete label", label })}>{t("Delete label…")}</Button></Group>
+    </Form>
+  );
+}
+
+const labelledAnywhere = ({ keyword }: Label): Listing =>
+  new Listing(accountOf(), { key: keyword, collapse: false, filter: () => ({ hasKeyword: keyword }), holds: () => true });
+
+export function DeleteLabel({ label }: { label: Label }) {
+  const run = async () => {
+    await setLabel({ account: accountOf(), listing: labelledAnywhere(label), except: new Set() }, label.keyword, false);
+    await prefer({ labels: preferences().labels.filter(({ keyword }) => keyword !== label.keyword) });
+    if (place.get().folder === label.keyword) go({ folder: "inbox" }, true);
+  };
+  return (
+    <Form title={t("Delete “{name}”?", { name: label.name })} action={t("Delete")} isGrave run={run}>
+      <Text>{t("The label will be removed from your messages. No message will be deleted.")}</Text>
+    </Form>
+  );
+}
