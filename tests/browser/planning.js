@@ -5,7 +5,7 @@ import { assertAccessible, DESK, need, open, signOn } from "./browser.js";
 
 export const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
-const USING = ["core", "mail", "calendars", "contacts"].map((name) => `urn:ietf:params:jmap:${name}`).concat("urn:posthouse:jmap");
+const USING = ["core", "mail", "calendars", "contacts", "principals"].map((name) => `urn:ietf:params:jmap:${name}`).concat("urn:posthouse:jmap");
 
 /** If any of this became markup, the page policy or a request elsewhere would fail the test. */
 export const HOSTILE = '<img src="https://stranger.invalid/x" onerror="alert(1)"><script>alert(2)</script>';

@@ -80,3 +80,49 @@ test("rules are put into words and move with their series; others are left alone
     assert.equal(rules.ruleMoved(rule, first, day("2026-04-01")), undefined);
   }
 });
+
+test("dates and times are parsed in the order of the locale", async () => {
+  const { parseDate, parseTime } = await load("date-text");
+  const dates = [["3.7.", "de", "2026-07-03"], ["3/7/26", "en-US", "2026-03-07"], ["17.5.80", "de", "1980-05-17"], ["2027-01-02", "de", "2027-01-02"], ["30.2.2026", "de"], ["1.2.202", "de"], ["3 May 5", "en-GB"]];
+  for (const [text, locale, expected] of dates) assert.equal(parseDate(text, 2026, locale), expected, text);
+  const times = [["9", "09:00"], ["14", "14:00"], ["930", "09:30"], ["21.05", "21:05"], ["12:15\u202fAM", "00:15"], ["12pm", "12:00"], ["24"], ["9:75"], ["13 pm"], [""]];
+  for (const [text, expected] of times) assert.equal(parseTime(text), expected, text);
+});
+
+test("a recurring task advances until its rule ends", async () => {
+  const { advance } = await load("../tasks/recurrence");
+  const next = (due, recurrenceRule) => advance({ due: `${due}T00:00:00`, recurrenceRule }, BERLIN)?.due.slice(0, 10);
+  const fortnightly = { frequency: "weekly", interval: 2, byDay: [{ day: "mo" }, { day: "th" }] };
+  assert.deepEqual([next("2026-06-08", fortnightly), next("2026-06-11", fortnightly)], ["2026-06-11", "2026-06-22"]);
+  assert.equal(next("2026-06-26", { frequency: "monthly", byDay: [{ day: "fr", nthOfPeriod: -1 }] }), "2026-07-31");
+  assert.equal(next("2024-02-29", { frequency: "yearly" }), "2028-02-29");
+  for (const end of [{ count: 1 }, { until: "2026-06-08T23:59:59" }]) assert.equal(next("2026-06-08", { frequency: "daily", ...end }), undefined);
+});
+
+const typed = (pieces, most) => Array.from({ length: random(most) }, () => pieces[random(pieces.length)]).join("");
+
+test("a typed date or time is rejected or valid, and a formatted one is read back", async () => {
+  const { formatDate, formatTime, parseDate, parseTime } = await load("date-text");
+  for (let round = 0; round < 500; round++) {
+    const text = typed(["1", "2", "9", "0", "31", "2026", ".", "/", "-", ":", " ", "pm"], 7);
+    const [date, clock] = [parseDate(text, 2026), parseTime(text)];
+    if (date) assert.equal(day(date).toString(), date, text);
+    if (clock) assert.equal(parseTime(formatTime(clock)), clock, text);
+    const valid = day("1990-01-01").add({ days: random(20_000) }).toString();
+    assert.equal(parseDate(formatDate(valid), 2026), valid);
+  }
+});
+
+test("removing a term from a search does not change the meaning of the others", async () => {
+  const { termsOf, textOf } = await load("../inbox/search/terms");
+  const meaning = (terms) => terms.map(({ field, value, not, group }) => [field, value, !!not, group?.operator, group && meaning(group.terms)]);
+  const isInvalid = ({ isStray, group }) => isStray || group?.terms.length === 0 || group?.terms.some(isInvalid);
+  const pieces = ["offer ", "Größe ", '"two words" ', '"OR" ', "from:anna ", "subject:(", "is:unread ", "-", "OR ", "AND ", "NOT ", "(", ") ", "{", "} "];
+  for (let round = 0; round < 2000; round++) {
+    const text = typed(pieces, 10);
+    const terms = termsOf(text).toSpliced(random(3), 1);
+    // Empty brackets and misplaced operators are reported as not understood, so they have no meaning to preserve.
+    if (!terms.some(isInvalid)) assert.deepEqual(meaning(termsOf(textOf(terms))), meaning(terms), text);
+  }
+  assert.ok(termsOf("(".repeat(50_000))[0].isStray);
+});

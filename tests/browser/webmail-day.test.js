@@ -233,7 +233,7 @@ step("Alice shares her inbox, and Dave reads in it", async () => {
 
 step("Dave is out of office, and Alice is told", async () => {
   await area(dave, "Settings");
-  await dave.press(dave.role("link", "Rules and out of office"));
+  await dave.press(dave.role("link", "Out of office"));
   await dave.press(dave.role("switch", "Send automatic replies"), "Space");
   await dave.type(dave.role("textbox", "Subject"), "At the fair");
   await dave.type(dave.role("textbox", "Reply text"), "Back on Monday.");

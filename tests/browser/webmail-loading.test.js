@@ -28,7 +28,7 @@ test("the inbox stands after three requests, and each part keeps to its budget",
   const first = [];
   let release;
   const released = new Promise((resolve) => (release = resolve));
-  await page.route(({ pathname }) => !["/", "/icon.svg", "/manifest.webmanifest"].includes(pathname), async (route) => {
+  await page.route(({ pathname }) => !["/", "/icon.svg", "/icon-192.png", "/icon-512.png", "/manifest.webmanifest"].includes(pathname), async (route) => {
     if (first.length < 3) first.push(route.request());
     else await released;
     await route.fallback();
@@ -49,7 +49,7 @@ test("the inbox stands after three requests, and each part keeps to its budget",
   for (const [name, [keys, sign]] of Object.entries(parts).reverse()) {
     await anna.visit();
     // what the first screen loads behind itself is there
-    await until(() => page.evaluate(() => performance.getEntriesByType("resource").some(({ name }) => name.includes("/keep-"))));
+    await until(() => page.evaluate(() => ["keep", "bar", "conversation", "menus"].every((part) => performance.getEntriesByType("resource").some(({ name }) => name.includes(`/${part}-`)))));
     const later = [];
     const note = (request) => later.push(request);
     page.on("request", note);

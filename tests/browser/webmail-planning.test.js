@@ -5,6 +5,7 @@ import { gzipSync } from "node:zlib";
 
 import { assertAccessible, assertFits, DESK, finish, launch, PHONE, shot } from "./browser.js";
 import { assertAccessibleInBoth, becomes, HOSTILE, person, URL } from "./planning.js";
+import { hold } from "./reading.js";
 
 const BERLIN = "Europe/Berlin";
 
@@ -84,10 +85,11 @@ test("a weekly meeting keeps its hour when the clocks change, and its dates move
   await dialog.getByLabel("End of the series").selectOption("After a number of occurrences");
   await dialog.getByLabel("Number of occurrences").fill("6");
   await dialog.getByText("Weekly on Monday, 6 times").waitFor();
-  await dialog.getByLabel("Reminders").selectOption("15 minutes before");
+  await button("Remove 15 minutes before").click();
+  await dialog.getByLabel("Reminders").selectOption("30 minutes before");
   await told("saved", () => button("Save").click());
   const [series] = await stored(anna, "Stand-up");
-  assert.deepEqual([series.start, series.timeZone, Object.values(series.alerts)[0].trigger.offset], ["2026-03-16T09:00:00", BERLIN, "-PT15M"]);
+  assert.deepEqual([series.start, series.timeZone, Object.values(series.alerts)[0].trigger.offset], ["2026-03-16T09:00:00", BERLIN, "-PT30M"]);
 
   await show(anna, "week", "2026-03-23");
   await page.getByRole("button", { name: "Sun 29 23 hours" }).waitFor();
@@ -213,6 +215,7 @@ test("a colleague and a room are invited at a time that all have, and the collea
   await events(bob, "Budget").click();
   assert.equal(await bob.button("Move", bob.dialog).count(), 0);
   await bob.button("Accept", bob.dialog).click();
+  await bob.dialog.getByText("15 minutes before").waitFor();
   await standing("Bob Example", "accepted");
 
   await button("Delete", dialog).click();
@@ -234,13 +237,16 @@ test("the invitation of a stranger comes into the calendar only when it is answe
     await bob.go("/");
     await page.getByRole("main").getByText(subject).first().click();
   };
+  const release = await hold(page, /CalendarEvent\/parse/);
   await receive(message.join("\r\n"), "Our offer");
+  await page.locator(".cal-invitation").getByText("Loading the invitation…").waitFor();
+  release();
   const invitation = page.getByRole("region", { name: "Invitation" });
   await invitation.getByText(`Offer ${HOSTILE}`).waitFor();
   await invitation.getByText("No conflicts.").waitFor();
   assert.deepEqual(await stored(bob, "Offer"), []);
   await button("Accept").click();
-  await invitation.getByRole("button", { name: "Accept", pressed: true }).waitFor();
+  await invitation.getByRole("button", { name: "Accepted", pressed: true }).waitFor();
   const [{ participants }] = await stored(bob, "Offer");
   assert.equal(Object.values(participants).find(({ calendarAddress }) => calendarAddress === "mailto:bob@example.test").participationStatus, "accepted");
 

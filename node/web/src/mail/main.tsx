@@ -18,6 +18,8 @@ import { queries } from "./queries";
 import { router } from "./routes";
 import { connect } from "./shell/connection";
 
+const ListLink = lazy(() => import("./list-link"));
+const QuarantineLink = lazy(() => import("./quarantine-link"));
 const SignOn = lazy(() => import("./sign-on"));
 const TwoFactorReminder = lazy(() => import("./two-factor-reminder"));
 
@@ -29,7 +31,9 @@ function Program({ theme }: { theme: ReturnType<typeof themeOf> }) {
       <MantineProvider theme={theme} cssVariablesResolver={contrast} getStyleNonce={() => nonce}
         defaultColorScheme="auto" forceColorScheme={scheme === "auto" ? undefined : scheme}>
         <QueryClientProvider client={queries}>
-          {start.session ? <RouterProvider router={router} /> : <Suspense><SignOn /></Suspense>}
+          {location.pathname === "/quarantine-link" ? <Suspense><QuarantineLink /></Suspense>
+            : location.pathname === "/list-link" ? <Suspense><ListLink /></Suspense>
+            : start.session ? <RouterProvider router={router} /> : <Suspense><SignOn /></Suspense>}
           {start.session?.two_factor_due && <Suspense><TwoFactorReminder /></Suspense>}
         </QueryClientProvider>
       </MantineProvider>

@@ -1,8 +1,10 @@
 import { useSyncExternalStore } from "react";
 
 import { start } from "../shared/start";
-import { set } from "./jmap/client";
+import { call, type Got, set } from "./jmap/client";
 import { complain } from "./notices";
+
+export interface Label { keyword: string; name: string; colour: string }
 
 /** How somebody wants the pages. Kept by the node, so they are the same at every computer. */
 export interface Preferences {
@@ -12,10 +14,22 @@ export interface Preferences {
   formats: string;
   /** Empty: the browser's. */
   timeZone: string;
+  /** Shown beside the hours of the calendar; empty for none. */
+  secondTimeZone: string;
+  /** The offset of the reminder for new events, such as `-PT15M`; empty for none. */
+  defaultReminder: string;
+  /** Reminders are also shown as desktop notifications, if the browser permits it. */
+  reminderNotifications: boolean;
+  /** The principals whose free/busy times the calendar shows. */
+  colleagues: { id: string; name: string }[];
   /** 1 is Monday, 7 is Sunday. */
   firstDay: number;
   scheme: "auto" | "light" | "dark";
   conversations: boolean;
+  compactRows: boolean;
+  readingPane: "right" | "below" | "off";
+  notifyNewMail: boolean;
+  labels: Label[];
   /** Keys of one letter (WCAG 2.1.4). */
   keys: boolean;
   /** New messages are plain text. */
@@ -27,11 +41,15 @@ export interface Preferences {
 }
 
 let known: Preferences | undefined;
+/** Counts the local changes that were started and those that have finished. */
+const saves = { started: 0, finished: 0 };
 const listeners = new Set<() => void>();
 
 export function preferences(): Preferences {
   return (known ??= {
+    secondTimeZone: "", defaultReminder: "-PT15M", reminderNotifications: true, colleagues: [],
     language: "", formats: "", timeZone: "", firstDay: 1, scheme: "auto", conversations: start.appearance.conversations ?? true,
+    compactRows: false, readingPane: "right", notifyNewMail: false, labels: [],
     keys: true, plainText: false, undoSeconds: 15, picturesFrom: [], ...start.preferences,
   });
 }
@@ -47,6 +65,7 @@ function take(change: Partial<Preferences>) {
 export async function prefer(change: Partial<Preferences>): Promise<boolean> {
   const before = Object.fromEntries(Object.keys(change).map((name) => [name, preferences()[name as keyof Preferences]]));
   take(change);
+  saves.started++;
   try {
     await set("Preferences", { update: { singleton: change } });
     return true;
@@ -54,7 +73,16 @@ export async function prefer(change: Partial<Preferences>): Promise<boolean> {
     take(before);
     complain(error);
     return false;
+  } finally {
+    saves.finished++;
   }
+}
+
+/** Adopts changes from other tabs and devices. A response that may predate a local change is ignored. */
+export async function reloadPreferences(): Promise<void> {
+  const { finished } = saves;
+  const { list } = await call<Got<Partial<Preferences>>>("Preferences/get", { ids: null });
+  if (saves.started === finished) take(list[0]);
 }
 
 function subscribe(listener: () => void) {

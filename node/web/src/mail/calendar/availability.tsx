@@ -5,12 +5,11 @@ import { useState } from "react";
 
 import { locale, t } from "../../shared/language";
 import { findPage, FRESH, type Keyed } from "../groupware/records";
-import { call } from "../jmap/client";
 import { ownAccount } from "../jmap/session";
-import { addressOf, type CalendarEvent, EVENT, nameOf, type Participant } from "./events";
+import { addressOf, type BusyPeriod as Busy, busyPeriods, type CalendarEvent, EVENT, nameOf, type Participant } from "./events";
 import type { Principal } from "./guests";
 import { firstFree, type Span } from "./layout";
-import { at, type Day, instantOf, type Local, localOf, minuteOf, type Times, timesIn, utcText } from "./time";
+import { at, type Day, instantOf, type Local, localOf, minuteOf, type Times, timesIn } from "./time";
 import { hoursText, hourText } from "./words";
 
 /** Free time is looked for in so many days, between these hours, from Monday to Friday. */
@@ -19,16 +18,12 @@ const [OPENS, CLOSES] = [8, 18];
 const QUARTER = 15 * 60_000;
 const MOST_PEOPLE = 30;
 
-interface Busy extends Span { status: string }
-
 /** `null`: nothing is known, as of people outside. */
 async function busyTimes(email: string, day: Day, zone: string, signal: AbortSignal): Promise<Busy[] | null> {
   const { list } = await findPage<Principal>("Principal", ownAccount(), { filter: { email }, limit: 20 }, {}, signal);
   const principal = list.find((one) => one.email?.toLowerCase() === email);
   if (!principal || ["other", "group"].includes(principal.type)) return null;
-  const [utcStart, utcEnd] = [day, day.add({ days: DAYS })].map((one) => utcText(instantOf(one, zone)));
-  const answer = await call<{ list: { utcStart: string; utcEnd: string; busyStatus: string }[] }>("Principal/getAvailability", { id: principal.id, utcStart, utcEnd }, { signal });
-  return answer.list.map((busy) => ({ from: Date.parse(busy.utcStart), to: Date.parse(busy.utcEnd), status: busy.busyStatus }));
+  return busyPeriods(principal.id, day, day.add({ days: DAYS }), zone, signal);
 }
 
 const without = (busy: Busy, own: Span): Busy[] =>

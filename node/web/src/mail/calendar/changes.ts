@@ -4,9 +4,9 @@ import { Temporal } from "temporal-polyfill";
 import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { asNew, changing, create, destroy, difference, getOne, inverse, isSame, orNull, type Patch, update } from "../groupware/records";
-import { call, isPassing, type SetAnswer, settled, whole } from "../jmap/client";
+import { call, isPassing, ownAccount, type SetAnswer, settled, whole } from "../jmap/client";
 import { notify } from "../notices";
-import { type Answer, type CalendarEvent, datesBetween, EVENT, hasGuests, type Shown } from "./events";
+import { type Answer, type CalendarEvent, datesBetween, defaultAlerts, EVENT, hasGuests, type Shown } from "./events";
 import { type Rule, ruleMoved } from "./rule";
 import { isBefore, type Local, localText, type Times, timingOf } from "./time";
 
@@ -199,7 +199,9 @@ export async function removeEvent(event: CalendarEvent, scope: Scope) {
 
 export async function answer(event: CalendarEvent, guest: string, status: Answer, scope: Scope) {
   const id = scope === "one" ? event.id : (event.baseEventId ?? event.id);
-  await changing(EVENT, () => update(EVENT, event.accountId, id, { [`participants/${guest}/participationStatus`]: status }, TELL));
+  const isFirstResponse = (event.participants?.[guest]?.participationStatus ?? "needs-action") === "needs-action";
+  const alerts = isFirstResponse && status !== "declined" && !event.alerts && event.accountId === ownAccount() && orNull(defaultAlerts(!!event.showWithoutTime));
+  await changing(EVENT, () => update(EVENT, event.accountId, id, { [`participants/${guest}/participationStatus`]: status, ...(alerts && { alerts }) }, TELL));
   done(t("Response sent."));
 }
 

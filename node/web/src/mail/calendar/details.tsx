@@ -7,12 +7,14 @@ import { Dialog, Failure, Form, FormEnd, Linked, useAction } from "../groupware/
 import { FRESH } from "../groupware/records";
 import { compose } from "../compose/open";
 import { answer, type Scope, seriesOf } from "./changes";
+import { Description } from "./description";
 import { addressOf, alertText, EVENT, hasGuests, isRoom, type Shown } from "./events";
 import { Answers, Fact, Guests, WhenAndWhere } from "./facts";
 import type { Actions } from "./gestures";
+import { EventPopover } from "./popover";
 import { moved, stretched, type Times } from "./time";
 
-interface Props { shown: Shown; zone: string; actions: Actions; onEdit: () => void; onCopy?: () => void; onClose: () => void }
+interface Props { shown: Shown; anchor: DOMRect; zone: string; actions: Actions; onEdit: () => void; onCopy?: () => void; onClose: () => void }
 
 /** What dragging does, for who does not drag. */
 function moves(shown: Shown): [string, Times][] {
@@ -25,24 +27,26 @@ function moves(shown: Shown): [string, Times][] {
   ];
 }
 
-export default function Details({ shown, zone, actions, onEdit, onCopy, onClose }: Props) {
+export default function Details({ shown, anchor, zone, actions, onEdit, onCopy, onClose }: Props) {
   const { event, calendar, guest } = shown;
   const series = useQuery({ queryKey: [EVENT, "series", event.accountId, event.baseEventId], queryFn: () => seriesOf(event), enabled: !!event.baseEventId, ...FRESH }).data;
   const [scope, setScope] = useState<Scope>("all");
   const action = useAction();
   const alerts = Object.values(event.alerts ?? {});
+  const links = Object.values(event.links ?? {}).flatMap(({ href }) => (href && /^https?:/i.test(href) ? [href] : []));
   const others = Object.entries(event.participants ?? {}).filter(([key, one]) => !isRoom(one) && (guest ? key !== guest : !one.roles?.owner));
   const write = () => {
     onClose();
     compose({ kind: "new", subject: shown.title, to: others.map(([, one]) => ({ name: one.name, email: addressOf(one.calendarAddress) })) });
   };
   return (
-    <Dialog title={shown.title} size="32rem" onClose={onClose}>
+    <EventPopover title={shown.title} anchor={anchor} onClose={onClose}>
       <Stack gap="sm">
         {event.status === "cancelled" && <Text fw={600} c="var(--mantine-color-error)">{t("This event is cancelled.")}</Text>}
         <WhenAndWhere event={event} series={series} zone={zone} />
         <Guests event={event} />
-        {event.description && <Fact icon="text"><Linked text={event.description} /></Fact>}
+        {event.description && <Fact icon="text"><Description text={event.description} /></Fact>}
+        {links.length > 0 && <Fact icon="clip">{links.map((href, at) => <Linked key={at} text={href} />)}</Fact>}
         {alerts.length > 0 && <Fact icon="bell">{alerts.map(alertText).join(", ")}</Fact>}
         <Fact icon="calendar">
           <bdi>{calendar.label}</bdi>
@@ -68,7 +72,7 @@ export default function Details({ shown, zone, actions, onEdit, onCopy, onClose 
           {shown.mayChange && <Button size="xs" data-autofocus={!guest || undefined} onClick={onEdit}>{t("Edit")}</Button>}
         </Group>
       </Stack>
-    </Dialog>
+    </EventPopover>
   );
 }
 

@@ -1,51 +1,41 @@
 import { Checkbox, Group, NativeSelect, Text, Textarea, TextInput } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { type ComponentProps, useMemo, useState } from "react";
+import { useMemo, useState } from "react";
 import { Temporal } from "temporal-polyfill";
 
 import { t } from "../../shared/language";
+import { DateInput, TimeInput } from "../groupware/date-input";
 import type { Folder } from "../groupware/folders";
 import { FolderChoice } from "../groupware/frame";
 import { Dialog, Form, FormEnd, useAction } from "../groupware/parts";
-import { newKey } from "../groupware/records";
+import { isSame, newKey } from "../groupware/records";
 import { queries } from "../queries";
 import { Tool } from "../shell/icon";
 import { addEvent, changeEvent } from "./changes";
 import { changesOf, type Draft, draftOf, type Editing, inviting, startingAt, timesOf, withOrganiser } from "./draft";
-import { type Alert, alertText, hasGuests, identitiesOf } from "./events";
+import { alertAt, alertText, defaultAlerts, hasGuests, identitiesOf } from "./events";
 import { Availability } from "./availability";
 import { GuestEditor } from "./guests";
 import { RepeatEditor } from "./repeat";
 import { isBefore, knownZone, type Local, parseDay } from "./time";
-import { reminderText, zoneText } from "./words";
-
-const OFFSETS = ["PT0S", "-PT5M", "-PT10M", "-PT15M", "-PT30M", "-PT1H", "-PT2H", "-P1D", "-P2D", "-P7D"];
-
-/** A field for a date or a time is empty between two values that are typed; the draft has the last whole one. */
-function PartInput({ value, onValue, ...rest }: { value: string; onValue: (text: string) => void } & Omit<ComponentProps<typeof TextInput>, "value">) {
-  const [typed, setTyped] = useState<string>();
-  return <TextInput {...rest} required withAsterisk={false} value={typed ?? value} onBlur={() => setTyped(undefined)}
-    onChange={({ target }) => { setTyped(target.value); if (target.value) onValue(target.value); }} />;
-}
+import { REMINDER_OFFSETS, reminderText, zoneText } from "./words";
 
 function Moment({ labels, time, allDay, error, onChange }: { labels: [string, string]; time: Local; allDay: boolean; error?: boolean; onChange: (time: Local) => void }) {
   return (
-    <div className="gw-row">
-      <PartInput type="date" max="9999-12-31" label={labels[0]} error={error} value={time.toPlainDate().toString()}
-        onValue={(text) => { const day = parseDay(text); if (day) onChange(day.toPlainDateTime(time.toPlainTime())); }} />
-      {!allDay && <PartInput type="time" aria-label={labels[1]} error={error} value={time.toPlainTime().toString({ smallestUnit: "minute" })}
-        onValue={(text) => onChange(time.withPlainTime(Temporal.PlainTime.from(text)))} />}
+    <div className="gw-row cal-moment">
+      <DateInput required label={labels[0]} error={error} value={time.toPlainDate().toString()} onChange={(day) => onChange(parseDay(day)!.toPlainDateTime(time.toPlainTime()))} />
+      {!allDay && <TimeInput required aria-label={labels[1]} error={error} value={time.toPlainTime().toString({ smallestUnit: "minute" })}
+        onChange={(text) => onChange(time.withPlainTime(Temporal.PlainTime.from(text)))} />}
     </div>
   );
 }
 
 function Reminders({ alerts, onChange }: { alerts: Draft["alerts"]; onChange: (alerts: Draft["alerts"]) => void }) {
   const add = (offset: string) => {
-    const alert: Alert = { "@type": "Alert", action: "display", trigger: { "@type": "OffsetTrigger", offset, relativeTo: "start" } };
-    if (offset) onChange({ ...alerts, [newKey()]: alert });
+    if (offset) onChange({ ...alerts, [newKey()]: alertAt(offset) });
   };
   const taken = Object.values(alerts).map(alertText);
-  const offered = OFFSETS.map((value) => ({ value, label: reminderText(value) })).filter(({ label }) => !taken.includes(label));
+  const offered = REMINDER_OFFSETS.map((value) => ({ value, label: reminderText(value) })).filter(({ label }) => !taken.includes(label));
   return (
     <div>
       <NativeSelect label={t("Reminders")} value="" data={[{ value: "", label: t("Add a reminder") }, ...offered]} onChange={(event) => add(event.target.value)} />
@@ -88,6 +78,10 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
     await (subject ? changeEvent(subject, changes) : addEvent(accountId, { ...changes, uid }));
     onClose();
   };
+  const setAllDay = (allDay: boolean): void => {
+    const hasDefaultAlerts = isSame(draft.alerts, defaultAlerts(draft.allDay));
+    change({ allDay, ...(!subject && { isFree: allDay, alerts: hasDefaultAlerts ? defaultAlerts(allDay) : draft.alerts }) });
+  };
   const title = !subject ? t("New event") : isOneDate ? t("Edit this event") : subject.before ? t("Edit this and following events") : event.recurrenceRule ? t("Edit all events") : t("Edit event");
   return (
     <Dialog title={title} size={isGuest ? "md" : "60rem"} changed={draft !== before} onClose={onClose}>
@@ -100,7 +94,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
                 <Moment labels={[t("Start"), t("Start time")]} time={draft.start} allDay={draft.allDay} onChange={(start) => setDraft(startingAt(draft, start))} />
                 <Moment labels={[t("End"), t("End time")]} time={draft.end} allDay={draft.allDay} error={isBackwards} onChange={(end) => change({ end })} />
                 <div className="gw-row cal-centred">
-                  <Checkbox label={t("All day")} checked={draft.allDay} disabled={isOneDate} onChange={({ target }) => change({ allDay: target.checked, ...(!subject && { isFree: target.checked }) })} />
+                  <Checkbox label={t("All day")} checked={draft.allDay} disabled={isOneDate} onChange={({ target }) => setAllDay(target.checked)} />
                   {!draft.allDay && <NativeSelect aria-label={t("Time zone")} data={zones} value={draft.zone ?? ""} onChange={({ target }) => change({ zone: target.value || null })} />}
                 </div>
                 {!isOneDate && <RepeatEditor repeat={draft.repeat} first={draft.start.toPlainDate()} canKeep={before.repeat === "kept"} onChange={(repeat) => change({ repeat })} />}
@@ -113,7 +107,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
             )}
           </div>
           <div className="gw-form">
-            {!isGuest && <GuestEditor meeting={meeting} me={me} onChange={(participants) => setDraft(inviting(draft, participants))} participants={draft.participants} />}
+            {!isGuest && <GuestEditor meeting={meeting} me={me} onChange={(update) => setDraft((now) => inviting(now, update(now.participants)))} participants={draft.participants} />}
             {!isGuest && hasGuests(meeting) && !isBackwards && (
               <Availability participants={meeting.participants!} times={times} zone={knownZone(draft.zone) ?? zone} stored={subject?.event}
                 onChoose={(start) => setDraft(startingAt(draft, start))} />

@@ -6,8 +6,9 @@ import { t } from "../../shared/language";
 import { type Folder, keyOf } from "../groupware/folders";
 import { findAll, findPage, FRESH, type Keyed, type Patch, useFresh } from "../groupware/records";
 import { call, type Got } from "../jmap/client";
+import { preferences } from "../preferences";
 import type { Rule } from "./rule";
-import { type Day, isBar, type Local, localText, type Times, timesIn, type Timing } from "./time";
+import { type Day, instantOf, isBar, type Local, localText, type Times, timesIn, type Timing, utcText } from "./time";
 import { reminderText, whenText } from "./words";
 
 export const EVENT = "CalendarEvent";
@@ -28,6 +29,7 @@ export interface Participant {
 export interface Alert {
   "@type"?: "Alert";
   action?: string;
+  acknowledged?: string;
   trigger: { "@type"?: string; offset?: string; relativeTo?: string; when?: string };
 }
 
@@ -47,6 +49,7 @@ export interface CalendarEvent extends Timing {
   privacy?: string;
   locations?: Keyed<{ name?: string }> | null;
   virtualLocations?: Keyed<{ uri?: string }> | null;
+  links?: Keyed<{ href?: string }> | null;
   alerts?: Keyed<Alert> | null;
   recurrenceRule?: Rule | null;
   recurrenceOverrides?: Keyed<Patch> | null;
@@ -83,6 +86,21 @@ export const isOrganiser = (event: Partial<CalendarEvent>, one: Participant) => 
 export const hasGuests = (event: Partial<CalendarEvent>) => Object.values(event.participants ?? {}).some((one) => !isOrganiser(event, one));
 export const isRoom = (one: Participant) => one.kind === "location" || one.kind === "resource";
 
+/** Returns a warning if a room or a piece of equipment has declined the event. */
+export function bookingWarning(event: Partial<CalendarEvent>): string | undefined {
+  const declined = Object.values(event.participants ?? {}).filter((one) => isRoom(one) && one.participationStatus === "declined");
+  if (declined.length === 0 || event.status === "cancelled") return undefined;
+  return declined.some(({ kind }) => kind === "location") ? t("Room declined") : t("Equipment declined");
+}
+
+export const alertAt = (offset: string): Alert => ({ "@type": "Alert", action: "display", trigger: { "@type": "OffsetTrigger", offset, relativeTo: "start" } });
+
+/** An all-day event gets no default reminder, which would trigger shortly before midnight. */
+export function defaultAlerts(allDay: boolean): Keyed<Alert> {
+  const offset = preferences().defaultReminder;
+  return offset && !allDay ? { default: alertAt(offset) } : {};
+}
+
 export function guestIn(event: CalendarEvent, identities: Identity[] = []): string | undefined {
   const isMine = (uri?: string | null) => identities.some(({ calendarAddress }) => addressOf(calendarAddress) === addressOf(uri));
   if (isMine(event.organizerCalendarAddress)) return undefined;
@@ -118,7 +136,7 @@ export function show(event: CalendarEvent, calendar: Folder, zone: string, ident
 /** All that the eye takes from its box, for who hears it. */
 export function labelOf(shown: Shown): string {
   const state = shown.look === "cancelled" ? t("cancelled") : shown.look && answerText(shown.look);
-  return [shown.title, whenText(shown), placeOf(shown.event), state, !shown.calendar.isOwn && shown.calendar.label].filter(Boolean).join(", ");
+  return [shown.title, whenText(shown), placeOf(shown.event), bookingWarning(shown.event), state, !shown.calendar.isOwn && shown.calendar.label].filter(Boolean).join(", ");
 }
 
 export const identitiesOf = (accountId: string) => ({
@@ -131,6 +149,15 @@ export const identitiesOf = (accountId: string) => ({
 export async function datesBetween(accountId: string, after: Local, before: Local, timeZone: string, more: Patch = {}, signal?: AbortSignal) {
   const query = { filter: { after: localText(after), before: localText(before), ...more }, timeZone, expandRecurrences: true };
   return (await findAll<CalendarEvent>(EVENT, accountId, query, { timeZone }, signal)).map((event) => ({ ...event, accountId }));
+}
+
+export interface BusyPeriod { from: number; to: number; status: string }
+
+/** Returns when a user or a resource is busy, from the day `first` up to but excluding the day `end`. */
+export async function busyPeriods(id: string, first: Day, end: Day, zone: string, signal: AbortSignal): Promise<BusyPeriod[]> {
+  const [utcStart, utcEnd] = [first, end].map((one) => utcText(instantOf(one, zone)));
+  const answer = await call<{ list: { utcStart: string; utcEnd: string; busyStatus: string }[] }>("Principal/getAvailability", { id, utcStart, utcEnd }, { signal });
+  return answer.list.map((busy) => ({ from: Date.parse(busy.utcStart), to: Date.parse(busy.utcEnd), status: busy.busyStatus }));
 }
 
 type Wanted = { first: Day; last: Day } | { text: string };

@@ -8,7 +8,7 @@ import { Temporal } from "temporal-polyfill";
 import { t } from "../../shared/language";
 import { Linked } from "../groupware/parts";
 import { Icon } from "../shell/icon";
-import { addressOf, type Answer, answerText, type CalendarEvent, isOrganiser, nameOf, type Participant, placeOf } from "./events";
+import { addressOf, type Answer, answerText, bookingWarning, type CalendarEvent, isOrganiser, nameOf, type Participant, placeOf } from "./events";
 import { ruleWords } from "./rule";
 import { knownZone, timesIn } from "./time";
 import { hoursText, whenText, zoneText } from "./words";
@@ -29,6 +29,7 @@ export function WhenAndWhere({ event, series = event, zone }: { event: CalendarE
       </Fact>
       {series.recurrenceRule && <Fact icon="repeat">{ruleWords(series.recurrenceRule, Temporal.PlainDate.from(series.start))}</Fact>}
       {places.length > 0 && <Fact icon="place">{places.map((place, at) => <Linked key={at} text={place!} />)}</Fact>}
+      {bookingWarning(event) && <Fact icon="warning"><b className="cal-conflict">{bookingWarning(event)}</b></Fact>}
     </>
   );
 }
@@ -46,7 +47,7 @@ export function Guests({ event }: { event: CalendarEvent }) {
       <ul className="gw-list" aria-label={t("Guests")}>
         {all.map(([key, one]) => (
           <li key={key} className="cal-guest">
-            <span><bdi>{nameOf(one)}</bdi> {one.name && <small className="gw-dim">{addressOf(one.calendarAddress)}</small>}</span>
+            <span><bdi>{nameOf(one)}</bdi> {nameOf(one).toLowerCase() !== addressOf(one.calendarAddress) && <small className="gw-dim">{addressOf(one.calendarAddress)}</small>}</span>
             {one.roles?.optional && <small className="gw-dim">{t("optional")}</small>}
             <Standing event={event} one={one} />
           </li>
@@ -57,11 +58,12 @@ export function Guests({ event }: { event: CalendarEvent }) {
 }
 
 export function Answers({ status, onAnswer }: { status: string | undefined; onAnswer: (answer: Answer) => void }) {
-  const answers: [Answer, string][] = [["accepted", t("Accept")], ["tentative", t("Maybe")], ["declined", t("Decline")]];
+  const answers: [Answer, string, string][] = [["accepted", t("Accept"), t("Accepted|invitation")], ["tentative", t("Maybe"), t("Maybe")], ["declined", t("Decline"), t("Declined|invitation")]];
   return (
     <Group gap="xs" role="group" aria-label={t("Your response")}>
-      {answers.map(([answer, label]) => (
-        <Button key={answer} size="xs" variant={status === answer ? "filled" : "default"} aria-pressed={status === answer} onClick={() => onAnswer(answer)}>{label}</Button>
+      {answers.map(([answer, label, given]) => (
+        <Button key={answer} size="xs" variant="default" className="cal-answer" data-answer={answer} aria-pressed={status === answer} leftSection={status === answer && <Icon name="tasks" size={16} />}
+          onClick={() => onAnswer(answer)}>{status === answer ? given : label}</Button>
       ))}
     </Group>
   );

@@ -10,7 +10,7 @@ const SLACK = 5;
 
 export interface Actions {
   make: (times: Times) => void;
-  open: (shown: Shown) => void;
+  open: (shown: Shown, anchor: Element) => void;
   move: (shown: Shown, times: Times) => void;
   remove: (shown: Shown) => void;
   showDay: (day: Day) => void;
@@ -102,7 +102,7 @@ export function useGestures(actions: Actions) {
     "data-look": shown.look,
     "data-going": ghost?.shown?.key === shown.key || undefined,
     "aria-describedby": shown.mayMove ? "cal-how" : undefined,
-    onClick: (click: MouseEvent) => isClick(click) && actions.open(shown),
+    onClick: (click: MouseEvent) => isClick(click) && actions.open(shown, click.currentTarget),
     onKeyDown: (pressed: KeyboardEvent) => key(pressed, shown, down),
     onBlur: () => ghost?.byKeys && setGhost(undefined),
     onPointerDown(pressed: PointerEvent) {

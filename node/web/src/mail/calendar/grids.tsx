@@ -4,12 +4,13 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
 
 import { plural, t } from "../../shared/language";
 import { Nothing, tinted } from "../groupware/parts";
+import { usePreferences } from "../preferences";
 import { Icon } from "../shell/icon";
-import { hasGuests, labelOf, placeOf, type Shown } from "./events";
+import { bookingWarning, hasGuests, labelOf, placeOf, type Shown } from "./events";
 import type { Actions, Gestures } from "./gestures";
 import { inLanes, sideBySide } from "./layout";
-import { type Day, hoursOf, isBar, lastDay, localOf, minuteOf, MINUTES_A_DAY, partOf, partOn } from "./time";
-import { dayText, hoursText, hourText, timeText, weekdayName } from "./words";
+import { at, type Day, hoursOf, instantOf, isBar, knownZone, lastDay, localOf, minuteOf, MINUTES_A_DAY, partOf, partOn } from "./time";
+import { dayText, hoursText, hourText, timeText, weekdayName, zoneText } from "./words";
 
 export interface ViewProps { days: Day[]; day: Day; events: Shown[]; zone: string; actions: Actions; gestures: Gestures }
 
@@ -36,6 +37,20 @@ function Marks({ shown: { event } }: { shown: Shown }) {
   return <>{event.privacy === "private" && <Icon name="lock" size={12} />}{hasGuests(event) && <Icon name="people" size={12} />}</>;
 }
 
+function Warning({ shown: { event } }: { shown: Shown }) {
+  const warning = bookingWarning(event);
+  return warning && <span className="cal-warning" title={warning}><Icon name="warning" size={14} /></span>;
+}
+
+/** Labels the hours of `day` in a second time zone. */
+function SecondHours({ day, zone, second }: { day: Day; zone: string; second: string }) {
+  const labelOfHour = (hour: number): string => {
+    const time = localOf(instantOf(at(day, hour * 60), zone), second);
+    return time.minute === 0 ? hourText(time.hour) : timeText(time);
+  };
+  return <div className="cal-gutter cal-second-zone" aria-hidden>{HOURS.map((hour) => <div key={hour}>{hour > 0 && labelOfHour(hour)}</div>)}</div>;
+}
+
 /** Events as bars over a row of days. */
 function Bars({ days, events, most, down, actions, gestures, showsGhost }: Omit<ViewProps, "zone" | "day"> & { most: number; down: number; showsGhost: boolean }) {
   const { shown, hidden, lanes } = useMemo(() => {
@@ -49,7 +64,7 @@ function Bars({ days, events, most, down, actions, gestures, showsGhost }: Omit<
       {shown.map(({ item: { one, from, to }, lane }) => (
         <button key={one.key} type="button" className="gw-plain cal-event cal-bar" data-light={!one.isBar || undefined} aria-label={labelOf(one)}
           style={tinted(one.calendar.colour, place(from, to, lane))} {...gestures.event(one, [down, 0])}>
-          {!one.isBar && <span className="gw-dot" />}
+          {!one.isBar && <span className="gw-dot" />}<Warning shown={one} />
           {!one.allDay && <span className="cal-time">{timeText(one.start)}</span>}
           <b dir="auto">{one.title}</b>
           {one.mayMove && one.isBar && lastDay(one).equals(days[to - 1]) && <span className="cal-grip" />}
@@ -80,9 +95,9 @@ function Column({ day, events, gestures, minute }: Pick<ViewProps, "day" | "even
         <button key={one.key} type="button" className="gw-plain cal-event cal-box" data-short={to - from < 50 || undefined} data-long={to - from >= 90 || undefined}
           aria-label={labelOf(one)} {...gestures.event(one, [0, 15])}
           style={tinted(one.calendar.colour, { ...height(from, to), insetInlineStart: share(column * 0.94, columns), inlineSize: share(width * 0.94, columns) })}>
-          <span className="cal-title"><b dir="auto">{one.title}</b><Marks shown={one} /></span>
+          <span className="cal-title"><Warning shown={one} /><b dir="auto">{one.title}</b><Marks shown={one} /></span>
           <span className="cal-time">{to - from < 50 ? timeText(one.start) : hoursText(one)}</span>
-          {to - from >= 75 && <span className="cal-time" dir="auto">{placeOf(one.event)}</span>}
+          {to - from >= 75 && <span className="cal-time" dir="auto">{bookingWarning(one.event) ?? placeOf(one.event)}</span>}
           {one.mayMove && lastDay(one).equals(day) && <span className="cal-grip" />}
         </button>
       ))}
@@ -97,7 +112,8 @@ function Column({ day, events, gestures, minute }: Pick<ViewProps, "day" | "even
 }
 
 /** Rows are the hours of the clock, also on days that have 23 or 25: those say so. */
-export function Hours({ days, events, zone, actions, gestures }: ViewProps) {
+export function Hours({ days, day: chosen, events, zone, actions, gestures }: ViewProps) {
+  const second = knownZone(usePreferences().secondTimeZone);
   const now = useNow(zone);
   const scroller = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => void scroller.current?.scrollTo(0, (scroller.current.scrollHeight / 24) * 6.75), []);
@@ -108,6 +124,7 @@ export function Hours({ days, events, zone, actions, gestures }: ViewProps) {
     <>
       <div className="cal-head">
         <div className="cal-line">
+          {second && <span className="cal-gutter" />}
           <span className="cal-gutter">{t("Week {n}", { n: days[days.length >> 1].weekOfYear ?? "" })}</span>
           {days.map((day) => (
             <button key={day.toString()} type="button" className="gw-plain cal-day" aria-current={isToday(day) && "date"} onClick={() => actions.showDay(day)}>
@@ -117,7 +134,7 @@ export function Hours({ days, events, zone, actions, gestures }: ViewProps) {
           ))}
         </div>
         <div className="cal-line">
-          <span className="cal-gutter" />
+          {second ? [second, zone].map((name, place) => <span key={place} className="cal-gutter gw-cut" title={zoneText(name)}>{zoneText(name).split("/").at(-1)}</span>) : <span className="cal-gutter" />}
           <div className="cal-all-day" role="group" aria-label={t("All day")} data-cells="days">
             <div className="cal-cells">{days.map((day) => <div key={day.toString()} data-day={day.toString()} {...gestures.cell(true)} />)}</div>
             <Bars days={days} events={bars} most={days.length > 1 ? 4 : Infinity} down={0} actions={actions} gestures={gestures}
@@ -127,6 +144,7 @@ export function Hours({ days, events, zone, actions, gestures }: ViewProps) {
       </div>
       <div ref={scroller} className="gw-scroll cal-hours" role="group" aria-label={t("Hours of the day")} tabIndex={0}>
         <div className="cal-line" data-cells="hours">
+          {second && <SecondHours day={chosen} zone={zone} second={second} />}
           <div className="cal-gutter" aria-hidden>{HOURS.map((hour) => <div key={hour}>{hour > 0 && hourText(hour)}</div>)}</div>
           {days.map((day) => <Column key={day.toString()} day={day} events={timed} gestures={gestures} minute={isToday(day) ? minuteOf(now) : undefined} />)}
         </div>
@@ -146,6 +164,7 @@ export function Month({ days, day: chosen, events, zone, actions, gestures }: Vi
       <div ref={ref} className="gw-scroll cal-month" data-cells="days">
         {weeks.map((week) => (
           <div key={week[0].toString()} className="cal-week">
+            <span className="cal-week-number" title={t("Week {n}", { n: week[3].weekOfYear ?? "" })}>{week[3].weekOfYear}</span>
             <div className="cal-cells">
               {week.map((day) => (
                 <div key={day.day} data-day={day.toString()} data-other={day.month !== chosen.month || undefined} {...gestures.cell(true)}>
@@ -188,10 +207,11 @@ export function List({ days, events, actions, empty }: Pick<ViewProps, "events" 
           <ul className="gw-list">
             {list.map((one) => (
               <li key={one.key}>
-                <button type="button" className="gw-plain gw-entry" data-key={one.key} data-look={one.look} aria-label={labelOf(one)} style={tinted(one.calendar.colour)} onClick={() => actions.open(one)}>
+                <button type="button" className="gw-plain gw-entry" data-key={one.key} data-look={one.look} aria-label={labelOf(one)} style={tinted(one.calendar.colour)} onClick={({ currentTarget }) => actions.open(one, currentTarget)}>
                   <span className="gw-dot" /><span className="cal-when">{hours(one, day)}</span>
                   {(one.event.baseEventId || one.event.recurrenceRule) && <Icon name="repeat" size={14} />}
-                  <span className="gw-cut"><b dir="auto">{one.title}</b> <bdi className="gw-dim">{placeOf(one.event)}</bdi></span>
+                  <Warning shown={one} />
+                  <span className="gw-cut"><b dir="auto">{one.title}</b> <bdi className="gw-dim">{bookingWarning(one.event) ?? placeOf(one.event)}</bdi></span>
                 </button>
               </li>
             ))}

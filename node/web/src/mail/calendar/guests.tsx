@@ -1,4 +1,5 @@
 import { Checkbox } from "@mantine/core";
+import type { ReactElement } from "react";
 
 import { t } from "../../shared/language";
 import { addressesOf, CARD, type Card, nameOfCard } from "../contacts/cards";
@@ -6,8 +7,10 @@ import { Finder, type Found } from "../groupware/finder";
 import { findPage, type Keyed, newKey } from "../groupware/records";
 import { ownAccount } from "../jmap/session";
 import { Tool } from "../shell/icon";
+import type { Colleague } from "./colleagues";
 import { addressOf, type CalendarEvent, type Identity, isOrganiser, isRoom, nameOf, type Participant } from "./events";
 import { Standing } from "./facts";
+import { expandGroups } from "./groups";
 
 export interface Principal { id: string; type: string; name: string; email?: string | null; description?: string | null }
 
@@ -40,20 +43,43 @@ async function rooms(text: string, signal: AbortSignal) {
 
 const typedAddresses = (text: string) => text.match(/[^\s<>,;:"]+@[^\s<>,;:"@]+\.[^\s<>,;:"@.]+/g)?.map((address) => [guest(address)]) ?? [];
 
-interface Props { participants: Keyed<Participant>; meeting: Partial<CalendarEvent>; me?: Identity; onChange: (participants: Keyed<Participant>) => void }
+export function ColleagueFinder({ onChoose }: { onChoose: (colleague: Colleague) => void }): ReactElement {
+  const find = async (text: string, signal: AbortSignal): Promise<Found<Colleague>[]> => {
+    const { list } = await findPage<Principal>("Principal", ownAccount(), { filter: { text }, limit: 2 * MOST }, {}, signal);
+    return list.filter(({ type }) => type !== "group" && type !== "other").slice(0, MOST).map(({ id, name, email }) => ({ key: id, name, detail: email ?? undefined, value: { id, name } }));
+  };
+  return <Finder label={t("Show free/busy times of")} queryKey={["Principal", "colleagues"]} find={find} hint={t("Choose one from the list.")} onChoose={([chosen]) => onChoose(chosen)} />;
+}
+
+type Participants = Keyed<Participant>;
+interface Props { participants: Participants; meeting: Partial<CalendarEvent>; me?: Identity; onChange: (update: (participants: Participants) => Participants) => void }
+
+/** Adds those who are neither invited yet nor the organiser. */
+function including(participants: Participants, added: Participant[], me?: Identity): Participants {
+  const next = { ...participants };
+  for (const one of added) {
+    if (![me, ...Object.values(next)].some((other) => addressOf(other?.calendarAddress) === addressOf(one.calendarAddress))) next[newKey()] = one;
+  }
+  return next;
+}
+
+function replacingGroups(participants: Participants, groups: Map<string, Card[]>, me?: Identity): Participants {
+  const membersOf = (one: Participant): Card[] => groups.get(addressOf(one.calendarAddress)) ?? [];
+  const members = Object.values(participants).flatMap(membersOf).map((card) => guest(addressesOf(card)[0], nameOfCard(card), card.kind === "device" ? "resource" : card.kind));
+  return including(Object.fromEntries(Object.entries(participants).filter(([, one]) => membersOf(one).length === 0)), members, me);
+}
 
 export function GuestEditor({ participants, meeting, me, onChange }: Props) {
   const add = (chosen: Participant[][]) => {
-    const next = { ...participants };
-    for (const one of chosen.flat()) {
-      if (![me, ...Object.values(next)].some((other) => addressOf(other?.calendarAddress) === addressOf(one.calendarAddress))) next[newKey()] = one;
-    }
-    onChange(next);
+    onChange((now) => including(now, chosen.flat(), me));
+    const addresses = chosen.flat().filter((one) => !isRoom(one)).map((one) => addressOf(one.calendarAddress));
+    // If the lookup fails, the group is invited under its own address.
+    if (addresses.length > 0) expandGroups(addresses).then((groups) => groups.size > 0 && onChange((now) => replacingGroups(now, groups, me)), () => undefined);
   };
   const guests = Object.entries(participants).filter(([, one]) => !isOrganiser(meeting, one));
   const setOptional = (key: string, one: Participant, is: boolean) => {
     const { required: _, optional: __, ...roles } = one.roles ?? {};
-    onChange({ ...participants, [key]: { ...one, roles: { ...roles, [is ? "optional" : "required"]: true } } });
+    onChange((now) => ({ ...now, [key]: { ...one, roles: { ...roles, [is ? "optional" : "required"]: true } } }));
   };
   return (
     <>
@@ -70,7 +96,7 @@ export function GuestEditor({ participants, meeting, me, onChange }: Props) {
               {one.participationStatus !== "needs-action" && <Standing event={meeting} one={one} />}
               {!isRoom(one) && <Checkbox size="xs" label={t("optional")} aria-label={t("{name} is optional", { name: nameOf(one) })} checked={!!one.roles?.optional}
                 onChange={({ target }) => setOptional(key, one, target.checked)} />}
-              <Tool icon="close" label={t("Remove {name}", { name: nameOf(one) })} onClick={() => { const { [key]: _, ...rest } = participants; onChange(rest); }} />
+              <Tool icon="close" label={t("Remove {name}", { name: nameOf(one) })} onClick={() => onChange(({ [key]: _, ...rest }) => rest)} />
             </li>
           ))}
         </ul>

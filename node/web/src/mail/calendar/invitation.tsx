@@ -68,7 +68,8 @@ export default function Invitation(props: Props) {
   }).data;
   useFresh(EVENT);
   const action = useAction();
-  if (!event || !times || (calendar && stored.isPending)) return <Failure error={sent.error && stored.error} again={stored.refetch} />;
+  if (sent.isPending || (calendar && stored.isPending)) return <div className="cal-invitation gw-dim" role="status">{t("Loading the invitation…")}</div>;
+  if (!event || !times) return <Failure error={sent.error && stored.error} again={stored.refetch} />;
 
   const guest = guestIn(event, identities);
   const takesTime = (one: CalendarEvent) => one.uid !== uid && one.status !== "cancelled" && one.freeBusyStatus !== "free"

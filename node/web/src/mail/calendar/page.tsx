@@ -1,4 +1,5 @@
 import "./calendar.css";
+import "./print.css";
 
 import { Button, NativeSelect } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
@@ -13,8 +14,9 @@ import { timeZone, usePreferences } from "../preferences";
 import { Tool } from "../shell/icon";
 import { useKeys } from "../shell/keys";
 import { moveEvent, removeEvent, type Scope, subjectOf } from "./changes";
+import { Colleagues, useFreeBusy } from "./colleagues";
 import type { Editing } from "./draft";
-import { hasGuests, MOST_FOUND, type Shown, useEvents } from "./events";
+import { defaultAlerts, hasGuests, MOST_FOUND, type Shown, useEvents } from "./events";
 import { type Actions, useGestures } from "./gestures";
 import { Hours, List, Month } from "./grids";
 import { SmallMonth } from "./small-month";
@@ -26,11 +28,11 @@ const Details = lazy(() => import("./details"));
 const Which = lazy(() => import("./details").then(({ Which }) => ({ default: Which })));
 
 type Open =
-  | { what: "details"; shown: Shown }
+  | { what: "details"; shown: Shown; anchor: DOMRect }
   | { what: "editor"; editing: Editing }
   | { what: "which"; shown: Shown; removes?: boolean; then: (scope: Scope) => Promise<unknown> };
 
-const VIEWS: View[] = ["day", "week", "month", "list"];
+const VIEWS: View[] = ["day", "workweek", "week", "month", "list"];
 
 function titleOf(view: View, day: Day, days: Day[], isShort: boolean): string {
   const month = isShort ? "short" : "long";
@@ -61,11 +63,14 @@ export default function CalendarPage() {
   const [settled] = useDebouncedValue(typed.trim(), 200);
   const text = typed && settled;
   const { folders: calendars, ...folders } = useFolders("Calendar");
-  const { events, error, refetch, isLoading } = useEvents(calendars, text ? { text } : { first: days[0], last: days[days.length - 1] }, zone);
+  const { error, refetch, ...stored } = useEvents(calendars, text ? { text } : { first: days[0], last: days[days.length - 1] }, zone);
+  const freeBusy = useFreeBusy(days, zone);
+  const events = useMemo(() => (text ? stored.events : [...stored.events, ...freeBusy.events].sort((a, b) => a.from - b.from || b.to - a.to)), [text, stored.events, freeBusy.events]);
+  const isLoading = (stored.isLoading && !folders.error) || freeBusy.isLoading;
   const [open, setOpen] = useState<Open>();
   const { area, follow } = useFocusOn(!open, events);
   const close = () => setOpen(undefined);
-  const goTo = (to: View, date: Day) => { setTyped(""); follow(); go([to, date.toString()]); };
+  const goTo = (to: View, date: Day) => { setTyped(""); follow(); close(); go([to, date.toString()]); };
   useEffect(() => {
     // at the first sign of life, so that nobody types a title into a form that is not there yet
     const done = new AbortController();
@@ -82,8 +87,12 @@ export default function CalendarPage() {
     else attempt(then("one"));
   };
   const actions: Actions = {
-    make: (times) => { follow(); if (usual) setOpen({ what: "editor", editing: { calendar: usual, event: timingOf(times, zone, zone) } }); },
-    open: (shown) => { follow(shown); setOpen({ what: "details", shown }); },
+    make(times) {
+      follow();
+      if (open?.what === "details") close();
+      else if (usual) setOpen({ what: "editor", editing: { calendar: usual, event: { ...timingOf(times, zone, zone), alerts: defaultAlerts(times.allDay) } } });
+    },
+    open: (shown, anchor) => { follow(shown); setOpen({ what: "details", shown, anchor: anchor.getBoundingClientRect() }); },
     move(shown, times) {
       if (!times.start.equals(shown.start) || !times.end.equals(shown.end)) withScope(shown, async (scope) => { close(); attempt(moveEvent(shown, times, scope, zone)); });
     },
@@ -110,7 +119,7 @@ export default function CalendarPage() {
     d: () => goTo("day", day), w: () => goTo("week", day), m: () => goTo("month", day), l: () => goTo("list", day),
   });
 
-  const views = [t("Day"), t("Week"), t("Month"), t("List")].map((label, place) => ({ value: VIEWS[place], label }));
+  const views = [t("Day"), t("Work week"), t("Week"), t("Month"), t("List")].map((label, place) => ({ value: VIEWS[place], label }));
   const title = text ? t("Events matching “{text}”", { text }) : titleOf(view, day, days, isPhone);
   const bar = (
     <>
@@ -132,19 +141,21 @@ export default function CalendarPage() {
   const detailed = open?.what === "details" && (events.find(({ key }) => key === open.shown.key) ?? open.shown);
   return (
     <Frame type="Calendar" folders={calendars} bar={bar} add={usual && { label: t("New event"), run: add }}
-      side={<SmallMonth day={day} today={today(zone)} firstDay={firstDay} onChoose={(date) => goTo(view, date)} />}>
+      side={<SmallMonth day={day} today={today(zone)} firstDay={firstDay} onChoose={(date) => goTo(view, date)} />} below={<Colleagues />}>
       <Failure error={folders.error ?? error} again={folders.error ? folders.refetch : refetch} />
+      <Failure error={freeBusy.failed.length > 0 && t("The free/busy times of {names} could not be loaded.", { names: freeBusy.failed.join(", ") })} />
       <div ref={area} className="cal-area" role="region" aria-label={t("Events")} aria-busy={isLoading} tabIndex={-1}>
         {text ? <List events={isLoading ? [] : events} actions={actions} empty={isLoading ? undefined : t("No events match your search.")} />
           : view === "list" ? <List days={days} events={events} actions={actions} empty={isLoading ? undefined : t("No events in this period.")} />
           : view === "month" ? <Month {...shared} /> : <Hours {...shared} />}
+        {isLoading && <div className="cal-loading" role="status">{t("Loading events…")}</div>}
         {text && events.length >= MOST_FOUND && <p className="cal-foot">{t("Only the latest results are shown. Refine your search to find earlier ones.")}</p>}
         <div role="status" className={gestures.ghost?.byKeys ? "cal-going" : "unseen"}>
           {gestures.ghost?.byKeys && t("{when}. Enter saves, Escape cancels.", { when: whenText(gestures.ghost.times) })}
         </div>
         <span id="cal-how" hidden>{t("Shift and the arrows move it; with Ctrl they change its end.")}</span>
       </div>
-      {detailed && <Suspense><Details shown={detailed} zone={zone} actions={actions} onEdit={() => edit(detailed)} onCopy={usual && (() => copy(detailed))} onClose={close} /></Suspense>}
+      {detailed && <Suspense><Details key={detailed.key} shown={detailed} anchor={open.anchor} zone={zone} actions={actions} onEdit={() => edit(detailed)} onCopy={usual && (() => copy(detailed))} onClose={close} /></Suspense>}
       {open?.what === "which" && <Suspense><Which {...open} onClose={close} /></Suspense>}
       {open?.what === "editor" && <Suspense><Editor editing={open.editing} calendars={calendars ?? []} zone={zone} onClose={close} /></Suspense>}
     </Frame>

@@ -1,10 +1,11 @@
 import { NativeSelect, Text, TextInput } from "@mantine/core";
 
 import { t } from "../../shared/language";
+import { DateInput } from "../groupware/date-input";
 import { usePreferences } from "../preferences";
 import type { Draft } from "./draft";
 import { type Repeat, ruleOf, ruleWords, WEEKDAYS, wayOf, waysOf, wayWords } from "./rule";
-import { type Day, parseDay } from "./time";
+import type { Day } from "./time";
 import { weekdayName } from "./words";
 
 function Count({ label, value, onChange }: { label: string; value: number; onChange: (value: number) => void }) {
@@ -58,8 +59,7 @@ export function RepeatEditor({ repeat, first, canKeep, onChange }: { repeat: Dra
             <NativeSelect label={t("End of the series")} data={ends} value={made.count ? "count" : made.until ? "until" : "never"} onChange={({ target }) => end(target.value)} />
             {made.count !== undefined && <Count label={t("Number of occurrences")} value={made.count} onChange={(count) => change({ count })} />}
             {!made.count && made.until && (
-              <TextInput type="date" label={t("Last day")} required withAsterisk={false} min={first.toString()} max="9999-12-31" defaultValue={made.until}
-                onChange={({ target }) => parseDay(target.value) && change({ until: target.value })} />
+              <DateInput label={t("Last day")} required min={first.toString()} value={made.until} onChange={(until) => change({ until })} />
             )}
           </div>
           <Text size="xs" c="dimmed" aria-live="polite">{ruleWords(ruleOf(made, first), first)}</Text>

@@ -36,7 +36,7 @@ export function SmallMonth({ day, today, firstDay, onChoose }: { day: Day; today
       <div className="cal-small-days" onKeyDown={key}>
         {days.slice(0, 7).map((one) => <span key={one.dayOfWeek} className="gw-dim" aria-hidden>{weekdayName(one.dayOfWeek, "narrow")}</span>)}
         {days.map((one) => (
-          <button key={one.toString()} type="button" className="gw-plain cal-number" ref={one.equals(cursor) ? focused : undefined} tabIndex={one.equals(cursor) ? 0 : -1}
+          <button key={one.toString()} type="button" className="gw-plain cal-number" ref={one.equals(cursor) ? focused : undefined} tabIndex={one.equals(cursor) ? 0 : -1} data-autofocus={one.equals(cursor) || undefined}
             aria-label={dayText(one)} aria-current={one.equals(today) && "date"} aria-pressed={one.equals(day)} data-other={one.month !== cursor.month || undefined}
             onClick={() => { closeSide(); onChoose(one); }}>
             {one.day}

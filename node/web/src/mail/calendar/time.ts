@@ -3,7 +3,7 @@ import { Temporal } from "temporal-polyfill";
 
 export type Day = Temporal.PlainDate;
 export type Local = Temporal.PlainDateTime;
-export type View = "day" | "week" | "month" | "list";
+export type View = "day" | "workweek" | "week" | "month" | "list";
 
 export const MINUTES_A_DAY = 24 * 60;
 const DAYS_OF_LIST = 31;
@@ -44,13 +44,14 @@ const daysFrom = (first: Day, length: number) => Array.from({ length }, (_, days
 export function daysOf(view: View, day: Day, firstDay: number): Day[] {
   if (view === "day") return [day];
   if (view === "week") return daysFrom(startOfWeek(day, firstDay), 7);
+  if (view === "workweek") return daysOf("week", day, firstDay).filter(({ dayOfWeek }) => dayOfWeek <= 5);
   if (view === "list") return daysFrom(day, DAYS_OF_LIST);
   const first = startOfWeek(day.with({ day: 1 }), firstDay);
   return daysFrom(first, Math.ceil((daysBetween(first, day.with({ day: day.daysInMonth })) + 1) / 7) * 7);
 }
 
 export function step(view: View, day: Day, by: number): Day {
-  return view === "month" ? day.add({ months: by }) : day.add({ days: by * { day: 1, week: 7, list: DAYS_OF_LIST }[view] });
+  return view === "month" ? day.add({ months: by }) : day.add({ days: by * { day: 1, workweek: 7, week: 7, list: DAYS_OF_LIST }[view] });
 }
 
 /** When an event is, as it is stored. Without `timeZone` it is at the same time on the clock everywhere. */

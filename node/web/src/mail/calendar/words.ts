@@ -17,6 +17,7 @@ function formatOf(options: Options) {
 const stamp = (time: Day | Local) => Date.UTC(time.year, time.month - 1, time.day, "hour" in time ? time.hour : 0, "minute" in time ? time.minute : 0);
 
 export const WHOLE_DATE: Options = { weekday: "long", day: "numeric", month: "long", year: "numeric" };
+export const REMINDER_OFFSETS = ["PT0S", "-PT5M", "-PT10M", "-PT15M", "-PT30M", "-PT1H", "-PT2H", "-P1D", "-P2D", "-P7D"];
 const TIME: Options = { timeStyle: "short" };
 
 export const dayText = (day: Day | Local, options = WHOLE_DATE) => formatOf(options).format(stamp(day));

@@ -62,11 +62,11 @@ export function birthdayText({ year, month, day }: NonNullable<ReturnType<typeof
   return new Intl.DateTimeFormat(locale, { timeZone: "UTC", day: "numeric", month: "long", year: year ? "numeric" : undefined }).format(Date.UTC(year ?? 2000, month - 1, day));
 }
 
-export async function membersOf(accountId: string, group: Partial<Card>): Promise<Card[]> {
+export async function membersOf(accountId: string, group: Partial<Card>, get = BRIEF): Promise<Card[]> {
   const [uids, found] = [Object.keys(group.members ?? {}), new Map<string | undefined, Card>()];
   for (let at = 0; at < uids.length; at += 50) {
     const filter = { operator: "OR", conditions: uids.slice(at, at + 50).map((uid) => ({ uid })) };
-    for (const card of await findAll<Card>(CARD, accountId, { filter }, BRIEF)) found.set(card.uid, card);
+    for (const card of await findAll<Card>(CARD, accountId, { filter }, get)) found.set(card.uid, card);
   }
   return [...found.values()];
 }

@@ -4,6 +4,7 @@ import { type ReactNode, useState } from "react";
 
 import { t } from "../../shared/language";
 import { Finder } from "../groupware/finder";
+import { DateInput } from "../groupware/date-input";
 import type { Folder } from "../groupware/folders";
 import { FolderChoice } from "../groupware/frame";
 import { Dialog, Failure, Form, FormEnd, useAction } from "../groupware/parts";
@@ -127,8 +128,8 @@ function Person({ draft, change }: { draft: Draft; change: Change }) {
         {(one, set) => <PostalFields postal={one} change={set} />}
       </Entries>
       <div className="gw-row">
-        <TextInput type="date" label={t("Birthday")} max="9999-12-31" onChange={({ target }) => setBirthday(target.value)}
-          defaultValue={birthday?.year ? `${digits(birthday.year, 4)}-${digits(birthday.month, 2)}-${digits(birthday.day, 2)}` : ""} />
+        <DateInput label={t("Birthday")} onChange={setBirthday}
+          value={birthday?.year ? `${digits(birthday.year, 4)}-${digits(birthday.month, 2)}-${digits(birthday.day, 2)}` : ""} />
         <Field label={t("Website")} value={all(draft.links)[0]?.uri ?? ""} onChange={(uri) => change({ links: withFirst(draft.links, uri ? { uri } : undefined) })} />
       </div>
     </>

@@ -11,9 +11,10 @@ import { changeFolder, colours, type Folder, type FolderType, keyOf } from "./fo
 import { AskToRemove, Dialog, Form, FormEnd, tinted, useAction } from "./parts";
 import { attempt, changing, create, destroy, difference } from "./records";
 
+const ImportDialog = lazy(() => import("./import"));
 const Sharing = lazy(() => import("./sharing"));
 
-type Asked = { what: "edit"; folder?: Folder } | { what: "remove" | "share"; folder: Folder };
+type Asked = { what: "edit"; folder?: Folder } | { what: "remove" | "share" | "import"; folder: Folder };
 
 const Closes = createContext(() => {});
 /** For what stands at the side: gives way to the rest after a choice. */
@@ -35,11 +36,13 @@ interface Props {
   choice?: { key: string | undefined; choose: (key: string) => void };
   add?: { label: string; run: () => void };
   side?: ReactNode;
+  /** Follows the folders in the sidebar. */
+  below?: ReactNode;
   bar: ReactNode;
   children: ReactNode;
 }
 
-export function Frame({ type, folders = [], choice, add, side, bar, children }: Props) {
+export function Frame({ type, folders = [], choice, add, side, below, bar, children }: Props) {
   const isNarrow = useMediaQuery("(max-width: 62em)", false, { getInitialValueInEffect: false });
   const [isOpen, setOpen] = useState(false);
   const [asked, setAsked] = useState<Asked>();
@@ -59,6 +62,7 @@ export function Frame({ type, folders = [], choice, add, side, bar, children }: 
       <div className="gw-heading"><h2>{words.all}</h2><Tool icon="plus" label={words.add} onClick={() => ask({ what: "edit" })} /></div>
       {rows(folders.filter((folder) => folder.isOwn))}
       {shared.length > 0 && <><div className="gw-heading"><h2>{t("Shared with you")}</h2></div>{rows(shared)}</>}
+      {below}
     </Closes>
   );
   const remove = ({ accountId, id }: Folder) =>
@@ -86,6 +90,7 @@ export function Frame({ type, folders = [], choice, add, side, bar, children }: 
           {words.loss} <Recoverable />
         </AskToRemove>
       )}
+      {asked?.what === "import" && <Suspense><ImportDialog type={type} folder={asked.folder} onClose={close} /></Suspense>}
       {asked?.what === "share" && <Suspense><Sharing type={type} folder={asked.folder} onClose={close} /></Suspense>}
     </div>
   );
@@ -117,6 +122,7 @@ function Row({ type, folder, choice, ask }: Pick<Props, "type" | "choice"> & { f
           <Menu.Dropdown>
             <Menu.Item onClick={() => ask({ what: "edit", folder })}>{type === "AddressBook" ? t("Rename") : t("Name and colour")}</Menu.Item>
             {folder.myRights.mayShare && <Menu.Item onClick={() => ask({ what: "share", folder })}>{t("Share")}</Menu.Item>}
+            {folder.isOwn && <Menu.Item onClick={() => ask({ what: "import", folder })}>{t("Import or export")}</Menu.Item>}
             {folder.myRights.mayDelete && !folder.isDefault && <Menu.Item onClick={() => ask({ what: "remove", folder })}>{t("Delete")}</Menu.Item>}
           </Menu.Dropdown>
         </Menu>

@@ -11,7 +11,8 @@ import { t } from "../../shared/language";
 import { useFocusBack } from "../shell/focus";
 
 export const tinted = (colour: string, more: CSSProperties = {}) => ({ "--tint": colour, ...more }) as CSSProperties;
-export const usePhone = () => useMediaQuery("(max-width: 48em)", false, { getInitialValueInEffect: false });
+/** A printed page is as narrow as a phone, but it keeps the view of the desktop. */
+export const usePhone = () => useMediaQuery("screen and (max-width: 48em)", false, { getInitialValueInEffect: false });
 
 /** The parts of the address below an area, and how to go to others. */
 export function usePath(area: string) {

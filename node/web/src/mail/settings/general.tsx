@@ -7,6 +7,7 @@ import { LANGUAGES, locale, plural, t } from "../../shared/language";
 import { Page } from "../../shared/parts/page";
 import { call, type Got } from "../jmap/client";
 import { prefer, type Preferences, usePreferences } from "../preferences";
+import { NotificationsSwitch } from "./notifications-switch";
 
 const FORMATS = ["en-GB", "en-US", "de-DE", "de-AT", "de-CH", "fr-FR", "es-ES", "it-IT", "nl-NL", "pl-PL", "cs-CZ", "sv-SE"];
 const UNDO = [0, 5, 15, 30];
@@ -24,7 +25,7 @@ export function GeneralPage() {
   // the first of January 2024 was a Monday
   const day = (number: number) => new Date(2024, 0, number).toLocaleDateString(locale, { weekday: "long" });
   const zones = [...new Set([...Intl.supportedValuesOf("timeZone"), "UTC", now.timeZone])].filter(Boolean);
-  const toggle = (name: "conversations" | "keys" | "plainText", label: string, description: string) => (
+  const toggle = (name: "conversations" | "compactRows" | "keys" | "plainText", label: string, description: string) => (
     <Switch label={label} description={description} checked={now[name]} onChange={(e) => void prefer({ [name]: e.currentTarget.checked })} />
   );
   return (
@@ -45,10 +46,14 @@ export function GeneralPage() {
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
           <NativeSelect label={t("Theme")} value={now.scheme} onChange={(e) => void prefer({ scheme: e.currentTarget.value as Preferences["scheme"] })}
             data={[{ ...browsers, value: "auto" }, { value: "light", label: t("Light") }, { value: "dark", label: t("Dark") }]} />
+          <NativeSelect label={t("Reading pane")} value={now.readingPane} onChange={(e) => void prefer({ readingPane: e.currentTarget.value as Preferences["readingPane"] })}
+            data={[{ value: "right", label: t("Beside the list") }, { value: "below", label: t("Below the list") }, { value: "off", label: t("Off|reading pane") }]} />
           <NativeSelect label={t("Undo send period")} value={now.undoSeconds} onChange={(e) => void prefer({ undoSeconds: Number(e.currentTarget.value) })}
             data={UNDO.map((n) => ({ value: String(n), label: n === 0 ? t("Off (send immediately)") : plural(n, "{n} second", "{n} seconds") }))} />
         </SimpleGrid>
         {toggle("conversations", t("Conversations"), t("Group a message with its replies"))}
+        {toggle("compactRows", t("Compact rows"), t("The list shows more messages at once"))}
+        <NotificationsSwitch name="notifyNewMail" label={t("Desktop notifications for new mail")} />
         {toggle("keys", t("Single-key shortcuts"), t("For example, e archives a message. Press ? for the full list."))}
         {toggle("plainText", t("Compose in plain text"), t("New messages have no formatting"))}
       </Part>

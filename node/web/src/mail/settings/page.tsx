@@ -7,12 +7,17 @@ import { lazy, type MouseEvent, Suspense } from "react";
 
 import { AccountPage } from "../../shared/account/account";
 import { SharingPage } from "../../shared/account/sharing";
-import { SortingPage } from "../../shared/account/sorting";
 import { t } from "../../shared/language";
+import { Calendars } from "../../shared/parts/sharing/calendars";
+import { OWN } from "../../shared/parts/sharing/home";
 import { forget, loss } from "../shell/sign-off";
 import { GeneralPage } from "./general";
+import { RulesPage } from "./rules";
 
+const CalendarSettings = lazy(() => import("./calendar"));
 const IdentitiesPage = lazy(() => import("../compose/identities"));
+const OutOfOfficePage = lazy(() => import("./out-of-office"));
+const QuarantinePage = lazy(() => import("./quarantine"));
 const RecoverPage = lazy(() => import("./recover"));
 const WaitingPage = lazy(() => import("../compose/waiting"));
 
@@ -20,8 +25,11 @@ const PARTS = [
   { path: "/settings", label: t("General"), page: <GeneralPage /> },
   { path: "/settings/senders", label: t("Senders and signatures"), page: <IdentitiesPage /> },
   { path: "/settings/waiting", label: t("Scheduled messages"), page: <WaitingPage /> },
-  { path: "/settings/rules", label: t("Rules and out of office"), page: <SortingPage /> },
-  { path: "/settings/sharing", label: t("Sharing and delegates"), page: <SharingPage /> },
+  { path: "/settings/out-of-office", label: t("Out of office"), page: <OutOfOfficePage /> },
+  { path: "/settings/rules", label: t("Mail rules"), page: <RulesPage /> },
+  { path: "/settings/calendar", label: t("Calendar and reminders"), page: <CalendarSettings /> },
+  { path: "/settings/sharing", label: t("Sharing and delegates"), page: <SharingPage><Calendars home={OWN} /></SharingPage> },
+  { path: "/settings/quarantine", label: t("Quarantine"), page: <QuarantinePage /> },
   { path: "/settings/recover", label: t("Recover deleted items"), page: <RecoverPage /> },
   { path: "/settings/account", label: t("Your account"), page: <AccountPage signedOff={forget} loss={loss} /> },
 ];

@@ -32,6 +32,8 @@ const LINES = {
   menu: "M4 7h16M4 12h16M4 17h16",
   search: "M10.5 4.5a6 6 0 1 0 0 12a6 6 0 0 0 0-12zM15 15l5 5",
   filter: "M4 7h16M7 12h10M10 17h4",
+  sort: "M8 5v14M4.5 15.5L8 19l3.5-3.5M16 19V5M12.5 8.5L16 5l3.5 3.5",
+  label: "M3.5 6.5h12l5 5.5-5 5.5h-12z",
   close: "M6 6l12 12M18 6L6 18",
   plus: "M12 5v14M5 12h14",
   save: "M12 4v11M7.5 10.5L12 15l4.5-4.5M5 19.5h14",
@@ -55,11 +57,12 @@ export function Icon({ name, size = 20 }: { name: IconName; size?: number }) {
   return <svg className="line-icon" data-icon={name} width={size} height={size} viewBox="0 0 24 24" aria-hidden><path d={LINES[name]} /></svg>;
 }
 
-/** A button that is an icon. `keys` is shown with its name. */
-export function Tool({ icon, label, keys, className = "", ...rest }: { icon: IconName; label: string; keys?: string } & React.ComponentProps<"button">) {
+/** A button that is an icon. `keys` is shown with its name, and `caption` below the icon where there is room. */
+export function Tool({ icon, label, keys, caption, className = "", ...rest }: { icon: IconName; label: string; keys?: string; caption?: string } & React.ComponentProps<"button">) {
   return (
     <button type="button" aria-label={label} title={keys ? `${label} (${keys})` : label} {...rest} className={`shell-tool ${className}`}>
       <Icon name={icon} />
+      {caption && <span className="shell-caption">{caption}</span>}
     </button>
   );
 }

@@ -9,11 +9,11 @@ import { useFocusBack } from "./focus";
 const groups = (): [string, [string, string][]][] => [
   [t("Navigation"), [
     ["j", t("Next conversation")], ["k", t("Previous conversation")], ["o", t("Open")], ["u", t("Back to the list")], ["/", t("Search")],
-    ["g i", t("Inbox")], ["g d", t("Drafts")], ["g t", t("Sent")], ["g a", t("Archive|folder")], ["g c", t("Contacts")], ["g l", t("Calendar")],
+    ["g i", t("Inbox")], ["g d", t("Drafts")], ["g t", t("Sent")], ["g s", t("Starred")], ["g a", t("Archive|folder")], ["g c", t("Contacts")], ["g l", t("Calendar")],
     ["g k", t("Tasks")], ["?", t("This list")],
   ]],
   [t("Actions"), [
-    ["x", t("Select")], ["e", t("Archive")], ["#", t("Delete")], ["!", t("Report as junk")], ["v", t("Move to…")], ["s", t("Star")],
+    ["x", t("Select")], ["e", t("Archive")], ["#", t("Delete")], ["!", t("Report as junk")], ["v", t("Move to…")], ["s", t("Star")], ["l", t("Labels…")],
     ["Shift I", t("Mark as read")], ["Shift U", t("Mark as unread")], ["z", t("Undo")], ["c", t("New message")], ["r", t("Reply")],
     ["a", t("Reply all")], ["f", t("Forward")], ["Ctrl Enter", t("Send")],
   ]],

@@ -18,7 +18,7 @@ import { Icon, type IconName } from "./icon";
 import { useKeys } from "./keys";
 import { Notices } from "./notices";
 import { signOff } from "./sign-off";
-import { announcement, headRoom, reachable, signedOff, unread } from "./state";
+import { announcement, headRoom, popup, reachable, reminderBar, signedOff, unread } from "./state";
 
 const SignOn = lazy(() => import("../sign-on"));
 const KeyList = lazy(() => import("./key-list"));
@@ -78,10 +78,12 @@ function Conditions() {
     <div className="shell-conditions" role="status">
       {!isReachable && <p>{t("You are offline. Changes to messages and notes will be sent when you reconnect.")}</p>}
       {isReachable && isOutdated && <p>{t("A new version is available.")} <button type="button" onClick={() => location.reload()}>{t("Reload")}</button></p>}
+      {reminderBar.use()}
     </div>
   );
 }
 
+const OpenPopup = () => popup.use();
 const Announcement = () => <div className="unseen" aria-live="polite">{announcement.use()}</div>;
 
 function signedOnAgain() {
@@ -96,7 +98,8 @@ export function Shell() {
   const go = (href: string) => () => history.push(href);
   useKeys({
     "?": () => setShowsKeys(true), z: () => undo(), c: () => compose({ kind: "new" }),
-    "g i": go("/"), "g d": go("/mail/drafts"), "g t": go("/mail/sent"), "g a": go("/mail/archive"), "g c": go("/contacts"), "g l": go("/calendar"), "g k": go("/tasks"),
+    "g i": go("/"), "g d": go("/mail/drafts"), "g t": go("/mail/sent"), "g s": go("/mail/starred"),
+    "g a": go("/mail/archive"), "g c": go("/contacts"), "g l": go("/calendar"), "g k": go("/tasks"),
   });
   return (
     <div className="shell" data-signed-off={isSignedOff || undefined}>
@@ -113,6 +116,7 @@ export function Shell() {
       <main className="shell-main" tabIndex={-1}><Outlet /></main>
       <Editors />
       <Notices />
+      <OpenPopup />
       <Announcement />
       <Suspense>{showsKeys && <KeyList onClose={() => setShowsKeys(false)} />}</Suspense>
       <Suspense>{isSignedOff && <SignOn again done={signedOnAgain} />}</Suspense>

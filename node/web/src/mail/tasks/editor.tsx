@@ -1,32 +1,51 @@
-import { Button, NativeSelect, Textarea, TextInput } from "@mantine/core";
+import { Button, Checkbox, NativeSelect, Textarea, TextInput } from "@mantine/core";
 import { useState } from "react";
 
 import { t } from "../../shared/language";
+import { RepeatEditor } from "../calendar/repeat";
+import { parseDay, today } from "../calendar/time";
+import { DateInput, TimeInput } from "../groupware/date-input";
 import type { Folder } from "../groupware/folders";
 import { FolderChoice } from "../groupware/frame";
 import { Dialog, Form, FormEnd, useAction } from "../groupware/parts";
-import { attempt, difference, isSame } from "../groupware/records";
-import { changeTask, dueOf, dueOn, rankOf, rankText, removeTask, type Task } from "./tasks";
+import { attempt, isSame } from "../groupware/records";
+import { draftOf, patchOf, type TaskDraft } from "./draft";
+import { changeTask, rankText, removeTask, type Task } from "./tasks";
 
 export function TaskEditor({ task, list, lists, zone, onClose }: { task: Task; list: Folder; lists: Folder[]; zone: string; onClose: () => void }) {
-  const before = { title: task.title ?? "", description: task.description ?? "", priority: rankOf(task), taskListId: list.id, day: dueOf(task, zone)?.toPlainDate().toString() ?? "" };
+  const [before] = useState(() => draftOf(task, zone));
   const [draft, setDraft] = useState(before);
-  const change = (part: Partial<typeof before>) => setDraft({ ...draft, ...part });
+  const change = (part: Partial<TaskDraft>) => setDraft({ ...draft, ...part });
   const action = useAction();
   const save = async () => {
-    const { day, ...patch } = difference(before, draft);
-    if (!isSame(before, draft)) await changeTask(task, { ...patch, ...(day !== undefined && dueOn(task, draft.day, zone)) }, t("Task saved."));
+    if (!isSame(before, draft)) await changeTask(task, patchOf(task, before, draft, zone), t("Task saved."));
     onClose();
+  };
+  const first = parseDay(draft.day) ?? today(zone);
+  const [reminderDay, reminderTime] = draft.reminder.split("T");
+  const setDay = (day: string): void => {
+    // A weekly task on one weekday follows its due date.
+    const { repeat } = draft;
+    const weekday = parseDay(day)?.dayOfWeek;
+    change({ day, repeat: weekday && typeof repeat === "object" && repeat.weekdays.length === 1 ? { ...repeat, weekdays: [weekday] } : repeat });
   };
   return (
     <Dialog title={t("Edit task")} changed={!isSame(before, draft)} onClose={onClose}>
       <Form onSubmit={() => action.run(save)}>
         <TextInput label={t("Title")} dir="auto" data-autofocus value={draft.title} onChange={({ target }) => change({ title: target.value })} />
-        <div className="gw-row">
-          <TextInput type="date" label={t("Due")} max="9999-12-31" value={draft.day} onChange={({ target }) => change({ day: target.value })} />
+        <div className="gw-row cal-top">
+          <DateInput label={t("Due")} required={typeof draft.repeat === "object"} value={draft.day} onChange={setDay} />
           <NativeSelect label={t("Priority")} data={[0, 1, 5, 9].map((rank) => ({ value: String(rank), label: rankText(rank) }))} value={draft.priority}
             onChange={({ target }) => change({ priority: Number(target.value) })} />
         </div>
+        <RepeatEditor repeat={draft.repeat} first={first} canKeep={before.repeat === "kept"} onChange={(repeat) => change({ repeat, ...(typeof repeat === "object" && { day: first.toString() }) })} />
+        <Checkbox label={t("Remind me")} checked={!!draft.reminder} onChange={({ target }) => change({ reminder: target.checked ? before.reminder || `${first}T09:00` : "" })} />
+        {draft.reminder && (
+          <div className="gw-row cal-top">
+            <DateInput aria-label={t("Reminder date")} required value={reminderDay} onChange={(day) => change({ reminder: `${day}T${reminderTime}` })} />
+            <TimeInput aria-label={t("Reminder time")} required value={reminderTime} onChange={(time) => change({ reminder: `${reminderDay}T${time}` })} />
+          </div>
+        )}
         <Textarea label={t("Notes")} dir="auto" rows={5} resize="vertical" value={draft.description} onChange={({ target }) => change({ description: target.value })} />
         <FolderChoice label={t("List")} folders={lists} accountId={list.accountId} onChange={({ id }) => change({ taskListId: id })}
           value={lists.find(({ accountId, id }) => accountId === list.accountId && id === draft.taskListId) ?? list} />

@@ -2,21 +2,23 @@ import "./tasks.css";
 
 import { Button, Checkbox, TextInput } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { type FormEvent, useMemo, useState } from "react";
+import { type FormEvent, useEffect, useMemo, useState } from "react";
 
 import { t } from "../../shared/language";
 import { type Day, daysBetween, knownZone, type Local, today } from "../calendar/time";
 import { dayText, timeText } from "../calendar/words";
+import { DateInput } from "../groupware/date-input";
 import { type Folder, useFolders } from "../groupware/folders";
 import { focusSearch, Frame, Search } from "../groupware/frame";
 import { Dialog, Failure, Linked, Nothing, usePath } from "../groupware/parts";
 import { attempt, findAll, FRESH, hasWords, useFresh } from "../groupware/records";
 import { complain } from "../notices";
 import { timeZone } from "../preferences";
+import { history } from "../shell/address";
 import { Icon, Tool } from "../shell/icon";
 import { useKeys } from "../shell/keys";
 import { TaskEditor } from "./editor";
-import { addTask, inOrder, isDone, rankOf, rankText, removeTask, TASK, type Task, tick, titleOf } from "./tasks";
+import { addTask, inOrder, isDone, messagePathOf, rankOf, rankText, removeTask, TASK, type Task, tick, titleOf } from "./tasks";
 
 /** So many are drawn at a time. */
 const PORTION = 200;
@@ -40,7 +42,7 @@ function QuickAdd({ list }: { list: Folder }) {
     <form className="task-add" onSubmit={add}>
       <TextInput id="task-title" aria-label={t("New task")} placeholder={t("New task")} dir="auto" autoComplete="off" leftSection={<Icon name="plus" size={16} />}
         value={title} onChange={({ target }) => setTitle(target.value)} />
-      <TextInput type="date" aria-label={t("Due")} max="9999-12-31" value={day} onChange={({ target }) => setDay(target.value)} />
+      <DateInput aria-label={t("Due")} placeholder={t("Due")} value={day} onChange={setDay} />
       <Button type="submit">{t("Add")}</Button>
     </form>
   );
@@ -59,7 +61,7 @@ function passFocus(control: HTMLElement) {
 }
 
 export default function TasksPage() {
-  const [[key], go] = usePath("tasks");
+  const [[key, linkedId], go] = usePath("tasks");
   const zone = knownZone(timeZone()) ?? "UTC";
   const { folders: lists, ...folders } = useFolders("TaskList");
   const readable = lists?.filter((one) => one.mayRead);
@@ -72,6 +74,12 @@ export default function TasksPage() {
   useFresh(TASK);
   const [text, setText] = useState("");
   const [open, setOpen] = useState<Task>();
+  const linked = data?.find(({ id }) => id === linkedId);
+  useEffect(() => {
+    if (!linked) return;
+    setOpen(linked);
+    go([key!], true);
+  }, [linked]);
   const [showsDone, setShowsDone] = useState(false);
   const [most, setMost] = useState(PORTION);
   useKeys({ n: () => document.getElementById("task-title")?.focus(), "/": focusSearch });
@@ -87,11 +95,14 @@ export default function TasksPage() {
       {some.map(({ task, due }) => (
         <li key={task.id} className="task-row" data-done={isDone(task) || undefined}>
           <Checkbox radius="xl" size="md" aria-label={t("Done: {title}", { title: titleOf(task) })} checked={isDone(task)} disabled={!list?.mayWrite}
-            onChange={({ target }) => { passFocus(target); attempt(tick(task)); }} />
+            onChange={({ target }) => { passFocus(target); attempt(tick(task, zone)); }} />
           <button type="button" className="gw-plain" onClick={() => setOpen(task)}>
             <span className="task-title"><bdi>{titleOf(task)}</bdi></span>
             {task.description && <span className="gw-cut gw-dim"><bdi>{task.description.slice(0, 200)}</bdi></span>}
           </button>
+          {messagePathOf(task) && <Tool icon="mail" label={t("Open the message")} onClick={() => history.push(messagePathOf(task)!)} />}
+          {task.recurrenceRule && <span role="img" className="task-mark" aria-label={t("Repeats")}><Icon name="repeat" size={16} /></span>}
+          {task.alerts && <span role="img" className="task-mark" aria-label={t("Has a reminder")}><Icon name="bell" size={16} /></span>}
           {rankOf(task) > 0 && <span className="task-rank" data-rank={rankOf(task)}><span className="unseen">{t("Priority")} </span>{rankText(rankOf(task))}</span>}
           {due && <Due task={task} due={due} now={now} />}
           {list?.mayWrite && <Tool icon="trash" label={t("Delete {name}", { name: titleOf(task) })} onClick={({ currentTarget }) => { passFocus(currentTarget); attempt(removeTask(task)); }} />}

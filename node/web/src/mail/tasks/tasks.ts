@@ -1,8 +1,10 @@
 import { t } from "../../shared/language";
+import type { Alert } from "../calendar/events";
 import type { Rule } from "../calendar/rule";
 import { isBefore, knownZone, type Local, localText, timesIn } from "../calendar/time";
-import { changing, create, destroy, inverse, type Patch, update } from "../groupware/records";
+import { changing, create, destroy, inverse, type Keyed, type Patch, update } from "../groupware/records";
 import { notify } from "../notices";
+import { advance } from "./recurrence";
 
 export const TASK = "Task";
 
@@ -20,6 +22,8 @@ export interface Task {
   percentComplete?: number | null;
   priority?: number | null;
   recurrenceRule?: Rule | null;
+  alerts?: Keyed<Alert> | null;
+  links?: Keyed<{ href?: string }> | null;
   updated?: string;
 }
 
@@ -64,7 +68,14 @@ export async function changeTask(task: Task, patch: Patch, text?: string) {
   if (text) notify({ text, undo: () => changeTask(task, inverse(task, patch)) });
 }
 
-export function tick(task: Task) {
+/** Returns the path of the message from which the task was created. */
+export function messagePathOf({ links }: Task): string | undefined {
+  return Object.values(links ?? {}).find(({ href }) => href?.startsWith(`${location.origin}/mail/`))?.href?.slice(location.origin.length);
+}
+
+export function tick(task: Task, zone: string) {
+  const next = !isDone(task) && advance(task, zone);
+  if (next) return changeTask(task, next, t("Task completed and moved to its next date."));
   return isDone(task)
     ? changeTask(task, { progress: "needs-action", percentComplete: 0 }, t("Task reopened."))
     : changeTask(task, { progress: "completed", percentComplete: 100 }, t("Task completed."));

@@ -9,42 +9,38 @@ import { Certificates } from "../parts/certificates";
 import { Empty, Loaded } from "../parts/feedback";
 import { MoveOut } from "../parts/move-out";
 import { Page } from "../parts/page";
-import { Calendars } from "../parts/sharing/calendars";
-import { OWN } from "../parts/sharing/home";
 import { rightsLabel, useSession, type WhoAmI } from "../session";
 import { Failures } from "../parts/failures";
 import { ClientSetup } from "./client-setup";
 import { OwnDevices } from "./own-devices";
 import { OwnPasskeys } from "./passkeys";
 import { ChangePassword } from "./password";
-import { Rooms } from "./rooms";
 import { SecondFactor } from "./second-factor";
 import { type Leaving, SignOutEverywhere } from "./sign-out";
 
-export function AccountPage({ about, ...leaving }: Leaving & { about?: ReactNode }) {
+export function AccountPage({ about, children, ...leaving }: Leaving & { about?: ReactNode; children?: ReactNode }) {
   const session = useSession().data;
   const failures = useQuery({ queryKey: ["own-failures"], queryFn: () => api("get", "/session/failures") });
   if (!session) return null;
   const facts: [string, string][] = [
-    [t("User name"), session.name],
+    [t("Name"), session.display_name || session.name],
     [t("Email address"), session.mail || "—"],
-    [t("Sign-in method"), session.mechanism],
-    [t("Administrator role"), rightsLabel(session.rights)],
+    [t("User name"), session.name],
   ];
+  if (session.rights !== "none") facts.push([t("Administrator role"), rightsLabel(session.rights)]);
   return (
     <Page title={t("Your account")} actions={<SignOutEverywhere {...leaving} />} about={about}>
       <Paper withBorder p="md">
-        <SimpleGrid cols={{ base: 1, xs: 2, sm: 4 }}>
+        <SimpleGrid cols={{ base: 1, xs: 2, sm: facts.length }}>
           {facts.map(([label, value]) => (
             <div key={label}><Text size="sm" c="dimmed">{label}</Text><Text className="wrap">{value}</Text></div>
           ))}
         </SimpleGrid>
       </Paper>
+      <Credentials session={session} />
       {session.mail && <ClientSetup address={session.mail} />}
       <OwnDevices />
-      <Calendars home={OWN} />
-      <Rooms />
-      <Credentials session={session} />
+      {children}
       <MoveOut of="/session" title={t("Export your data")} text={t("Download your mail, calendars and contacts as one ZIP file.")} />
       <Stack gap="xs">
         <Title order={2} size="h4">{t("Failed sign-ins to your account")}</Title>

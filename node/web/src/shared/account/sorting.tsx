@@ -1,10 +1,11 @@
 import { Alert, Badge, Button, Checkbox, CloseButton, Code, Group, Paper, Select, Stack, Switch, Text, Textarea, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { type ComponentType, type ReactElement, useState } from "react";
 
 import { api, type Schemas } from "../api/client";
 import { appearance } from "../appearance";
 import { t } from "../language";
+import { folderTitle } from "../parts/bin/common";
 import { Conditions, inWords, NEW_CONDITION } from "../parts/conditions";
 import { Editor } from "../parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
@@ -12,11 +13,14 @@ import { useDraft, useUnsavedWarning } from "../parts/form";
 import { Listing } from "../parts/listing";
 import { Page } from "../parts/page";
 import { Senders } from "../parts/senders";
+import { type Home, OWN } from "../parts/sharing/home";
+import { FolderSelect } from "./folder-select";
 
 type Rules = Schemas["UserRules"];
 type Rule = Schemas["UserRule"];
 type Away = Schemas["Away"];
 type Action = Schemas["Action"];
+interface DateFieldProps { label: string; description: string; value: string; onChange: (date: string) => void }
 
 const ACTIONS: { value: Action["do"]; label: string; asks?: string }[] = [
   { value: "move", label: t("Move to folder"), asks: t("Folder") },
@@ -27,22 +31,28 @@ const ACTIONS: { value: Action["do"]; label: string; asks?: string }[] = [
   { value: "delete", label: t("Delete the message") },
 ];
 
-export function SortingPage() {
+export function useOwnRules() {
   const queries = useQueryClient();
-  const sorting = useQuery({ queryKey: ["own-rules"], queryFn: () => api("get", "/session/rules") });
+  const sorting = useQuery({ queryKey: ["own-rules"], queryFn: () => api("get", "/session/rules"), staleTime: 0 });
   const save = useMutation({
     mutationFn: (body: Rules) => api("put", "/session/rules", { body }),
     onSuccess: (saved) => queries.setQueryData(["own-rules"], saved),
   });
+  return { sorting, save };
+}
+
+/** `sender` opens the editor with a new rule for this address. */
+export function SortingPage({ rulesOnly, sender }: { rulesOnly?: boolean; sender?: string }) {
+  const { sorting, save } = useOwnRules();
   return (
     <Page title={t("Mail rules")} about={t("Rules run on the server, even when your computer is off.")}>
       <Loaded query={sorting}>
         {(found) => (
           <Stack gap="lg">
             <CustomScriptAlert view={found} />
-            <AwayForm before={found.rules.away ?? {}} busy={save.isPending} save={(away) => save.mutateAsync({ ...found.rules, away })} />
+            {!rulesOnly && <AwayForm before={found.rules.away ?? {}} busy={save.isPending} save={(away) => save.mutateAsync({ ...found.rules, away })} />}
             {appearance().allow?.rules !== false && (
-              <RuleList rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
+              <RuleList home={OWN} sender={sender} rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
             )}
           </Stack>
         )}
@@ -62,22 +72,24 @@ export function CustomScriptAlert({ view }: { view: Schemas["SortingView"] }) {
   );
 }
 
-function AwayForm(props: { before: Away; busy: boolean; save: (away: Away) => Promise<unknown> }) {
+export function AwayForm(props: { before: Away; busy: boolean; DateField?: ComponentType<DateFieldProps>; save: (away: Away) => Promise<unknown> }) {
   const [away, setAway, changed] = useDraft<Away>(props.before);
   const save = useMutation({ mutationFn: props.save });
   useUnsavedWarning(changed && !(save.isSuccess && save.variables === away));
   return (
-    <Paper withBorder p="md">
+    <Paper withBorder p="md" component="form" onSubmit={(event) => { event.preventDefault(); save.mutate(away); }}>
       <Stack>
-        <AwayFields before={props.before} away={away} set={setAway} />
+        <AwayFields before={props.before} away={away} set={setAway} DateField={props.DateField} />
         <ProblemAlert error={save.error} />
-        <Group><Button loading={props.busy} onClick={() => save.mutate(away)}>{t("Save")}</Button></Group>
+        <Group><Button type="submit" loading={props.busy}>{t("Save")}</Button>{save.isSuccess && save.variables === away && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>
       </Stack>
     </Paper>
   );
 }
 
-export function AwayFields({ before, away, set }: { before: Away; away: Away; set: (away: Away) => void }) {
+const NativeDateField = ({ onChange, ...rest }: DateFieldProps): ReactElement => <TextInput type="date" {...rest} onChange={(e) => onChange(e.currentTarget.value)} />;
+
+export function AwayFields({ before, away, set, DateField = NativeDateField }: { before: Away; away: Away; set: (away: Away) => void; DateField?: ComponentType<DateFieldProps> }) {
   const [apart, setApart] = useDraft(Boolean(before.outside));
   const change = (next: Partial<Away>) => set({ ...away, ...next });
   return (
@@ -89,8 +101,8 @@ export function AwayFields({ before, away, set }: { before: Away; away: Away; se
       {away.enabled && (
         <>
           <Group>
-            <TextInput type="date" label={t("First day")} description={t("Leave blank to start now")} value={away.from ?? ""} onChange={(e) => change({ from: e.currentTarget.value })} />
-            <TextInput type="date" label={t("Last day")} description={t("Leave blank for no end date")} value={away.until ?? ""} onChange={(e) => change({ until: e.currentTarget.value })} />
+            <DateField label={t("First day")} description={t("Leave blank to start now")} value={away.from ?? ""} onChange={(from) => change({ from })} />
+            <DateField label={t("Last day")} description={t("Leave blank for no end date")} value={away.until ?? ""} onChange={(until) => change({ until })} />
           </Group>
           <TextInput label={t("Subject")} description={t("Leave blank to use the original subject")} value={away.subject ?? ""} onChange={(e) => change({ subject: e.currentTarget.value })} />
           <Textarea label={apart ? t("Reply to colleagues") : t("Reply text")} required autosize minRows={4} value={away.text ?? ""} onChange={(e) => change({ text: e.currentTarget.value })} />
@@ -108,8 +120,9 @@ export function AwayFields({ before, away, set }: { before: Away; away: Away; se
   );
 }
 
-export function RuleList(props: { rules: Rule[]; busy: boolean; error: unknown; reset: () => void; save: (rules: Rule[]) => Promise<unknown> }) {
-  const [opened, setOpened] = useState<number | null>(null);
+export function RuleList(props: { home: Home; sender?: string; rules: Rule[]; busy: boolean; error: unknown; reset: () => void; save: (rules: Rule[]) => Promise<unknown> }) {
+  const [opened, setOpened] = useState<number | null>(props.sender ? -1 : null);
+  const [sender, setSender] = useState(props.sender);
   const { rules } = props;
   const put = async (at: number, rule: Rule | null) => {
     const next = at < 0 ? [...rules, ...(rule ? [rule] : [])] : rules.flatMap((one, index) => (index === at ? (rule ? [rule] : []) : [one]));
@@ -121,7 +134,7 @@ export function RuleList(props: { rules: Rule[]; busy: boolean; error: unknown; 
       <Stack>
         <Group justify="space-between">
           <Title order={2} size="h4">{t("Rules")}</Title>
-          <Button variant="default" onClick={() => setOpened(-1)}>{t("Add a rule")}</Button>
+          <Button variant="default" onClick={() => { setSender(undefined); setOpened(-1); }}>{t("Add a rule")}</Button>
         </Group>
         {rules.length === 0 ? <Empty title={t("There are no rules")}>{t("All mail is delivered to the inbox.")}</Empty> : (
           <Listing label={t("Rules")} rows={rules.map((rule, at) => ({ rule, at }))} rowKey={({ at }) => at} onOpen={({ at }) => setOpened(at)}
@@ -132,7 +145,7 @@ export function RuleList(props: { rules: Rule[]; busy: boolean; error: unknown; 
             ]} />
         )}
         {opened !== null && (
-          <RuleEditor key={opened} before={rules[opened]} busy={props.busy} error={props.error} close={() => { props.reset(); setOpened(null); }} save={(rule) => void put(opened, rule).catch(() => undefined)} />
+          <RuleEditor key={opened} home={props.home} sender={sender} before={rules[opened]} busy={props.busy} error={props.error} close={() => { props.reset(); setOpened(null); }} save={(rule) => void put(opened, rule).catch(() => undefined)} />
         )}
       </Stack>
     </Paper>
@@ -141,12 +154,12 @@ export function RuleList(props: { rules: Rule[]; busy: boolean; error: unknown; 
 
 function doing(action: Action): string {
   const label = ACTIONS.find((one) => one.value === action.do)?.label ?? action.do;
-  return "with" in action ? `${label}: ${action.with}` : label;
+  return "with" in action ? `${label}: ${action.do === "forward" ? action.with : folderTitle(action.with)}` : label;
 }
 
-function RuleEditor(props: { before?: Rule; busy: boolean; error: unknown; close: () => void; save: (rule: Rule | null) => void }) {
+function RuleEditor(props: { home: Home; sender?: string; before?: Rule; busy: boolean; error: unknown; close: () => void; save: (rule: Rule | null) => void }) {
   const [rule, setRule] = useState<Rule>(props.before ?? {
-    name: "", disabled: false, any: false, conditions: [NEW_CONDITION], actions: [{ do: "move", with: "" }], go_on: false, even_junk: false,
+    name: props.sender ?? "", disabled: false, any: false, conditions: [{ ...NEW_CONDITION, text: props.sender ?? "" }], actions: [{ do: "move", with: "" }], go_on: false, even_junk: false,
   });
   const actions = rule.actions ?? [];
   const setAction = (at: number, action: Action | null) => setRule({ ...rule, actions: actions.flatMap((one, index) => (index === at ? (action ? [action] : []) : [one])) });
@@ -155,16 +168,19 @@ function RuleEditor(props: { before?: Rule; busy: boolean; error: unknown; close
     <Editor title={props.before?.name || t("Add a rule")} opened onClose={props.close} busy={props.busy} onSave={() => props.save(rule)}
       extra={props.before && <Button variant="default" color="red" onClick={() => props.save(null)}>{t("Remove")}</Button>}>
       <TextInput label={t("Name")} value={rule.name ?? ""} onChange={(e) => setRule({ ...rule, name: e.currentTarget.value })} data-autofocus />
+      <Title order={3} size="h5">{t("If")}</Title>
       <Conditions conditions={rule.conditions ?? []} any={rule.any ?? false} onChange={(conditions, any) => setRule({ ...rule, conditions, any })} />
+      <Title order={3} size="h5">{t("Then")}</Title>
       <Stack gap="xs">
         {actions.map((action, at) => {
           const asks = ACTIONS.find((one) => one.value === action.do)?.asks;
           const text = "with" in action ? action.with : "";
           return (
-            <Group key={at} gap="xs">
-              <Select aria-label={t("Action")} flex="1 1 14rem" data={ACTIONS} value={action.do} allowDeselect={false} onChange={(value) => setAction(at, make((value ?? "move") as Action["do"], text))} />
-              {asks && <TextInput aria-label={asks} placeholder={asks} flex="1 1 10rem" value={text} onChange={(e) => setAction(at, make(action.do, e.currentTarget.value))} />}
-              <CloseButton aria-label={t("Remove this action")} onClick={() => setAction(at, null)} />
+            <Group key={`${at} ${actions.length}`} gap="xs" align="flex-start">
+              <Select aria-label={t("Action")} flex="1 1 14rem" data={ACTIONS} value={action.do} allowDeselect={false} onChange={(value) => setAction(at, make((value ?? "move") as Action["do"], (value === "forward") === (action.do === "forward") ? text : ""))} />
+              {(action.do === "move" || action.do === "copy") && <FolderSelect home={props.home} value={text} onChange={(name) => setAction(at, make(action.do, name))} />}
+              {action.do === "forward" && <TextInput aria-label={asks} placeholder={asks} flex="1 1 10rem" value={text} onChange={(e) => setAction(at, make(action.do, e.currentTarget.value))} />}
+              <CloseButton mt={4} aria-label={t("Remove this action")} onClick={() => setAction(at, null)} />
             </Group>
           );
         })}

@@ -17,11 +17,13 @@ const OF_ADMINISTRATORS = [
   { value: "recipient", label: t("Recipient") },
   { value: "client", label: t("Sending server’s IP address") },
   { value: "attachment", label: t("Attachment") },
+  { value: "attachment-name", label: t("Attachment file name") },
+  { value: "attachment-type", label: t("Attachment MIME type") },
   { value: "group", label: t("Local recipients") },
 ];
 /** Fields that are compared in one way only. */
 const ONLY: Record<string, string> = { size: t("is more than"), client: t("is in"), attachment: t("is"), group: t("are in the group") };
-const HINTS: Record<string, string> = { client: "192.0.2.0/24, @partners", group: "sales@example.com" };
+const HINTS: Record<string, string> = { client: "192.0.2.0/24, @partners", group: "sales@example.com", "attachment-name": "*.mp3", "attachment-type": "video/*" };
 const KINDS = [
   { value: "program", label: t("an executable or script") },
   { value: "macros", label: t("an Office file with macros") },
@@ -37,6 +39,7 @@ const HOW = [
   { value: "exists", label: t("exists") },
   { value: "missing", label: t("is missing") },
 ];
+const ADMINISTRATOR_HOW = [...HOW, { value: "regex", label: t("matches regex") }];
 
 export const NEW_CONDITION: Condition = { field: "from", how: "contains", text: "" };
 
@@ -63,10 +66,10 @@ export function Conditions(props: {
         return (
           <Group key={at} gap="xs" align="flex-end" wrap="wrap">
             <Select aria-label={t("Field")} w={170} data={[...known, { value: "other", label: t("Other header") }]} value={other ? "other" : field.toLowerCase()} allowDeselect={false}
-              readOnly={props.readOnly} onChange={(value) => change(at, { field: value === "other" ? "X-" : (value ?? ""), how: value === "size" ? "over" : "contains" })} />
+              readOnly={props.readOnly} onChange={(value) => change(at, { field: value === "other" ? "X-" : (value ?? ""), how: value === "size" ? "over" : value?.startsWith("attachment-") ? "matches" : "contains" })} />
             {other && <TextInput aria-label={t("Header name")} w={130} value={field} readOnly={props.readOnly} onChange={(e) => change(at, { field: e.currentTarget.value })} />}
             {ONLY[field] ? <span>{ONLY[field]}</span> : (
-              <Select aria-label={t("Operator")} w={160} data={HOW} value={condition.how ?? "contains"} allowDeselect={false} readOnly={props.readOnly}
+              <Select aria-label={t("Operator")} w={160} data={props.administrator ? ADMINISTRATOR_HOW : HOW} value={condition.how ?? "contains"} allowDeselect={false} readOnly={props.readOnly}
                 onChange={(value) => change(at, { how: (value ?? "contains") as Condition["how"] })} />
             )}
             {field === "attachment" ? (
@@ -86,7 +89,7 @@ export function Conditions(props: {
 /** A condition in words, for lists. */
 export function inWords(conditions: Condition[], any: boolean): string {
   const label = (one: Condition) => [...FIELDS, ...OF_ADMINISTRATORS].find((known) => known.value === one.field?.toLowerCase())?.label ?? one.field;
-  const how = (one: Condition) => ONLY[one.field ?? ""] ?? HOW.find((known) => known.value === one.how)?.label ?? t("contains");
+  const how = (one: Condition) => ONLY[one.field ?? ""] ?? ADMINISTRATOR_HOW.find((known) => known.value === one.how)?.label ?? t("contains");
   if (conditions.length === 0) return t("every message");
   return conditions.map((one) => `${label(one)} ${how(one)} ${one.text ?? ""}`.trim()).join(` ${any ? t("or") : t("and")} `);
 }

@@ -34,12 +34,13 @@ function SendersForm(props: { of: string; save: (lists: Lists) => Promise<Lists>
   const changed = (allowChanged || blockChanged) && !save.isSuccess;
   const inDialog = useSection(changed, save.mutateAsync);
   useUnsavedWarning(changed && !inDialog);
+  const isOwn = props.of === "own";
   const field = { autosize: true, minRows: 3, maxRows: 12, readOnly: props.readOnly, autoCapitalize: "none", spellCheck: false } as const;
   return (
     <Stack>
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
-        <Textarea {...field} label={t("Safe senders (allow list)")} description={t("Enter one address, domain or IP network per line. An address or domain counts only if the message passes SPF or DKIM.")} value={allow} onChange={(e) => { save.reset(); setAllow(e.currentTarget.value); }} />
-        <Textarea {...field} label={t("Blocked senders (block list)")} description={t("Enter one address, domain or IP network per line.")} value={block} onChange={(e) => { save.reset(); setBlock(e.currentTarget.value); }} />
+        <Textarea {...field} label={t("Safe senders (allow list)")} description={isOwn ? t("Enter one address or domain per line. An entry applies only if the sender can be verified.") : t("Enter one address, domain or IP network per line. An address or domain counts only if the message passes SPF or DKIM.")} value={allow} onChange={(e) => { save.reset(); setAllow(e.currentTarget.value); }} />
+        <Textarea {...field} label={t("Blocked senders (block list)")} description={isOwn ? t("Enter one address or domain per line.") : t("Enter one address, domain or IP network per line.")} value={block} onChange={(e) => { save.reset(); setBlock(e.currentTarget.value); }} />
       </SimpleGrid>
       {!inDialog && <ProblemAlert error={save.error} />}
       {!props.readOnly && !inDialog && <Group><Button loading={save.isPending} onClick={() => save.mutate()}>{t("Save")}</Button>{save.isSuccess && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}

@@ -65,7 +65,7 @@ function Publication({ path, known }: { path: string; known?: Schemas["Publicati
 }
 
 /** Takes files in, and gives it out as one. */
-function Files({ path, calendar }: { path: string; calendar: Calendar }) {
+export function Files({ path, calendar }: { path: string; calendar: Pick<Calendar, "kind"> }) {
   // the same file may come twice
   const again = useRef<() => void>(null);
   const ending = calendar.kind === "contacts" ? ".vcf, .csv" : ".ics";

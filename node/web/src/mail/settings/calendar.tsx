@@ -1,0 +1,31 @@
+import { NativeSelect, Paper, SimpleGrid, Stack } from "@mantine/core";
+import type { ReactElement } from "react";
+
+import { Rooms } from "../../shared/account/rooms";
+import { t } from "../../shared/language";
+import { Page } from "../../shared/parts/page";
+import { REMINDER_OFFSETS, reminderText, zoneText } from "../calendar/words";
+import { prefer, usePreferences } from "../preferences";
+import { NotificationsSwitch } from "./notifications-switch";
+
+export default function CalendarSettings(): ReactElement {
+  const { defaultReminder, secondTimeZone } = usePreferences();
+  const none = { value: "", label: t("None|setting") };
+  const zones = new Set([...Intl.supportedValuesOf("timeZone"), "UTC", secondTimeZone || "UTC"]);
+  return (
+    <Page title={t("Calendar and reminders")} about={t("Settings apply on all your devices and are saved automatically.")}>
+      <Paper withBorder p="md">
+        <Stack>
+          <SimpleGrid cols={{ base: 1, sm: 2 }}>
+            <NativeSelect label={t("Default reminder")} description={t("For events that you create or accept in webmail")} value={defaultReminder}
+              data={[none, ...REMINDER_OFFSETS.map((value) => ({ value, label: reminderText(value) }))]} onChange={({ target }) => void prefer({ defaultReminder: target.value })} />
+            <NativeSelect label={t("Second time zone")} description={t("Shown beside the hours of a day or week")} value={secondTimeZone}
+              data={[none, ...[...zones].map((value) => ({ value, label: zoneText(value) }))]} onChange={({ target }) => void prefer({ secondTimeZone: target.value })} />
+          </SimpleGrid>
+          <NotificationsSwitch name="reminderNotifications" label={t("Also show reminders as desktop notifications")} />
+        </Stack>
+      </Paper>
+      <Rooms />
+    </Page>
+  );
+}

@@ -1,0 +1,49 @@
+// A recurring task is one record that moves to its next occurrence when it is completed. The server expands only events.
+import { Temporal } from "temporal-polyfill";
+
+import { type Repeat, repeatOf, WEEKDAYS, wayOf } from "../calendar/rule";
+import { type Day, daysBetween, instantOf, localOf, localText, startOfWeek, utcText } from "../calendar/time";
+import type { Patch } from "../groupware/records";
+import type { Task } from "./tasks";
+
+/** Months that lack the date are skipped (RFC 5545 §3.3.10). The 29th of February may take eight years to return. */
+const MAX_PERIODS = 96;
+
+function inMonth(month: Day, repeat: Repeat, current: Day): Day | undefined {
+  const way = repeat.frequency === "yearly" ? "date" : wayOf(repeat, current);
+  const days = Array.from({ length: month.daysInMonth }, (_, index) => month.with({ day: index + 1 }));
+  const weekdays = days.filter(({ dayOfWeek }) => dayOfWeek === current.dayOfWeek);
+  return { date: days[current.day - 1], "last day": days.at(-1), weekday: weekdays[Math.ceil(current.day / 7) - 1], "last weekday": weekdays.at(-1) }[way];
+}
+
+export function nextOccurrence(repeat: Repeat, current: Day): Day | undefined {
+  const { frequency, interval, weekdays } = repeat;
+  if (frequency === "daily") return current.add({ days: interval });
+  if (frequency === "weekly") {
+    const week = startOfWeek(current, WEEKDAYS.indexOf(repeat.firstDayOfWeek ?? "mo") + 1);
+    const days = [0, interval].flatMap((weeks) => WEEKDAYS.map((_, days) => week.add({ weeks, days })));
+    return days.find((day) => daysBetween(current, day) > 0 && weekdays.includes(day.dayOfWeek));
+  }
+  for (let periods = 1; periods <= MAX_PERIODS; periods++) {
+    const day = inMonth(current.add({ months: periods * interval * (frequency === "yearly" ? 12 : 1) }), repeat, current);
+    if (day) return day;
+  }
+  return undefined;
+}
+
+/** Returns the patch that moves a task and its reminders to the next occurrence, or `undefined` if there is none or the rule is a custom one. */
+export function advance({ recurrenceRule: rule, start, due, alerts }: Task, zone: string): Patch | undefined {
+  const anchor = start ?? due;
+  if (!rule || !anchor || rule.count === 1) return undefined;
+  const current = Temporal.PlainDate.from(anchor);
+  const repeat = repeatOf(rule, current);
+  const next = repeat && nextOccurrence(repeat, current);
+  if (!next || (repeat.until && next.toString() > repeat.until)) return undefined;
+  const days = daysBetween(current, next);
+  const shift = (time?: string | null): string | null => (time ? localText(Temporal.PlainDateTime.from(time).add({ days })) : null);
+  const shifted = Object.entries(alerts ?? {}).map(([id, { trigger, ...alert }]) => {
+    const when = trigger.when && utcText(instantOf(localOf(Date.parse(trigger.when), zone).add({ days }), zone));
+    return [id, { ...alert, trigger: { ...trigger, when } }];
+  });
+  return { start: shift(start), due: shift(due), alerts: alerts && Object.fromEntries(shifted), recurrenceRule: { ...rule, count: rule.count && rule.count - 1 } };
+}
