@@ -14,8 +14,9 @@ const FLAGS = [
 export const PHONE = { width: 375, height: 720 };
 export const DESK = { width: 1280, height: 860 };
 
-const CHROMIUM = process.env.CHROMIUM ?? "/usr/bin/chromium";
-const SCREENSHOTS = process.env.POSTHOUSE_SCREENSHOTS ?? join(import.meta.dirname, "screenshots");
+// The headless shell has the engine of Chromium without the browser's own pages and services, which cost processor time.
+const CHROMIUM = process.env.CHROMIUM ?? "/usr/bin/chromium-headless-shell";
+const SCREENSHOTS = process.env.POSTHOUSE_SCREENSHOTS;
 
 export function need(name) {
   const value = process.env[name];
@@ -102,6 +103,7 @@ export async function finish({ context, page, complaints }) {
 }
 
 export async function shot(page, name) {
+  if (!SCREENSHOTS) return;
   mkdirSync(SCREENSHOTS, { recursive: true });
   await page.screenshot({ path: join(SCREENSHOTS, `${name}.png`), fullPage: true });
 }
@@ -128,12 +130,12 @@ export async function signOn(page, url, name, password) {
 
 /** The pages of the administration by the areas of its menu. */
 const AREAS = {
-  "Accounts": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Shared mailboxes", "Public folders", "Retained mailboxes", "Mobile devices", "Outlook setup", "Global address list", "Migration"],
-  "Mail flow": ["Domains", "DNS records", "Message tracking", "Address lookup", "Queue", "Spam and antivirus", "Outbound mail", "Limits", "Retention", "Statistics"],
+  "Accounts": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Mailing lists", "Shared mailboxes", "Public folders", "Retained mailboxes", "Mobile devices", "Outlook setup", "Global address list", "Migration"],
+  "Mail flow": ["Domains", "DNS records", "Message tracking", "Address lookup", "Queue", "Quarantine", "Spam and antivirus", "Mail collection", "Outbound mail", "Disclaimers", "Limits", "Retention", "Statistics"],
   "Archive": ["Rules and legal holds", "Volumes"],
   "Webmail": ["Appearance", "Sessions and images"],
   "Authentication": ["Directories", "Active Directory join", "Kerberos", "OpenID Connect", "Passwords", "Two-factor policy", "Client certificates", "Service accounts", "Access rules", "Admin access", "Failed sign-ins"],
-  "System": ["Cluster", "Alerts", "Connections", "Services", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Log", "Audit log", "Support bundle", "All settings"],
+  "System": ["Cluster", "Alerts", "Connections", "Services", "Newsgroups", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Notice languages", "Log", "Audit log", "Support bundle", "All settings"],
 };
 
 /** Opens a page of the administration as people do: by the menu and a tab. */

@@ -430,14 +430,19 @@ impl TestCluster {
 /// The number of namespaces that are created in advance, so that more nodes can join.
 const MAX_NODES: usize = 6;
 
+/// The bounds of the delay between two attempts of [`wait`].
+const MIN_POLL: Duration = Duration::from_millis(20);
+const MAX_POLL: Duration = Duration::from_millis(250);
+
 /// Retries `attempt` until it succeeds. Returns the last error if the timeout expires.
 pub fn wait<T>(timeout: Duration, mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
-    let deadline = Instant::now() + timeout;
+    let started = Instant::now();
     loop {
         match attempt() {
             Ok(done) => return Ok(done),
-            Err(error) if Instant::now() >= deadline => return Err(error),
-            Err(_) => std::thread::sleep(Duration::from_millis(20)),
+            Err(error) if started.elapsed() >= timeout => return Err(error),
+            // Many attempts start a process, so a long wait at a fixed rate would occupy a core.
+            Err(_) => std::thread::sleep((started.elapsed() / 10).clamp(MIN_POLL, MAX_POLL)),
         }
     }
 }

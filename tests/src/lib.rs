@@ -24,6 +24,7 @@ pub mod node;
 pub mod npm;
 pub mod nxdomain_server;
 pub mod od;
+pub mod process;
 pub mod sasl;
 pub mod scorecard;
 pub mod wire;

@@ -18,7 +18,7 @@ standard="not ($long) & (not binary_id(posthouse-tests::it) | $(system_tests \
     domain_user::a_domain_user_with_a_ticket cluster::any_node_serves_any_user browser::the_cluster_of_one_node))"
 
 # These run one at a time beside the others, because they leave the processor mostly idle.
-mostly_waiting=$(system_tests leavers:: od_user:: od_sources:: ad_join:: ad_sources:: updates:: certificate_orders:: \
+mostly_waiting=$(system_tests leavers:: od_user:: od_sources:: ad_join:: ad_sources:: certificate_orders:: \
     kerberos:: ntlm::)
 
 # These create namespaces, mount file systems or change their user.

@@ -44,6 +44,7 @@ pub fn login(
         Service::Pop3 => "pop3s",
         Service::Submission => "submissions",
         Service::Ldap => "ldaps",
+        Service::Nntp => bail!("NNTP has no SASL mechanisms"),
         Service::Http | Service::Dav | Service::Jmap | Service::ActiveSync => "https",
     };
     let mut channel = TlsChannel::open(node.port(port), tls)?;

@@ -1,14 +1,14 @@
 //! Builds the appliance image from Debian packages and the server binary, and boots it in a virtual
 //! machine. `make image-test` runs the long scenarios.
 
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path};
 
-use posthouse_tests::node::server_binary;
+use posthouse_tests::{node::server_binary, process::in_own_session};
 
 /// Runs a command, and shows its output if it fails.
 fn run(command: &str, arguments: &[&str], environment: &[(&str, &Path)]) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    let mut process = Command::new(command);
+    let mut process = in_own_session(command);
     process.args(arguments).current_dir(root);
     let output = process.envs(environment.iter().copied()).output().unwrap();
     let (stdout, stderr) =

@@ -10,6 +10,7 @@ use posthouse_tests::{
     lab::{self, AdminOp},
     node::{NodeOptions, PASSWORD, TestNode},
     npm::{folder, install},
+    process::in_own_session,
     sasl::TestCa,
 };
 use serde_json::json;
@@ -23,13 +24,9 @@ fn run(command: &mut Command, what: &str) -> Result<()> {
     Ok(())
 }
 
-/// Linux divides processor time among sessions first, and then among their threads. Without a session
-/// of its own, Playwright's one thread would compete with dozens of busy threads of other tests.
-/// Signals for the test do not reach that session, so the kernel ends Node when the test is killed.
 fn scenarios(file: &str) -> Command {
-    let mut command = Command::new("setsid");
+    let mut command = in_own_session("node");
     command
-        .args(["--wait", "setpriv", "--pdeathsig", "TERM", "node"])
         .args(["--test", "--test-concurrency=1", "--test-timeout=600000", file])
         .current_dir(folder());
     command
@@ -47,6 +44,37 @@ fn a_domain_is_administered_in_the_browser() -> Result<()> {
     let mut command = scenarios("admin.test.js");
     command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
     run(&mut command, "the administration")
+}
+
+#[test]
+fn web_ui_sets_up_mail_collection() -> Result<()> {
+    use crate::collection::provider::{self, Provider};
+    install()?;
+    let (node, provider) = (TestNode::start()?, Provider::start()?);
+    provider.store("all", "X-Envelope-To: sales@old.test\r\nSubject: Order\r\n\r\ntext\r\n")?;
+    let mut command = scenarios("collection.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command.env("PROVIDER_PORT", provider.ports[1].to_string());
+    run(command.env("PROVIDER_PASSWORD", provider::PASSWORD), "mail collection")
+}
+
+#[test]
+fn web_ui_manages_mailing_lists() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("mailing-lists.test.js");
+    let url = format!("https://{}", node.port("https"));
+    command.env("POSTHOUSE_URL", url).env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, "mailing lists")
+}
+
+#[test]
+fn web_ui_manages_disclaimers_and_notice_languages() -> Result<()> {
+    install()?;
+    let node = TestNode::start()?;
+    let mut command = scenarios("disclaimers.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, "disclaimers and notice languages")
 }
 
 #[test]
@@ -426,6 +454,26 @@ fn web_ui_recovers_deleted_items_and_retained_mailboxes() -> Result<()> {
 #[test]
 fn webmail_composes_mail_without_losing_drafts() -> Result<()> {
     run_webmail_scenarios("webmail-compose.test.js")
+}
+
+#[test]
+fn webmail_editor_keeps_pasted_and_quoted_formatting() -> Result<()> {
+    run_webmail_scenarios("webmail-editor.test.js")
+}
+
+#[test]
+fn webmail_list_has_menus_filters_labels_and_search_operators() -> Result<()> {
+    run_webmail_scenarios("webmail-list.test.js")
+}
+
+#[test]
+fn webmail_shows_attachments_bounces_and_inline_answers() -> Result<()> {
+    run_webmail_scenarios("webmail-message-view.test.js")
+}
+
+#[test]
+fn webmail_shows_reminders_free_busy_times_and_recurring_tasks() -> Result<()> {
+    run_webmail_scenarios("webmail-reminders.test.js")
 }
 
 #[test]

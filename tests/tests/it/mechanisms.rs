@@ -22,7 +22,11 @@ use posthouse_tests::{
 };
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-const SERVICES: &[Service] = Service::ALL;
+
+/// Returns the services that offer a SASL mechanism or an HTTP scheme.
+fn services() -> impl Iterator<Item = &'static Service> {
+    Service::ALL.iter().filter(|service| **service != Service::Nntp)
+}
 
 /// The credential that a client presents.
 #[derive(Clone, Copy, Debug)]
@@ -321,7 +325,7 @@ impl MechanismFixture {
 type Row = (String, Vec<&'static str>);
 
 fn print(rows: &[Row]) {
-    let head: Vec<_> = SERVICES.iter().map(|service| service.title()).collect();
+    let head: Vec<_> = services().map(|service| service.title()).collect();
     println!("| mechanism | client brings | {} |", head.join(" | "));
     println!("|{}", " --- |".repeat(head.len() + 2));
     for (name, cells) in rows {
@@ -337,7 +341,7 @@ fn check_matrix(fixture: &MechanismFixture) -> Result<()> {
         ensure!(cases.iter().any(|(.., accepted)| !accepted), "{} is never refused", spec.name);
         for (what, credential, accepted) in cases {
             let mut cells = Vec::new();
-            for service in SERVICES {
+            for service in services() {
                 let offered = spec.services.contains(service);
                 // HTTP supports only two schemes, and the others cannot even be requested.
                 let got = fixture.login(spec.name, spec.mechanism, *service, credential)?;

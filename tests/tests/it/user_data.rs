@@ -1,6 +1,6 @@
 //! Tests which kinds of a user's data survive moves, renames, restores, exports and transfers.
 
-mod client;
+pub(crate) mod client;
 mod kinds;
 
 use anyhow::{Context, Result, ensure};

@@ -67,7 +67,8 @@ fn hold(users: &str, password: &str) -> Result<Value> {
         (1..=3).map(|number| cluster.node(number).port(name).port()).collect()
     };
     let pids: Vec<u32> = (1..=3).map(|number| cluster.node(number).pid()).collect();
-    println!("{}", json!({ "smtp": port("smtp"), "imaps": port("imaps"), "pids": pids }));
+    let [smtp, imaps, https] = ["smtp", "imaps", "https"].map(port);
+    println!("{}", json!({ "smtp": smtp, "imaps": imaps, "https": https, "pids": pids }));
     std::io::stdin().read_to_end(&mut Vec::new())?;
     Ok(json!({}))
 }

@@ -82,17 +82,22 @@ fn network() -> Result<NetnsHosts> {
 #[tokio::test]
 async fn announcement_redirects_a_client_while_the_old_holder_has_the_address() -> Result<()> {
     let hosts = network()?;
-    let services = [AddressService::start(&hosts, 1)?, AddressService::start(&hosts, 2)?];
+    let take_over = async |service: &AddressService, host: usize, address: IpAddr| {
+        assert_eq!(service.client().assign(address, HOUR).await?.interface, "eth0");
+        // Only this host listens on the port, so the other one would refuse the connection.
+        let listener = hosts.namespace(host).run(|| Ok(TcpListener::bind("[::]:0")?))?;
+        let server = (address, listener.local_addr()?.port()).into();
+        hosts.namespace(3).run(|| Ok(TcpStream::connect_timeout(&server, TIMEOUT)?)).map(drop)
+    };
     for address in addresses(&hosts, FLOATING) {
-        for (host, service) in [1, 2].into_iter().zip(&services) {
-            assert_eq!(service.client().assign(address, HOUR).await?.interface, "eth0");
-            // Only this host listens on the port, so the other one would refuse the connection.
-            let listener = hosts.namespace(host).run(|| Ok(TcpListener::bind("[::]:0")?))?;
-            let server = (address, listener.local_addr()?.port()).into();
-            hosts.namespace(3).run(|| Ok(TcpStream::connect_timeout(&server, TIMEOUT)?))?;
-        }
-        services[0].client().release(address).await?;
-        assert!(!has_address(&hosts.namespace(1), address)?);
+        let (old, new) = (AddressService::start(&hosts, 1)?, AddressService::start(&hosts, 2)?);
+        take_over(&old, 1, address).await?;
+        // A running service repeats its announcements, which would point the client back to host 1
+        // at random moments. The address outlives the service.
+        drop(old);
+        take_over(&new, 2, address).await?;
+        new.client().release(address).await?;
+        assert!(!has_address(&hosts.namespace(2), address)?);
     }
     Ok(())
 }

@@ -9,7 +9,7 @@ use posthouse_tests::{
 };
 use serde_json::{Value, json};
 
-pub(super) struct Client<'a> {
+pub(crate) struct Client<'a> {
     pub(super) node: &'a TestNode,
     pub(super) name: &'a str,
     pub(super) domain: &'a str,
@@ -18,7 +18,7 @@ pub(super) struct Client<'a> {
 }
 
 impl<'a> Client<'a> {
-    pub(super) fn new(node: &'a TestNode, name: &'a str, domain: &'a str) -> Result<Self> {
+    pub(crate) fn new(node: &'a TestNode, name: &'a str, domain: &'a str) -> Result<Self> {
         let client = Self { node, name, domain, session: Value::Null };
         let session =
             serde_json::from_str(&client.http("GET", "/jmap/session", "text/plain", "")?)?;
@@ -30,12 +30,12 @@ impl<'a> Client<'a> {
     }
 
     /// Runs a command in which `USER` stands for this user's name, and returns its JSON output.
-    pub(super) fn cli(&self, line: &str) -> Result<Value> {
+    pub(crate) fn cli(&self, line: &str) -> Result<Value> {
         self.node.json(line.replace("USER", self.name).split(' '))
     }
 
     /// Writes a file into the scratch directory and returns its path.
-    pub(super) fn file(&self, name: &str, text: &str) -> Result<String> {
+    pub(crate) fn file(&self, name: &str, text: &str) -> Result<String> {
         let path = self.node.scratch().join(name);
         std::fs::write(&path, text)?;
         Ok(path.display().to_string())
@@ -46,7 +46,7 @@ impl<'a> Client<'a> {
     }
 
     /// Runs IMAP commands in a new session and returns the response to the last one.
-    pub(super) fn imap(&self, commands: &[&str]) -> Result<String> {
+    pub(crate) fn imap(&self, commands: &[&str]) -> Result<String> {
         let mut imap = self.login(self.name, PASSWORD)?;
         commands.iter().try_fold(String::new(), |_, command| Ok(imap.ok(command)?.join("\n")))
     }
@@ -113,7 +113,7 @@ impl<'a> Client<'a> {
     }
 
     /// Schedules a message to Bob for `seconds` from now, from the address `local`.
-    pub(super) fn schedule(&self, local: &str, subject: &str, seconds: u32) -> Result<()> {
+    pub(crate) fn schedule(&self, local: &str, subject: &str, seconds: u32) -> Result<()> {
         let (from, to) = (self.address(local), self.address("bob"));
         let text = format!(
             "From: {from}\r\nTo: {to}\r\nSubject: {subject}\r\nMessage-ID: <{subject}>\r\n\r\nx\r\n"

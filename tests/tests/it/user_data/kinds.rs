@@ -1,7 +1,7 @@
 //! The kinds of a user's data: how each is created and found, and which operations keep it.
 
 use anyhow::Result;
-use posthouse_tests::node::PASSWORD;
+use posthouse_tests::{node::PASSWORD, wire::Smtp};
 use serde_json::{Value, json};
 
 use super::{
@@ -254,6 +254,21 @@ pub(super) const KINDS: &[Kind] = &[
         exists: |user| {
             let items = user.cli("recoverable-items list USER")?["items"].take();
             Ok(items.as_array().unwrap().iter().any(|item| item["subject"] == "Deleted"))
+        },
+    },
+    Kind {
+        name: "Mail in the quarantine",
+        lost_by: &[RestoreToRecreatedUser, MailboxRestore, Export],
+        create: |user| {
+            user.cli("setting set smtp.trusted_networks 127.0.0.1")?;
+            user.cli("setting set attachments.executables hold")?;
+            let message = "Subject: Held\r\nContent-Type: application/x; name=a.exe\r\n\r\nMZ";
+            let mut smtp = Smtp::connect(user.node.port("smtp"))?;
+            smtp.deliver(&user.address(user.name), message).map(drop)
+        },
+        exists: |user| {
+            let held = user.http("GET", "/api/v1/session/quarantine", "text/plain", "")?;
+            Ok(contains_all(held, &["Held", "a.exe"]))
         },
     },
     Kind {
