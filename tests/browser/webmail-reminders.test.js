@@ -185,9 +185,12 @@ test("a task from a message links to it, and it repeats with its reminder", asyn
   assert.deepEqual([due, progress, alerts[1].trigger.when], ["2099-03-31T00:00:00", "needs-action", "2099-03-31T06:00:00Z"]);
   await button("Open the message").click();
   await page.getByRole("heading", { name: "Send the figures" }).waitFor();
+  await page.locator('.mail-frame[data-state="shown"]').waitFor();
 });
 
 test("reminders appear in every tab, are announced once, and are snoozed and dismissed", async () => {
+  // The fake clock starts a timer in every frame, which the sandbox of an open message would report as a blocked script.
+  await page.goto("about:blank");
   const notified = [];
   await anna.context.exposeFunction("notified", (title) => notified.push(title));
   await anna.context.addInitScript(() => {
