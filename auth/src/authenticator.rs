@@ -5,6 +5,7 @@ mod certificates;
 mod connections;
 pub(crate) mod oidc;
 mod passkeys;
+pub(crate) mod stored_login;
 pub(crate) mod two_factor;
 
 use std::{

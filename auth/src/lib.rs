@@ -54,6 +54,7 @@ mod verify;
 pub use authenticator::{
     Authenticator,
     oidc::{OidcFlow, OidcRequest, OidcTrial},
+    stored_login::StoredLogin,
     two_factor::{PendingLogin, SecondStep},
 };
 pub use connection_limiter::{

@@ -40,7 +40,8 @@
 /// 23. Holding the queue, sending windows, retry intervals and the conversion of attachments.
 /// 24. NNTP.
 /// 25. Limits of a domain, and the HTTP proxy.
-pub const LEVEL: u32 = 25;
+/// 26. Push subscriptions.
+pub const LEVEL: u32 = 26;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

@@ -684,6 +684,9 @@ settings! {
     /// Let the nodes fetch remote images in messages for users who choose to view them. Otherwise
     /// remote images are never shown.
     WEB_REMOTE_IMAGES = "http.remote_pictures" alias "http.remote_images", SettingType::Bool, "true", since 11;
+    /// Let the nodes send notifications to browsers and JMAP clients through the push services of
+    /// their vendors (Web Push). Webmail then notifies users even if no tab is open.
+    WEB_PUSH = "http.web_push", SettingType::Bool, "false", since 26;
     /// Let phones and other clients connect with Exchange ActiveSync.
     ACTIVESYNC_ENABLED = "activesync.enabled", SettingType::Bool, "true", since 17;
     /// Access state of an ActiveSync device that connects for the first time: `allow`, `quarantine`

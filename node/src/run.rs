@@ -14,6 +14,7 @@ mod machine_accounts;
 mod mail;
 mod mailbox_provisioner;
 mod metrics;
+mod push_client;
 mod quarantine;
 mod quota_warnings;
 mod remote_images;

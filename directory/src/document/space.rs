@@ -187,6 +187,8 @@ document_spaces! {
     ListMember: "mailing list member", "mailing list member", 21, Account;
     /// The public folder that receives a group's mail ([`crate::GroupFolder`]). Key: account.
     GroupFolder: "group folder", "public folder assignment", 21, Account;
+    /// JMAP push subscriptions. Key: account id, then subscription id, 16 bytes each.
+    PushSubscription: "push subscription", "push subscription", 26, Account;
 }
 
 impl DocumentSpace {
@@ -209,10 +211,11 @@ impl DocumentSpace {
     }
 
     /// Returns whether a write causes a generic audit entry. The device service writes its own
-    /// entries, which name the device and the action.
+    /// entries, which name the device and the action. Clients renew push subscriptions routinely.
     pub(crate) const fn is_audited(self) -> bool {
         !self.is_client_state()
             && !matches!(self, Self::DeviceAccess | Self::DeviceWipe | Self::DeviceUser)
+            && !matches!(self, Self::PushSubscription)
     }
 
     /// Returns whether keys start with a source id, in which case the documents are removed with

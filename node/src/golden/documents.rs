@@ -118,6 +118,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::MailingList => vec![json::<directory::MailingList>("")],
         DocumentSpace::ListMember => vec![json::<directory::ListMember>("")],
         DocumentSpace::GroupFolder => vec![json::<directory::GroupFolder>("")],
+        DocumentSpace::PushSubscription => vec![json::<posthouse_push::Subscription>("")],
         DocumentSpace::OutboundPolicy => vec![json::<posthouse_mta::queue::OutboundPolicy>("")],
         DocumentSpace::ForwardingPolicy => vec![json::<posthouse_mta::queue::ForwardingPolicy>("")],
         DocumentSpace::CollectionAccount => {

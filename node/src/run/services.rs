@@ -99,6 +99,7 @@ pub(super) async fn run(
     tasks.spawn(nntp.run(tasks.stop.clone()));
     let context = TrainingContext { directory, stores, env };
     tasks.spawn(bayes_training::run(context, pending, tasks.stop.clone()));
+    tasks.spawn_interruptible(posthouse_jmap::run_push(servers.jmap.clone()));
     start_jobs(&node, &components, &api, &mut tasks);
     alerts::start(api, &mut tasks);
     tracing::info!(target: "operation", host = node.config.host, version = VERSION, listening = shown.join(", "), "serving");

@@ -13,7 +13,7 @@ use axum::{
 };
 use futures_util::StreamExt;
 use posthouse_api_types::CSRF_HEADER;
-use posthouse_auth::{Identity, LoginOrigin, Service};
+use posthouse_auth::{Identity, LoginOrigin, Service, WebSessionId};
 use posthouse_directory::key;
 use posthouse_http::{Peer, UPLOAD_READ_TIMEOUT, headers, login, negotiate::with_negotiate};
 use tower_http::{
@@ -97,6 +97,9 @@ async fn authenticate(
         );
         request.extensions_mut().insert(identity);
         request.extensions_mut().insert(peer.address());
+        if let Some(id) = session.as_deref().and_then(WebSessionId::from_token) {
+            request.extensions_mut().insert(id);
+        }
     }
     let person = identity.as_ref().map(|one| &**one.proxy_user.as_ref().unwrap_or(&one.account));
     let actor =

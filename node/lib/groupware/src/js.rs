@@ -5,6 +5,7 @@
 //! update compares the requested record with the one derived from the stored data, and rewrites
 //! only the lines of the properties that differ. All other lines are preserved byte for byte.
 
+mod alert_triggers;
 mod alerts;
 mod card;
 mod card_properties;
@@ -17,6 +18,7 @@ mod rule;
 mod search;
 mod times;
 
+pub use alert_triggers::AlertTrigger;
 pub use card::{card_to_json, new_card, update_card};
 pub use entry::{CalendarEntry, EntryInstance, InstanceUpdate, new_entry};
 pub use search::{CardField, CardSearchText, SearchTerms};

@@ -12,9 +12,9 @@ const API_POLICY: &str =
     "default-src 'none'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
 
 /// The content security policy for the service worker, which runs under the policy of its own
-/// script and must fetch what it caches.
+/// script, must fetch what it caches, and shows an icon in notifications.
 pub(crate) const WORKER_POLICY: &str =
-    "default-src 'none'; connect-src 'self'; frame-ancestors 'none'";
+    "default-src 'none'; connect-src 'self'; img-src 'self'; frame-ancestors 'none'";
 
 /// The headers of every response. HSTS excludes subdomains, because they may be operated by others.
 const SECURITY_HEADERS: [(HeaderName, &str); 7] = [

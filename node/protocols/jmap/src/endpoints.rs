@@ -5,7 +5,9 @@
 
 mod api;
 mod event_source;
+mod push_subscription;
 mod session;
+mod web_push;
 
 use std::sync::Arc;
 
@@ -19,6 +21,8 @@ use axum::{
 };
 use posthouse_auth::Identity;
 use posthouse_store::Stores;
+
+pub use web_push::run_push;
 
 use crate::{
     groupware, mail, sending,

@@ -26,6 +26,7 @@ use crate::{
     codec::{MethodError, SetError},
     server::{JmapAccount, Method, MethodGroup},
 };
+pub(crate) use kind::RecordId;
 use kind::RecordKind;
 
 const CALENDARS: &str = "urn:ietf:params:jmap:calendars";

@@ -12,7 +12,7 @@ mod mail;
 mod sending;
 mod server;
 
-pub use endpoints::{method_names, router};
+pub use endpoints::{method_names, router, run_push};
 #[doc(hidden)]
 pub use mail::fuzz as fuzz_message;
 pub use server::{ClientIp, JmapContext, JmapSharedState, RemoteImageClient};

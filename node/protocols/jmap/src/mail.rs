@@ -30,6 +30,7 @@ use axum::{
 use posthouse_directory::key;
 use serde_json::{Value, json};
 
+pub(crate) use email::stored_property;
 pub(crate) use mail_account::MailAccount;
 
 use crate::{

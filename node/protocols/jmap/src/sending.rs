@@ -194,7 +194,7 @@ fn singleton_error() -> SetError {
 }
 
 /// Rejects a patch or a new record that has a property outside `properties`.
-fn check_properties(properties: &[&str], record: &Object) -> Result<(), SetError> {
+pub(crate) fn check_properties(properties: &[&str], record: &Object) -> Result<(), SetError> {
     match record.keys().find(|name| !properties.contains(&name.as_str())) {
         Some(other) => {
             Err(SetError::invalid_property(other, "the property is unknown or cannot be set"))

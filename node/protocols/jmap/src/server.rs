@@ -14,7 +14,7 @@ use axum::{
     http::{StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
-use posthouse_auth::Identity;
+use posthouse_auth::{Identity, WebSessionId};
 use posthouse_calendar::CalendarService;
 use posthouse_cluster::Environment;
 use posthouse_directory::Directory;
@@ -44,6 +44,8 @@ pub struct JmapContext {
     pub shared: JmapSharedState,
     /// Fetches the remote images that messages refer to.
     pub image_client: Arc<dyn RemoteImageClient>,
+    /// The service for push subscriptions.
+    pub push_service: Arc<posthouse_push::PushService>,
 }
 
 /// The state that is shared between requests.
@@ -66,8 +68,11 @@ impl<S: Send + Sync> FromRequestParts<S> for Viewer {
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Response> {
         let (identity, client) = (parts.extensions.get::<Identity>(), parts.extensions.get());
+        let session = parts.extensions.get::<WebSessionId>().copied();
         match identity.zip(client) {
-            Some((identity, client)) => Ok(Self { identity: identity.clone(), client: *client }),
+            Some((identity, client)) => {
+                Ok(Self { identity: identity.clone(), client: *client, session })
+            }
             None => Err(problem_response(StatusCode::UNAUTHORIZED, "authentication required")),
         }
     }

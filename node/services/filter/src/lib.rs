@@ -18,6 +18,7 @@
 //! | [`verdict`] | the final decision for a message |
 //! | [`verdict_header`] | reading the verdict back from a delivered message |
 //! | [`addresses`] | private and public IP addresses |
+//! | [`public_host`] | the addresses at which a host from an untrusted URL may be contacted |
 #![forbid(unsafe_code)]
 
 pub mod addresses;
@@ -29,6 +30,7 @@ pub mod dkim;
 pub mod dnsbl;
 #[doc(hidden)]
 pub mod fuzz;
+pub mod public_host;
 pub mod reports;
 pub mod rules;
 pub mod scan;

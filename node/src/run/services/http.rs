@@ -14,6 +14,7 @@ use posthouse_http::Peer;
 use posthouse_jmap::{JmapContext, JmapSharedState};
 use posthouse_mta::{HttpClient, Mta};
 use posthouse_provisioning::NodeState;
+use posthouse_push::PushService;
 use posthouse_scim::ScimContext;
 use tokio_util::sync::CancellationToken;
 
@@ -23,10 +24,15 @@ use super::{
     readiness::{except_directory_on_full_disk, groups, ready},
 };
 use crate::{
-    run::{VERSION, alerts, backups::BackupService, remote_images::RemoteImageFetcher},
+    run::{
+        VERSION, alerts, backups::BackupService, push_client::HttpsPushClient,
+        remote_images::RemoteImageFetcher,
+    },
     web_ui::WEB_UI,
 };
 
+/// Returns the router, and the JMAP context for the task that sends push messages.
+///
 /// `stop` is cancelled when the node begins to stop. Waiting phones then get their responses while
 /// this node still has the floating address on which they are connected.
 pub(super) fn router(
@@ -34,7 +40,7 @@ pub(super) fn router(
     components: &ServiceComponents,
     api: Arc<HttpContext>,
     stop: &CancellationToken,
-) -> axum::Router {
+) -> (axum::Router, Arc<JmapContext>) {
     let NodeState { directory, auth, stores, env, .. } = node.open.parts.clone();
     let calendar = Arc::new(calendar_service(node, components.mta.clone()));
     let dav = DavContext { service: calendar.clone(), shared: DavState::default() };
@@ -50,7 +56,9 @@ pub(super) fn router(
         state: Default::default(),
     };
     let free_busy = posthouse_http::free_busy::router(calendar.clone(), auth.clone());
-    let jmap = JmapContext {
+    let push_client = Arc::new(HttpsPushClient::new(components.resolver.clone()));
+    let push_service = Arc::new(PushService::new(calendar.clone(), auth.clone(), push_client));
+    let jmap = Arc::new(JmapContext {
         directory: directory.clone(),
         stores,
         env,
@@ -59,14 +67,15 @@ pub(super) fn router(
         submission_service: components.mta.clone(),
         shared: JmapSharedState::default(),
         image_client: Arc::new(RemoteImageFetcher(HttpClient::new(components.resolver.clone()))),
-    };
+        push_service,
+    });
     let router = posthouse_api::router(api.clone(), &WEB_UI).merge(scim_router(api.clone()));
     let router = router.merge(free_busy);
-    let router = posthouse_api::with_jmap(router, posthouse_jmap::router(Arc::new(jmap)), api);
+    let router = posthouse_api::with_jmap(router, posthouse_jmap::router(jmap.clone()), api);
     let dav = posthouse_dav::router(Arc::new(dav));
     let router = posthouse_http::with_dav(router, dav, auth.clone(), directory.clone());
     let activesync = posthouse_activesync::router(Arc::new(activesync));
-    posthouse_http::with_activesync(router, activesync, auth, directory)
+    (posthouse_http::with_activesync(router, activesync, auth, directory), jmap)
 }
 
 fn scim_router(api: Arc<HttpContext>) -> axum::Router {

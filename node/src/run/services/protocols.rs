@@ -26,6 +26,7 @@ pub(super) struct ProtocolServers {
     ldap: Arc<posthouse_ldap::LdapContext>,
     sieve: Arc<posthouse_managesieve::ManageSieveContext>,
     nntp: Arc<posthouse_nntp::NntpContext>,
+    pub(super) jmap: Arc<posthouse_jmap::JmapContext>,
     http: axum::Router,
     plain_http: axum::Router,
     http_limiter: ConnectionLimiter,
@@ -91,6 +92,7 @@ impl ProtocolServers {
         let mut addresses = bound.iter().copied().chain(node.config.addresses());
         let https = addresses.find(|(port, _)| *port == Port::Https);
         let https_port = https.map_or(443, |(_, address)| address.port());
+        let (router, jmap) = http::router(node, components, api, stop);
         Self {
             smtp: Arc::new(smtp),
             imap,
@@ -98,7 +100,8 @@ impl ProtocolServers {
             ldap: Arc::new(ldap),
             sieve: Arc::new(sieve),
             nntp,
-            http: http::router(node, components, api, stop),
+            jmap,
+            http: router,
             plain_http: http::plain_router(node, https_port),
             http_limiter: ConnectionLimiter::new(),
             bound: components.bound.clone(),

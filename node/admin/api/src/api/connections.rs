@@ -55,6 +55,8 @@ impl NodeConnections<'_> {
         let found = self.auth.web_sessions().into_iter().find(|one| session_id(one.id) == id);
         if let Some(session) = found {
             self.auth.end_web_session(session.id).await?;
+            posthouse_push::remove_session_subscriptions(self.directory, session.user, session.id)
+                .await;
         }
         Ok(true)
     }

@@ -13,6 +13,7 @@ use posthouse_api_types::FailureView;
 use posthouse_api_types::RightsName;
 use posthouse_auth::{
     AuthError, DeviceKind, Identity, PasswordChangeError, PendingLogin, SecondStep, SessionClient,
+    WebSessionId,
 };
 use posthouse_directory::{Account, AccountOrigin, Change, ChangeError, Rights};
 use posthouse_http::Peer;
@@ -317,9 +318,16 @@ async fn activity() -> StatusCode {
 /// Signs out.
 #[operation(DELETE "/session", Authenticated, without_quorum, operation_id = "sign_off",
     tag = "session", responses((status = 204, description = "Signed out")))]
-async fn logout(State(context): State<Arc<HttpContext>>, headers: HeaderMap) -> Response {
+async fn logout(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Response {
     if let Some(token) = session_token(&headers) {
         context.auth.end_session(token).await;
+        if let Some((account, id)) = caller.account.zip(WebSessionId::from_token(token)) {
+            posthouse_push::remove_session_subscriptions(&context.directory, account.id, id).await;
+        }
     }
     (StatusCode::NO_CONTENT, [(header::SET_COOKIE, Cookie::SESSION.format("", Some(0)))])
         .into_response()

@@ -11,7 +11,7 @@ use axum::{
 };
 use serde_json::{Value, json};
 
-use super::{METHOD_GROUPS, session::CORE};
+use super::{METHOD_GROUPS, push_subscription, session::CORE};
 use crate::{
     codec::{Invocation, MethodError, MethodResponses, Object, Request, RequestError, limits},
     server::{ConcurrencyLimit, JmapContext, MethodCall, MethodResult, Viewer, problem_response},
@@ -130,8 +130,16 @@ impl MethodCall {
         using: Option<&[String]>,
     ) -> MethodResult {
         let is_used = |name: &str| using.is_none_or(|all| all.iter().any(|one| one == name));
-        if name == "Core/echo" && is_used(CORE) {
-            return Ok(arguments.into());
+        // These methods take no `accountId`.
+        match name {
+            "Core/echo" if is_used(CORE) => return Ok(arguments.into()),
+            "PushSubscription/get" if is_used(CORE) => {
+                return push_subscription::get(self, &arguments);
+            }
+            "PushSubscription/set" if is_used(CORE) => {
+                return push_subscription::set(self, arguments).await;
+            }
+            _ => {}
         }
         let mut methods = METHOD_GROUPS.iter().flat_map(|group| group.methods);
         let method = methods.find(|method| method.name == name && is_used(method.capability));

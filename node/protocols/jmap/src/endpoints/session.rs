@@ -17,6 +17,8 @@ use crate::{
 };
 
 pub(super) const CORE: &str = "urn:ietf:params:jmap:core";
+/// The capability of RFC 9749, which is offered while Web Push is enabled.
+const VAPID: &str = "urn:ietf:params:jmap:webpush-vapid";
 
 pub(super) async fn handle_session(
     State(context): State<Arc<JmapContext>>,
@@ -52,6 +54,9 @@ impl JmapContext {
             "collationAlgorithms": ["i;unicode-casemap"],
         });
         let others = METHOD_GROUPS.iter().flat_map(|group| (group.capabilities)(self));
+        let vapid_key = self.push_service.application_server_key();
+        let others =
+            others.chain(vapid_key.map(|key| (VAPID, json!({ "applicationServerKey": key }))));
         others.chain([(CORE, core)]).map(|(name, value)| (name.to_owned(), value)).collect()
     }
 

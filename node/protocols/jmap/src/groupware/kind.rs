@@ -88,9 +88,9 @@ pub(super) fn folder_id(folder: FolderId) -> String {
 
 /// The id of a stored object, or of one of its occurrences, identified by `recurrenceId`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct RecordId {
-    pub(super) object: ObjectId,
-    pub(super) recurrence_id: Option<i64>,
+pub(crate) struct RecordId {
+    pub(crate) object: ObjectId,
+    pub(crate) recurrence_id: Option<i64>,
 }
 
 impl RecordId {

@@ -2,7 +2,7 @@
 
 use std::ops::Deref;
 
-use posthouse_auth::Identity;
+use posthouse_auth::{Identity, WebSessionId};
 use posthouse_directory::{AccountId, Actor};
 use posthouse_mailbox::MailboxView;
 use uuid::Uuid;
@@ -14,6 +14,8 @@ use super::{ClientIp, JmapContext};
 pub(crate) struct Viewer {
     pub(crate) identity: Identity,
     pub(crate) client: ClientIp,
+    /// The web session, if the request was authenticated with its cookie.
+    pub(crate) session: Option<WebSessionId>,
 }
 
 impl Viewer {

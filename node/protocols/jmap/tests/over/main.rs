@@ -8,6 +8,7 @@ mod image_client;
 mod mail;
 mod mail_rules;
 mod mailboxes;
+mod push;
 mod requests;
 mod sending;
 mod support;

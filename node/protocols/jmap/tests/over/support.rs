@@ -32,6 +32,9 @@ pub struct TestServer {
     pub ben: TestUser,
     /// An unauthenticated client.
     pub anonymous: TestUser,
+    pub auth: Authenticator,
+    pub context: Arc<posthouse_jmap::JmapContext>,
+    pub push_client: Arc<crate::push::MockPushClient>,
     _node: Node,
     _data_dir: tempfile::TempDir,
 }
@@ -39,6 +42,7 @@ pub struct TestServer {
 #[derive(Clone)]
 pub struct TestUser {
     pub id: AccountId,
+    pub session: Option<posthouse_auth::WebSessionId>,
     identity: Option<Identity>,
     router: Router,
 }
@@ -124,7 +128,10 @@ impl TestServer {
         let options = AuthOptions { folder: at("auth"), host: host.clone() };
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();
         let service = crate::groupware::calendar_service(&directory, &stores, &env);
-        let router = posthouse_jmap::router(Arc::new(posthouse_jmap::JmapContext {
+        let push_client = Arc::new(crate::push::MockPushClient::default());
+        let push =
+            posthouse_push::PushService::new(service.clone(), auth.clone(), push_client.clone());
+        let context = Arc::new(posthouse_jmap::JmapContext {
             directory: directory.clone(),
             stores: stores.clone(),
             env,
@@ -133,8 +140,10 @@ impl TestServer {
             submission_service: Arc::new(crate::sending::MockSubmissionService(stores.clone())),
             shared: posthouse_jmap::JmapSharedState::default(),
             image_client: Arc::new(crate::image_client::MockImageClient),
-        }));
-        let anonymous = TestUser { id: AccountId(new_id()), identity: None, router };
+            push_service: Arc::new(push),
+        });
+        let router = posthouse_jmap::router(context.clone());
+        let anonymous = TestUser { id: AccountId(new_id()), session: None, identity: None, router };
         let (anna, ben, domain) = (anonymous.clone(), anonymous.clone(), DomainId(new_id()));
         let mut server = Self {
             directory,
@@ -143,6 +152,9 @@ impl TestServer {
             anna,
             ben,
             anonymous,
+            auth: auth.clone(),
+            context,
+            push_client,
             _node: node,
             _data_dir: data_dir,
         };
@@ -223,6 +235,9 @@ impl TestUser {
         }
         if let Some(identity) = &self.identity {
             request = request.extension(identity.clone());
+        }
+        if let Some(session) = self.session {
+            request = request.extension(session);
         }
         self.router.clone().oneshot(request.body(body.into()).unwrap()).await.unwrap()
     }

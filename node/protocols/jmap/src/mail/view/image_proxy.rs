@@ -1,19 +1,15 @@
 //! Proxies remote images for a user who reads a message that refers to them.
 
-use std::{
-    net::{IpAddr, SocketAddr},
-    sync::Arc,
-    time::Duration,
-};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use ammonia::{Url, url::Host};
+use ammonia::Url;
 use axum::{
     body::Bytes,
     extract::{Path, State},
     http::{self, StatusCode, Uri, header},
     response::{IntoResponse, Response},
 };
-use posthouse_filter::addresses::is_public;
+use posthouse_filter::public_host::public_addresses;
 
 use super::{find_image_references, images};
 use crate::{
@@ -88,20 +84,11 @@ async fn fetch_once(context: &JmapContext, url: &Url) -> Option<http::Response<B
     if !matches!((url.scheme(), port), ("http", 80) | ("https", 443)) || has_user {
         return None;
     }
-    let mut addresses = match url.host()? {
-        Host::Domain(name) => context.image_client.resolve(name).await,
-        Host::Ipv4(address) => vec![address.into()],
-        Host::Ipv6(address) => vec![address.into()],
-    };
-    addresses.retain(|address| is_public(*address));
-    if !addresses.is_empty() {
-        let own_addresses = node_addresses(context).await;
-        addresses.retain(|address| !own_addresses.contains(&address.to_canonical()));
-    }
-    // IPv4 is tried first, because more networks lack outbound IPv6.
-    addresses.sort_by_key(IpAddr::is_ipv6);
+    let resolve = |name: String| async move { context.image_client.resolve(&name).await };
+    let addresses =
+        public_addresses(&context.directory, &context.host, url.host_str()?, resolve).await;
     let uri: Uri = url.as_str().split('#').next()?.parse().ok()?;
-    for address in addresses.into_iter().take(3) {
+    for address in addresses {
         if let Some(response) = context
             .image_client
             .get(SocketAddr::new(address, port), uri.clone(), MAX_IMAGE_SIZE)
@@ -111,23 +98,4 @@ async fn fetch_once(context: &JmapContext, url: &Url) -> Option<http::Response<B
         }
     }
     None
-}
-
-/// Returns the addresses of the cluster's nodes, which may be public addresses.
-async fn node_addresses(context: &JmapContext) -> Vec<IpAddr> {
-    let mut hosts = std::collections::BTreeSet::from([context.host.clone()]);
-    hosts.extend(context.directory.client_host_name());
-    for node in context.directory.nodes() {
-        let links = node.links.iter().filter_map(|link| link.rsplit_once(':'));
-        hosts.extend(links.map(|(host, _)| host.trim_matches(['[', ']']).to_owned()));
-        hosts.insert(node.host);
-    }
-    let mut all = Vec::new();
-    for host in hosts {
-        match host.parse() {
-            Ok(address) => all.push(address),
-            Err(_) => all.extend(context.image_client.resolve(&host).await),
-        }
-    }
-    all
 }
