@@ -15,7 +15,8 @@ const worker: Plugin = {
   generateBundle(_, bundle) {
     const files = JSON.stringify(["icon.svg", ...Object.keys(bundle).filter((name) => name.startsWith("assets/"))].map((name) => `/${name}`).sort());
     const release = createHash("sha256").update(files).digest("hex").slice(0, 16);
-    const source = `const RELEASE = "${release}";\nconst FILES = ${files};\n${readFileSync(new URL("src/mail/offline/worker.js", import.meta.url), "utf8")}`;
+    const parts = ["worker.js", "push-worker.js"].map((name) => readFileSync(new URL(`src/mail/offline/${name}`, import.meta.url), "utf8"));
+    const source = `const RELEASE = "${release}";\nconst FILES = ${files};\n${parts.join("\n")}`;
     this.emitFile({ type: "asset", fileName: "sw.js", source });
   },
 };

@@ -203,6 +203,32 @@ test("whoever comes next finds nothing of the last one, however the sign-on ende
   await finish(chen);
 });
 
+test("the service worker shows push messages for new mail and reminders", async () => {
+  const chen = await reader(browser, "chen", { serviceWorkers: "allow" });
+  const { page, context } = chen;
+  await chen.visit();
+  await until(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"));
+  // A headless browser displays no notifications, so they are recorded.
+  const worker = await until(() => context.serviceWorkers()[0]);
+  await worker.evaluate(() => {
+    globalThis.shown = [];
+    globalThis.registration.showNotification = async (title, { data }) => void globalThis.shown.push(`${title} ${data}`);
+  });
+  const devtools = await context.newCDPSession(page);
+  const registrations = [];
+  devtools.on("ServiceWorker.workerRegistrationUpdated", (event) => registrations.push(...event.registrations));
+  await devtools.send("ServiceWorker.enable");
+  const { registrationId, scopeURL } = await until(() => registrations[0]);
+  const time = "2026-03-02T09:00:00Z";
+  for (const message of [
+    { "@type": "NewEmail", count: 1, emails: [{ id: "e7", sender: "Carla", subject: "Offer" }] },
+    { "@type": "TaskAlert", accountId: "a1", taskId: "o3", details: { id: "o3", folderId: "f2", title: "Order paper", utcStart: null, triggeredAt: time } },
+  ]) await devtools.send("ServiceWorker.deliverPushMessage", { origin: scopeURL, registrationId, data: JSON.stringify(message) });
+  await until(() => worker.evaluate(() => globalThis.shown.length === 2));
+  assert.deepEqual((await worker.evaluate(() => globalThis.shown)).sort(), ["Carla /mail/inbox/e7", "Order paper /tasks/a1-f2/o3"]);
+  await finish(chen);
+});
+
 test("a message that arrives between a list and its headers is shown", async () => {
   const anna = await reader(browser, "anna");
   const { page } = anna;

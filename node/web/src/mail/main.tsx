@@ -10,7 +10,7 @@ import { useActivity } from "../shared/activity";
 import { appearance, contrast, nonce, themeOf } from "../shared/appearance";
 import { chooseLanguage } from "../shared/language";
 import { completeStart, returnFromProvider, start } from "../shared/start";
-import { removeWorker } from "../shared/worker";
+import { closeOfflineMail } from "../shared/worker";
 import { beginMail } from "./inbox/data/live";
 import { signs } from "./jmap/client";
 import { preferences, usePreferences } from "./preferences";
@@ -49,7 +49,7 @@ async function begin() {
     void beginMail();
   } else {
     // the next person must not get at the last one's mail by pulling the cable
-    await removeWorker();
+    await closeOfflineMail();
   }
   await chooseLanguage([preferences().language, ...navigator.languages, appearance().language], preferences().formats);
   queries.setQueryData(["session"], start.session);

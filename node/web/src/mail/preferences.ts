@@ -85,7 +85,7 @@ export async function reloadPreferences(): Promise<void> {
   if (saves.started === finished) take(list[0]);
 }
 
-function subscribe(listener: () => void) {
+export function subscribe(listener: () => void) {
   listeners.add(listener);
   return () => void listeners.delete(listener);
 }

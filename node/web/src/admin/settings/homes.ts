@@ -142,6 +142,9 @@ export const SECTIONS: Section[] = [
     "http.same_network": [t("Bind sessions to the client’s network"), t("A session is valid only in the network in which the user signed in (IPv4 /24, IPv6 /56). Phones change networks often.")],
   } },
   { at: "/sessions", title: t("Images"), settings: { "http.remote_pictures": [t("Load remote images on request"), t("The nodes fetch the images for users who choose to view them. If this is off, remote images are never shown.")] } },
+  { at: "/sessions", title: t("Notifications"), settings: {
+    "http.web_push": [t("Allow Web Push"), t("Users are notified of new mail and reminders even if webmail is closed. The nodes send encrypted notifications through the push services of browser vendors.")],
+  } },
   { at: "/sources", title: t("Synchronisation and password verification"), settings: {
     "sources.interval_seconds": [t("Synchronisation interval"), ""],
     "auth.cached_passwords_hours": [t("Cached password lifetime"), t("While a directory is unreachable, a password is accepted for this time after it was last verified. 0 disables cached passwords.")],

@@ -1,6 +1,7 @@
 import { plural } from "../../shared/language";
+import { pushWorker } from "../offline/push";
 import type { Email } from "./data/account";
-import { go } from "./place";
+import { addressOf, go } from "./place";
 import { nameOf, subjectOf } from "./words";
 
 /** More messages than this share one notification. */
@@ -19,7 +20,9 @@ function claim({ id }: Email): Promise<boolean> {
 }
 
 function show(title: string, body: string, emailId?: string): void {
-  const notification = new Notification(title, { body, icon: "/icon-192.png" });
+  const options = { body, icon: "/icon-192.png", tag: emailId ? `mail ${emailId}` : "mail", data: addressOf({ folder: "inbox", emailId }) };
+  if (pushWorker?.active) return void pushWorker.showNotification(title, options).catch(() => undefined);
+  const notification = new Notification(title, { body, icon: options.icon });
   notification.onclick = () => {
     window.focus();
     go({ folder: "inbox", emailId });

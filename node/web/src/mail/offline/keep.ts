@@ -4,9 +4,11 @@ import { type Change, version } from "../inbox/data/account";
 import { listings } from "../inbox/data/listing";
 import { arrived, enqueue, waiting, work } from "../inbox/data/queue";
 import { ownAccount } from "../jmap/client";
+import { subscribe as onPreferencesChange } from "../preferences";
 import { beforeSignOff, forgetting, removeDatabase } from "../shell/sign-off";
 import { reachable, signedOff } from "../shell/state";
 import { keepBodies } from "./bodies";
+import { followNotificationClicks, updatePush } from "./push";
 import { DRAFTS, mayKeep, PREFIX, shelf, storeList } from "./shelf";
 
 /** Where the worker looks for the page. */
@@ -115,7 +117,7 @@ export async function keep() {
   let hasPages = false;
   const refresh = later(2000, async () => {
     if (!reachable.get() || signedOff.get() || !mayKeep()) return;
-    if (!hasPages) await keepPages();
+    if (!hasPages) await keepPages().then(updatePush);
     hasPages = true;
     await keepBodies();
   });
@@ -126,5 +128,8 @@ export async function keep() {
     refresh();
   });
   reachable.subscribe(refresh);
+  followNotificationClicks();
+  onPreferencesChange(updatePush);
+  setInterval(updatePush, 6 * 3_600_000);
   refresh();
 }

@@ -10,6 +10,7 @@ import { locale, plural, t } from "../../shared/language";
 import { ownAccount } from "../jmap/client";
 import { useNews } from "../jmap/news";
 import { complain } from "../notices";
+import { pushWorker, updatePush } from "../offline/push";
 import { timeZone, usePreferences } from "../preferences";
 import { history, linkTo } from "../shell/address";
 import { focusContent } from "../shell/focus";
@@ -30,14 +31,23 @@ function detailsOf({ item }: Reminder): string {
 }
 
 function announce(reminder: Reminder): void {
-  const options = { body: detailsOf(reminder), tag: reminder.key, icon: "/icon-192.png", requireInteraction: true };
+  const options = { body: detailsOf(reminder), tag: reminder.key, icon: "/icon-192.png", requireInteraction: true, data: hrefOf(reminder) };
+  const whenHidden = (close: () => void): void => {
+    const unsubscribe = states.subscribe(() => { if (states.get()[reminder.key]?.hiddenUntil) { close(); unsubscribe(); } });
+  };
+  const showInWorker = async (): Promise<void> => {
+    const worker = await navigator.serviceWorker?.getRegistration();
+    whenHidden(() => void worker?.getNotifications({ tag: reminder.key }).then((all) => all.forEach((one) => one.close())));
+    await worker?.showNotification(reminder.title, options);
+  };
+  if (pushWorker?.active) return void showInWorker();
   try {
     const notification = new Notification(reminder.title, options);
     notification.onclick = () => { focus(); history.push(hrefOf(reminder)); notification.close(); };
-    const unsubscribe = states.subscribe(() => { if (states.get()[reminder.key]?.hiddenUntil) { notification.close(); unsubscribe(); } });
+    whenHidden(() => notification.close());
   } catch {
     // Chrome on Android shows notifications only through a service worker.
-    void navigator.serviceWorker?.getRegistration().then((worker) => worker?.showNotification(reminder.title, options));
+    void showInWorker();
   }
 }
 
@@ -100,7 +110,7 @@ function Bar(): ReactElement | null {
     <section className="reminders" aria-label={t("Due reminders")}>
       <ul>{due.map((reminders) => <Row key={reminders[0].item.id} reminders={reminders} />)}</ul>
       {permission === "default" && reminderNotifications && (
-        <button type="button" onClick={() => void Notification.requestPermission().then(setPermission)}>{t("Also show reminders as desktop notifications")}</button>
+        <button type="button" onClick={() => void Notification.requestPermission().then(setPermission).then(updatePush)}>{t("Also show reminders as desktop notifications")}</button>
       )}
     </section>
   );

@@ -1,6 +1,6 @@
 import { api } from "../../shared/api/client";
 import { start } from "../../shared/start";
-import { removeWorker } from "../../shared/worker";
+import { closeOfflineMail } from "../../shared/worker";
 import { call, onSign } from "../jmap/client";
 import { listen } from "../jmap/news";
 import { letGo } from "./sign-off";
@@ -25,7 +25,7 @@ const arrivals = new BroadcastChannel("posthouse-sign-on");
 export function connect() {
   onSign("signed-off", () => {
     signedOff.set(true);
-    void removeWorker();
+    void closeOfflineMail();
   });
   onSign("not-own", () => void checkWho());
   arrivals.onmessage = ({ data }) => data !== start.session?.id && checkWho();
