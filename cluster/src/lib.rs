@@ -41,7 +41,8 @@
 /// 24. NNTP.
 /// 25. Limits of a domain, and the HTTP proxy.
 /// 26. Push subscriptions.
-pub const LEVEL: u32 = 26;
+/// 27. Changes to the results of email queries.
+pub const LEVEL: u32 = 27;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

@@ -8,10 +8,13 @@
 mod client;
 mod export;
 mod query;
+mod query_changes;
 
 pub use client::{EmailError, Emails};
 pub use export::*;
 pub use query::*;
+pub use query_changes::EmailQueryChanges;
+pub(crate) use query_changes::Mutability;
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -187,6 +190,16 @@ pub enum EmailRequest {
         /// An earlier [`WithState::folders_state`].
         since: ModSeq,
     },
+    /// Returns the changes to a query result. It requires [`EmailQuery::CHANGES_LEVEL`].
+    QueryChanges {
+        /// The query. Its `start` and `limit` are ignored.
+        query: Box<EmailQuery>,
+        /// The [`WithState::state`] of the earlier result.
+        since: ModSeq,
+        /// The last email that the client has. If the query uses only immutable properties, emails
+        /// that were added after it are omitted.
+        up_to: Option<EmailId>,
+    },
 }
 
 /// The payload of [`crate::Response::Emails`].
@@ -204,6 +217,7 @@ pub enum EmailResponse {
     Edited(EditResult),
     Created(CreatedEmail),
     Uploaded(BodyHash),
+    QueryChanges(EmailQueryChanges),
 }
 
 /// The operations of [`crate::Request::ChangeEmails`].

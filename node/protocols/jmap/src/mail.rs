@@ -16,6 +16,7 @@ mod mailbox;
 mod mailbox_set;
 mod message;
 mod query;
+mod query_changes;
 mod search_snippet;
 mod sharing;
 mod thread;
@@ -34,7 +35,7 @@ pub(crate) use email::stored_property;
 pub(crate) use mail_account::MailAccount;
 
 use crate::{
-    codec::{ChangesRequest, Object},
+    codec::Object,
     server::{JmapAccount, JmapContext, Method, MethodGroup, TypeStatesResult, Viewer},
 };
 
@@ -58,14 +59,14 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
         method!("Mailbox/get", MAIL, mailbox::get),
         method!("Mailbox/changes", MAIL, mailbox::changes),
         method!("Mailbox/query", MAIL, mailbox::query),
-        method!("Mailbox/queryChanges", MAIL, no_query_changes),
+        method!("Mailbox/queryChanges", MAIL, query_changes::mailboxes),
         method!("Mailbox/set", MAIL, mailbox_set::set),
         method!("Thread/get", MAIL, thread::get),
         method!("Thread/changes", MAIL, thread::changes),
         method!("Email/get", MAIL, email::get),
         method!("Email/changes", MAIL, email::changes),
         method!("Email/query", MAIL, query::query),
-        method!("Email/queryChanges", MAIL, no_query_changes),
+        method!("Email/queryChanges", MAIL, query_changes::emails),
         method!("Email/set", MAIL, email_set::set),
         method!("Email/copy", MAIL, email_create::copy),
         method!("Email/import", MAIL, email_create::import),
@@ -108,13 +109,6 @@ fn account_capabilities(
         "mayCreateTopLevelMailbox": account.may_create_in(None),
     });
     account.has_mail().then_some((MAIL, capability)).into_iter().collect()
-}
-
-async fn no_query_changes(
-    _: &mut crate::server::MethodCall,
-    _: Object,
-) -> crate::server::MethodResult {
-    Err(ChangesRequest::cannot_calculate())
 }
 
 async fn states(

@@ -78,6 +78,27 @@ impl Emails {
         expect!(self.read(EmailRequest::Query(query.into())), EmailResponse::Query(part) => part)
     }
 
+    /// Returns whether [`Self::query_changes`] supports this query.
+    pub fn supports_query_changes(&self, query: &EmailQuery) -> bool {
+        self.stores.level() >= EmailQuery::CHANGES_LEVEL
+            && query.mutability() != Mutability::Untracked
+    }
+
+    /// Sends [`EmailRequest::QueryChanges`]. An unsupported query is refused with
+    /// [`Refusal::StateTooOld`], because the caller must run the query again in both cases.
+    pub async fn query_changes(
+        &self,
+        query: EmailQuery,
+        since: ModSeq,
+        up_to: Option<EmailId>,
+    ) -> EmailResult<EmailQueryChanges> {
+        if !self.supports_query_changes(&query) {
+            return Err(Refusal::StateTooOld.into());
+        }
+        let request = EmailRequest::QueryChanges { query: query.into(), since, up_to };
+        expect!(self.read(request), EmailResponse::QueryChanges(changes) => changes)
+    }
+
     /// Sends [`EmailRequest::Changes`].
     pub async fn changes(
         &self,

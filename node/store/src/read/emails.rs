@@ -4,6 +4,7 @@ mod changes;
 pub(crate) mod export;
 mod filter;
 mod query_cache;
+mod query_changes;
 pub(crate) mod summary;
 mod unassigned;
 
@@ -140,6 +141,9 @@ impl<'a> MailboxView<'a> {
             }
             EmailRequest::FolderChanges { since } => {
                 EmailResponse::FolderChanges(self.folder_changes(*since)?)
+            }
+            EmailRequest::QueryChanges { query, since, up_to } => {
+                EmailResponse::QueryChanges(self.query_changes(cache, query, *since, *up_to)?)
             }
         };
         let is_complete = |folder: &Folder| {

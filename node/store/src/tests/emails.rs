@@ -5,6 +5,7 @@ mod lifecycle;
 mod live_store;
 mod mailbox_move;
 mod queries;
+mod query_changes;
 mod random_user;
 mod summaries;
 

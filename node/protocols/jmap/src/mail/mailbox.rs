@@ -119,7 +119,18 @@ pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodR
 }
 
 pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    let QueryRequest { filter, sort, window } = QueryRequest::parse(&arguments)?;
+    let window = QueryRequest::parse(&arguments)?.window;
+    let mail = MailAccount::from_call(call).await?;
+    let found = mail.emails.folders().await?;
+    let ids = query_ids(&records(&mail, &found.value), &arguments)?;
+    let mut response = window.paginate(&mail.folders_state(found.folders_state), &ids)?;
+    response["canCalculateChanges"] = json!(true);
+    Ok(response)
+}
+
+/// Returns the complete result of the query in `arguments`.
+pub(super) fn query_ids(records: &[Value], arguments: &Object) -> Result<Vec<String>, MethodError> {
+    let QueryRequest { filter, sort, .. } = QueryRequest::parse(arguments)?;
     if let Some(other) =
         sort.iter().find(|one| !matches!(one.property.as_str(), "name" | "sortOrder"))
     {
@@ -127,15 +138,12 @@ pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodRes
     }
     let filter = Value::Object(filter.unwrap_or_default());
     let is_set = |name: &str| arguments.get(name) == Some(&Value::Bool(true));
-    let mail = MailAccount::from_call(call).await?;
-    let found = mail.emails.folders().await?;
-    let records = records(&mail, &found.value);
     let by_id: HashMap<_, _> =
         records.iter().map(|record| (record["id"].as_str(), record)).collect();
     // Each path holds a matching folder and, with `sortAsTree`, its ancestors, starting at the
     // root.
     let mut paths = Vec::new();
-    for record in &records {
+    for record in records {
         let lineage = std::iter::successors(Some(record), |one| {
             by_id.get(&one["parentId"].as_str()).copied()
         });
@@ -152,9 +160,7 @@ pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodRes
         let differing = one.iter().zip(other).find(|(one, other)| one["id"] != other["id"]);
         differing.map_or(one.len().cmp(&other.len()), |(one, other)| compare(one, other, &sort))
     });
-    let ids: Vec<_> =
-        paths.iter().filter_map(|path| path.last()?["id"].as_str()).map(str::to_owned).collect();
-    window.paginate(&mail.folders_state(found.folders_state), &ids)
+    Ok(paths.iter().filter_map(|path| path.last()?["id"].as_str()).map(str::to_owned).collect())
 }
 
 fn compare(one: &Value, other: &Value, sort: &[Comparator]) -> Ordering {

@@ -27,9 +27,16 @@ async fn resolve_role_filter(mail: &MailAccount, filter: &mut Object) -> Result<
     Ok(())
 }
 
+/// Returns whether a filter selects its folder by role. The changes to such a query cannot be
+/// calculated, because another folder may have had the role in the earlier state.
+pub(super) fn has_role_filter(filter: Option<&Object>) -> bool {
+    filter.is_some_and(|filter| filter.contains_key("inMailboxRole"))
+}
+
 pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let QueryRequest { mut filter, sort, window } = QueryRequest::parse(&arguments)?;
     let mail = MailAccount::from_call(call).await?;
+    let is_by_role = has_role_filter(filter.as_ref());
     if let Some(filter) = &mut filter {
         resolve_role_filter(&mail, filter).await?;
     }
@@ -71,6 +78,8 @@ pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodRes
     let state = mail.state(found.state) + if found.complete { "" } else { "-part" };
     let mut response =
         window.response(&state, found.value.position, &emails, found.value.total.unwrap_or(0));
+    response["canCalculateChanges"] =
+        json!(found.complete && !is_by_role && mail.emails.supports_query_changes(&query));
     if !found.complete {
         response["isIncomplete"] = json!(true);
     }

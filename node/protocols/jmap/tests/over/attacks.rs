@@ -98,7 +98,7 @@ async fn a16_oversized_requests_stop_at_advertised_limits() {
         ),
         ("Email/query", any_of(|n| json!({ "header": [format!("X-{n}")] })), "requestTooLarge"),
         ("Mailbox/query", json!({ "filter": deep }), "unsupportedFilter"),
-        ("Email/queryChanges", json!({ "sinceQueryState": "0" }), "cannotCalculateChanges"),
+        ("Email/queryChanges", json!({ "sinceQueryState": "99999999" }), "cannotCalculateChanges"),
         ("Email/changes", json!({ "sinceState": "99999999" }), "cannotCalculateChanges"),
         (
             "Thread/changes",

@@ -9,6 +9,7 @@ mod mail;
 mod mail_rules;
 mod mailboxes;
 mod push;
+mod query_changes;
 mod requests;
 mod sending;
 mod support;

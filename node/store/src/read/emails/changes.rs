@@ -70,7 +70,7 @@ impl MailboxView<'_> {
     }
 
     /// Returns whether the email was visible before an event, and whether it is visible afterwards.
-    fn visibility(&self, event: &EmailEvent) -> (bool, bool) {
+    pub(super) fn visibility(&self, event: &EmailEvent) -> (bool, bool) {
         let is_visible =
             |folder: Option<FolderId>| folder.is_some_and(|id| self.folder_scope.contains(id));
         (is_visible(event.from), is_visible(event.to))

@@ -30,6 +30,8 @@ const NEWEST_FIRST: &[EmailComparator] =
     &[EmailComparator { by: EmailSortProperty::Received, ascending: false }];
 
 type ResultEntry = (EmailId, ThreadId);
+/// An entry with its sort key.
+pub(super) type KeyedEntry = (Vec<u8>, ResultEntry);
 
 /// Query results, keyed by a hash of the query. Cheap to clone.
 #[derive(Clone)]
@@ -47,7 +49,7 @@ struct CachedResult {
 }
 
 /// The state of one running query.
-struct QueryRunner<'a> {
+pub(super) struct QueryRunner<'a> {
     view: &'a MailboxView<'a>,
     query: &'a EmailQuery,
     sort: &'a [EmailComparator],
@@ -65,15 +67,11 @@ impl QueryCache {
         query: &EmailQuery,
         text_matches: &TextMatches,
     ) -> Result<EmailQueryResult, OperationError> {
-        let mut folders = view.visible.clone();
-        let is_folder_only = narrow_folders(&query.filter, &mut folders);
-        let sort = if query.sort.is_empty() { NEWEST_FIRST } else { &query.sort };
-        let evaluator = QueryEvaluator::new(view, text_matches);
-        let mut runner =
-            QueryRunner { view, query, sort, text_matches, evaluator, folders, is_folder_only };
+        let mut runner = QueryRunner::new(view, query, text_matches);
         if let Some(near) = runner.page_from_index()? {
             return Ok(near);
         }
+        let sort = runner.sort;
         let cache_key =
             (view.mailbox.id, &view.visible, &query.filter, sort, query.collapse, text_matches);
         let key = *blake3::hash(&postcard::to_stdvec(&cache_key)?).as_bytes();
@@ -108,7 +106,19 @@ fn slice_page(query: &EmailQuery, entries: &[ResultEntry]) -> Result<EmailQueryR
     Ok(EmailQueryResult { ids, position, total: query.total.then_some(length) })
 }
 
-impl QueryRunner<'_> {
+impl<'a> QueryRunner<'a> {
+    pub(super) fn new(
+        view: &'a MailboxView<'a>,
+        query: &'a EmailQuery,
+        text_matches: &'a TextMatches,
+    ) -> Self {
+        let mut folders = view.visible.clone();
+        let is_folder_only = narrow_folders(&query.filter, &mut folders);
+        let sort = if query.sort.is_empty() { NEWEST_FIRST } else { &query.sort };
+        let evaluator = QueryEvaluator::new(view, text_matches);
+        Self { view, query, sort, text_matches, evaluator, folders, is_folder_only }
+    }
+
     /// If the query covers one folder and is sorted by received time, returns the folder and the
     /// ORDER BY clause that reads its index in that order.
     fn by_index(&self) -> Option<(FolderId, &'static str)> {
@@ -237,14 +247,24 @@ impl QueryRunner<'_> {
     }
 
     /// Returns an email with its sort key if it matches the query.
-    fn keyed(
-        &mut self,
-        email: &EmailRow,
-    ) -> Result<Option<(Vec<u8>, ResultEntry)>, OperationError> {
+    pub(super) fn keyed(&mut self, email: &EmailRow) -> Result<Option<KeyedEntry>, OperationError> {
         if !self.view.is_visible(email) || !self.evaluator.matches(&self.query.filter, email)? {
             return Ok(None);
         }
         Ok(Some((self.evaluator.sort_key(self.sort, email)?, (email.id, email.thread))))
+    }
+
+    /// Returns the emails of a thread that match the filter, in sort order.
+    pub(super) fn thread_matches(
+        &mut self,
+        thread: ThreadId,
+    ) -> Result<Vec<KeyedEntry>, OperationError> {
+        let mut keyed = Vec::new();
+        for email in self.view.thread_emails(thread)? {
+            keyed.extend(self.keyed(&email)?);
+        }
+        keyed.sort_unstable();
+        Ok(keyed)
     }
 
     /// Updates a cached result to the current state, if that is cheaper than recomputing it. An
@@ -272,11 +292,7 @@ impl QueryRunner<'_> {
             entries.retain(|(_, thread)| !threads.contains(thread));
         }
         for thread in threads {
-            let mut keyed = Vec::new();
-            for email in view.thread_emails(thread)? {
-                keyed.extend(self.keyed(&email)?);
-            }
-            keyed.sort_unstable();
+            let mut keyed = self.thread_matches(thread)?;
             keyed.truncate(if self.query.collapse { 1 } else { keyed.len() });
             for (key, entry) in keyed {
                 let at = self.insertion_point(&entries, &key)?;

@@ -53,21 +53,13 @@ fn compare_emails(sort: &[EmailComparator], one: &Email, other: &Email, all: &[E
         .then(directed(sort.last().unwrap(), one.id.cmp(&other.id)))
 }
 
-/// Runs the same queries on every call, so that their cached results must be kept up to date, and
-/// requests different pages each time.
-pub(super) fn check_queries(
-    bench: &mut TestBench,
-    among: &FolderScope,
-    all: &[Email],
-    random: &mut StdRng,
-) {
-    let inbox = bench.folder(ADA, "INBOX").id;
+pub(super) fn filters_and_sorts(inbox: FolderId) -> Vec<(EmailFilter, Vec<EmailComparator>)> {
     let (seen, word) = (Keyword::System(Flags::SEEN), Keyword::Word("wORD".into()));
     let (time, key) =
         (Timestamp(1_700_000_000_010), |by, ascending| EmailComparator { by, ascending });
     let newest = || vec![key(EmailSortProperty::Received, false)];
     let unseen = EmailFilter::Not(vec![EmailFilter::HasKeyword(seen.clone())]);
-    let lists = [
+    vec![
         (EmailFilter::In(inbox), newest()),
         (
             EmailFilter::And(vec![EmailFilter::In(inbox)]),
@@ -99,7 +91,18 @@ pub(super) fn check_queries(
                 key(EmailSortProperty::Received, false),
             ],
         ),
-    ];
+    ]
+}
+
+/// Runs the same queries on every call, so that their cached results must be kept up to date, and
+/// requests different pages each time.
+pub(super) fn check_queries(
+    bench: &mut TestBench,
+    among: &FolderScope,
+    all: &[Email],
+    random: &mut StdRng,
+) {
+    let lists = filters_and_sorts(bench.folder(ADA, "INBOX").id);
     for ((filter, sort), collapse) in lists.iter().flat_map(|list| [(list, false), (list, true)]) {
         let mut list: Vec<_> =
             all.iter().filter(|email| matches_filter(filter, email, all)).collect();
