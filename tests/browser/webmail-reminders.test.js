@@ -151,11 +151,16 @@ test("a rule starts from a sender and picks its folder; out of office and the ac
   await page.getByRole("link", { name: "Out of office" }).click();
   await page.getByRole("switch", { name: "Send automatic replies" }).check({ force: true });
   await page.getByLabel("First day").fill("1/2/2099");
-  await page.getByLabel("Reply text").fill("Away.");
+  await page.getByRole("textbox", { name: "Reply text" }).focus();
+  await page.keyboard.type("Away.");
+  await page.keyboard.press("Shift+Home");
+  await button("Bold").click();
+  await page.getByRole("textbox", { name: "Reply text" }).locator("b").waitFor();
   await button("Save").click();
   await page.getByText("Saved", { exact: true }).waitFor();
-  const { rules } = await (await anna.context.request.get(`${URL}/api/v1/session/rules`)).json();
-  assert.deepEqual([rules.away.from, rules.rules.length], ["2099-02-01", 1]);
+  const { rules, away_html: html } = await (await anna.context.request.get(`${URL}/api/v1/session/rules`)).json();
+  assert.deepEqual([rules.away.from, rules.away.text, rules.rules.length], ["2099-02-01", "Away.", 1]);
+  assert.match(html, /<b>Away\.<\/b>/);
 
   await page.getByRole("link", { name: "Your account" }).click();
   await page.getByRole("heading", { name: "App passwords" }).waitFor();

@@ -23,6 +23,10 @@ pub struct UserRulesView {
     pub by_hand: String,
     /// The text of that script.
     pub text: String,
+    /// The HTML version of the out-of-office reply; empty if there is none. It is not part of
+    /// `rules`, so that a client which changes only the text does not store it again.
+    #[serde(default)]
+    pub away_html: String,
 }
 
 /// When the administrator's mail rules last matched a message.

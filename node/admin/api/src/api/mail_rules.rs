@@ -173,7 +173,9 @@ fn rules_view(context: &HttpContext, account: &Account) -> Json<UserRulesView> {
     });
     let (by_hand, text) =
         custom.map(|script| (script.name.clone(), script.text.clone())).unwrap_or_default();
-    Json(UserRulesView { rules: rules.unwrap_or_default(), by_hand, text })
+    let mut rules = rules.unwrap_or_default();
+    let away_html = rules.away.html.take().unwrap_or_default();
+    Json(UserRulesView { rules, by_hand, text, away_html })
 }
 
 /// Generates the web UI's Sieve script and activates it. A hand-written script is deactivated but
@@ -182,8 +184,9 @@ async fn set_user_rules(
     context: &HttpContext,
     actor: Actor,
     account: &Account,
-    wanted: UserRules,
+    mut wanted: UserRules,
 ) -> Result<Json<UserRulesView>, Problem> {
+    wanted.away.reconcile_html(&rules::out_of_office(&context.directory, account.id));
     let owner = account.id.0;
     let is_empty = wanted == UserRules::default();
     let text = wanted.to_script().map_err(|error| Problem::invalid("rules", &error))?;

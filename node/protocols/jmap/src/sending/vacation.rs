@@ -1,7 +1,6 @@
 //! VacationResponse methods (RFC 8621 §8). The response is the web UI's out-of-office reply, which
 //! is part of the Sieve script that the web UI generates.
 
-use mail_parser::decoders::html::html_to_text;
 use posthouse_filter::rules::{
     MAX_SCRIPTS, OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office,
 };
@@ -22,12 +21,12 @@ const PROPERTIES: [&str; 7] =
 pub(super) fn record(context: &JmapContext, viewer: &Viewer) -> Value {
     let reply = out_of_office(&context.directory, viewer.id());
     let (from, to) = reply.period();
-    let OutOfOffice { enabled, subject, text, .. } = reply;
+    let OutOfOffice { enabled, subject, text, html, .. } = reply;
     let non_empty = |text: String| Some(text).filter(|text| !text.is_empty());
     json!({
         "id": SINGLETON, "isEnabled": enabled,
         "fromDate": from.map(format_utc_date), "toDate": to.map(format_utc_date),
-        "subject": non_empty(subject), "textBody": non_empty(text), "htmlBody": null,
+        "subject": non_empty(subject), "textBody": non_empty(text), "htmlBody": html,
     })
 }
 
@@ -81,19 +80,20 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
         record(&call.context, &call.viewer).as_object().cloned().unwrap_or_default();
     apply_patch(&mut requested, changes)?;
     let enabled = requested.get("isEnabled").and_then(Value::as_bool);
-    let html = string_property(&requested, "htmlBody")?;
-    let text = match html.is_empty() || !string_property(changes, "textBody")?.is_empty() {
-        true => string_property(&requested, "textBody")?.to_owned(),
-        false => html_to_text(html).trim().to_owned(),
-    };
+    // If the patch sets only the HTML version, the empty text is replaced with one derived from it.
+    let is_html_only =
+        !string_property(changes, "htmlBody")?.is_empty() && !changes.contains_key("textBody");
+    let text = if is_html_only { "" } else { string_property(&requested, "textBody")? };
     let mut reply = OutOfOffice {
         enabled: enabled.ok_or_else(|| {
             SetError::invalid_property("isEnabled", "the value must be true or false")
         })?,
         subject: string_property(&requested, "subject")?.to_owned(),
-        text,
+        text: text.to_owned(),
+        html: Some(string_property(&requested, "htmlBody")?.to_owned()),
         ..out_of_office(directory, owner)
     };
+    reply.check_html_size().map_err(|reason| SetError::invalid_property("htmlBody", reason))?;
     reply.set_period(parse_time(&requested, "fromDate")?, parse_time(&requested, "toDate")?);
     change_directory(call, set_out_of_office(directory, owner, reply).map_err(set_error)?).await?;
     let mut now = record(&call.context, &call.viewer).as_object().cloned().unwrap_or_default();

@@ -281,13 +281,15 @@ async fn sieve_and_vacation_share_the_web_ui_script() {
     let (anna, one) = (&server.anna, json!("singleton"));
     let away = json!({ "isEnabled": true, "htmlBody": "<p>Back soon</p>", "toDate": "2027-01-06T12:00:00Z" });
     let server_set = update(anna, "VacationResponse", &one, away.clone()).await;
-    assert_eq!(
-        server_set,
-        json!({ "toDate": "2027-01-07T00:00:00Z", "textBody": "Back soon", "htmlBody": null })
-    );
+    assert_eq!(server_set, json!({ "toDate": "2027-01-07T00:00:00Z", "textBody": "Back soon" }));
     let in_use = || active_script(&server.directory, anna.id.0).unwrap();
     let stored = UserRules::from_script(&in_use().text).unwrap().away;
     assert_eq!((stored.enabled, &*stored.until, &*stored.text), (true, "2027-01-06", "Back soon"));
+    assert_eq!(list(anna, "VacationResponse").await[0]["htmlBody"], away["htmlBody"]);
+    let large = json!({ "htmlBody": "x".repeat(40_000) });
+    assert_eq!(update(anna, "VacationResponse", &one, large).await["properties"][0], "htmlBody");
+    let text_only = update(anna, "VacationResponse", &one, json!({ "textBody": "Later" })).await;
+    assert_eq!(text_only, json!({ "htmlBody": null }));
 
     let (good, bad) = (upload(anna, "keep;").await, upload(anna, "if {").await);
     for (blob, error) in [(&good, Value::Null), (&bad, json!("invalidSieve"))] {

@@ -2,6 +2,7 @@
 //! generates. All protocols share this one setting.
 
 use posthouse_directory::{AccountId, Change, Directory};
+use posthouse_exchange::message::html_to_text;
 use posthouse_mime::utc;
 
 use super::{
@@ -9,6 +10,8 @@ use super::{
 };
 
 const SECONDS_PER_DAY: i64 = 24 * 3600;
+/// The maximum size of the HTML version, of which the script holds up to three copies.
+const MAX_HTML_SIZE: usize = 32 << 10;
 const DEFAULT_TEXT: &str = "I am away and will read your message when I am back.";
 
 /// The reason why an out-of-office reply cannot be stored.
@@ -36,6 +39,31 @@ impl OutOfOffice {
     pub fn set_period(&mut self, start: Option<i64>, end: Option<i64>) {
         let day = |at: Option<i64>| at.and_then(|at| utc::format(at, "%F")).unwrap_or_default();
         (self.from, self.until) = (day(start), day(end.map(|at| at.saturating_sub(1))));
+    }
+
+    /// Fails with a message for the user if the HTML version is too large.
+    pub fn check_html_size(&self) -> Result<(), String> {
+        match self.html.as_ref().is_some_and(|html| html.len() > MAX_HTML_SIZE) {
+            true => Err(format!(
+                "the formatted out-of-office reply exceeds the limit of {MAX_HTML_SIZE} bytes"
+            )),
+            false => Ok(()),
+        }
+    }
+
+    /// Makes the text and the HTML version agree in a reply that replaces `stored`. A missing text
+    /// is derived from the HTML. A client that does not know the HTML version omits it or returns
+    /// it unchanged, so in these cases it is kept only if the text is unchanged too.
+    pub fn reconcile_html(&mut self, stored: &Self) {
+        match &self.html {
+            Some(html) if self.text.trim().is_empty() => {
+                self.text = html_to_text(html).replace("\r\n", "\n");
+            }
+            Some(_) if self.html != stored.html => {}
+            _ if self.text == stored.text => self.html.clone_from(&stored.html),
+            _ => self.html = None,
+        }
+        self.html = self.html.take().filter(|html| !html.trim().is_empty());
     }
 }
 
@@ -74,10 +102,11 @@ pub fn set_out_of_office(
     if !reply.until.is_empty() && reply.from > reply.until {
         return Err(OutOfOfficeError::InvalidPeriod);
     }
+    let (rules, was_active) = known.unwrap_or_default();
+    reply.reconcile_html(&rules.away);
     if reply.enabled && reply.text.trim().is_empty() {
         DEFAULT_TEXT.clone_into(&mut reply.text);
     }
-    let (rules, was_active) = known.unwrap_or_default();
     let active = was_active || reply.enabled;
     let rules = UserRules { away: reply, ..rules };
     let text = rules.to_script().map_err(OutOfOfficeError::InvalidText)?;

@@ -1,4 +1,5 @@
 mod extensions;
+mod html_reply;
 mod replies;
 
 use super::*;

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Condition, ENV_INTERNAL, sieve_syntax::quote_string};
+use super::{Condition, ENV_INTERNAL, sieve_syntax::quote_string, vacation::alternative_entity};
 
 /// The first line of a script that the web UI generated.
 const GENERATED_MARKER: &str =
@@ -68,6 +68,10 @@ pub struct OutOfOffice {
     pub subject: String,
     /// The reply to internal senders.
     pub text: String,
+    /// The HTML version of `text`. If it is omitted, the stored version is kept as long as `text`
+    /// is unchanged. An empty string removes it. The API returns it as `away_html`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub html: Option<String>,
     /// The reply to external senders. If empty, they receive `text`.
     pub outside: String,
     /// Whether only internal senders receive a reply.
@@ -93,6 +97,7 @@ impl UserRules {
         if self.rules.len() > Self::MAX {
             return Err(format!("at most {} rules are allowed", Self::MAX));
         }
+        self.away.check_html_size()?;
         let mut text = String::from(
             "require [\"fileinto\", \"copy\", \"mailbox\", \"imap4flags\", \"body\", \"date\", \"relational\", \
              \"special-use\", \"spamtest\", \"vacation\", \"environment\", \"comparator-i;ascii-numeric\"];\r\n",
@@ -247,18 +252,24 @@ impl OutOfOffice {
             }
         };
         let reply = |text: &str| format!("vacation :days 1 {subject}{};", quote_string(text));
+        let inside = match &self.html {
+            Some(html) => {
+                let entity = quote_string(&alternative_entity(&self.text, html));
+                format!("vacation :days 1 {subject}:mime {entity};")
+            }
+            None => reply(&self.text),
+        };
         let outside = match self.outside.trim().is_empty() {
-            true => &self.text,
-            false => &self.outside,
+            true => inside.clone(),
+            false => reply(&self.outside),
         };
         let outside = match self.colleagues_only {
             true => String::new(),
-            false => format!(" else {{\r\n        {}\r\n    }}", reply(outside)),
+            false => format!(" else {{\r\n        {outside}\r\n    }}"),
         };
         Ok(format!(
-            "# Out of office\r\nif allof ({}) {{\r\n    if environment :is \"{ENV_INTERNAL}\" \"yes\" {{\r\n        {}\r\n    }}{outside}\r\n}}\r\n",
-            tests.join(", "),
-            reply(&self.text)
+            "# Out of office\r\nif allof ({}) {{\r\n    if environment :is \"{ENV_INTERNAL}\" \"yes\" {{\r\n        {inside}\r\n    }}{outside}\r\n}}\r\n",
+            tests.join(", ")
         ))
     }
 }

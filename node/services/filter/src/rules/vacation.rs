@@ -113,7 +113,7 @@ impl Vacation {
             writer = writer.field("In-Reply-To", &parent).field("References", &recent.join(" "));
         }
         let writer = writer.field("Auto-Submitted", "auto-replied").field("MIME-Version", "1.0");
-        let mut text = self.reason.replace("\r\n", "\n").replace(['\r', '\n'], "\r\n");
+        let mut text = with_crlf(&self.reason);
         if !text.ends_with("\r\n") {
             text += "\r\n";
         }
@@ -125,6 +125,22 @@ impl Vacation {
 }
 
 const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
+
+fn with_crlf(text: &str) -> String {
+    text.replace("\r\n", "\n").replace(['\r', '\n'], "\r\n")
+}
+
+/// Returns the argument of `vacation :mime` for a reply with a text and an HTML version.
+pub(super) fn alternative_entity(text: &str, html: &str) -> String {
+    let parts =
+        [(PLAIN_TEXT, text), ("text/html; charset=utf-8", html)].map(|(media_type, body)| {
+            let writer = MimeWriter::new().field("Content-Type", media_type);
+            writer.body(TransferEncoding::QuotedPrintable, with_crlf(body).as_bytes())
+        });
+    // Quoted-printable text never contains `=_`, so the boundary cannot occur in a part.
+    let entity = MimeWriter::new().multipart("multipart/alternative", "=_alternative", parts);
+    String::from_utf8_lossy(&entity).into_owned()
+}
 
 fn is_automated_sender(sender: &str) -> bool {
     let local = sender.rsplit_once('@').map_or("", |(local, _)| local).to_ascii_lowercase();

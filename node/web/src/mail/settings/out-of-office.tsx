@@ -5,6 +5,7 @@ import { t } from "../../shared/language";
 import { Loaded } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { DateInput } from "../groupware/date-input";
+import { ReplyEditor } from "./reply-editor";
 
 export default function OutOfOfficePage(): ReactElement {
   const { sorting, save } = useOwnRules();
@@ -14,7 +15,8 @@ export default function OutOfOfficePage(): ReactElement {
         {(found) => (
           <>
             <CustomScriptAlert view={found} />
-            <AwayForm before={found.rules.away ?? {}} busy={save.isPending} DateField={DateInput} save={(away) => save.mutateAsync({ ...found.rules, away })} />
+            <AwayForm before={{ ...found.rules.away, html: found.away_html ?? "" }} busy={save.isPending} DateField={DateInput} ReplyField={ReplyEditor}
+              save={(away) => save.mutateAsync({ ...found.rules, away })} />
           </>
         )}
       </Loaded>

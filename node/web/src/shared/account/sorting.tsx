@@ -21,6 +21,7 @@ type Rule = Schemas["UserRule"];
 type Away = Schemas["Away"];
 type Action = Schemas["Action"];
 interface DateFieldProps { label: string; description: string; value: string; onChange: (date: string) => void }
+export interface ReplyFieldProps { label: string; away: Away; change: (next: Partial<Away>) => void }
 
 const ACTIONS: { value: Action["do"]; label: string; asks?: string }[] = [
   { value: "move", label: t("Move to folder"), asks: t("Folder") },
@@ -72,14 +73,14 @@ export function CustomScriptAlert({ view }: { view: Schemas["SortingView"] }) {
   );
 }
 
-export function AwayForm(props: { before: Away; busy: boolean; DateField?: ComponentType<DateFieldProps>; save: (away: Away) => Promise<unknown> }) {
+export function AwayForm(props: { before: Away; busy: boolean; DateField?: ComponentType<DateFieldProps>; ReplyField?: ComponentType<ReplyFieldProps>; save: (away: Away) => Promise<unknown> }) {
   const [away, setAway, changed] = useDraft<Away>(props.before);
   const save = useMutation({ mutationFn: props.save });
   useUnsavedWarning(changed && !(save.isSuccess && save.variables === away));
   return (
     <Paper withBorder p="md" component="form" onSubmit={(event) => { event.preventDefault(); save.mutate(away); }}>
       <Stack>
-        <AwayFields before={props.before} away={away} set={setAway} DateField={props.DateField} />
+        <AwayFields before={props.before} away={away} set={setAway} DateField={props.DateField} ReplyField={props.ReplyField} />
         <ProblemAlert error={save.error} />
         <Group><Button type="submit" loading={props.busy}>{t("Save")}</Button>{save.isSuccess && save.variables === away && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>
       </Stack>
@@ -89,7 +90,11 @@ export function AwayForm(props: { before: Away; busy: boolean; DateField?: Compo
 
 const NativeDateField = ({ onChange, ...rest }: DateFieldProps): ReactElement => <TextInput type="date" {...rest} onChange={(e) => onChange(e.currentTarget.value)} />;
 
-export function AwayFields({ before, away, set, DateField = NativeDateField }: { before: Away; away: Away; set: (away: Away) => void; DateField?: ComponentType<DateFieldProps> }) {
+const PlainReplyField = ({ label, away, change }: ReplyFieldProps): ReactElement => <Textarea label={label} required autosize minRows={4} value={away.text ?? ""} onChange={(e) => change({ text: e.currentTarget.value })} />;
+
+export function AwayFields({ before, away, set, DateField = NativeDateField, ReplyField = PlainReplyField }: {
+  before: Away; away: Away; set: (away: Away) => void; DateField?: ComponentType<DateFieldProps>; ReplyField?: ComponentType<ReplyFieldProps>;
+}) {
   const [apart, setApart] = useDraft(Boolean(before.outside));
   const change = (next: Partial<Away>) => set({ ...away, ...next });
   return (
@@ -105,7 +110,7 @@ export function AwayFields({ before, away, set, DateField = NativeDateField }: {
             <DateField label={t("Last day")} description={t("Leave blank for no end date")} value={away.until ?? ""} onChange={(until) => change({ until })} />
           </Group>
           <TextInput label={t("Subject")} description={t("Leave blank to use the original subject")} value={away.subject ?? ""} onChange={(e) => change({ subject: e.currentTarget.value })} />
-          <Textarea label={apart ? t("Reply to colleagues") : t("Reply text")} required autosize minRows={4} value={away.text ?? ""} onChange={(e) => change({ text: e.currentTarget.value })} />
+          <ReplyField label={apart ? t("Reply to colleagues") : t("Reply text")} away={away} change={change} />
           <Checkbox label={t("Reply only to colleagues")} checked={away.colleagues_only ?? false} onChange={(e) => change({ colleagues_only: e.currentTarget.checked })} />
           {!away.colleagues_only && (
             <Checkbox label={t("Different reply for external senders")} checked={apart} onChange={(e) => { setApart(e.currentTarget.checked); if (!e.currentTarget.checked) change({ outside: "" }); }} />
