@@ -106,7 +106,7 @@ impl MailboxView<'_> {
     }
 
     /// Returns the positions of entries of the current result, which must be in sort order. Only
-    /// the pages that contain them are read.
+    /// the ranges that contain them are read.
     fn positions(
         &self,
         cache: &QueryCache,
