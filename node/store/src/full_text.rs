@@ -2,6 +2,7 @@
 //! and is not replicated. Everything in this module blocks, and `store::full_text` schedules the
 //! work. See `docs/decisions/0024-full-text-beside-the-store.md`.
 
+mod attachments;
 mod database;
 mod document;
 mod document_map;
@@ -16,7 +17,7 @@ mod tokeniser;
 mod vocabulary;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeSet, VecDeque},
     fs,
     path::{Path, PathBuf},
     sync::Arc,
@@ -30,6 +31,7 @@ use rusqlite::{Connection, OpenFlags};
 use crate::{
     FolderId, MailboxId, bodylog::BodyLog, error::OperationError, read, schema::DATABASE_FILE,
 };
+pub use attachments::AttachmentExtractor;
 use index::{MailboxIndex, StoreSnapshot};
 pub(crate) use maintenance::IndexTask;
 pub use query::{FullTextQuery, SearchField};
@@ -88,6 +90,9 @@ pub(crate) struct FullTextIndexes {
     slots: Mutex<Vec<IndexSlot>>,
     /// The mailboxes that were queried before they were fully indexed.
     requested: Mutex<BTreeSet<MailboxId>>,
+    /// The mailboxes that may have unexamined attachments, each with the document below which the
+    /// extraction continues.
+    extraction_queue: Mutex<VecDeque<(MailboxId, database::DocumentId)>>,
 }
 
 /// An open index with a dedicated connection to the store's database, so that long index operations
@@ -105,7 +110,14 @@ impl FullTextIndexes {
     /// Creates the indexes of the store in this directory, without accessing any file.
     pub(crate) fn new(store: &Path, bodies: BodyLog) -> Self {
         let (folder, database) = (store.join(DIRECTORY), store.join(DATABASE_FILE));
-        Self { folder, database, bodies, slots: Mutex::default(), requested: Mutex::default() }
+        Self {
+            folder,
+            database,
+            bodies,
+            slots: Mutex::default(),
+            requested: Mutex::default(),
+            extraction_queue: Mutex::default(),
+        }
     }
 
     /// Returns the messages that match a full-text query.
@@ -115,9 +127,11 @@ impl FullTextIndexes {
         query: &FullTextQuery,
     ) -> Result<FullTextMatches, OperationError> {
         let expression = query.expression()?;
-        self.query(context, |index, source| {
+        let matches = self.query(context, |index, source| {
             index.matches(source, (query, &expression), context.may_write)
-        })
+        })?;
+        self.schedule_extraction(context.mailbox);
+        Ok(matches)
     }
 
     /// Looks up folded substrings in the bodies of a folder.
@@ -139,7 +153,11 @@ impl FullTextIndexes {
         task: IndexTask,
         now: Timestamp,
     ) -> Result<IndexTask, OperationError> {
-        self.with_index(id, None, |index, source| index.run_task(source, task, now))
+        let next = self.with_index(id, None, |index, source| index.run_task(source, task, now))?;
+        if matches!(next, IndexTask::Done { .. }) {
+            self.schedule_extraction(id);
+        }
+        Ok(next)
     }
 
     /// Removes and returns a mailbox that a query is waiting for.

@@ -55,7 +55,7 @@ pub use command::proposed_at;
 pub use default_folders::{DEFAULT_OBJECT_FOLDERS, PUBLIC_FOLDERS};
 pub use emails::*;
 pub use fail_points::FAIL_POINTS;
-pub use full_text::{FullTextQuery, SearchField};
+pub use full_text::{AttachmentExtractor, FullTextQuery, SearchField};
 pub use moves::*;
 pub use objects::*;
 pub use posthouse_mime::{

@@ -25,8 +25,8 @@ use posthouse_cluster::{
 use tokio::sync::broadcast;
 
 use crate::{
-    Call, Event, FolderChange, ItemParts, MailboxId, Provenance, Refusal, ReplicaState, Request,
-    RequestId, Response, SpamFeedback, Store, StoreError,
+    AttachmentExtractor, Call, Event, FolderChange, ItemParts, MailboxId, Provenance, Refusal,
+    ReplicaState, Request, RequestId, Response, SpamFeedback, Store, StoreError,
     archive::MessageOrigin,
     peer::{ChunkedTransfers, PeerClient, StoreResponse},
     store::{EVENT_CHANNEL_CAPACITY, IndexingCoordinator},
@@ -154,6 +154,15 @@ impl Stores {
         events::forward_local_events(&self.inner, &store, event_buffer);
         // Subscribers may have missed events of this store until now.
         let _ = self.inner.events.send(Event::Missed);
+    }
+
+    /// Returns the task that adds the text of attachments to the full-text indexes of the local
+    /// replicas. It extracts one file at a time, and runs until it is dropped.
+    pub fn index_attachments(
+        &self,
+        extractor: Arc<dyn AttachmentExtractor>,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(self.inner.indexing.clone().index_attachments(self.inner.env.clone(), extractor))
     }
 
     /// Unregisters the local replica of a store.

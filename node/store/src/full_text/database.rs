@@ -115,13 +115,25 @@ pub(super) fn add(
     }
     // The FTS5 inserts come last, because other statements in between could make FTS5 flush its
     // pending data.
-    let sql = "INSERT INTO words (rowid, subject, sender, recipient, cc, bcc, body, names)
-               VALUES (?, ?, ?, ?, ?, ?, ?, ?)";
     for (id, (_, document)) in (first..).zip(documents) {
-        let [subject, from, to, cc, bcc, body, names] = &document.columns;
-        cached(db, sql)?.execute(params![id, subject, from, to, cc, bcc, body, names])?;
+        insert_terms(db, id, document)?;
     }
     all.commit()
+}
+
+/// Replaces the terms of a message, unless it is no longer in the index.
+pub(super) fn replace_terms(db: &Connection, hash: &BodyHash, terms: &Document) -> Result<()> {
+    let Some(id) = document(db, hash)? else { return Ok(()) };
+    cached(db, "DELETE FROM words WHERE rowid = ?")?.execute([id])?;
+    insert_terms(db, id, terms)
+}
+
+fn insert_terms(db: &Connection, id: DocumentId, document: &Document) -> Result<()> {
+    let sql = "INSERT INTO words (rowid, subject, sender, recipient, cc, bcc, body, names)
+               VALUES (?, ?, ?, ?, ?, ?, ?, ?)";
+    let [subject, from, to, cc, bcc, body, names] = &document.columns;
+    cached(db, sql)?.execute(params![id, subject, from, to, cc, bcc, body, names])?;
+    Ok(())
 }
 
 /// Returns the metadata value with this name, or 0 if it is not set.

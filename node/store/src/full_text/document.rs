@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use super::tokeniser::{HEADER_PREFIX, RunKind, bigrams, push_term, runs};
+use super::tokeniser::{ATTACHMENT_PREFIX, HEADER_PREFIX, RunKind, bigrams, push_term, runs};
 use crate::read::{fold::fold, text::SearchableText};
 
 /// The maximum size of the body text that is indexed.
@@ -42,6 +42,13 @@ impl Document {
             document.partial |= !is_complete || text.len() > max;
         }
         document
+    }
+
+    /// Appends the text of the attachments to the body column. Its words are not added to the
+    /// vocabulary, because IMAP does not search them.
+    pub(super) fn add_attachment_text(&mut self, text: &str) {
+        let [.., body, _] = &mut self.columns;
+        append_terms(&fold(truncate(text, MAX_TEXT_BYTES)), ATTACHMENT_PREFIX, body, |_| {});
     }
 
     /// Returns the size of the terms in bytes.

@@ -6,7 +6,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 
 use super::tokeniser::{
-    HEADER_PREFIX, RunKind, WORD_END, bigrams, push_term, push_unaccented, runs,
+    ATTACHMENT_PREFIX, HEADER_PREFIX, RunKind, WORD_END, bigrams, push_term, push_unaccented, runs,
 };
 use crate::{
     Refusal, TextField,
@@ -33,7 +33,7 @@ pub enum SearchField {
     Cc,
     /// The display names and addresses in Bcc.
     Bcc,
-    /// The text of all parts.
+    /// The text of all parts, and the text that has been extracted from attachments.
     Body,
     /// The file names of attachments.
     FileName,
@@ -120,17 +120,19 @@ impl FullTextQuery {
 
     /// Returns the FTS5 expression, which is empty if the query has no words.
     pub(super) fn expression(&self) -> Result<String, Refusal> {
-        let each = self.phrases()?.into_iter().map(|phrase| match self.field {
-            SearchField::Any => {
-                format!("({} OR {})", phrase.to_expression(true), phrase.to_expression(false))
+        let each = self.phrases()?.into_iter().map(|phrase| {
+            let [header, text, attachment] =
+                [HEADER_PREFIX, "", ATTACHMENT_PREFIX].map(|prefix| phrase.to_expression(prefix));
+            match self.field {
+                SearchField::Any => format!("({header} OR {text} OR {attachment})"),
+                SearchField::Subject => format!("subject : {header}"),
+                SearchField::From => format!("sender : {header}"),
+                SearchField::To => format!("recipient : {header}"),
+                SearchField::Cc => format!("cc : {header}"),
+                SearchField::Bcc => format!("bcc : {header}"),
+                SearchField::Body => format!("body : ({text} OR {attachment})"),
+                SearchField::FileName => format!("names : {text}"),
             }
-            SearchField::Subject => format!("subject : {}", phrase.to_expression(true)),
-            SearchField::From => format!("sender : {}", phrase.to_expression(true)),
-            SearchField::To => format!("recipient : {}", phrase.to_expression(true)),
-            SearchField::Cc => format!("cc : {}", phrase.to_expression(true)),
-            SearchField::Bcc => format!("bcc : {}", phrase.to_expression(true)),
-            SearchField::Body => format!("body : {}", phrase.to_expression(false)),
-            SearchField::FileName => format!("names : {}", phrase.to_expression(false)),
         });
         Ok(each.collect::<Vec<_>>().join(" AND "))
     }
@@ -227,9 +229,8 @@ impl Phrase {
         terms
     }
 
-    fn to_expression(&self, is_header: bool) -> String {
-        let prefix = if is_header { HEADER_PREFIX } else { "" };
-        let each = self.terms(is_header).into_iter();
+    fn to_expression(&self, prefix: &str) -> String {
+        let each = self.terms(prefix == HEADER_PREFIX).into_iter();
         let each = each.map(|(term, is_prefix)| {
             format!("\"{prefix}{term}\"{}", if is_prefix { " *" } else { "" })
         });

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod attachments;
 mod displayed_text;
 mod index_files;
 mod live_store;

@@ -11,6 +11,8 @@ pub(super) const WORD_END: char = '_';
 /// The prefix of terms from subjects and addresses, so that searches in these fields need not scan
 /// the terms of all bodies.
 pub(super) const HEADER_PREFIX: &str = "#";
+/// The prefix of terms from the content of attachments, which keeps them out of IMAP searches.
+pub(super) const ATTACHMENT_PREFIX: &str = "##";
 
 /// The way in which a script is split into terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,11 +1,15 @@
 //! Queries the full-text indexes, and runs the task that builds them while the node is lightly
 //! loaded.
 
+mod attachments;
 mod queue;
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Weak, atomic::Ordering},
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -46,6 +50,8 @@ impl FullText {
 pub(crate) struct IndexingCoordinator {
     stores: Arc<Mutex<Vec<Weak<Inner>>>>,
     indexing_lock: Arc<tokio::sync::Mutex<()>>,
+    /// Whether the node extracts the text of attachments.
+    has_extractor: Arc<AtomicBool>,
 }
 
 impl IndexingCoordinator {
@@ -150,6 +156,7 @@ async fn run(weak: Weak<Inner>) {
         let Some(inner) = weak.upgrade().filter(|inner| !inner.group.is_stopped()) else { return };
         let started = clock.monotonic();
         let is_idle = indexer.load.is_idle(coordinator.changes(), started);
+        indexer.queue.is_eager = coordinator.has_extractor.load(Ordering::Relaxed);
         let worked = indexer.step(&Store { inner }, is_idle, started).await;
         if let Ok(true) = worked {
             // Use at most half of one processor for all stores together.

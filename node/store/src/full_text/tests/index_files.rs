@@ -8,7 +8,7 @@ fn days_later(bench: &TestBench, days: u64) -> Timestamp {
 }
 
 /// Closes the index files and returns whether any of them contains `text`.
-fn is_on_disk(indexes: &FullTextIndexes, text: &str) -> bool {
+pub(super) fn is_on_disk(indexes: &FullTextIndexes, text: &str) -> bool {
     indexes.close_idle(IDLE_TIMEOUT);
     let mut files = fs::read_dir(&indexes.folder).unwrap();
     files.any(|file| {

@@ -18,6 +18,8 @@ use crate::{
 const NEW_ITEMS_THRESHOLD: u64 = 100;
 /// A mailbox is indexed this long after any change, regardless of the number of items.
 pub(super) const MAX_DELAY: Duration = Duration::from_secs(3600);
+/// The delay that replaces [`MAX_DELAY`] for a mailbox with new mail if the queue is eager.
+const EAGER_DELAY: Duration = Duration::from_secs(60);
 /// A node with a higher rate of changes than this is busy.
 const BUSY_CHANGES_PER_SECOND: u128 = 50;
 
@@ -76,6 +78,9 @@ pub(super) struct IndexingQueue {
     /// A stack of jobs. The last is running, and any other was interrupted for it.
     jobs: Vec<IndexingJob>,
     last: Option<MailboxId>,
+    /// Whether new mail is indexed early. A query indexes new mail itself, but it does not wait for
+    /// the text of attachments, which must therefore be extracted beforehand.
+    pub is_eager: bool,
 }
 
 impl IndexingQueue {
@@ -138,8 +143,10 @@ impl IndexingQueue {
     fn due(&self, now: Duration) -> Option<MailboxId> {
         let following = self.entries.range((self.last.map_or(Unbounded, Excluded), Unbounded));
         let due = following.chain(&self.entries).find(|(_, entries)| {
+            let has_new_mail = entries.current.items > entries.indexed.items;
+            let delay = if self.is_eager && has_new_mail { EAGER_DELAY } else { MAX_DELAY };
             entries.current.items >= entries.indexed.items + NEW_ITEMS_THRESHOLD
-                || entries.pending_since.is_some_and(|since| now >= since + MAX_DELAY)
+                || entries.pending_since.is_some_and(|since| now >= since + delay)
         });
         due.map(|(id, _)| *id)
     }
@@ -183,6 +190,16 @@ mod tests {
         queue.advance(IndexTask::Done { again: true }, 2 * MAX_DELAY);
         assert_eq!(queue.next(2 * MAX_DELAY, || None), None);
         assert_eq!(queue.next(3 * MAX_DELAY, || None), Some((BOB, IndexTask::Begin)));
+    }
+
+    #[test]
+    fn eager_queue_indexes_new_mail_after_a_minute() {
+        let mut queue = IndexingQueue { is_eager: true, ..IndexingQueue::default() };
+        queue.update(with(&[(ADA, 1)]), Duration::ZERO);
+        assert_eq!(queue.next(Duration::ZERO, || None), None);
+        assert_eq!(queue.next(EAGER_DELAY, || None), Some((ADA, IndexTask::Begin)));
+        queue.advance(IndexTask::Done { again: true }, EAGER_DELAY);
+        assert_eq!(queue.next(3 * EAGER_DELAY, || None), None, "there is no new mail");
     }
 
     #[test]
