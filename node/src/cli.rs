@@ -55,6 +55,11 @@ impl Arguments {
     pub(crate) fn json(&self) -> bool {
         self.json
     }
+
+    /// Returns whether the command is `extract-text`.
+    pub(crate) fn is_extract_text(&self) -> bool {
+        matches!(self.command, Command::ExtractText)
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -86,6 +91,9 @@ enum Command {
     /// Internal commands for the systemd units of the appliance.
     #[command(subcommand, hide = true)]
     Appliance(ApplianceCommand),
+    /// Print the text of the document on standard input. The node runs this for attachments.
+    #[command(hide = true)]
+    ExtractText,
     #[command(flatten)]
     Api(ApiCommand),
     /// Print the API's OpenAPI document.
@@ -132,6 +140,7 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
         }
         Command::Console => posthouse_appliance::console(&data),
         Command::Appliance(command) => posthouse_appliance::command(&data, &command),
+        Command::ExtractText => crate::text_extraction::command(),
         Command::Api(command) => posthouse_cli::dispatch(&data, command, json).await,
         Command::Openapi => {
             say!("{}", posthouse_api::openapi().trim_end());

@@ -18,6 +18,7 @@ mod restore;
 mod run;
 mod setup;
 mod start;
+mod text_extraction;
 mod web_ui;
 
 use std::process::ExitCode;
@@ -28,6 +29,13 @@ fn main() -> ExitCode {
     let arguments = cli::Arguments::from_command_line()
         .unwrap_or_else(|error| cli::errors::exit_with_usage(&error));
     let json = arguments.json();
+    // The threads of the runtime would count towards this command's memory limits.
+    if arguments.is_extract_text() {
+        return match text_extraction::command() {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(error) => cli::errors::report(&error, json),
+        };
+    }
     posthouse_auth::set_krb5_config_path(&posthouse_datadir::auth_folder(arguments.data()));
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = match runtime.context("cannot start the runtime") {

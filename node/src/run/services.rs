@@ -29,7 +29,7 @@ use super::{
     machine_accounts, mailbox_provisioner, quarantine, quota_warnings, scrubber, signals,
     tasks::ServiceTasks,
 };
-use crate::{logging, start::OpenNode};
+use crate::{logging, start::OpenNode, text_extraction::ChildProcessExtractor};
 
 /// How long services may take to close their connections at shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -146,6 +146,7 @@ fn start_jobs(
     let (parts, stop) = (&node.open.parts, tasks.stop.clone());
     tasks.spawn(mailbox_provisioner::run(parts.clone(), stop.clone()));
     tasks.spawn_interruptible(scrubber::run(parts.clone()));
+    tasks.spawn_interruptible(parts.stores.index_attachments(Arc::new(ChildProcessExtractor)));
     tasks.spawn_interruptible(machine_accounts::run(parts.clone()));
     tasks.spawn_interruptible(acme::challenges::run(parts.clone(), node.tls.clone()));
     tasks.spawn_interruptible(acme::run(parts.clone()));

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use base64::{Engine, prelude::BASE64_STANDARD};
 use futures_util::{Stream, StreamExt};
 use jmap_client::{
     DataType,
@@ -141,6 +142,20 @@ async fn jmap_client_and_jmapc_read_write_and_send() -> Result<()> {
         .arg(node.scratch());
     let output_text = run_with_input(python.env("REQUESTS_CA_BUNDLE", node.ca()), "").await?;
     ensure!(output_text.lines().any(|line| line == "ok"), "{output_text}");
+
+    // The text of an attachment becomes searchable in the background, whatever its media type.
+    let docx = [("word/document.xml", "<w:p><w:t>Pista</w:t><w:t>chio</w:t></w:p>")];
+    let docx = BASE64_STANDARD.encode(posthouse_document_text::testing::archive(&docx)?);
+    let message = format!(
+        "Subject: Recipe\r\nContent-Type: application/octet-stream\r\n\
+         Content-Transfer-Encoding: base64\r\n\r\n{docx}\r\n"
+    );
+    let recipe =
+        anna.email_import(message.into(), [&drafts], Some(["$draft"]), None).await?.take_id();
+    let found = wait_for("the indexing of the attachment", async || {
+        list(&anna, email::query::Filter::text("recipe pistachio")).await.ok()?.pop()
+    });
+    assert_eq!(found.await.with_context(|| node.log())?, recipe);
     Ok(())
 }
 

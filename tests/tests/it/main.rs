@@ -74,6 +74,7 @@ mod scim;
 mod sites;
 mod smtp_clients;
 mod spam_filter;
+mod text_extraction;
 mod tickets;
 mod updates;
 mod upgrade;
