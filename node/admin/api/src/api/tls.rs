@@ -1,6 +1,5 @@
 //! The TLS certificate that all nodes present to clients.
 
-mod ber;
 mod chain;
 mod expiry;
 mod import;

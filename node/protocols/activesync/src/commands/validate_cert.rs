@@ -1,16 +1,14 @@
 //! The ValidateCert command: validates the certificates of S/MIME signatures against the system's
 //! root certificates.
 
-use std::{sync::LazyLock, time::Duration};
+use std::time::Duration;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_smime::{CertificateError, SYSTEM_ROOTS, validate_certificate};
 use rustls::{
     RootCertStore,
-    crypto::ring,
     pki_types::{CertificateDer, UnixTime},
 };
-use webpki::{EndEntityCert, KeyUsage};
-use x509_parser::parse_x509_certificate;
 
 use crate::{
     error::{Error, Result, status::SUCCESS},
@@ -20,8 +18,6 @@ use crate::{
 
 /// The maximum number of certificates to validate, and of certificates in the chain.
 const MAX_CERTIFICATES: usize = 20;
-/// The DER encoding of `id-kp-emailProtection` (RFC 5280 §4.2.1.12).
-const EMAIL_PROTECTION: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 4];
 
 const PROTOCOL_ERROR: u16 = 2;
 const INVALID_SIGNATURE: u16 = 3;
@@ -32,12 +28,6 @@ const EXPIRED: u16 = 7;
 const MALFORMED: u16 = 10;
 const WRONG_ROLE: u16 = 11;
 const REVOCATION_UNKNOWN: u16 = 16;
-
-static SYSTEM_ROOTS: LazyLock<RootCertStore> = LazyLock::new(|| {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    roots
-});
 
 pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Element> {
     let (request, now) = (request.clone(), session.now());
@@ -55,7 +45,8 @@ fn respond(request: &Element, roots: &RootCertStore, now: i64) -> Result<Element
         if request.flag_of(tag::CheckCrl) == Some(true) { REVOCATION_UNKNOWN } else { SUCCESS };
     let now = UnixTime::since_unix_epoch(Duration::from_secs(now.try_into().unwrap_or(0)));
     let results = certificates.iter().map(|certificate| {
-        let status = validate(certificate, &chain, roots, now).err().unwrap_or(valid);
+        let status =
+            validate_certificate(certificate, &chain, roots, now).err().map_or(valid, status_of);
         tag::Certificate.of([tag::Status.text(status)])
     });
     Ok(tag::ValidateCert.of([tag::Status.text(SUCCESS)]).with_all(results))
@@ -72,27 +63,15 @@ fn decode_all(request: &Element, list: Tag) -> Result<Vec<CertificateDer<'static
     Ok(all.iter().map(|one| decode(one).unwrap_or_default().into()).collect())
 }
 
-/// Checks the chain, the validity periods and the key usage. The error is the status.
-fn validate(
-    certificate: &CertificateDer<'_>,
-    chain: &[CertificateDer<'_>],
-    roots: &RootCertStore,
-    now: UnixTime,
-) -> Result<(), u16> {
-    let algorithms = ring::default_provider().signature_verification_algorithms.all;
-    let usage = KeyUsage::required_if_present(EMAIL_PROTECTION);
-    let leaf = EndEntityCert::try_from(certificate).map_err(|_| MALFORMED)?;
-    leaf.verify_for_usage(algorithms, &roots.roots, chain, now, usage, None, None)
-        .map_err(status_of)?;
-    // webpki examines only the extended key usage.
-    let (_, parsed) = parse_x509_certificate(certificate).map_err(|_| MALFORMED)?;
-    let usage = parsed.key_usage().map_err(|_| MALFORMED)?;
-    let may_sign =
-        usage.is_none_or(|one| one.value.digital_signature() || one.value.non_repudiation());
-    may_sign.then_some(()).ok_or(NOT_FOR_SIGNING_MAIL)
+fn status_of(error: CertificateError) -> u16 {
+    match error {
+        CertificateError::Malformed => MALFORMED,
+        CertificateError::Path(error) => path_status(error),
+        CertificateError::KeyUsage => NOT_FOR_SIGNING_MAIL,
+    }
 }
 
-fn status_of(error: webpki::Error) -> u16 {
+fn path_status(error: webpki::Error) -> u16 {
     use webpki::Error::*;
     match error {
         UnknownIssuer => UNTRUSTED,

@@ -2,10 +2,9 @@
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_auth::ServerTls;
+use posthouse_smime::ber::{Element, Malformed};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use x509_parser::prelude::{FromDer, X509Certificate};
-
-use super::ber::{Element, Malformed};
 
 const SIGNED_DATA: &str = "1.2.840.113549.1.7.2";
 

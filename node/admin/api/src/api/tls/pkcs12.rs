@@ -5,10 +5,10 @@
 
 mod password;
 
+use posthouse_smime::ber::{Element, Malformed};
 use zeroize::Zeroizing;
 
 use self::password::Password;
-use super::ber::{Element, Malformed};
 
 /// The maximum file size. A key with a long chain takes about 10 KiB.
 const MAX_FILE_BYTES: usize = 256 << 10;
