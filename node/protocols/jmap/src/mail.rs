@@ -19,6 +19,7 @@ mod query;
 mod query_changes;
 mod search_snippet;
 mod sharing;
+mod smime;
 mod thread;
 mod view;
 
@@ -41,6 +42,7 @@ use crate::{
 
 const CORE: &str = "urn:ietf:params:jmap:core";
 const MAIL: &str = "urn:ietf:params:jmap:mail";
+const SMIME_VERIFY: &str = "urn:ietf:params:jmap:smimeverify";
 
 const DEFAULT_MEDIA_TYPE: &str = "application/octet-stream";
 /// The maximum time to wait for a concurrency permit.
@@ -53,7 +55,7 @@ macro_rules! method {
 }
 
 pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
-    capabilities: |_| vec![(MAIL, json!({}))],
+    capabilities: |_| vec![(MAIL, json!({})), (SMIME_VERIFY, json!({}))],
     account_capabilities,
     methods: &[
         method!("Mailbox/get", MAIL, mailbox::get),
@@ -108,7 +110,11 @@ fn account_capabilities(
         "emailQuerySortOptions": filter::SORT_PROPERTIES,
         "mayCreateTopLevelMailbox": account.may_create_in(None),
     });
-    account.has_mail().then_some((MAIL, capability)).into_iter().collect()
+    if account.has_mail() {
+        vec![(MAIL, capability), (SMIME_VERIFY, json!({}))]
+    } else {
+        Vec::new()
+    }
 }
 
 async fn states(
@@ -150,6 +156,7 @@ pub fn fuzz(bytes: &[u8]) {
         "invitation",
         "files",
         "quotedHtml",
+        "smimeSignature",
     ];
     for arguments in [
         json!({ "fetchAllBodyValues": true, "maxBodyValueBytes": 7 }),
@@ -159,6 +166,7 @@ pub fn fuzz(bytes: &[u8]) {
         else {
             continue;
         };
+        smime::SmimeVerifier::default().add_properties(&message, &options, &mut Object::new());
         let _ =
             EmailPropertyBuilder::new(&message, &location, &options, &ResponseBudget::default())
                 .add_properties(&mut Object::new());

@@ -52,6 +52,9 @@ const ALLOWED_FUNCTIONS: [&str; 44] = [
     "cubic-bezier",
 ];
 
+/// The maximum number of rules that [`scope`] keeps of one style sheet.
+const MAX_SCOPED_RULES: usize = 1_000;
+
 /// Transformations that are applied in addition to sanitising.
 #[derive(Clone, Copy, Default)]
 pub struct CssOptions {
@@ -197,6 +200,25 @@ fn filter_declaration(piece: &str, options: CssOptions) -> String {
         true => String::new(),
         false => piece.to_owned(),
     }
+}
+
+/// Restricts a sanitised style sheet to the descendants of the elements with `class`. Only
+/// top-level rules with simple selectors are kept, because others could escape from the scope.
+pub(super) fn scope(sheet: &str, class: &str) -> String {
+    let is_simple = |c: char| c.is_alphanumeric() || " .,#-_>:*".contains(c);
+    let (mut out, mut depth) = (String::new(), 0_usize);
+    for rule in sheet.split_terminator('}').take(MAX_SCOPED_RULES) {
+        let opened = rule.matches('{').count();
+        let is_top_level = depth == 0 && opened == 1;
+        depth = (depth + opened).saturating_sub(1);
+        let Some((selectors, declarations)) = rule.split_once('{') else { continue };
+        // A line break could end a string that the previous rule has left open.
+        let selectors = selectors.split_whitespace().collect::<Vec<_>>().join(" ");
+        if is_top_level && selectors.chars().all(is_simple) {
+            out += &format!(":where(.{class}) :is({selectors}){{{declarations}}}");
+        }
+    }
+    out
 }
 
 /// Returns whether the CSS sets a text colour or a background.

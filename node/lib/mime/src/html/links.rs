@@ -10,6 +10,15 @@ pub fn parse_target(href: &str) -> Option<Url> {
     Url::parse(href).ok().filter(|url| ALLOWED_SCHEMES.contains(&url.scheme()))
 }
 
+/// Like [`parse_target`], but also accepts a host name that begins with `www.` and has no scheme.
+pub(super) fn resolve_target(href: &str) -> Option<Url> {
+    let href = href.trim();
+    match href.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("www.")) {
+        true => parse_target(&format!("https://{href}")),
+        false => parse_target(href),
+    }
+}
+
 /// Returns whether the link text suggests a host other than the target, or the target's host name
 /// mixes scripts.
 pub(super) fn is_misleading(text: &str, host: &str) -> bool {

@@ -89,6 +89,8 @@ pub struct RewriteOptions<'a> {
     pub css_options: CssOptions,
     /// Whether style sheets, classes and ids are kept.
     pub style_sheets: bool,
+    /// If set, style sheets apply only inside the element with this class.
+    pub style_scope: Option<&'a str>,
     /// Whether images keep their original source in a `data-cid` or `data-src` attribute.
     pub for_editor: bool,
     /// If set, quoted text is collapsed under this label.
@@ -122,6 +124,17 @@ struct QuotedRange {
     /// Whether the quote is a single element. Otherwise it extends to the end of the enclosing
     /// element.
     is_element: bool,
+    inline_answer: InlineAnswer,
+}
+
+/// The search for an answer inside a quote. Gmail puts inline answers between the `blockquote`
+/// elements of one `div.gmail_quote`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum InlineAnswer {
+    NotGmail,
+    BeforeBlockquote,
+    AfterBlockquote,
+    Found,
 }
 
 pub struct HtmlRewriter<'a, R> {
@@ -207,6 +220,7 @@ impl<'a, R: ImageResolver> HtmlRewriter<'a, R> {
         if text.split("&nbsp;").any(|piece| !piece.trim().is_empty()) {
             let here = self.out.len();
             self.text_range = Some((self.text_range.map_or(here, |(first, _)| first), here));
+            self.detect_inline_answer();
         }
         if let Some((.., link_text)) = self
             .link
@@ -226,7 +240,12 @@ impl<'a, R: ImageResolver> HtmlRewriter<'a, R> {
         self.features.has_dark_styles |=
             sheet.replace(' ', "").contains("prefers-color-scheme:dark");
         self.features.is_responsive |= sheet.contains("@media") && sheet.contains("max-");
-        let sheet = self.sanitise_css(sheet);
+        let mut sheet = self.sanitise_css(sheet);
+        if let Some(class) = self.options.style_scope {
+            sheet = css::scope(&sheet, class);
+            // Scoping can multiply the size of a style sheet.
+            self.spend(sheet.len());
+        }
         self.spend(TAG_COST);
         self.out.extend(["<style>", &sheet, "</style>"]);
     }
@@ -277,7 +296,7 @@ impl<'a, R: ImageResolver> HtmlRewriter<'a, R> {
         let written = self.format_attributes(name, attributes);
         self.out.extend(["<", name, &written]);
         if name == "a" {
-            let host = links::parse_target(value("href"))
+            let host = links::resolve_target(value("href"))
                 .and_then(|url| url.host_str().map(str::to_owned));
             self.link = host.map(|host| (self.out.len(), host, String::new()));
         }
@@ -372,9 +391,15 @@ impl<'a, R: ImageResolver> HtmlRewriter<'a, R> {
     }
 
     fn detect_quote<'v>(&mut self, name: &str, value: &impl Fn(&str) -> &'v str) {
-        if self.options.collapse_label.is_none()
-            || self.quotes.last().is_some_and(|quote| quote.to.is_none())
-        {
+        if self.options.collapse_label.is_none() {
+            return;
+        }
+        if let Some(quote) = self.quotes.last_mut().filter(|quote| quote.to.is_none()) {
+            if name == "blockquote" && quote.inline_answer == InlineAnswer::BeforeBlockquote {
+                quote.inline_answer = InlineAnswer::AfterBlockquote;
+            } else if name == "img" {
+                self.detect_inline_answer();
+            }
             return;
         }
         let has_class = |class: &str| value("class").split(' ').any(|one| one == class);
@@ -390,7 +415,22 @@ impl<'a, R: ImageResolver> HtmlRewriter<'a, R> {
                 to: None,
                 depth: self.open.len(),
                 is_element,
+                inline_answer: match has_class("gmail_quote") {
+                    true => InlineAnswer::BeforeBlockquote,
+                    false => InlineAnswer::NotGmail,
+                },
             });
+        }
+    }
+
+    /// Records whether the text or image at the current position is an answer inside a quote.
+    fn detect_inline_answer(&mut self) {
+        if let Some(quote) = self.quotes.last_mut()
+            && quote.to.is_none()
+            && quote.inline_answer == InlineAnswer::AfterBlockquote
+            && self.open.iter().skip(quote.depth).all(|open| open.name != "blockquote")
+        {
+            quote.inline_answer = InlineAnswer::Found;
         }
     }
 
@@ -405,7 +445,7 @@ impl<'a, R: ImageResolver> HtmlRewriter<'a, R> {
         };
         let to = quote.to.unwrap_or(self.out.len());
         let is_interleaved = last >= to && (quotes.len() > 1 || self.out.len() - to > quote.from);
-        if first < quote.from && !is_interleaved {
+        if first < quote.from && !is_interleaved && quote.inline_answer != InlineAnswer::Found {
             let summary = format!(
                 "<details class=\"posthouse-quote\"><summary aria-label=\"{label}\" title=\"{label}\">···</summary>"
             );
@@ -415,6 +455,7 @@ impl<'a, R: ImageResolver> HtmlRewriter<'a, R> {
 
     fn format_attributes(&mut self, tag: &str, attributes: &[(&str, String)]) -> String {
         let RewriteOptions { css_options, style_sheets, for_editor, .. } = self.options;
+        let is_anchor = tag == "a" && attributes.iter().all(|(name, _)| *name != "id");
         let mut out = String::new();
         let mut add =
             |name: &str, value: &str| out.extend([" ", name, "=\"", &escape_html(value), "\""]);
@@ -426,6 +467,8 @@ impl<'a, R: ImageResolver> HtmlRewriter<'a, R> {
                 {
                     add(name, value)
                 }
+                // A named anchor is the target of links within the message.
+                "name" if is_anchor && style_sheets => add("id", value),
                 "bgcolor" | "color" if !css_options.strip_colours => {
                     self.features.has_colours = true;
                     add(name, value);
@@ -434,8 +477,9 @@ impl<'a, R: ImageResolver> HtmlRewriter<'a, R> {
                     self.features.has_colours |= css::has_colours(value);
                     add(name, &self.sanitise_css(value));
                 }
+                "href" if tag == "a" && !for_editor && value.starts_with('#') => add(name, value),
                 "href" if tag == "a" => {
-                    links::parse_target(value).into_iter().for_each(|url| add(name, url.as_str()))
+                    links::resolve_target(value).into_iter().for_each(|url| add(name, url.as_str()))
                 }
                 "src" if tag == "img" && for_editor => match self.images.resolve(value) {
                     Some(ImageSource::Part(cid, address)) => {

@@ -54,7 +54,7 @@ fn base_policy(image_prefix: &'static str) -> Builder<'static> {
         .link_rel(None)
         .attribute_filter(move |_, name, value| {
             let is_allowed = match name {
-                "href" => links::parse_target(value).is_some(),
+                "href" => value.starts_with('#') || links::parse_target(value).is_some(),
                 "src" | "background" => {
                     value.starts_with(image_prefix) || value.starts_with("data:image/")
                 }

@@ -1,8 +1,9 @@
 //! Blobs (RFC 8620 §6): messages, uploads, and their MIME parts.
 //!
 //! The blob id `m7` is the message of the email `e7`, and `u` followed by a hash is an upload. The
-//! suffix `-2` selects the second part of either. Uploads are stored in the uploader's own mailbox,
-//! whichever account they are intended for, so no other user can access them.
+//! suffix `-2` selects the second part of either, and `-0` selects its displayed form. Uploads are
+//! stored in the uploader's own mailbox, whichever account they are intended for, so no other user
+//! can access them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,12 @@ use posthouse_store::{BodyHash, EmailError, EmailId, FolderScope};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{MailAccount, blocking::run_blocking, ids, message::ParsedMessage};
+use super::{
+    MailAccount,
+    blocking::run_blocking,
+    ids,
+    message::{DISPLAYED_FORM, ParsedMessage},
+};
 use crate::{
     codec::{MethodError, Object, SetError, limits, parse_arguments},
     server::{JmapContext, MethodCall, MethodResult, Viewer},
@@ -66,6 +72,9 @@ pub(crate) async fn read(mail: &MailAccount, id: &str) -> Result<Option<Bytes>, 
     let extract = move || {
         path.into_iter().try_fold(whole?, |bytes, number| {
             let message = ParsedMessage::parse(bytes);
+            if number == DISPLAYED_FORM {
+                return message.displayed_form().map(|displayed| displayed.bytes);
+            }
             let leaf =
                 message.part_lists().all.into_iter().find(|leaf| leaf.number as u64 == number)?;
             Some(message.content(leaf.part))
@@ -85,6 +94,7 @@ pub(super) async fn read_all(
     for id in all {
         let part =
             id.rsplit_once('-').and_then(|(whole, part)| Some((whole, ids::parse_number(part)?)));
+        let part = part.filter(|(_, number)| *number != DISPLAYED_FORM);
         let (whole, part) = part.map_or((id.as_str(), None), |(whole, part)| (whole, Some(part)));
         wanted.entry(whole).or_default().insert((id.clone(), part));
     }

@@ -13,6 +13,7 @@ use super::{
         ParsedMessage,
         properties::{EmailGetOptions, EmailPropertyBuilder, ResponseBudget, envelope_property},
     },
+    smime::SmimeVerifier,
 };
 use crate::{
     codec::{
@@ -71,8 +72,10 @@ pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {
             let Some(bytes) = mail.message_bytes(&email).await? else { continue };
             let (options, location) =
                 (options.clone(), mail.message_location(blobs::email_blob_id(email.id)));
+            let verifier = SmimeVerifier::new(&mail.context, Some(email.received));
             let build_record = move || {
                 let message = ParsedMessage::parse(bytes);
+                verifier.add_properties(&message, &options, &mut record);
                 let done = EmailPropertyBuilder::new(&message, &location, &options, &budget)
                     .add_properties(&mut record);
                 done.map(|()| (record, budget))
@@ -128,8 +131,10 @@ pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodRes
             Some(bytes) if !looks_like_message(&bytes) => not_parsable.push(id),
             Some(bytes) => {
                 let (options, location) = (options.clone(), mail.message_location(id.clone()));
+                let verifier = SmimeVerifier::new(&mail.context, None);
                 let build_record = move || {
                     let (message, mut record) = (ParsedMessage::parse(bytes), Object::new());
+                    verifier.add_properties(&message, &options, &mut record);
                     let done = EmailPropertyBuilder::new(&message, &location, &options, &budget)
                         .add_properties(&mut record);
                     done.map(|()| (Value::Object(record), budget))

@@ -4,12 +4,14 @@
 mod document;
 mod image_proxy;
 mod images;
+mod labels;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 
 use axum::{
+    body::Bytes,
     extract::{Path, Query, State},
     http::{HeaderValue, header},
     response::{Html, IntoResponse, Response},
@@ -22,11 +24,14 @@ pub(super) use document::{
 };
 pub(super) use image_proxy::handle_remote_image;
 pub(super) use images::{ImageReferences, MessageLocation};
+use labels::Labels;
 
 use super::{
     MailAccount, blobs,
     blocking::run_blocking,
+    email::looks_like_message,
     http_error::{HttpError, acquire_permit},
+    ids,
     message::ParsedMessage,
 };
 use crate::{
@@ -58,35 +63,64 @@ pub(super) async fn handle_view(
 ) -> Result<Response, HttpError> {
     let _permit = acquire_permit(&context, &viewer, "views").await?;
     let mail = MailAccount::from_id(&context, &viewer, &account).await?;
-    let email = mail.email(&id).await?.ok_or_else(HttpError::not_found)?;
     let ViewParams { remote, dark, whole, print, thread, lang } = params;
     let options = ViewOptions {
         remote_images: remote > 0,
         dark,
         untruncated: whole > 0,
         print: print > 0,
-        is_german: lang.starts_with("de"),
+        labels: Labels::for_language(&lang),
     };
-    let emails = if options.print && thread > 0 {
-        printable_thread(&mail, email).await?
-    } else {
-        vec![email]
+    let document = match ids::parse_email(&id) {
+        Some(_) => render_email(&mail, &id, options, options.print && thread > 0).await?,
+        None => render_blob(&mail, id, options).await?,
     };
-    let mut document = ViewDocument::new(options, emails.len() > 1);
-    for email in emails {
-        let Some(bytes) = mail.message_bytes(&email).await? else { continue };
-        let location = mail.message_location(blobs::email_blob_id(email.id));
-        let add = move || {
-            document.add(&ParsedMessage::parse(bytes), &location);
-            document
-        };
-        document = run_blocking(&context, &viewer, add).await?;
-    }
     // The print view needs `allow-modals`, because the sandbox blocks the browser's print dialogue
     // as a modal.
     let policy = options.print.then(|| VIEW_CSP.replacen("sandbox ", "sandbox allow-modals ", 1));
     let policy = policy.map(|policy| [(header::CONTENT_SECURITY_POLICY, policy)]);
     Ok((policy, Html(document.finish())).into_response())
+}
+
+async fn render_email(
+    mail: &MailAccount,
+    id: &str,
+    options: ViewOptions,
+    with_thread: bool,
+) -> Result<ViewDocument, HttpError> {
+    let email = mail.email(id).await?.ok_or_else(HttpError::not_found)?;
+    let emails = if with_thread { printable_thread(mail, email).await? } else { vec![email] };
+    let mut document = ViewDocument::new(options, emails.len() > 1);
+    for email in emails {
+        let Some(bytes) = mail.message_bytes(&email).await? else { continue };
+        document = append(mail, document, blobs::email_blob_id(email.id), bytes).await?;
+    }
+    Ok(document)
+}
+
+/// Renders a message that is not an email of its own, such as an attached message.
+async fn render_blob(
+    mail: &MailAccount,
+    blob: String,
+    options: ViewOptions,
+) -> Result<ViewDocument, HttpError> {
+    let bytes = blobs::read(mail, &blob).await?.filter(|bytes| looks_like_message(bytes));
+    let bytes = bytes.ok_or_else(HttpError::not_found)?;
+    Ok(append(mail, ViewDocument::new(options, false), blob, bytes).await?)
+}
+
+async fn append(
+    mail: &MailAccount,
+    mut document: ViewDocument,
+    blob: String,
+    bytes: Bytes,
+) -> Result<ViewDocument, MethodError> {
+    let location = mail.message_location(blob);
+    let add = move || {
+        document.add(&ParsedMessage::parse(bytes), &location);
+        document
+    };
+    run_blocking(&mail.context, &mail.viewer, add).await
 }
 
 /// Adds the security headers with which the web UI can show a response in a frame. Error responses

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
 
 mod attacks;
+mod displayed_form;
 mod fixtures;
 mod groupware;
 mod image_client;

@@ -19,7 +19,10 @@ use super::{
 };
 use crate::{
     codec::{MethodError, Object, limits, parse_arguments},
-    mail::view::{self, ImageReferences, MessageLocation},
+    mail::{
+        smime::SMIME_PROPERTIES,
+        view::{self, ImageReferences, MessageLocation},
+    },
 };
 
 /// The metadata properties, which the store maintains.
@@ -51,6 +54,9 @@ const OPTIONAL_PROPERTIES: [&str; 8] = [
     "files",
     "quotedHtml",
 ];
+/// The extension properties that describe the displayed form of a message.
+const DISPLAYED_PROPERTIES: [&str; 5] =
+    ["displayedBlobId", "files", "invitation", "quotedHtml", "remotePictures"];
 const DEFAULT_BODY_PROPERTIES: [&str; 10] = [
     "partId",
     "blobId",
@@ -97,11 +103,13 @@ impl EmailGetOptions {
         if properties.len().max(body_properties.len()) > limits::MAX_PROPERTIES {
             return Err(MethodError::new("requestTooLarge", "too many properties"));
         }
-        let lists: [&[&str]; 4] = [
+        let lists: [&[&str]; 6] = [
             &METADATA_PROPERTIES,
             &SUMMARY_PROPERTIES,
             &OTHER_DEFAULT_PROPERTIES,
             &OPTIONAL_PROPERTIES,
+            &DISPLAYED_PROPERTIES,
+            &SMIME_PROPERTIES,
         ];
         let unknown = properties
             .iter()
@@ -208,10 +216,27 @@ impl<'a> EmailPropertyBuilder<'a> {
 
     /// Adds the requested properties that `record` does not have yet.
     pub(crate) fn add_properties(&self, record: &mut Object) -> Result<(), MethodError> {
+        self.add_displayed_properties(record)?;
         for name in self.options.property_names() {
             if !record.contains_key(name) {
                 record.insert(name.to_owned(), self.property(name)?);
             }
+        }
+        Ok(())
+    }
+
+    /// Adds the requested [`DISPLAYED_PROPERTIES`] if the message has a separate displayed form.
+    fn add_displayed_properties(&self, record: &mut Object) -> Result<(), MethodError> {
+        let mut names: Vec<&str> = self.options.property_names().collect();
+        names.retain(|name| DISPLAYED_PROPERTIES.contains(name));
+        let Some(message) = names.first().and_then(|_| self.message.displayed_form()) else {
+            return Ok(());
+        };
+        let location = self.location.displayed_form();
+        let builder = EmailPropertyBuilder::new(&message, &location, self.options, self.budget);
+        for name in names {
+            let source = if name == "displayedBlobId" { "blobId" } else { name };
+            record.insert(name.to_owned(), builder.property(source)?);
         }
         Ok(())
     }

@@ -11,7 +11,10 @@ use posthouse_mime::{
     },
 };
 
-use super::images::{ImageReferences, MessageImages, MessageLocation};
+use super::{
+    images::{ImageReferences, MessageImages, MessageLocation},
+    labels::Labels,
+};
 use crate::mail::message::{ParsedMessage, headers};
 
 /// The number of bytes of text that are displayed initially. `FULL_TEXT_LIMIT` applies when the
@@ -36,15 +39,16 @@ pub(crate) struct ViewOptions {
     pub(crate) dark: u8,
     pub(crate) untruncated: bool,
     pub(crate) print: bool,
-    pub(crate) is_german: bool,
+    pub(crate) labels: Labels,
 }
 
 /// An HTML document to which messages are appended.
 pub(crate) struct ViewDocument {
     view_options: ViewOptions,
-    /// Whether the document has several messages. Their style sheets would interfere with each
-    /// other and are omitted.
+    /// Whether the document has several messages. Each style sheet then applies only to its own
+    /// message.
     is_thread: bool,
+    message_count: usize,
     title: String,
     body: String,
     features: HtmlFeatures,
@@ -60,6 +64,7 @@ impl ViewDocument {
         Self {
             view_options,
             is_thread,
+            message_count: 0,
             title: String::new(),
             body: String::new(),
             features: HtmlFeatures::default(),
@@ -67,11 +72,17 @@ impl ViewDocument {
         }
     }
 
-    fn translate(&self, english: &'static str, german: &'static str) -> &'static str {
-        if self.view_options.is_german { german } else { english }
+    /// Appends the displayed form of a message.
+    pub(crate) fn add(&mut self, message: &ParsedMessage, location: &MessageLocation) {
+        match message.displayed_form() {
+            Some(displayed) => self.render(&displayed, &location.displayed_form()),
+            None => self.render(message, location),
+        }
     }
 
-    pub(crate) fn add(&mut self, message: &ParsedMessage, location: &MessageLocation) {
+    fn render(&mut self, message: &ParsedMessage, location: &MessageLocation) {
+        self.message_count += 1;
+        let class = format!("posthouse-message-{}", self.message_count);
         let (view_options, envelope) = (self.view_options, &message.structure.envelope);
         let subject = headers::decode_text(envelope.subject.as_deref().unwrap_or_default());
         // Forwarded content is not collapsed as quoted text.
@@ -83,10 +94,11 @@ impl ViewDocument {
                 strip_colours: view_options.dark > 1,
                 strip_positioning: view_options.print,
             },
-            style_sheets: !self.is_thread,
+            style_sheets: true,
+            style_scope: self.is_thread.then_some(class.as_str()),
             for_editor: false,
             collapse_label: (!view_options.print && !is_forward)
-                .then(|| self.translate("Quoted text", "Zitierter Text")),
+                .then_some(view_options.labels.quoted_text),
         };
         let limit = match view_options.untruncated || view_options.print {
             true => FULL_TEXT_LIMIT.saturating_sub(self.body.len()).max(INITIAL_TEXT_LIMIT / 10),
@@ -99,9 +111,9 @@ impl ViewDocument {
         );
         let text = VIEW_SANITISER.clean(&rewrite_body(message, &mut rewriter));
         if view_options.print {
-            self.body += &self.print_header(message, &subject);
+            self.body += &self.print_header(message, &subject, &rewriter.images.references);
         }
-        self.body.extend(["<div class=\"posthouse-text\">", &text, "</div>"]);
+        self.body.extend(["<div class=\"posthouse-text ", &class, "\">", &text, "</div>"]);
         self.has_html |= message.part_lists().html.iter().any(|leaf| leaf.part.subtype == "html");
         self.features = HtmlFeatures {
             is_truncated: self.features.is_truncated || rewriter.features.is_truncated,
@@ -112,8 +124,13 @@ impl ViewDocument {
         }
     }
 
-    fn print_header(&self, message: &ParsedMessage, subject: &str) -> String {
-        let envelope = &message.structure.envelope;
+    fn print_header(
+        &self,
+        message: &ParsedMessage,
+        subject: &str,
+        embedded: &ImageReferences,
+    ) -> String {
+        let (labels, envelope) = (self.view_options.labels, &message.structure.envelope);
         let addresses = |list: &[MailAddress]| {
             let one = |(name, email): (Option<String>, String)| {
                 name.map_or(email.clone(), |name| format!("{name} <{email}>"))
@@ -125,6 +142,7 @@ impl ViewDocument {
             .part_lists()
             .attachments
             .iter()
+            .filter(|leaf| !embedded.parts.contains(&leaf.number))
             .filter_map(|leaf| leaf.part.file_name())
             .collect();
         let mut header = format!(
@@ -132,14 +150,11 @@ impl ViewDocument {
             escape_html(subject)
         );
         for (name, value) in [
-            (self.translate("From", "Von"), addresses(&envelope.from)),
-            (self.translate("To", "An"), addresses(&envelope.to)),
-            (self.translate("Cc", "Kopie"), addresses(&envelope.cc)),
-            (
-                self.translate("Date", "Datum"),
-                date.replace('T', " ").replace('Z', " UTC").replace('+', " +"),
-            ),
-            (self.translate("Attachments", "Anhänge"), files.join(", ")),
+            (labels.from, addresses(&envelope.from)),
+            (labels.to, addresses(&envelope.to)),
+            (labels.cc, addresses(&envelope.cc)),
+            (labels.date, date.replace('T', " ").replace('Z', " UTC").replace('+', " +")),
+            (labels.attachments, files.join(", ")),
         ] {
             if !value.is_empty() {
                 header += &format!("<p><b>{name}:</b> <bdi>{}</bdi></p>", escape_html(&value));
@@ -159,11 +174,11 @@ impl ViewDocument {
         format!(
             "<!doctype html><html lang=\"{}\" data-kind=\"{kind}\" data-sheet=\"{}\"{}><head><meta charset=\"utf-8\">\
              <meta name=\"viewport\" content=\"width=device-width\"><title>{}</title><style>{}</style></head><body>{}</body></html>",
-            self.translate("en", "de"),
+            self.view_options.labels.language,
             if is_dark { "dark" } else { "light" },
             if features.is_truncated { " data-cut" } else { "" },
             escape_html(if self.title.is_empty() {
-                self.translate("Message", "Nachricht")
+                self.view_options.labels.message
             } else {
                 &self.title
             }),

@@ -6,7 +6,7 @@ use ammonia::Url;
 use posthouse_mime::html::{ImageResolver, ImageSource};
 use posthouse_net::percent;
 
-use crate::mail::message::{LeafPart, ParsedMessage, content_id};
+use crate::mail::message::{DISPLAYED_FORM, LeafPart, ParsedMessage, content_id};
 
 /// The maximum number of remote images in one message.
 const MAX_REMOTE_IMAGES: usize = 500;
@@ -23,6 +23,11 @@ pub(crate) struct MessageLocation {
 impl MessageLocation {
     pub(crate) fn part_blob_id(&self, part: usize) -> String {
         format!("{}-{part}", self.blob)
+    }
+
+    /// Returns the location of the displayed form of the message.
+    pub(crate) fn displayed_form(&self) -> Self {
+        Self { blob: format!("{}-{DISPLAYED_FORM}", self.blob), ..self.clone() }
     }
 }
 

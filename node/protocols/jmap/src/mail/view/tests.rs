@@ -55,7 +55,7 @@ fn assert_harmless(html: &str, source: &str) {
             HtmlToken::Start(_, attributes) => {
                 for (name, value) in attributes {
                     let is_safe = match name {
-                        "href" => links::parse_target(&value).is_some(),
+                        "href" => value.starts_with('#') || links::parse_target(&value).is_some(),
                         "style" => loads_nothing(&value),
                         _ => {
                             !name.starts_with("on")
@@ -291,4 +291,63 @@ fn quoted_html_has_no_positioning() {
         &location(),
     );
     assert!(!hidden.contains("position"), "{hidden}");
+}
+
+#[test]
+fn gmail_quote_with_inline_answers_is_not_collapsed() {
+    let quote = "<blockquote class=gmail_quote><blockquote>older</blockquote>old</blockquote>";
+    for (class, after, is_collapsed) in [
+        ("gmail_quote", "<div><br>&nbsp;</div>", true),
+        ("gmail_quote", "<div>No.</div>", false),
+        ("gmail_quote", "<img src=cid:a><blockquote>more</blockquote>", false),
+        ("yahoo_quoted", "<div>Regards</div>", true),
+    ] {
+        let html = body("text/html", &format!("Hi<div class={class}>A wrote:{quote}{after}</div>"));
+        assert_eq!(html.contains("<details"), is_collapsed, "{html}");
+    }
+}
+
+#[test]
+fn links_to_anchors_and_links_without_a_scheme_are_kept() {
+    let source = "<a href=#end>down</a><a name=end></a><a href=WWW.a.example/x>b.example</a>";
+    let html = body("text/html", source);
+    for part in [
+        "href=\"#end\"",
+        "id=\"end\"",
+        "href=\"https://www.a.example/x\"",
+        "host=\"www.a.example\"",
+    ] {
+        assert!(html.contains(part), "{part}\n{html}");
+    }
+    assert!(!quoted_html(&message("text/html", source), &location()).contains("end"));
+}
+
+#[test]
+fn printed_thread_scopes_style_sheets_and_does_not_list_embedded_images() {
+    let labels = Labels::for_language("fr-CH");
+    let options = ViewOptions { print: true, labels, ..ViewOptions::default() };
+    let sheet =
+        "p.A,\r\nli.A{margin:0} @media print{b{top:0} i{top:0}} } a),body,:is(a{top:0} u{left:0}";
+    let image = |name: &str| {
+        format!(
+            "--b\r\nContent-Type: image/gif; name={name}.gif\r\nContent-ID: <{name}>\r\n\r\nGIF89a\r\n"
+        )
+    };
+    let parts = format!(
+        "--b\r\nContent-Type: text/html\r\n\r\n<style>{sheet}</style><p class=A><img src=cid:logo>\r\n{}{}--b--",
+        image("logo"),
+        image("photo")
+    );
+    let mut document = ViewDocument::new(options, true);
+    document.add(&message("text/plain", "First"), &location());
+    document.add(&message("multipart/related; boundary=b", &parts), &location());
+    let html = document.finish();
+    for part in [
+        "<html lang=\"fr\"",
+        "Pièces jointes:</b> <bdi>photo.gif</bdi>",
+        "<div class=\"posthouse-text posthouse-message-2\">",
+        "<style>:where(.posthouse-message-2) :is(p.A, li.A){margin:0}:where(.posthouse-message-2) :is(u){left:0}</style><p class=\"A\">",
+    ] {
+        assert!(html.contains(part), "{part}\n{html}");
+    }
 }

@@ -1,0 +1,138 @@
+//! Tests of messages with `winmail.dat` or an S/MIME signature, and of attached messages.
+
+use std::{fs, path::Path, process::Command};
+
+use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_directory::{Change, SettingChange, key};
+use posthouse_filter::attachments::Unpacker;
+use posthouse_mime::tnef::testing;
+use serde_json::{Value, json};
+
+use crate::{
+    fixtures::{COMPLEX_MESSAGE, text},
+    support::TestServer,
+};
+
+const FROM: &str = "From: carla@paper.example\r\n";
+/// The TNEF property id of an HTML body.
+const HTML_BODY: u16 = 0x1013;
+
+/// Returns a MIME entity with `text` and a `winmail.dat` that has an HTML body and one file.
+fn winmail(text: &str) -> String {
+    let stream = testing::stream(&[
+        testing::message(&[testing::binary(HTML_BODY, b"<p>Rich body</p>")]),
+        testing::file("Offer.txt", b"100 euros", &[]),
+    ]);
+    format!(
+        "Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\n{text}\r\n--b\r\n\
+         Content-Type: application/ms-tnef; name=winmail.dat\r\n\
+         Content-Transfer-Encoding: base64\r\n\r\n{}\r\n--b--\r\n",
+        STANDARD.encode(stream)
+    )
+}
+
+fn names(parts: &Value) -> Vec<String> {
+    parts.as_array().unwrap().iter().map(|part| text(&part["name"])).collect()
+}
+
+fn openssl(directory: &Path, arguments: &str) -> String {
+    let mut command = Command::new("openssl");
+    let output =
+        command.args(arguments.split_whitespace()).current_dir(directory).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[tokio::test]
+async fn winmail_is_displayed_and_forwarded_but_stored_unchanged() {
+    let (server, message) = (TestServer::new().await, format!("{FROM}{}", winmail("")));
+    let (anna, id) = (&server.anna, server.deliver_to_anna(&message).await);
+    let properties = ["blobId", "attachments", "files", "quotedHtml", "displayedBlobId"];
+    let email = anna.get_email(&id, &properties).await;
+    assert_eq!(anna.download_blob(&email["blobId"]).await, message);
+    assert_eq!(names(&email["attachments"]), ["winmail.dat"]);
+    assert_eq!(names(&email["files"]), ["Offer.txt"]);
+    assert_eq!(anna.download_blob(&email["files"][0]["blobId"]).await, "100 euros");
+    assert!(text(&email["quotedHtml"]).contains("<p>Rich body</p>"), "{email}");
+    assert!(anna.get(&format!("/jmap/view/me/{id}")).await.text.contains("<p>Rich body</p>"));
+
+    let displayed = text(&email["displayedBlobId"]);
+    let parsed = anna.call("Email/parse", json!({ "blobIds": [displayed] })).await;
+    let blob = &parsed["parsed"][&displayed]["attachments"][0]["blobId"];
+    let drafts = anna.folder_with_role("drafts").await;
+    let draft = json!({ "mailboxIds": { &drafts: true }, "attachments": [{ "blobId": blob, "type": "text/plain" }] });
+    let response = anna.call("Email/set", json!({ "create": { "a": draft } })).await;
+    let forwarded = &response["created"]["a"]["attachments"][0]["blobId"];
+    assert_eq!(anna.download_blob(forwarded).await, "100 euros");
+}
+
+#[tokio::test]
+async fn winmail_is_not_unpacked_twice_and_stays_if_it_is_unreadable() {
+    let server = TestServer::new().await;
+    let unpacker = Unpacker { tnef: true, uuencode: false };
+    let converted = unpacker.unpack(winmail("Plain body").as_bytes()).unwrap().message;
+    let unreadable = "Content-Type: application/ms-tnef; name=winmail.dat\r\n\r\nx".to_owned();
+    for (message, files) in [
+        (String::from_utf8(converted).unwrap(), vec!["Offer.txt", "winmail.dat"]),
+        (unreadable, vec!["winmail.dat"]),
+    ] {
+        let id = server.deliver_to_anna(&message).await;
+        let properties = ["files", "displayedBlobId", "smimeStatus"];
+        let email = server.anna.get_email(&id, &properties).await;
+        assert_eq!(names(&email["files"]), files);
+        assert!(email["displayedBlobId"].is_null() && email["smimeStatus"].is_null(), "{email}");
+    }
+}
+
+#[tokio::test]
+async fn signed_messages_are_displayed_and_verified_with_the_configured_cas() {
+    let (server, directory) = (TestServer::new().await, tempfile::tempdir().unwrap());
+    let (anna, directory) = (&server.anna, directory.path());
+    fs::write(directory.join("content"), winmail("")).unwrap();
+    openssl(
+        directory,
+        "req -x509 -config /dev/null -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 \
+         -subj /CN=Carla -addext subjectAltName=email:carla@paper.example -keyout key -out pem",
+    );
+    let mut ids = Vec::new();
+    for options in ["", "-nodetach -stream"] {
+        let signed =
+            openssl(directory, &format!("cms -sign -in content -signer pem -inkey key {options}"));
+        let id = server.deliver_to_anna(&format!("{FROM}{signed}")).await;
+        let properties = ["files", "smimeStatus", "smimeErrors", "smimeSignature"];
+        let email = anna.get_email(&id, &properties).await;
+        assert_eq!(names(&email["files"]), ["Offer.txt"]);
+        assert_eq!(anna.download_blob(&email["files"][0]["blobId"]).await, "100 euros");
+        assert_eq!(email["smimeStatus"], "signed/failed");
+        assert_eq!(email["smimeSignature"]["reason"], "untrusted");
+        assert!(text(&email["smimeErrors"][0]).contains("trusted CA"));
+        ids.push(id);
+    }
+
+    let pem = fs::read_to_string(directory.join("pem")).unwrap();
+    let (name, value) = (key::CLIENT_CAS.to_owned(), Some(json!(pem).to_string()));
+    server.change_directory(Change::Set(SettingChange { name, value })).await;
+    for id in ids {
+        let properties = ["smimeStatus", "smimeErrors", "smimeVerifiedAt", "smimeSignature"];
+        let email = anna.get_email(&id, &properties).await;
+        assert_eq!(email["smimeStatus"], "signed/verified");
+        assert!(email["smimeErrors"].is_null() && email["smimeVerifiedAt"].is_string(), "{email}");
+        let signer =
+            json!({ "name": "Carla", "addresses": ["carla@paper.example"], "issuer": "Carla" });
+        assert_eq!(email["smimeSignature"], json!({ "reason": null, "signer": signer }));
+    }
+}
+
+#[tokio::test]
+async fn view_renders_an_attached_message_only_for_its_owner() {
+    let server = TestServer::new().await;
+    let (anna, id) = (&server.anna, server.deliver_to_anna(COMPLEX_MESSAGE).await);
+    let email = anna.get_email(&id, &["files"]).await;
+    let path = |index: usize| {
+        format!("/jmap/view/{}/{}", anna.account_id(), text(&email["files"][index]["blobId"]))
+    };
+    let (pdf, attached) = (path(0), path(2));
+    assert!(anna.get(&attached).await.text.contains("inner text"));
+    assert_eq!(anna.get(&pdf).await.status, 404);
+    assert_eq!(server.ben.get(&attached).await.status, 404);
+}
