@@ -3,7 +3,10 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { after, afterEach, before, test } from "node:test";
 
 import { assertAccessible, assertFits, launch, PHONE, shot } from "./browser.js";
@@ -60,8 +63,8 @@ test("encrypted, signed and TNEF messages, bounces and invitations are explained
   const cases = [
     [multipart("encrypted", part("application/pgp-encrypted", "Version: 1"), part("application/octet-stream; name=encrypted.asc", "x")), "is encrypted", ["encrypted.asc"]],
     [part("application/pkcs7-mime; smime-type=enveloped-data; name=smime.p7m", "x"), "is encrypted", ["smime.p7m"]],
-    [part("application/pkcs7-mime; smime-type=signed-data; name=smime.p7m", "x"), "enclosed in an S/MIME signature", ["smime.p7m"]],
-    [multipart("signed", TEXT, part("application/pkcs7-signature; name=smime.p7s", "x")), "has not verified it", []],
+    [part("application/pkcs7-mime; smime-type=signed-data; name=smime.p7m", "x"), "it is damaged", ["smime.p7m"]],
+    [multipart("signed", TEXT, part("application/pgp-signature; name=signature.asc", "x")), "has not verified it", []],
     [multipart("mixed", TEXT, part("application/ms-tnef; name=winmail.dat", "x"), part("application/pgp-signature; name=app.tar.asc", "x")), "Rich Text", ["winmail.dat", "app.tar.asc"]],
     [multipart("report", TEXT, part("message/delivery-status", [
       "Reporting-MTA: dns; mx.paper.example", "", "Final-Recipient: rfc822; nobody@paper.example", "Action: failed", "Status: 5.1.1",
@@ -81,6 +84,31 @@ test("encrypted, signed and TNEF messages, bounces and invitations are explained
   await read({ subject: "Review", mime: multipart("alternative", TEXT, part("text/calendar; method=PUBLISH", event)) });
   await anna.shown.getByRole("region", { name: "Invitation" }).getByText("Review").waitFor();
   assert.deepEqual(await fileNames(), []);
+});
+
+test("a signed message shows its text and the state of its signature, and is forwarded with its attachment", async (t) => {
+  const cwd = mkdtempSync(join(tmpdir(), "smime-"));
+  t.after(() => rmSync(cwd, { recursive: true }));
+  const openssl = (command, input) => execFileSync("openssl", command.split(" "), { cwd, input, encoding: "utf8", stdio: "pipe" });
+  openssl("req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=Carla -keyout key -out pem");
+  const html = `<a href="#terms">Pay 100 euros.</a>${"<p>A line</p>".repeat(80)}<p><a name="terms"></a>Terms</p>`;
+  const content = multipart("mixed", part("text/html", html), part("application/pdf; name=Invoice.pdf", "x"));
+  const sign = (options) => openssl(`cms -sign -signer pem -inkey key ${options}`, content);
+
+  await read({ subject: "Changed", mime: sign("-stream").replace("Pay 100", "Pay 900") });
+  await note("the message was changed").waitFor();
+  await read({ subject: "Opaque", mime: sign("-stream -nodetach"), receivedAt: Date.now() });
+  await note("the issuer of the certificate is not trusted").waitFor();
+  assert.deepEqual(await fileNames(), ["Invoice.pdf"]);
+  await shot(page, "webmail-signed");
+  await anna.text().getByText("Pay 100 euros.").click();
+  await until(async () => (await anna.text().getByText("Terms").boundingBox()).y < LAPTOP.height);
+
+  await anna.shown.getByRole("article").getByRole("button", { name: "Forward", exact: true }).click();
+  await anna.button("Remove Invoice.pdf").waitFor();
+  const subject = page.getByLabel("Subject", { exact: true });
+  await subject.press("Escape");
+  await subject.waitFor({ state: "detached" });
 });
 
 test("an attached message opens in place, with its formatting and attachments, and runs nothing", async (t) => {
@@ -109,7 +137,7 @@ test("an attached message opens in place, with its formatting and attachments, a
   await anna.shown.getByRole("button", { name: /^Trap/ }).click();
   await body.getByText("The end").waitFor();
   assert.doesNotMatch(await attached.locator("iframe").getAttribute("sandbox"), /scripts|forms/);
-  assert.equal(await body.locator("script, style, iframe, form, svg, [onerror], [src^=http], [href^=javascript]").count(), 0);
+  assert.equal(await body.locator("script, iframe, form, svg, [onerror], [src^=http], [href^=javascript]").count(), 0);
   assert.equal(connections, 0);
 });
 

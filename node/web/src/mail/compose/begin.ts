@@ -23,13 +23,14 @@ interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Addres
   receivedAt: string;
   keywords: Record<string, boolean>;
   quotedHtml?: string;
+  displayedBlobId?: string | null;
   "header:Delivered-To:asText": string | null;
   "header:Importance:asText": string | null;
   "header:Disposition-Notification-To:asText": string | null;
 }
 
 const PROPERTIES = ("blobId size from to cc bcc replyTo messageId inReplyTo references subject sentAt receivedAt keywords attachments textBody htmlBody bodyValues " +
-  "header:Delivered-To:asText header:Importance:asText header:Disposition-Notification-To:asText").split(" ");
+  "displayedBlobId header:Delivered-To:asText header:Importance:asText header:Disposition-Notification-To:asText").split(" ");
 
 /** A draft, and the bytes of its pieces that had to be fetched. */
 export type Begun = [Draft, Map<string, Blob>];
@@ -37,10 +38,17 @@ export type Begun = [Draft, Map<string, Blob>];
 export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<Begun> {
   const isDraft = wish.kind === "draft";
   const isEdited = isDraft || wish.kind === "copy";
-  const asked = { accountId: wish.accountId, ids: [wish.emailId], properties: isEdited ? PROPERTIES : [...PROPERTIES, "quotedHtml"], fetchHTMLBodyValues: true, fetchTextBodyValues: isEdited };
+  const values = { fetchHTMLBodyValues: true, fetchTextBodyValues: isEdited };
+  const asked = { accountId: wish.accountId, ids: [wish.emailId], properties: isEdited ? PROPERTIES : [...PROPERTIES, "quotedHtml"], ...values };
   const got = call<Got<Source>>("Email/get", asked).catch((error: unknown) => (isPassing(error) && /reply|all/.test(wish.kind) ? asKept(wish, error) : Promise.reject(error)));
   const [{ accountId, list: [source], state }, all] = await Promise.all([got, identities(), loadSanitiser()]);
   if (!source) throw problemOf({ type: "notFound" });
+  // The text and the attachments may be inside an S/MIME signature or winmail.dat.
+  const displayed = source.displayedBlobId;
+  if (displayed && !isDraft) {
+    const request = { accountId, blobIds: [displayed], properties: ["attachments", "textBody", "htmlBody", "bodyValues"], ...values };
+    Object.assign(source, (await call<{ parsed: Record<string, MessageBody> | null }>("Email/parse", request)).parsed?.[displayed]);
+  }
   const identity = await identityFor(source, accountId, all, isEdited);
   const draft = isDraft ? reopened(source, identity) : isEdited ? copyOf(source, identity) : answer(wish.kind, source, identity, all);
   if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId, firstId: wish.emailId });

@@ -1,5 +1,4 @@
-// Shows an attached message (message/rfc822) in place. The server's message view accepts only stored messages, so the body is the
-// sanitised HTML from `Email/parse`. It is displayed in the same sandboxed frame as any other body.
+// Shows an attached message (message/rfc822) in place.
 import { useComputedColorScheme } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
@@ -10,24 +9,23 @@ import { call, downloadAddress } from "../../jmap/client";
 import { Icon } from "../../shell/icon";
 import { longTime, nameOf, plain, sizeOf } from "../words";
 import { adaptToDarkTheme } from "./dark-theme";
-import type { Attached, Content } from "./details";
+import { type Content, type Details, viewAddress } from "./details";
 import { fileName, type ListedFile, SaveLink } from "./files";
 import { Frame } from "./frame";
-import { Note } from "./notes";
+import { Pictures } from "./notes";
 import { PartList } from "./part-list";
 import { People } from "./people";
+import { prepareQuotes } from "./quoted-text";
 
 interface Summary { subject: string | null; from: Address[] | null }
 
 interface Parsed extends Content, Record<"from" | "to" | "cc", Address[] | null> {
   sentAt: string | null;
   preview: string;
-  quotedHtml: string;
-  attachments: (Attached & { cid: string | null })[];
+  remotePictures: Details["remotePictures"];
 }
 
-const PARSED = ["from", "to", "cc", "sentAt", "preview", "quotedHtml", "attachments", "files", "header:Content-Type:asText"];
-const BODY_STYLE = "display: flow-root; margin: 0; padding: 12px; background: #fff; color: #1a1b1e; font: 15px/1.5 system-ui, sans-serif; overflow-wrap: break-word";
+const PARSED = ["from", "to", "cc", "sentAt", "preview", "remotePictures", "files", "smimeSignature", "header:Content-Type:asText"];
 const CACHED = { staleTime: Infinity, networkMode: "always" } as const;
 
 async function parse<T>(accountId: string, blobId: string, properties: string[]): Promise<T> {
@@ -36,34 +34,14 @@ async function parse<T>(accountId: string, blobId: string, properties: string[])
   return parsed[blobId];
 }
 
-async function loadMessage(accountId: string, blobId: string): Promise<{ message: Parsed; body: DocumentFragment }> {
-  const [message, html] = await Promise.all([parse<Parsed>(accountId, blobId, PARSED), import("../../compose/html")]);
-  await html.loadSanitiser();
-  return { message, body: html.cleaned(message.quotedHtml) };
-}
-
-/** Marks a link for confirmation if its text names another host, as the server does in the message view. */
-function secureLink(link: HTMLAnchorElement): void {
-  Object.assign(link, { target: "_blank", rel: "noopener noreferrer" });
-  const named = /^(?:https?:\/\/)?(?:www\.)?([^\s/?#:@]+\.[^\s/?#:@]+)(?:[/?#:]\S*)?$/.exec(link.textContent.trim().slice(0, 300).toLowerCase())?.[1];
-  const host = link.hostname;
-  if (host.includes("xn--") || (host && named && !`.${host}`.endsWith(`.${named}`))) link.dataset.realHost = host;
-}
-
 function Body({ accountId, blobId }: { accountId: string; blobId: string }): ReactElement {
-  const { data, error } = useQuery({ queryKey: ["attached-message", accountId, blobId], queryFn: () => loadMessage(accountId, blobId), ...CACHED });
+  const { data: message, error } = useQuery({ queryKey: ["attached-message", accountId, blobId], queryFn: () => parse<Parsed>(accountId, blobId, PARSED), ...CACHED });
+  const [remote, setRemote] = useState(false);
   const isDark = useComputedColorScheme("light", { getInitialValueInEffect: false }) === "dark";
-  if (!data) return <p role={error ? "alert" : "status"}>{error?.message ?? t("Loading")}</p>;
-  const { message, body } = data;
-  const fill = (view: Document) => {
-    view.body.style.cssText = BODY_STYLE;
-    view.body.replaceChildren(view.importNode(body, true));
-    view.querySelectorAll<HTMLAnchorElement>("a[href]").forEach(secureLink);
-    for (const image of view.querySelectorAll("img")) {
-      const part = message.attachments.find(({ cid }) => cid && cid === image.dataset.cid);
-      if (part) image.src = downloadAddress(accountId, part.blobId, "image", part.type);
-      image.style.maxWidth ||= "100%";
-    }
+  if (!message) return <p role={error ? "alert" : "status"}>{error?.message ?? t("Loading")}</p>;
+  const address = viewAddress(accountId, blobId, { remote, whole: true, dark: isDark });
+  const prepare = (view: Document) => {
+    prepareQuotes(view);
     if (isDark) adaptToDarkTheme(view);
   };
   return (
@@ -74,9 +52,9 @@ function Body({ accountId, blobId }: { accountId: string; blobId: string }): Rea
         <People label={t("Cc")} people={message.cc} />
         {message.sentAt && <time dateTime={message.sentAt}>{longTime(message.sentAt)}</time>}
       </div>
-      {body.querySelector("img[data-src]") && <Note icon="picture"><p>{t("Remote images are blocked.")}</p></Note>}
+      {!remote && <Pictures state={message.remotePictures} show={() => setRemote(true)} />}
       <PartList accountId={accountId} content={message} preview={message.preview} isActive />
-      <Frame key={String(isDark)} title={t("Attached message")} prepare={fill} />
+      <Frame key={address} address={address} title={t("Attached message")} prepare={prepare} />
     </article>
   );
 }

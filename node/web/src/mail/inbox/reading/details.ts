@@ -7,9 +7,13 @@ import { call, type Got, isPassing, problemOf } from "../../jmap/client";
 
 export interface Attached { blobId: string; name: string | null; type: string; size: number }
 
+/** `reason` is null if the signature is valid and trusted. */
+export interface SmimeSignature { reason: string | null; signer: { name: string | null; addresses: string[]; issuer: string | null } | null }
+
 /** The properties that stored and attached messages have in common. Header fields are optional, because older offline copies lack them. */
 export interface Content {
   files: Attached[];
+  smimeSignature?: SmimeSignature | null;
   invitation?: { uid: string; method: string | null; blobId: string } | null;
   "header:Content-Type:asText"?: string | null;
 }
@@ -27,7 +31,7 @@ export interface Details extends Content {
   "header:List-Unsubscribe:asURLs"?: string[] | null;
 }
 export const DETAILS = [
-  "sender", "replyTo", "bcc", "files", "trust", "rating", "remotePictures", "invitation",
+  "sender", "replyTo", "bcc", "files", "smimeSignature", "trust", "rating", "remotePictures", "invitation",
   "header:Content-Type:asText", "header:Importance:asText", "header:X-Priority:asText", "header:List-Unsubscribe:asURLs",
 ];
 
@@ -49,5 +53,5 @@ export const useDetails = (accountId: string, id: string) =>
 /** The address of the sanitised text of a message. */
 export function viewAddress(accountId: string, id: string, options: Record<string, number | boolean> = {}): string {
   const chosen = Object.entries(options).filter(([, value]) => value).map(([name, value]) => `&${name}=${Number(value)}`);
-  return `/jmap/view/${accountId}/${encodeURIComponent(id)}?lang=${language === "de" ? "de" : "en"}${chosen.join("")}`;
+  return `/jmap/view/${accountId}/${encodeURIComponent(id)}?lang=${language}${chosen.join("")}`;
 }

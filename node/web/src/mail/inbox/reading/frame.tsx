@@ -20,7 +20,6 @@ const TALLEST = 100_000;
 const CHANGES = 20;
 /** The width in pixels that fits on both A4 and Letter paper. */
 const PAPER_WIDTH = 680;
-const EMPTY_VIEW = '<!doctype html><html data-kind="fixed"><body>';
 
 function fit(holder: HTMLElement, frame: HTMLIFrameElement, root: HTMLElement, room = holder.clientWidth) {
   if (room === 0) return;
@@ -38,11 +37,22 @@ function fit(holder: HTMLElement, frame: HTMLIFrameElement, root: HTMLElement, r
   if (root.scrollHeight > height) root.style.setProperty("overflow-y", "auto", "important");
 }
 
+/** Follows a link within the message without adding to the browser's history. */
+function scrollToAnchor(view: Document, id: string): void {
+  const decoded = new URLSearchParams(`id=${id}`).get("id")!;
+  const target = view.getElementById(id) ?? view.getElementById(decoded) ?? (/^(top)?$/i.test(id) ? view.body : null);
+  target?.closest("details")?.setAttribute("open", "");
+  // An expanded quote changes the height of the frame first.
+  requestAnimationFrame(() => target?.scrollIntoView());
+}
+
 function onLink(event: MouseEvent) {
   const link = (event.target as Element).closest?.<HTMLAnchorElement>("a[href], area[href]");
   if (!link || event.button > 1) return;
   const host = link.dataset.realHost;
-  if (link.protocol === "mailto:") compose({ kind: "mailto", url: link.href });
+  const href = link.getAttribute("href")!;
+  if (href.startsWith("#")) scrollToAnchor(link.ownerDocument, href.slice(1));
+  else if (link.protocol === "mailto:") compose({ kind: "mailto", url: link.href });
   else if (host) ask({ kind: "link", href: link.href, host, text: link.textContent?.trim().slice(0, 200) ?? "" });
   else return;
   event.preventDefault();
@@ -93,8 +103,7 @@ function viewIn(frame: HTMLIFrameElement): Document | undefined {
 export interface Seen { isCut: boolean; sheet?: string }
 
 interface Props {
-  /** Without an address, the frame starts with an empty document, which has the page's Content-Security-Policy. */
-  address?: string;
+  address: string;
   title: string;
   /** Changes the document once, before it is measured and displayed. */
   prepare: (view: Document) => void;
@@ -138,7 +147,7 @@ export function Frame({ address, title, prepare, onSeen }: Props) {
       </div>
     );
   }
-  return <div className="mail-frame" ref={holder} data-state={state}><iframe ref={frame} src={address} srcDoc={address ? undefined : EMPTY_VIEW} title={title} sandbox={SANDBOX} referrerPolicy="no-referrer" /></div>;
+  return <div className="mail-frame" ref={holder} data-state={state}><iframe ref={frame} src={address} title={title} sandbox={SANDBOX} referrerPolicy="no-referrer" /></div>;
 }
 
 /** The server prints each date in the sender's time zone, as in `2026-12-21 06:47:55 UTC` or `2026-12-21 01:47:55-05:00`. */

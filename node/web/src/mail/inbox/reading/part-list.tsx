@@ -1,11 +1,14 @@
-import type { ReactElement } from "react";
+import { lazy, type ReactElement } from "react";
 
 import { t } from "../../../shared/language";
 import { Bounce } from "./bounce";
 import type { Content } from "./details";
 import { Files } from "./files";
 import { Note } from "./notes";
+import { Optional } from "./optional";
 import { partsOf } from "./parts";
+
+const Signature = lazy(() => import("./signature"));
 
 interface Props { accountId: string; content: Content; preview: string; isActive: boolean }
 
@@ -15,9 +18,9 @@ export function PartList({ accountId, content, preview, isActive }: Props): Reac
   return (
     <>
       {protection === "encrypted" && <Note icon="lock"><p>{t("This message is encrypted. Open it in a mail app that has your private key.")}</p></Note>}
-      {protection === "opaque-signed" && <Note icon="warning"><p>{t("The text of this message is enclosed in an S/MIME signature, which webmail cannot open. Open the message in a mail app.")}</p></Note>}
-      {protection === "clear-signed" && <Note><p>{t("This message has a digital signature. Webmail has not verified it.")}</p></Note>}
-      {hasTnef && <Note icon="warning"><p>{t("Part of this message is in Outlook's Rich Text format (winmail.dat), which webmail cannot open. Ask the sender to resend it as HTML.")}</p></Note>}
+      {content.smimeSignature && <Optional><Signature signature={content.smimeSignature} /></Optional>}
+      {protection === "unverified" && <Note><p>{t("This message has a digital signature. Webmail has not verified it.")}</p></Note>}
+      {hasTnef && <Note><p>{t("Some content, such as formatting or Outlook items, is only in winmail.dat (Outlook's Rich Text format) and cannot be shown.")}</p></Note>}
       {deliveryStatus && <Bounce accountId={accountId} part={deliveryStatus} />}
       {calendar && <div className="mail-calendar-part"><Files accountId={accountId} files={[calendar]} /></div>}
       <Files accountId={accountId} files={files} isActive={isActive} />

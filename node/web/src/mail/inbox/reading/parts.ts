@@ -1,7 +1,8 @@
 // Separates the attachments of a message from the MIME parts that only have a technical purpose.
 import type { Attached, Content } from "./details";
 
-export type Protection = "encrypted" | "opaque-signed" | "clear-signed";
+/** `unverified` stands for OpenPGP signatures, and for S/MIME signatures that cover only a part of the message. */
+export type Protection = "encrypted" | "unverified";
 
 export interface Parts {
   /** The parts that are listed as attachments. */
@@ -23,9 +24,12 @@ const isTnef = ({ type, name }: Attached): boolean => /^application\/(vnd\.)?ms-
 function protectionOf(content: Content, preview: string): Protection | undefined {
   // Only the top-level type counts for S/MIME, because an ordinary message can carry a signed document as a `.p7m` file.
   const type = content["header:Content-Type:asText"] ?? "";
-  if (/^application\/((x-)?pkcs7-mime|octet-stream.*smime\.p7m)/i.test(type)) return /smime-type="?signed-data/i.test(type) ? "opaque-signed" : "encrypted";
+  const signature = content.smimeSignature;
+  // A message can be signed again after it was encrypted (triple wrapping).
+  if (signature && signature.reason !== "malformed" && !preview && content.files[0]?.name === "smime.p7m") return "encrypted";
+  if (!signature && /^application\/((x-)?pkcs7-mime|octet-stream.*smime\.p7m)/i.test(type)) return "encrypted";
   if (/^multipart\/encrypted/i.test(type) || preview.startsWith("-----BEGIN PGP MESSAGE-----")) return "encrypted";
-  return content.files.some(isMessageSignature) ? "clear-signed" : undefined;
+  return !signature && content.files.some(isMessageSignature) ? "unverified" : undefined;
 }
 
 export function partsOf(content: Content, preview: string): Parts {
