@@ -22,6 +22,7 @@ mod scrubber;
 mod services;
 mod setup_wizard;
 mod signals;
+mod snooze;
 mod sources;
 mod tasks;
 #[cfg(test)]

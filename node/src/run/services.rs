@@ -26,7 +26,7 @@ use super::{
     backups::BackupService,
     dkim_keys, etrn,
     listeners::{Listeners, local_addresses, write_address_file},
-    machine_accounts, mailbox_provisioner, quarantine, quota_warnings, scrubber, signals,
+    machine_accounts, mailbox_provisioner, quarantine, quota_warnings, scrubber, signals, snooze,
     tasks::ServiceTasks,
 };
 use crate::{logging, start::OpenNode, text_extraction::ChildProcessExtractor};
@@ -147,6 +147,7 @@ fn start_jobs(
     tasks.spawn(mailbox_provisioner::run(parts.clone(), stop.clone()));
     tasks.spawn_interruptible(scrubber::run(parts.clone()));
     tasks.spawn_interruptible(parts.stores.index_attachments(Arc::new(ChildProcessExtractor)));
+    tasks.spawn_interruptible(snooze::run(parts.clone()));
     tasks.spawn_interruptible(machine_accounts::run(parts.clone()));
     tasks.spawn_interruptible(acme::challenges::run(parts.clone(), node.tls.clone()));
     tasks.spawn_interruptible(acme::run(parts.clone()));

@@ -4,7 +4,8 @@
 //! A [`MailboxView`] is one mailbox as one user sees it, and makes the decisions about single
 //! folders. [`FolderRights`] holds its decisions for all folders, for protocols that address
 //! messages by id. [`activity_log`] defines what is recorded about the members of a shared mailbox.
-//! [`news`] presents public mail folders as newsgroups.
+//! [`news`] presents public mail folders as newsgroups, and [`snooze`] returns snoozed messages to
+//! the INBOX.
 //!
 //! The following rules differ between IMAP and JMAP, so each protocol applies its own:
 //!
@@ -21,6 +22,7 @@ mod error;
 mod folder_name;
 mod folder_rights;
 pub mod news;
+pub mod snooze;
 #[cfg(test)]
 mod tests;
 mod view;
