@@ -1,9 +1,10 @@
-//! Message processing in transit: header fields, trace fields, submission checks and fix-ups, and
-//! DSNs.
+//! Message processing in transit: header fields, trace fields, submission checks and fix-ups, DSNs
+//! and MDNs.
 
 mod dedup;
 mod dsn;
 mod long_lines;
+mod mdn;
 mod notification;
 mod originator;
 pub(crate) mod srs;
@@ -14,6 +15,7 @@ pub use dedup::{dedup_key, log_id};
 pub use dsn::{DsnAction, DsnRecipient, DsnSpec, build_dsn};
 pub use long_lines::{has_long_line, wrap_long_lines};
 pub(crate) use long_lines::{is_composite, quoted_printable};
+pub use mdn::{MdnSpec, build_mdn, mdn_recipients};
 pub(crate) use notification::Notification;
 pub use submission::{CompletedMessage, complete_submission};
 pub use trace::{ReceivedField, date_time, strip_delivery_fields, with_delivered_to, with_trace};

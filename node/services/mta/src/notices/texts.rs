@@ -66,6 +66,17 @@ texts! {
     DsnDelivered "dsn.delivered.text":
         "Your message was delivered to:", "Ihre Nachricht wurde an diese Empfänger zugestellt:";
 
+    MdnDisplayedSubject "mdn.displayed.subject": "Read: {subject}", "Gelesen: {subject}";
+    MdnDisplayed "mdn.displayed.text":
+        "Your message to {recipient} has been displayed.\n\nSubject: {subject}",
+        "Ihre Nachricht an {recipient} wurde angezeigt.\n\nBetreff: {subject}";
+    MdnProcessedSubject "mdn.processed.subject": "Processed: {subject}", "Verarbeitet: {subject}";
+    MdnProcessed "mdn.processed.text":
+        "Your message to {recipient} has been processed or deleted. It may not have been read.\n\n\
+         Subject: {subject}",
+        "Ihre Nachricht an {recipient} wurde verarbeitet oder gelöscht. Sie wurde möglicherweise \
+         nicht gelesen.\n\nBetreff: {subject}";
+
     QuotaSubject "quota.subject": "Your mailbox is almost full", "Ihr Postfach ist fast voll";
     Quota "quota.text":
         "Your mailbox is {percent}% full ({usage}). When it is full, you cannot receive mail.\n\n\
