@@ -6,7 +6,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use hyper::{Response, Uri};
+use hyper::{Response, StatusCode, Uri};
 
 type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
@@ -24,5 +24,14 @@ impl posthouse_jmap::RemoteImageClient for RemoteImageFetcher {
         max_bytes: usize,
     ) -> BoxFuture<'_, Option<Response<Bytes>>> {
         Box::pin(async move { self.0.get(address, &uri, max_bytes).await.ok() })
+    }
+
+    fn post_form(
+        &self,
+        address: SocketAddr,
+        uri: Uri,
+        form: &'static str,
+    ) -> BoxFuture<'_, Option<StatusCode>> {
+        Box::pin(async move { self.0.post_form(address, &uri, form).await.ok() })
     }
 }

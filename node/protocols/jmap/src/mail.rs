@@ -14,13 +14,16 @@ mod keywords;
 mod mail_account;
 mod mailbox;
 mod mailbox_set;
+mod mdn;
 mod message;
 mod query;
 mod query_changes;
 mod search_snippet;
 mod sharing;
 mod smime;
+mod snoozed;
 mod thread;
+mod unsubscribe;
 mod view;
 
 use std::{sync::Arc, time::Duration};
@@ -37,12 +40,14 @@ pub(crate) use mail_account::MailAccount;
 
 use crate::{
     codec::Object,
+    sending::POSTHOUSE,
     server::{JmapAccount, JmapContext, Method, MethodGroup, TypeStatesResult, Viewer},
 };
 
 const CORE: &str = "urn:ietf:params:jmap:core";
 const MAIL: &str = "urn:ietf:params:jmap:mail";
 const SMIME_VERIFY: &str = "urn:ietf:params:jmap:smimeverify";
+const MDN: &str = "urn:ietf:params:jmap:mdn";
 
 const DEFAULT_MEDIA_TYPE: &str = "application/octet-stream";
 /// The maximum time to wait for a concurrency permit.
@@ -55,7 +60,7 @@ macro_rules! method {
 }
 
 pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
-    capabilities: |_| vec![(MAIL, json!({})), (SMIME_VERIFY, json!({}))],
+    capabilities: |_| vec![(MAIL, json!({})), (SMIME_VERIFY, json!({})), (MDN, json!({}))],
     account_capabilities,
     methods: &[
         method!("Mailbox/get", MAIL, mailbox::get),
@@ -75,6 +80,9 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
         method!("Email/parse", MAIL, email::parse),
         method!("SearchSnippet/get", MAIL, search_snippet::get),
         method!("Blob/copy", CORE, blobs::copy),
+        method!("Email/unsubscribe", POSTHOUSE, unsubscribe::unsubscribe),
+        method!("MDN/send", MDN, mdn::send),
+        method!("MDN/parse", MDN, mdn::parse::parse),
     ],
     states: |context, viewer, account, wants| Box::pin(states(context, viewer, account, wants)),
     routes: |routes| {
@@ -111,7 +119,7 @@ fn account_capabilities(
         "mayCreateTopLevelMailbox": account.may_create_in(None),
     });
     if account.has_mail() {
-        vec![(MAIL, capability), (SMIME_VERIFY, json!({}))]
+        vec![(MAIL, capability), (SMIME_VERIFY, json!({})), (MDN, json!({}))]
     } else {
         Vec::new()
     }
@@ -171,6 +179,8 @@ pub fn fuzz(bytes: &[u8]) {
             EmailPropertyBuilder::new(&message, &location, &options, &ResponseBudget::default())
                 .add_properties(&mut Object::new());
     }
+    let _ = mdn::parse::to_object(&message);
+    let _ = unsubscribe::one_click_url(&message.header(&message.structure.root));
     let mut document = view::ViewDocument::new(view::ViewOptions::default(), false);
     document.add(&message, &location);
     assert!(!document.finish().contains("<script"));

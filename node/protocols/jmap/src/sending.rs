@@ -18,7 +18,9 @@ use posthouse_directory::{Change, ChangeError};
 use posthouse_filter::rules::{MAX_SCRIPT_SIZE, MAX_SCRIPTS, extensions};
 use serde_json::{Value, json};
 
+pub(crate) use identity::find as find_identity;
 pub(crate) use sieve::script_blob;
+pub(crate) use submission_set::to_set_error as submission_error;
 
 use crate::{
     codec::{ChangesRequest, GetRequest, MethodError, Object, SetError},
@@ -34,7 +36,7 @@ const SIEVE: &str = "urn:ietf:params:jmap:sieve";
 const QUOTA: &str = "urn:ietf:params:jmap:quota";
 const PRINCIPALS: &str = "urn:ietf:params:jmap:principals";
 const OWNER: &str = "urn:ietf:params:jmap:principals:owner";
-const POSTHOUSE: &str = "urn:posthouse:jmap";
+pub(crate) const POSTHOUSE: &str = "urn:posthouse:jmap";
 /// The id of a type that has exactly one record.
 const SINGLETON: &str = "singleton";
 

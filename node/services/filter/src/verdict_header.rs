@@ -8,6 +8,9 @@ use crate::{
     verdict::{self, DecidedBy},
 };
 
+/// The number of results in `Authentication-Results` that are searched for DKIM signatures.
+const MAX_RESULTS: usize = 20;
+
 /// Whether the message really comes from the sender that it shows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SenderTrust {
@@ -38,6 +41,44 @@ impl SenderTrust {
             Self::Unauthenticated
         }
     }
+}
+
+/// Returns whether the sender is authenticated and a DKIM signature that passed on delivery covers
+/// all of these fields. Each field must occur exactly once, because a second one can be added
+/// without breaking the signature.
+pub fn is_dkim_signed(header: &Header<'_>, names: &[&str]) -> bool {
+    let is_authenticated =
+        matches!(SenderTrust::from_header(header), SenderTrust::Authenticated(_));
+    if !is_authenticated || names.iter().any(|name| header.all(name).count() != 1) {
+        return false;
+    }
+    let Some(results) = header.all(auth_results::AUTH_RESULTS_FIELD).next() else { return false };
+    let results = header.text(&results).to_ascii_lowercase();
+    let signatures: Vec<String> = header
+        .all("DKIM-Signature")
+        .map(|field| header.text(&field).to_ascii_lowercase().replace(char::is_whitespace, ""))
+        .collect();
+    let covers = |signature: &str| {
+        let signed = dkim_tag(signature, "h=").unwrap_or_default();
+        names.iter().all(|name| signed.split(':').any(|one| one.eq_ignore_ascii_case(name)))
+    };
+    let mut passed = results.split(';').take(MAX_RESULTS).filter_map(|result| {
+        result.trim().strip_prefix("dkim=pass header.d=")?.split_once(" header.s=")
+    });
+    // A result names only a domain and a selector, so all signatures that have them must qualify.
+    passed.any(|(domain, selector)| {
+        let mut same = signatures
+            .iter()
+            .map(String::as_str)
+            .filter(|one| dkim_tag(one, "d=") == Some(domain))
+            .filter(|one| dkim_tag(one, "s=") == Some(selector))
+            .peekable();
+        same.peek().is_some() && same.all(covers)
+    })
+}
+
+fn dkim_tag<'a>(signature: &'a str, prefix: &str) -> Option<&'a str> {
+    signature.split(';').find_map(|tag| tag.strip_prefix(prefix))
 }
 
 /// The part of a [`verdict::Verdict`] that its header field records.

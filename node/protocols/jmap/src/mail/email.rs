@@ -1,7 +1,10 @@
 //! Read methods for emails: `Email/get`, `Email/changes` and `Email/parse`.
 
+use posthouse_mailbox::snooze;
 use posthouse_mime::Header;
-use posthouse_store::{ChangeSet, Email, EmailFilter, EmailId, EmailQuery, QueryStart, ThreadId};
+use posthouse_store::{
+    ChangeSet, Email, EmailFilter, EmailId, EmailQuery, FolderId, QueryStart, ThreadId,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -14,6 +17,7 @@ use super::{
         properties::{EmailGetOptions, EmailPropertyBuilder, ResponseBudget, envelope_property},
     },
     smime::SmimeVerifier,
+    snoozed,
 };
 use crate::{
     codec::{
@@ -56,12 +60,16 @@ pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {
         None => list_all_ids(&mail, false).await?.into_iter().map(|(id, _)| id).collect(),
     };
     let found = mail.emails.get(wanted, options.needs_structure()).await?;
+    let has_snoozed = found.value.iter().any(|email| snooze::until(&email.flags).is_some());
+    let snoozed_folder = snoozed::folder(&mail, has_snoozed).await?;
     let (mut records, mut budget) = (Vec::new(), ResponseBudget::default());
     for email in found.value {
         let mut record: Object = options
             .property_names()
             .chain(["id"])
-            .filter_map(|name| Some((name.to_owned(), stored_property(&email, name)?)))
+            .filter_map(|name| {
+                Some((name.to_owned(), stored_property(&email, snoozed_folder, name)?))
+            })
             .collect();
         // Only address lists count against the response budget here. They can have thousands of
         // recipients, and all other stored properties are small.
@@ -88,7 +96,7 @@ pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {
 }
 
 /// Returns a property that is available without reading the message.
-pub(crate) fn stored_property(email: &Email, name: &str) -> Option<Value> {
+pub(crate) fn stored_property(email: &Email, snoozed_folder: Option<FolderId>, name: &str) -> Option<Value> {
     Some(match name {
         "id" => json!(ids::email(email.id)),
         "blobId" => json!(blobs::email_blob_id(email.id)),
@@ -99,6 +107,7 @@ pub(crate) fn stored_property(email: &Email, name: &str) -> Option<Value> {
         "receivedAt" => json!(format_utc_date(email.received.seconds() as i64)),
         "preview" => json!(email.preview),
         "hasAttachment" => json!(email.has_attachment),
+        snoozed::PROPERTY => snoozed::property(email, snoozed_folder),
         _ => return envelope_property(&email.structure.as_ref()?.envelope, name),
     })
 }

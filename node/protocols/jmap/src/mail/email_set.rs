@@ -10,6 +10,7 @@ use super::{
     email_create::{EmailSetOperation, no_such_folder, parse_single_folder, too_many_folders},
     ids, keywords,
     message::headers::decode_text,
+    snoozed,
 };
 use crate::{
     codec::{MethodError, Object, SetError, SetRequest, parse_patch},
@@ -31,8 +32,11 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     let requested: Vec<_> = updates.chain(destroy.iter().map(|id| (*id, None))).collect();
 
     let has_activity_log = activity_log::is_enabled(&operation.mail.account.owner);
+    let snoozes = update.values().any(|patch| patch.contains_key(snoozed::PROPERTY));
+    let snoozed_folder = snoozed::folder(&operation.mail, snoozes).await?;
     let mut before = Vec::new();
     if has_activity_log
+        || snoozes
         || update.values().flat_map(Object::keys).any(|path| path.starts_with("mailboxIds/"))
     {
         let wanted = requested.iter().filter_map(|(id, _)| ids::parse_email(id)).collect();
@@ -42,7 +46,7 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     for (id, patch) in &requested {
         let edit =
             ids::parse_email(id).ok_or_else(SetError::not_found).and_then(|id| match patch {
-                Some(patch) => Ok((id, parse_edit(call, id, patch, &before)?)),
+                Some(patch) => Ok((id, parse_edit(call, id, patch, &before, snoozed_folder)?)),
                 None => Ok((id, EmailEdit::Destroy)),
             });
         outcomes.push(edit.map(|edit| edits.push(edit)));
@@ -90,7 +94,7 @@ async fn apply_edits(
     Ok(())
 }
 
-fn to_set_error(error: EditError) -> SetError {
+pub(super) fn to_set_error(error: EditError) -> SetError {
     match error {
         EditError::NotFound => SetError::not_found(),
         EditError::NoSuchFolder => no_such_folder(),
@@ -103,13 +107,15 @@ fn to_set_error(error: EditError) -> SetError {
 }
 
 /// Converts a patch to a store edit. `before` must contain the email if the patch changes
-/// individual entries of `mailboxIds`.
+/// `snoozed` or individual entries of `mailboxIds`.
 fn parse_edit(
     call: &MethodCall,
     id: EmailId,
     patch: &Object,
     before: &[Email],
+    snoozed_folder: Option<FolderId>,
 ) -> Result<EmailEdit, SetError> {
+    let current = || before.iter().find(|email| email.id == id).ok_or_else(SetError::not_found);
     let (mut flags, mut to, mut folders) = (Vec::new(), None, None::<BTreeSet<FolderId>>);
     let (mut added, mut removed) = (Flags::default(), Flags::default());
     for (path, value) in parse_patch(patch)? {
@@ -123,11 +129,7 @@ fn parse_edit(
             }
             (["mailboxIds"], _) => to = Some(parse_single_folder(call, value)?),
             (["mailboxIds", folder], Some(is_set)) => {
-                let now = before
-                    .iter()
-                    .find(|email| email.id == id)
-                    .ok_or_else(SetError::not_found)?
-                    .folder;
+                let now = current()?.folder;
                 let folders = folders.get_or_insert_with(|| BTreeSet::from([now]));
                 match (ids::parse_folder(call.resolve_id(folder)), is_set) {
                     (Some(folder), true) => _ = folders.insert(folder),
@@ -137,6 +139,7 @@ fn parse_edit(
                 }
             }
             (["id"], _) if *value == ids::email(id) => {}
+            ([snoozed::PROPERTY], _) => {}
             (["keywords" | "mailboxIds", _, _, ..], _) => {
                 return Err(SetError::new(
                     "invalidPatch",
@@ -161,5 +164,8 @@ fn parse_edit(
     }
     let single = [(FlagChange::Remove, removed), (FlagChange::Add, added)];
     flags.extend(single.into_iter().filter(|(_, flags)| *flags != Flags::default()));
+    if let Some(value) = patch.get(snoozed::PROPERTY) {
+        flags.extend(snoozed::flag_changes(value, current()?, to, snoozed_folder)?);
+    }
     Ok(EmailEdit::Update { flags, to })
 }

@@ -22,7 +22,7 @@ use serde::Deserialize;
 pub(super) use document::{
     ViewDocument, ViewOptions, find_image_references, quoted_html, single_line_text,
 };
-pub(super) use image_proxy::handle_remote_image;
+pub(super) use image_proxy::{allowed_targets, handle_remote_image};
 pub(super) use images::{ImageReferences, MessageLocation};
 use labels::Labels;
 

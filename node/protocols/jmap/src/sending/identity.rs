@@ -165,7 +165,7 @@ fn records_for_call(call: &MethodCall) -> Vec<Value> {
     records(&call.context, &call.viewer, &call.account)
 }
 
-pub(super) fn find(call: &MethodCall, id: &str) -> Option<Value> {
+pub(crate) fn find(call: &MethodCall, id: &str) -> Option<Value> {
     records_for_call(call).into_iter().find(|record| record["id"] == call.resolve_id(id))
 }
 

@@ -314,7 +314,7 @@ fn attachment_size(part: &BodyPart) -> u64 {
     }
 }
 
-fn to_set_error(reason: SubmissionError) -> SetError {
+pub(crate) fn to_set_error(reason: SubmissionError) -> SetError {
     match reason {
         SubmissionError::Sender(text) => SetError::new("forbiddenMailFrom", text),
         SubmissionError::From(text) => SetError::new("forbiddenFrom", text),

@@ -21,4 +21,13 @@ pub trait RemoteImageClient: Send + Sync {
         uri: Uri,
         max_bytes: usize,
     ) -> BoxFuture<'_, Option<http::Response<Bytes>>>;
+
+    /// Posts a URL-encoded form to exactly this address, without cookies, and returns the status of
+    /// the response. The client follows no redirects.
+    fn post_form(
+        &self,
+        address: SocketAddr,
+        uri: Uri,
+        form: &'static str,
+    ) -> BoxFuture<'_, Option<http::StatusCode>>;
 }

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use axum::{
     body::Bytes,
-    http::{Response, Uri},
+    http::{Response, StatusCode, Uri},
 };
 use futures_util::future::BoxFuture;
 
@@ -40,5 +40,16 @@ impl posthouse_jmap::RemoteImageClient for MockImageClient {
             _ => response.body(format!("{GIF} from {address}").into()),
         };
         Box::pin(async { response.ok() })
+    }
+
+    fn post_form(
+        &self,
+        _: SocketAddr,
+        uri: Uri,
+        form: &'static str,
+    ) -> BoxFuture<'_, Option<StatusCode>> {
+        assert_eq!((uri.scheme_str(), form), (Some("https"), "List-Unsubscribe=One-Click"));
+        let status = if uri.path() == "/to" { StatusCode::FOUND } else { StatusCode::OK };
+        Box::pin(async move { Some(status) })
     }
 }

@@ -11,6 +11,7 @@ mod mail_rules;
 mod mailboxes;
 mod push;
 mod query_changes;
+mod message_actions;
 mod requests;
 mod sending;
 mod support;

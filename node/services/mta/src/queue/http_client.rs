@@ -1,4 +1,4 @@
-//! Sends HTTP GET requests to an address that the caller has validated.
+//! Sends HTTP requests to an address that the caller has validated.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -7,7 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use hyper::{Request, Response, Uri, header};
+use hyper::{Request, Response, StatusCode, Uri, header};
 use posthouse_net::{
     dns::Resolver,
     http::{self, HttpEndpoint},
@@ -16,6 +16,7 @@ use posthouse_net::{
 
 /// The connect timeout, after which the host's next address is tried.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
+const USER_AGENT: &str = "Mozilla/5.0 (compatible; Posthouse)";
 
 /// An HTTP client for fetching remote images.
 pub struct HttpClient {
@@ -41,18 +42,46 @@ impl HttpClient {
         uri: &Uri,
         max_bytes: usize,
     ) -> Result<Response<Bytes>, String> {
+        get(self.endpoint(&address, uri)?, request_target(uri), max_bytes).await
+    }
+
+    /// Posts a URL-encoded form and returns the status of the response. Redirects are not followed.
+    pub async fn post_form(
+        &self,
+        address: SocketAddr,
+        uri: &Uri,
+        form: &str,
+    ) -> Result<StatusCode, String> {
+        let endpoint = self.endpoint(&address, uri)?;
+        let request = Request::post(request_target(uri))
+            .header(header::HOST, endpoint.server_name)
+            .header(header::USER_AGENT, USER_AGENT)
+            .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
+            .body(form.to_owned())
+            .map_err(error_text)?;
+        Ok(endpoint.send(request).await.map_err(error_text)?.status())
+    }
+
+    fn endpoint<'a>(
+        &self,
+        address: &'a SocketAddr,
+        uri: &'a Uri,
+    ) -> Result<HttpEndpoint<'a>, String> {
         let tls = match uri.scheme_str() {
             Some("http") => None,
             _ => Some(self.tls.get_or_init(|| tls::verifying("")).clone()?),
         };
-        let endpoint = HttpEndpoint {
-            addresses: &[address],
+        Ok(HttpEndpoint {
+            addresses: std::slice::from_ref(address),
             connect_timeout: Some(CONNECT_TIMEOUT),
             server_name: uri.host().unwrap_or_default(),
             tls,
-        };
-        get(endpoint, uri.path_and_query().map_or("/", |path| path.as_str()), max_bytes).await
+        })
     }
+}
+
+fn request_target(uri: &Uri) -> &str {
+    uri.path_and_query().map_or("/", |path| path.as_str())
 }
 
 fn error_text(error: impl std::fmt::Display) -> String {
@@ -67,7 +96,7 @@ pub(super) async fn get(
 ) -> Result<Response<Bytes>, String> {
     let request = Request::get(path)
         .header(header::HOST, endpoint.server_name)
-        .header(header::USER_AGENT, "Mozilla/5.0 (compatible; Posthouse)")
+        .header(header::USER_AGENT, USER_AGENT)
         .header(header::ACCEPT, "*/*")
         .body(String::new())
         .map_err(error_text)?;

@@ -21,6 +21,7 @@ use crate::{
     codec::{MethodError, Object, limits, parse_arguments},
     mail::{
         smime::SMIME_PROPERTIES,
+        snoozed, unsubscribe,
         view::{self, ImageReferences, MessageLocation},
     },
 };
@@ -28,6 +29,8 @@ use crate::{
 /// The metadata properties, which the store maintains.
 pub(crate) const METADATA_PROPERTIES: [&str; 7] =
     ["id", "blobId", "threadId", "mailboxIds", "keywords", "size", "receivedAt"];
+/// The extension properties that describe the user's actions on a message.
+const ACTION_PROPERTIES: [&str; 2] = [snoozed::PROPERTY, "oneClickUnsubscribe"];
 /// The properties that the store caches for message lists.
 const SUMMARY_PROPERTIES: [&str; 10] = [
     "messageId",
@@ -103,8 +106,9 @@ impl EmailGetOptions {
         if properties.len().max(body_properties.len()) > limits::MAX_PROPERTIES {
             return Err(MethodError::new("requestTooLarge", "too many properties"));
         }
-        let lists: [&[&str]; 6] = [
+        let lists: [&[&str]; 7] = [
             &METADATA_PROPERTIES,
+            &ACTION_PROPERTIES,
             &SUMMARY_PROPERTIES,
             &OTHER_DEFAULT_PROPERTIES,
             &OPTIONAL_PROPERTIES,
@@ -148,6 +152,7 @@ impl EmailGetOptions {
 
     pub(crate) fn needs_bytes(&self) -> bool {
         self.property_names()
+            .filter(|name| *name != snoozed::PROPERTY)
             .any(|name| !METADATA_PROPERTIES.contains(&name) && !SUMMARY_PROPERTIES.contains(&name))
     }
 }
@@ -268,6 +273,9 @@ impl<'a> EmailPropertyBuilder<'a> {
             "remotePictures" if self.image_references().remote.is_empty() => json!("none"),
             "remotePictures" if self.location.allows_remote_images => json!("blocked"),
             "remotePictures" => json!("forbidden"),
+            "oneClickUnsubscribe" if self.location.allows_remote_images => {
+                json!(unsubscribe::one_click_url(&header).map(String::from))
+            }
             "quotedHtml" => {
                 let html = view::quoted_html(self.message, self.location);
                 self.budget.consume(html.len())?;

@@ -76,9 +76,24 @@ async fn fetch(context: &JmapContext, mut url: Url) -> Option<Bytes> {
     None
 }
 
-/// Fetches a URL without following redirects. The host name is resolved once, and connections are
-/// made only to the addresses that were checked.
+/// Fetches a URL without following redirects.
 async fn fetch_once(context: &JmapContext, url: &Url) -> Option<http::Response<Bytes>> {
+    let (addresses, uri) = allowed_targets(context, url).await?;
+    for address in addresses {
+        if let Some(response) = context.image_client.get(address, uri.clone(), MAX_IMAGE_SIZE).await
+        {
+            return Some(response);
+        }
+    }
+    None
+}
+
+/// Returns the addresses that the server may contact for a URL, and the URI to request. The host
+/// name is resolved once, and connections must be made only to these addresses.
+pub(crate) async fn allowed_targets(
+    context: &JmapContext,
+    url: &Url,
+) -> Option<(Vec<SocketAddr>, Uri)> {
     let port = url.port_or_known_default()?;
     let has_user = !url.username().is_empty() || url.password().is_some();
     if !matches!((url.scheme(), port), ("http", 80) | ("https", 443)) || has_user {
@@ -88,14 +103,6 @@ async fn fetch_once(context: &JmapContext, url: &Url) -> Option<http::Response<B
     let addresses =
         public_addresses(&context.directory, &context.host, url.host_str()?, resolve).await;
     let uri: Uri = url.as_str().split('#').next()?.parse().ok()?;
-    for address in addresses {
-        if let Some(response) = context
-            .image_client
-            .get(SocketAddr::new(address, port), uri.clone(), MAX_IMAGE_SIZE)
-            .await
-        {
-            return Some(response);
-        }
-    }
-    None
+    let addresses = addresses.into_iter().take(3).map(|address| SocketAddr::new(address, port));
+    Some((addresses.collect(), uri))
 }
