@@ -228,3 +228,34 @@ test("another mailbox has its owner's name, the activity log a German one, and t
   assert.deepEqual(sizes, ["192 any", "512 any", "512 maskable"]);
   await finish(bob);
 });
+
+test("a read receipt is sent on request, and a message is snoozed and shown when it has returned", async () => {
+  const [id] = await anna.put("inbox", { subject: "Contract", more: ["Disposition-Notification-To: anna@example.test"] });
+  await anna.visit();
+  await anna.row(/Carla Weiss, Contract/).click();
+  await anna.button("Send receipt").click();
+  await anna.row(/Read: Contract/).click();
+  await anna.shown.getByText("anna@example.test has opened your message.").waitFor();
+
+  const snooze = async () => {
+    await anna.row(/Carla Weiss, Contract/).click();
+    await anna.heading(/^Contract/).waitFor();
+    await anna.keys("b");
+    await dialog().getByRole("button", { name: /Next week/ }).click();
+    await anna.isIn(id, "Snoozed");
+  };
+  await snooze();
+  await anna.notice("1 message snoozed until").getByRole("button", { name: "Undo" }).click();
+  await anna.isIn(id, "inbox");
+  await snooze();
+  await link("Snoozed").click();
+  await anna.row(/Contract.*Until /).waitFor();
+
+  // This patch has the same effect as the server's job, for which the test does not wait.
+  await anna.call("Email/set", { update: { [id]: { mailboxIds: { [(await anna.folder("inbox")).id]: true }, keywords: { $new: true } } } });
+  await link("Inbox").click();
+  const returned = page.getByRole("group", { name: "Returned from snooze" });
+  await returned.getByRole("button", { name: "Carla Weiss Contract" }).click();
+  await anna.heading(/^Contract/).waitFor();
+  await returned.waitFor({ state: "detached" });
+});

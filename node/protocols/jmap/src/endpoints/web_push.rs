@@ -103,8 +103,8 @@ fn excerpt(text: &str) -> String {
 fn email_object(email: &Email, include_details: bool) -> Value {
     let mut object = json!({ "id": ids::email(email.id) });
     if include_details {
-        let from = stored_property(email, "from").unwrap_or_default();
-        let subject = stored_property(email, "subject").unwrap_or_default();
+        let from = stored_property(email, None, "from").unwrap_or_default();
+        let subject = stored_property(email, None, "subject").unwrap_or_default();
         let name = from[0]["name"].as_str().filter(|name| !name.trim().is_empty());
         object["sender"] = json!(excerpt(name.or(from[0]["email"].as_str()).unwrap_or_default()));
         object["subject"] = json!(excerpt(subject.as_str().unwrap_or_default()));

@@ -8,7 +8,7 @@ import { type Listing, NEWEST_FIRST } from "./data/listing";
 import { catchUp, change } from "./data/queue";
 import { folderName } from "./words";
 
-type Known = Pick<Email, "id" | "mailboxIds" | "keywords">;
+type Known = Pick<Email, "id" | "mailboxIds" | "keywords" | "snoozed">;
 
 /** Some messages, or all of a list, which may be a million, but for some. */
 export type Target = { account: Account; emails: Email[] } | { account: Account; listing: Listing; except: Set<string> };
@@ -20,8 +20,20 @@ type Back = [ids: string[], edit: Edit][];
 
 const ROLE_NAMES: Record<Role, string> = { inbox: "INBOX", drafts: "Drafts", sent: "Sent", archive: "Archive", junk: "Junk", trash: "Trash" };
 
+/** Undoing a snooze restores both the folder and the previous return time of each message. */
+function planSnooze(emails: Known[]): [string[], Back] {
+  const groups = new Map<string, Back[number]>();
+  for (const { id, mailboxIds, snoozed = null } of emails) {
+    const edit = { folder: Object.keys(mailboxIds)[0], snoozed };
+    const key = JSON.stringify(edit);
+    groups.set(key, [[...(groups.get(key)?.[0] ?? []), id], edit]);
+  }
+  return [emails.map(({ id }) => id), [...groups.values()]];
+}
+
 /** Those that the edit changes, and the edits that take it back. */
 function plan(emails: Known[], edit: Edit): [string[], Back] {
+  if ("snoozed" in edit) return planSnooze(emails);
   const isChanged = (email: Known) => ("keyword" in edit ? !!email.keywords[edit.keyword] !== edit.value : !("folder" in edit && email.mailboxIds[edit.folder]));
   const touched = emails.filter(isChanged);
   const ids = touched.map(({ id }) => id);
@@ -61,7 +73,7 @@ async function inTurn(target: Target, step: (emails: Known[]) => Promise<boolean
     for (const [at, some] of portions(ids).entries()) {
       if (work.isStopped) break;
       work.show(t("{done} of {all} done", { done: at * PORTION, all: ids.length }));
-      const { list } = await call<Got<Known>>("Email/get", { accountId: target.account.id, ids: some, properties: ["mailboxIds", "keywords"] });
+      const { list } = await call<Got<Known>>("Email/get", { accountId: target.account.id, ids: some, properties: ["mailboxIds", "keywords", "snoozed"] });
       // what was moved away since it was collected is not meant any more
       if (!(await step("emails" in target ? list : list.filter(({ mailboxIds }) => Object.keys(mailboxIds).some(target.listing.source.holds))))) break;
     }
@@ -72,7 +84,7 @@ async function inTurn(target: Target, step: (emails: Known[]) => Promise<boolean
 }
 
 /** `told` says what was done to so many messages; without it nothing is said. */
-async function apply(target: Target, edit: Edit, told?: (n: number) => string) {
+export async function apply(target: Target, edit: Edit, told?: (n: number) => string) {
   const { account } = target;
   const back: Back = [];
   let count = 0;

@@ -8,6 +8,8 @@ export type Question =
   | { kind: "rename" | "move folder" | "remove" | "empty" | "share"; account: Account; folder: Folder }
   | { kind: "move"; target: Target; choose: (folder: Folder, account: Account) => void }
   | { kind: "labels"; target: Target }
+  | { kind: "snooze"; target: Target; leave: (run: () => unknown) => void }
+  | { kind: "unsubscribe"; host: string; run: () => Promise<void> }
   | { kind: "edit label" | "delete label"; label: Label }
   | { kind: "destroy"; count: number; run: () => void }
   | { kind: "link"; href: string; host: string; text: string }

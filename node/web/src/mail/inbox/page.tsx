@@ -11,7 +11,7 @@ import { Icon } from "../shell/icon";
 import { useKeys } from "../shell/keys";
 import { question } from "./asking";
 import { commandsOf, ONE_PANE } from "./commands";
-import { accountOf, type Role, version } from "./data/account";
+import { accountOf, isSnoozedFolder, type Role, version } from "./data/account";
 import { Folders } from "./folders/tree";
 import { labelWithKeyword } from "./labels";
 import { useChoice } from "./list/choice";
@@ -20,11 +20,13 @@ import { ListHead, ViewChips } from "./list/tools";
 import { listingAt, STARRED } from "./listings";
 import { OutOfOfficeBanner } from "./out-of-office";
 import { place } from "./place";
+import { Optional } from "./reading/optional";
 import { Reading } from "./reading/pane";
 import { Chips, SearchBox } from "./search/box";
 import { folderName, roleName } from "./words";
 
 const Dialogs = lazy(() => import("./dialogs/dialogs"));
+const Returned = lazy(() => import("./list/returned"));
 /** How often a list is asked for while the node is still reading older mail. */
 const INDEXING = 4000;
 
@@ -61,7 +63,7 @@ export default function InboxPage() {
   const commands = commandsOf(here, listing, choice, opened);
   useKeys({
     j: () => commands.step(choice.index + 1), k: () => commands.step(choice.index - 1), o: () => commands.open(choice.index), u: commands.close,
-    x: commands.tick, e: commands.archive, "#": commands.remove, Delete: commands.remove, "!": commands.junk, v: commands.move, s: commands.star, l: commands.label,
+    x: commands.tick, e: commands.archive, "#": commands.remove, Delete: commands.remove, "!": commands.junk, v: commands.move, b: commands.snooze, s: commands.star, l: commands.label,
     I: commands.read, U: commands.unread, r: commands.reply, a: commands.replyAll, f: commands.forward,
     Escape: showsFolders ? () => setShowsFolders(false) : choice.count > 0 ? choice.clear : commands.close,
   });
@@ -87,6 +89,7 @@ export default function InboxPage() {
         {here.words !== undefined && <Chips account={account} here={here} />}
         <ViewChips here={here} />
         {listing.window?.isIncomplete && <p className="mail-hint" role="status">{t("Older mail is still being indexed. There may be more.")}</p>}
+        {folder?.role === "inbox" && account === accountOf() && account.folders?.some(isSnoozedFolder) && <Optional><Returned account={account} inbox={folder.id} here={here} /></Optional>}
         <List key={`${account.id} ${listing.source.key}`} listing={listing} label={title} choice={choice} commands={commands} openKey={openKey}
           commandsFor={(row) => commandsOf(here, listing, choice, opened, row)} isWide={!isPhone && pane !== "right"} />
         <button type="button" className="mail-write mail-write-floating" onClick={() => compose({ kind: "new" })}><Icon name="drafts" />{t("New message")}</button>

@@ -28,6 +28,7 @@ export interface SetAnswer<T = { id: string }> {
 const CAPABILITIES: [RegExp, string][] = [
   [/^(Mailbox|Thread|Email|SearchSnippet)/, "mail"],
   [/^(Identity|EmailSubmission)/, "submission"],
+  [/^MDN/, "mdn"],
   [/^VacationResponse/, "vacationresponse"],
   [/^SieveScript/, "sieve"],
   [/^Quota/, "quota"],

@@ -13,7 +13,7 @@ const groups = (): [string, [string, string][]][] => [
     ["g k", t("Tasks")], ["?", t("This list")],
   ]],
   [t("Actions"), [
-    ["x", t("Select")], ["e", t("Archive")], ["#", t("Delete")], ["!", t("Report as junk")], ["v", t("Move to…")], ["s", t("Star")], ["l", t("Labels…")],
+    ["x", t("Select")], ["e", t("Archive")], ["#", t("Delete")], ["!", t("Report as junk")], ["v", t("Move to…")], ["b", t("Snooze…")], ["s", t("Star")], ["l", t("Labels…")],
     ["Shift I", t("Mark as read")], ["Shift U", t("Mark as unread")], ["z", t("Undo")], ["c", t("New message")], ["r", t("Reply")],
     ["a", t("Reply all")], ["f", t("Forward")], ["Ctrl Enter", t("Send")],
   ]],

@@ -35,12 +35,13 @@ export interface Email {
   subject: string | null;
   preview: string;
   hasAttachment: boolean;
+  snoozed?: { until: string } | null;
 }
-export const HEADER = ["blobId", "threadId", "mailboxIds", "keywords", "receivedAt", "from", "to", "cc", "subject", "preview", "hasAttachment"];
+export const HEADER = ["blobId", "threadId", "mailboxIds", "keywords", "receivedAt", "from", "to", "cc", "subject", "preview", "hasAttachment", "snoozed"];
 
 export interface Thread { id: string; emailIds: string[] }
 
-export type Edit = { folder: string } | { keyword: string; value: boolean } | { destroy: true };
+export type Edit = { folder: string; snoozed?: Email["snoozed"] } | { keyword: string; value: boolean } | { destroy: true };
 
 /** One `Email/set`. */
 export interface Change {
@@ -54,6 +55,10 @@ export interface Change {
 
 /** Most ids in one `/get` or `/set`. */
 export const PORTION = 500;
+
+/** The server returns snoozed messages only from the top-level folder with this name. */
+export const SNOOZED = "Snoozed";
+export const isSnoozedFolder = ({ name, parentId }: Folder): boolean => name === SNOOZED && !parentId;
 
 export const folderOf = (email: Email): string | undefined => Object.keys(email.mailboxIds)[0];
 export const isUnread = (email: Email) => !email.keywords.$seen && !email.keywords.$draft;
@@ -69,7 +74,7 @@ export const tick = () => ++ticks;
 
 function edited(email: Email, edit: Edit): Email {
   if ("keyword" in edit) return { ...email, keywords: { ...email.keywords, [edit.keyword]: edit.value } };
-  return { ...email, mailboxIds: "folder" in edit ? { [edit.folder]: true } : {} };
+  return "folder" in edit ? { ...email, mailboxIds: { [edit.folder]: true }, snoozed: edit.snoozed } : { ...email, mailboxIds: {} };
 }
 
 interface Overlay { change: Change; stored: number }

@@ -81,7 +81,7 @@ async function destroyUnmoved(change: Change, tries = 5): Promise<[SetAnswer, st
 
 async function send(change: Change) {
   const { accountId, ids, edit } = change;
-  const patch = "folder" in edit ? { mailboxIds: { [edit.folder]: true } } : "keyword" in edit && { [`keywords/${edit.keyword}`]: edit.value || null };
+  const patch = "folder" in edit ? { mailboxIds: { [edit.folder]: true }, snoozed: edit.snoozed } : "keyword" in edit && { [`keywords/${edit.keyword}`]: edit.value || null };
   let refused: string[];
   try {
     const update = Object.fromEntries(ids.map((id) => [id, patch]));

@@ -2,6 +2,7 @@ import "../../more-styles";
 
 import { Code, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
+import { lazy } from "react";
 
 import { plural, t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
@@ -14,6 +15,8 @@ import { Dialog, Form } from "./dialog";
 import { Empty, MoveFolder, Name, Pick, Remove, Share } from "./folders";
 import { ChooseLabels, DeleteLabel, EditLabel } from "./labels";
 import { SearchForm } from "./search";
+
+const Snooze = lazy(() => import("./snooze"));
 
 /** Characters of a source that are shown. */
 const MOST = 500_000;
@@ -47,6 +50,7 @@ export default function Dialogs({ question }: { question: Question }) {
     case "share": return <Share {...question} />;
     case "move": return <Pick first={question.target.account} choose={question.choose} />;
     case "labels": return <ChooseLabels {...question} />;
+    case "snooze": return <Snooze {...question} />;
     case "edit label": return <EditLabel {...question} />;
     case "delete label": return <DeleteLabel {...question} />;
     case "search": return <SearchForm {...question} />;
@@ -55,6 +59,12 @@ export default function Dialogs({ question }: { question: Question }) {
       return (
         <Form title={t("Delete permanently?")} action={t("Delete")} isGrave run={question.run}>
           <Text>{plural(question.count, "{n} message will be deleted.", "{n} messages will be deleted.")} <Recoverable /></Text>
+        </Form>
+      );
+    case "unsubscribe":
+      return (
+        <Form title={t("Unsubscribe from this list?")} action={t("Unsubscribe")} run={question.run}>
+          <Text>{t("Your server will send the request to {host}.", { host: question.host })}</Text>
         </Form>
       );
     case "link":

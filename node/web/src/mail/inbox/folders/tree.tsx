@@ -9,7 +9,7 @@ import { linkTo } from "../../shell/address";
 import { Icon, Tool } from "../../shell/icon";
 import { markRead, setLabel, star } from "../actions";
 import { ask, dragged } from "../asking";
-import { type Account, accountOf, type Folder, ROLES } from "../data/account";
+import { type Account, accountOf, type Folder, isSnoozedFolder, ROLES } from "../data/account";
 import { loadFolders, loadName } from "../data/headers";
 import { folderListing } from "../data/listing";
 import { STARRED } from "../listings";
@@ -24,8 +24,8 @@ function FolderItems({ account, folder }: { account: Account; folder: Folder }) 
     <>
       <Menu.Item disabled={!may.maySetSeen || folder.unreadEmails === 0} onClick={readAll}>{t("Mark all as read")}</Menu.Item>
       {may.mayCreateChild && <Menu.Item onClick={() => ask({ kind: "new folder", account, parent: folder })}>{t("New subfolder…")}</Menu.Item>}
-      {may.mayRename && !role && item("rename", t("Rename…"))}
-      {may.mayRename && !role && item("move folder", t("Move to…"))}
+      {may.mayRename && !role && !isSnoozedFolder(folder) && item("rename", t("Rename…"))}
+      {may.mayRename && !role && !isSnoozedFolder(folder) && item("move folder", t("Move to…"))}
       {may.mayShare && item("share", t("Share…"))}
       {may.mayRemoveItems && (role === "trash" || role === "junk") && item("empty", t("Empty…"))}
       {may.mayDelete && !role && item("remove", t("Delete folder…"))}
@@ -69,7 +69,7 @@ const Leaf = memo(function Leaf({ account, folder, depth, isShown, isFolded, fol
     <li className="mail-folder" data-over={isOver || undefined} data-shown={isShown || undefined} onDragOver={onDragOver} onDragLeave={() => setOver(false)} onDrop={onDrop}>
       <a {...linkTo(addressOf({ accountId: account.id, folder: role ?? folder.id }), onClose)} aria-current={isShown ? "page" : undefined} draggable={false}
         aria-label={count > 0 ? `${name}, ${counted}` : name} style={{ paddingInlineStart: 10 + Math.min(depth, 6) * 14 }}>
-        <Icon name={role ?? "folder"} size={18} /><bdi>{name}</bdi>{count > 0 && <b>{count.toLocaleString(locale)}</b>}
+        <Icon name={role ?? (isSnoozedFolder(folder) ? "clock" : "folder")} size={18} /><bdi>{name}</bdi>{count > 0 && <b>{count.toLocaleString(locale)}</b>}
       </a>
       {isFolded !== undefined && (
         <Tool icon={isFolded ? "down" : "up"} label={t("Folders in {name}", { name })} aria-expanded={!isFolded} onClick={() => fold(`${account.id} ${folder.id}`)} />

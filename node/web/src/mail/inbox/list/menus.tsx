@@ -43,6 +43,7 @@ export function showActions(at: Point, commands: Commands, message?: { account: 
       <Item icon="label" label={t("Labels…")} run={commands.label} />
       <Menu.Divider />
       <Item icon="archive" label={t("Archive")} run={commands.archive} />
+      <Item icon="clock" label={t("Snooze…")} run={commands.snooze} />
       <Item icon="move" label={t("Move to…")} run={commands.move} />
       <Item icon={commands.isJunk ? "inbox" : "junk"} label={commands.isJunk ? t("Not junk") : t("Report as junk")} run={commands.junk} />
       <Item icon="trash" label={t("Delete")} run={commands.remove} />

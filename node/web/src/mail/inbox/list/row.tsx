@@ -8,7 +8,7 @@ import { accountOf, type Email, folderOf, isUnread } from "../data/account";
 import type { Listing, Row } from "../data/listing";
 import { labelsOn, labelWithKeyword } from "../labels";
 import { shownOf } from "../reading/shown";
-import { firstNameOf, folderName, isMe, nameOf, plain, shortTime, subjectOf } from "../words";
+import { firstNameOf, folderName, isMe, longTime, nameOf, plain, shortTime, subjectOf } from "../words";
 
 /** With the words that were found, as the node marks them (RFC 8621 §5). */
 export interface Snippet { subject: string | null; preview: string | null }
@@ -40,6 +40,7 @@ export function factsOf({ account, source }: Listing, { email, emails }: Row) {
     subject: subjectOf(email),
     preview: plain(email.preview),
     received: email.receivedAt,
+    snoozedUntil: email.snoozed?.until,
     count: shown.length,
     isUnread: emails.some(isUnread),
     isStarred: emails.some(({ keywords }) => keywords.$flagged),
@@ -77,9 +78,10 @@ export const RowView = memo(function RowView(props: Props) {
   const common = { id: rowId(index), role: "row", className: "mail-row", "aria-rowindex": index + 1, "data-index": index, style: { top: props.top } };
   if (!received) return <div {...common} data-waiting><div role="gridcell"><span className="unseen">{t("Loading")}</span></div></div>;
   const time = shortTime(received);
+  const snoozed = props.snoozedUntil && t("Until {time}", { time: longTime(props.snoozedUntil) });
   const name = [
     props.isUnread && t("unread"), who, subject, time, props.hasAttachment && t("has attachment"), props.isStarred && t("starred"),
-    count > 1 && plural(count, "{n} message", "{n} messages"), ...labels.map((label) => label.name), props.folder,
+    count > 1 && plural(count, "{n} message", "{n} messages"), ...labels.map((label) => label.name), snoozed, props.folder,
   ];
   return (
     <div {...common} draggable aria-label={name.filter(Boolean).join(", ")} aria-selected={props.isTicked} aria-current={props.isOpen || undefined}
@@ -100,6 +102,7 @@ export const RowView = memo(function RowView(props: Props) {
           <bdi className="mail-row-subject">{snippet?.subject ? marked(snippet.subject) : subject}</bdi>
           <span className="mail-row-gap" />
           {labels.map((label) => <bdi key={label.keyword} className="mail-chip mail-label" style={{ color: label.colour }}><span>{label.name}</span></bdi>)}
+          {snoozed && <span className="mail-chip">{snoozed}</span>}
           {props.hasAttachment && <Icon name="clip" size={15} />}
           {props.folder && <bdi className="mail-chip">{props.folder}</bdi>}
         </div>

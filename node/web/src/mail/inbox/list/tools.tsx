@@ -45,6 +45,7 @@ export function Tools({ commands, isOpen }: { commands: Commands; isOpen?: boole
         ? <Tool icon="inbox" label={t("Not junk")} caption={t("Not junk")} keys="!" {...button(commands.junk)} />
         : <Tool icon="junk" label={t("Report as junk")} caption={t("Junk")} keys="!" {...button(commands.junk)} />}
       <Tool icon="move" label={t("Move to…")} caption={t("Move")} keys="v" {...button(commands.move)} />
+      <Tool icon="clock" className="mail-snooze-tool" label={t("Snooze…")} caption={t("Snooze")} keys="b" {...button(commands.snooze)} />
       {commands.hasUnread && !isOpen
         ? <Tool icon="read" label={t("Mark as read")} caption={t("Read|state")} keys="Shift+I" {...button(commands.read)} />
         : <Tool icon="mail" label={t("Mark as unread")} caption={t("Unread")} keys="Shift+U" {...button(commands.unread)} />}

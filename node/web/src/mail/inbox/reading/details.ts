@@ -12,6 +12,7 @@ export interface SmimeSignature { reason: string | null; signer: { name: string 
 
 /** The properties that stored and attached messages have in common. Header fields are optional, because older offline copies lack them. */
 export interface Content {
+  blobId?: string;
   files: Attached[];
   smimeSignature?: SmimeSignature | null;
   invitation?: { uid: string; method: string | null; blobId: string } | null;
@@ -29,10 +30,14 @@ export interface Details extends Content {
   "header:Importance:asText"?: string | null;
   "header:X-Priority:asText"?: string | null;
   "header:List-Unsubscribe:asURLs"?: string[] | null;
+  "header:List-Id:asText"?: string | null;
+  "header:Disposition-Notification-To:asAddresses"?: Address[] | null;
+  oneClickUnsubscribe?: string | null;
 }
 export const DETAILS = [
   "sender", "replyTo", "bcc", "files", "smimeSignature", "trust", "rating", "remotePictures", "invitation",
   "header:Content-Type:asText", "header:Importance:asText", "header:X-Priority:asText", "header:List-Unsubscribe:asURLs",
+  "blobId", "oneClickUnsubscribe", "header:List-Id:asText", "header:Disposition-Notification-To:asAddresses",
 ];
 
 async function detailsOf(accountId: string, id: string): Promise<Details> {

@@ -25,6 +25,8 @@ import { prepareQuotes } from "./quoted-text";
 import { SenderMenu } from "./sender-menu";
 
 const Invitation = lazy(() => import("../../calendar/invitation"));
+const OneClickUnsubscribe = lazy(() => import("./one-click-unsubscribe"));
+const ReceiptRequest = lazy(() => import("./receipt-request"));
 
 /** A message of a conversation that is not being read. */
 export function Folded({ email, unfold }: { email: Email; unfold: () => void }) {
@@ -68,6 +70,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
   };
   // Unsubscribing from spam would confirm the address to its sender.
   const mayUnsubscribe = folder?.role !== "junk" && details?.trust.sender !== "failed";
+  const unsubscribeLinks = <Unsubscribe urls={details?.["header:List-Unsubscribe:asURLs"] ?? []} />;
   const write = (kind: "reply" | "all" | "forward" | "draft") => () => compose({ kind, accountId: account.id, emailId: email.id });
   const alone = { account, emails: [email] };
   const hasTrash = folder?.role !== "trash" && account.folder("trash")?.myRights.mayAddItems;
@@ -130,7 +133,10 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
         <Pictures state={details.remotePictures} show={() => setWishes({ ...wishes, remote: true })}
           always={isProven && !isTrusted ? () => void prefer({ picturesFrom: [...picturesFrom, sender] }) : undefined} />
       )}
-      {mayUnsubscribe && <Unsubscribe urls={details?.["header:List-Unsubscribe:asURLs"] ?? []} />}
+      {mayUnsubscribe && (details?.oneClickUnsubscribe
+        ? <Optional><OneClickUnsubscribe account={account} email={email} url={details.oneClickUnsubscribe} fallback={unsubscribeLinks} /></Optional>
+        : unsubscribeLinks)}
+      {details?.["header:Disposition-Notification-To:asAddresses"] && isActive && <Optional><ReceiptRequest account={account} email={email} details={details} /></Optional>}
       {details?.invitation && isActive && <Optional fallback={<p role="status">{t("Loading the invitation…")}</p>}><Invitation accountId={account.id} invitation={details.invitation} /></Optional>}
       {details && <PartList accountId={account.id} content={details} preview={email.preview} isActive={isActive} />}
       <Frame key={address} address={address} title={t("Text of the message")} prepare={prepare} onSeen={setSeen} />
