@@ -12,7 +12,7 @@ use crate::{
     calendar::{Calendar, MAX_INSTANCES},
     calendar_user::find_attendee,
     content_line::{Component, EditProperties, escape_text},
-    date_time::DAY,
+    date_time::{DAY, TimeReader},
     describe,
     filter::TimeRange,
     free_busy::{self, BusyPeriod, BusyType},
@@ -39,6 +39,8 @@ pub enum BookingDecision {
     Accepted,
     /// Some instances conflict with other bookings.
     Conflict {
+        /// The display name of the resource.
+        name: String,
         /// Readable descriptions of the first few conflicting instances.
         dates: Vec<String>,
         /// The total number of conflicting instances.
@@ -59,10 +61,13 @@ impl fmt::Display for BookingDecision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Accepted => write!(f, "The booking is accepted."),
-            Self::Conflict { dates, count } => {
+            Self::Conflict { name, dates, count: 1 } => {
+                write!(f, "{name} is already booked on {}.", dates.concat())
+            }
+            Self::Conflict { name, dates, count } => {
                 write!(
                     f,
-                    "The resource is already booked on {count} of the requested dates: {}",
+                    "{name} is already booked on {count} of the requested dates: {}",
                     dates.join("; ")
                 )?;
                 write!(f, "{}", if *count > dates.len() { "; and more." } else { "." })
@@ -88,6 +93,8 @@ pub fn conflict_range(booking: &Calendar<'_>, zones: &TimeZones, now: i64) -> Ti
 /// A bookable resource, with the context that booking decisions need.
 #[derive(Clone, Copy, Debug)]
 pub struct Room<'a> {
+    /// The resource's display name.
+    pub name: &'a str,
     /// The resource's addresses, in lower case. Instances that the resource has declined do not
     /// count as busy.
     pub addresses: &'a [String],
@@ -142,12 +149,18 @@ impl Room<'_> {
             }
         }
         if !conflicts.is_empty() {
-            let local = |instant: i64| self.zones.default_zone().to_local(instant);
+            let reader = TimeReader::new(booking, self.zones);
             let named = conflicts.values().take(MAX_LISTED_CONFLICTS);
             let named = named.map(|date| {
-                describe::format_range(local(date.start), local(date.end), date.all_day)
+                describe::format_instance(
+                    date.component,
+                    &reader,
+                    (date.start, date.end),
+                    date.all_day,
+                )
             });
-            return BookingDecision::Conflict { dates: named.collect(), count: conflicts.len() };
+            let (name, count) = (self.name.to_owned(), conflicts.len());
+            return BookingDecision::Conflict { name, dates: named.collect(), count };
         }
         let days = days.clamp(1, MAX_WINDOW_DAYS);
         match dates.first() {
@@ -275,6 +288,7 @@ mod tests {
         let zones = TimeZones::default().with_default("Europe/Berlin").unwrap();
         let addresses = ["room@example.org".to_owned()];
         let room = Room {
+            name: "Room Elbe",
             addresses: &addresses,
             zones: &zones,
             now: parse_date_time("20260501T000000").unwrap().0,
@@ -292,13 +306,17 @@ mod tests {
 
     #[test]
     fn overlapping_bookings_are_declined() {
-        let one = "Monday, 11 May 2026, 09:30 to 10:30".to_owned();
+        assert_eq!(
+            answer("DTSTART;TZID=America/New_York:20260511T033000", &[WEEKLY]).to_string(),
+            "Room Elbe is already booked on Monday, 11 May 2026, 03:30 to 04:30 (America/New_York)."
+        );
+        let one = "Monday, 11 May 2026, 09:30 to 10:30 (Europe/Berlin)".to_owned();
         for (lines, expected) in [
             ("DTSTART:20260504T080000Z", BookingDecision::Accepted),
             ("DTSTART:20260504T060000Z", BookingDecision::Accepted),
             (
                 "DTSTART;TZID=Europe/Berlin:20260511T093000",
-                BookingDecision::Conflict { dates: vec![one], count: 1 },
+                BookingDecision::Conflict { name: "Room Elbe".into(), dates: vec![one], count: 1 },
             ),
             ("DTSTART:20270504T080000Z", BookingDecision::OutsideWindow { days: 180 }),
             ("DTSTART:20250504T080000Z", BookingDecision::InPast),
@@ -311,8 +329,8 @@ mod tests {
         let text = answer(daily, &[WEEKLY]).to_string();
         assert!(
             text.starts_with(
-                "The resource is already booked on 8 of the requested dates: \
-                 Monday, 11 May 2026, 09:00 to 10:00;"
+                "Room Elbe is already booked on 8 of the requested dates: \
+                 Monday, 11 May 2026, 09:00 to 10:00 (Europe/Berlin);"
             ),
             "{text}"
         );
@@ -335,7 +353,7 @@ mod tests {
             for (requested, booked) in [(&one, &other), (&other, &one)] {
                 let text = answer(requested, &[booked]).to_string();
                 assert!(
-                    text.starts_with("The resource is already booked") && text.contains(first),
+                    text.starts_with("Room Elbe is already booked") && text.contains(first),
                     "{requested}: {text}"
                 );
             }

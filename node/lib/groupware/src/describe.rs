@@ -65,6 +65,32 @@ pub(crate) fn format_range(from: i64, to: i64, all_day: bool) -> String {
     }
 }
 
+/// Returns the time zone in which the times of a component are shown, and its name.
+fn display_zone(item: Component<'_>, reader: &TimeReader<'_>) -> (TimeBase, String) {
+    match reader.time(item, "DTSTART").map(|start| start.base) {
+        // Show the event's own time zone only if it is a known one. Client-specific zone names and
+        // UTC are not useful to readers, so the default zone is shown instead.
+        Some(TimeBase::Zone(zone)) if reader.zones.by_name(zone.name()).is_some() => {
+            let name = zone.display_name();
+            (TimeBase::Zone(zone), name)
+        }
+        _ => (TimeBase::Floating, reader.zones.default_zone().display_name()),
+    }
+}
+
+/// Describes one instance of a component, in the component's time zone.
+pub(crate) fn format_instance(
+    item: Component<'_>,
+    reader: &TimeReader<'_>,
+    (start, end): (i64, i64),
+    all_day: bool,
+) -> String {
+    let (clock, zone_name) = display_zone(item, reader);
+    let local = |instant: i64| clock.to_local(instant, reader.zones);
+    let text = format_range(local(start), local(end), all_day);
+    if all_day { text } else { format!("{text} ({zone_name})") }
+}
+
 /// Describes when a component takes place, in its own time zone and with its recurrence rule.
 /// Returns an empty string if the component has no date.
 pub(crate) fn format_schedule(
@@ -74,27 +100,15 @@ pub(crate) fn format_schedule(
 ) -> String {
     let timing = RecurrenceSet::timing(item, reader);
     let Some((start, all_day)) = timing.start else { return String::new() };
-    let clock = reader.time(item, "DTSTART").map_or(TimeBase::Utc, |start| start.base);
-    let (clock, zone_name) = match &clock {
-        // Show the event's own time zone only if it is a known one. Client-specific zone names and
-        // UTC are not useful to readers, so the default zone is shown instead.
-        TimeBase::Zone(zone) if zones.by_name(zone.name()).is_some() => {
-            (clock.clone(), zone.display_name())
-        }
-        _ => (TimeBase::Floating, zones.default_zone().display_name()),
-    };
-    let local = |instant: i64| clock.to_local(instant, zones);
-    let mut text = format_range(local(start), local(timing.end), all_day);
-    if !all_day {
-        text += &format!(" ({zone_name})");
-    }
+    let mut text = format_instance(item, reader, (start, timing.end), all_day);
     let rules: Vec<IcalRecurRule> =
         item.properties_named("RRULE").filter_map(|line| parse_lenient(&line.value())).collect();
     if !rules.is_empty() {
         let rules: Vec<String> = rules.iter().map(format_rule).collect();
         text += &format!(", and then {}", rules.join(", "));
         if let Some(last) = timing.last {
-            text += &format!(", until {}", format_date(local(last)));
+            let last = display_zone(item, reader).0.to_local(last, zones);
+            text += &format!(", until {}", format_date(last));
         }
     }
     text

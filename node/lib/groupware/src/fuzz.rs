@@ -75,7 +75,7 @@ pub fn calendar(data: &[u8]) {
     }
     let periods = free_busy::merge(free_busy::periods(&calendar, zones, YEAR, &[]));
     assert!(periods.is_sorted_by(|one, next| one.to <= next.from), "{periods:?}");
-    let room = booking::Room { addresses: &[], zones, now: NOW };
+    let room = booking::Room { name: "Room", addresses: &[], zones, now: NOW };
     room.decide(&calendar, Calendar::parse(&calendar.to_bytes()), booking::DEFAULT_WINDOW_DAYS);
     check_scheduling(&calendar, zones);
 }

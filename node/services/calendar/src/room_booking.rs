@@ -56,7 +56,9 @@ impl CalendarService {
             let requested = Calendar::parse(&text)?;
             let mut addresses = service.addresses(owner);
             addresses.extend(service.addresses_in(owner, &[&requested]));
-            let room = Room { addresses: &addresses, zones: &zones, now: service.now() };
+            let account = service.directory.account(owner);
+            let name = account.as_ref().map_or("The room", |one| one.display_name_or_login());
+            let room = Room { name, addresses: &addresses, zones: &zones, now: service.now() };
             let others = others.iter().filter_map(|text| Calendar::parse(text).ok());
             let others = others.filter(|other| !is_orphaned_booking(&service.directory, other));
             match room.decide(&requested, others, booking::MAX_WINDOW_DAYS) {

@@ -132,7 +132,12 @@ async fn create_resource(
     Input(input): Input<ResourceInput>,
 ) -> Result<(StatusCode, Json<ResourceView>), Problem> {
     let kind = account_kind(&input, &context, &caller, &[])?;
-    let account = accounts::build(&context, &caller, None, &input.account, kind)?;
+    let mut account = accounts::build(&context, &caller, None, &input.account, kind)?;
+    // Names are stored in lower case, so the display name preserves the spelling that was entered.
+    let entered = validate::line("name", &input.account.name)?;
+    if account.display_name.is_empty() && entered != account.name {
+        account.display_name = entered;
+    }
     let terms = booking_changes(&input, &context, &caller, account.id)?;
     let account = accounts::put_with(&context, &caller, account, terms).await?;
     Ok((StatusCode::CREATED, Json(resource_view(&context, &caller, &account))))

@@ -122,6 +122,7 @@ async fn room_can_be_managed_and_its_mail_goes_to_its_managers() {
     });
     let mut room = expect(admin.send("POST", "/api/v1/resources", Some(body)).await, 201);
     assert_eq!((&room["name"], &room["capacity"]), (&json!("room 12"), &json!(8)));
+    assert_eq!(room["display_name"], "Room 12");
     let resolve = "/api/v1/resolve?address=room12@example.test";
     assert_eq!(expect(admin.get(resolve).await, 200)["targets"][0]["user"], anna["id"]);
 

@@ -16,8 +16,17 @@ use crate::{
     server::{JmapAccount, JmapContext, MethodCall, MethodResult, Viewer},
 };
 
-const PROPERTIES: [&str; 8] =
-    ["id", "type", "name", "description", "email", "timeZone", "capabilities", "accounts"];
+const PROPERTIES: [&str; 9] = [
+    "id",
+    "type",
+    "name",
+    "description",
+    "email",
+    "timeZone",
+    "capabilities",
+    "accounts",
+    "capacity",
+];
 const CALENDARS: &str = "urn:ietf:params:jmap:calendars";
 
 /// Returns the state string, which changes with every change to the directory.
@@ -57,6 +66,10 @@ fn full_record(context: &JmapContext, viewer: &Viewer, view: &AccountView<'_>) -
     };
     record["description"] = json!(Some(description).filter(|text| !text.is_empty()));
     record["timeZone"] = Value::Null;
+    record["capacity"] = match &view.kind {
+        AccountKindView::Resource(room) => json!(room.capacity),
+        _ => Value::Null,
+    };
     record["capabilities"] = json!({ CALENDARS: {
         "accountId": account.as_ref().map(JmapAccount::id),
         "mayGetAvailability": matches!(view.kind, AccountKindView::User(_) | AccountKindView::Resource(_)),
@@ -83,7 +96,7 @@ fn all_users_record(
     };
     Some(json!({
         "id": JmapAccount::format_id(who), "type": "group", "name": name, "description": null, "email": null,
-        "timeZone": null, "capabilities": {}, "accounts": null,
+        "timeZone": null, "capabilities": {}, "accounts": null, "capacity": null,
     }))
 }
 

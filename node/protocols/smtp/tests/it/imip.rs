@@ -28,6 +28,9 @@ async fn add(site: &TestServer, name: &str, kind: Option<AccountKind>) -> Accoun
     let mut account = (*site.directory.user_by_login("ben").unwrap()).clone();
     (account.id, account.name) = (AccountId(new_id()), name.into());
     if let Some(kind) = kind {
+        if matches!(kind, AccountKind::Resource(_)) {
+            account.display_name = "Room Elbe".into();
+        }
         (account.kind, account.addresses) = (kind, vec![name.into()]);
     }
     let id = account.id;
@@ -287,7 +290,7 @@ async fn room_follows_booking_policy_and_is_never_double_booked() {
     assert!(book(&site, "anna", "a", &every(2, 100)).await.contains("ACCEPTED"));
     // The two recurrence sets collide on day 202.
     let answer = book(&site, "ben", "b", &every(4, 99)).await;
-    assert!(answer.contains("DECLINED") && answer.contains("already booked on 1 of"), "{answer}");
+    assert!(answer.contains("DECLINED") && answer.contains("is already booked on"), "{answer}");
     assert_eq!(stored_event(&site, room, "b").await, "");
 
     let policy =
@@ -315,7 +318,7 @@ async fn room_follows_booking_policy_and_is_never_double_booked() {
         &site,
         &[
             "to the room. The room accepted the booking.",
-            "to the room. The room declined the booking. The resource is already booked",
+            "to the room. The room declined the booking. Room Elbe is already booked on",
         ],
     )
     .await;

@@ -130,7 +130,11 @@ async fn sharee_access_is_limited_to_granted_rights() {
 #[tokio::test]
 async fn room_rejects_double_booking_and_reports_availability() {
     let server = TestServer::new().await;
-    let room = ResourceInfo { managers: vec![server.ben.id], ..ResourceInfo::default() };
+    let room = ResourceInfo {
+        managers: vec![server.ben.id],
+        capacity: Some(8),
+        ..ResourceInfo::default()
+    };
     let room = server.add_account("room", AccountKind::Resource(room), AccountState::Enabled).await;
     let ben = TypedClient {
         user: server.ben.clone(),
@@ -143,6 +147,8 @@ async fn room_rejects_double_booking_and_reports_availability() {
         tokio::join!(ben.set_errors(booking.clone()), ben.set_errors(booking)).into();
     outcomes.sort();
     assert_eq!(outcomes, ["done", "forbidden"]);
+    let principals = server.anna.call("Principal/get", json!({ "ids": [ben.account] })).await;
+    assert_eq!(principals["list"][0]["capacity"], 8);
     let get_availability = async |id: &str, end: &str| -> Value {
         let arguments = json!({ "id": id, "utcStart": "2090-03-13T00:00:00Z", "utcEnd": end });
         server.anna.call("Principal/getAvailability", arguments).await

@@ -105,7 +105,9 @@ impl ItipProcessor {
         let mut all = self.directory.addresses_of(request.room);
         all.iter_mut().for_each(|address| *address = address.to_lowercase());
         all.extend(own.iter().cloned());
-        let room = Room { addresses: &all, zones: &self.zones, now: self.now };
+        let account = self.directory.account(request.room);
+        let name = account.as_ref().map_or("The room", |one| one.display_name_or_login());
+        let room = Room { name, addresses: &all, zones: &self.zones, now: self.now };
         let is_request = incoming.root().has_value("METHOD", "REQUEST");
         let merged = match self.merge(request.room, &incoming, stored.as_ref(), sender) {
             Ok(merged) => merged,
