@@ -261,6 +261,24 @@ async fn replies_of_group_members_and_aliases_reach_all_copies() {
     assert_eq!(site.inbox("chen").await.len(), 3, "a refresh sends no message");
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn organizer_gets_no_copy_of_messages_to_an_own_group() {
+    let site = TestServer::new().await;
+    let members = vec![id(&site, "anna"), id(&site, "ben")];
+    let group = GroupInfo { members, ..GroupInfo::default() };
+    add(&site, "crew", Some(AccountKind::Group(group))).await;
+    let people = "ORGANIZER:mailto:anna@example.test\nATTENDEE:mailto:crew@example.test";
+    let message = |from: &str, method: &str| {
+        mail(&format!("{from}@example.test"), method, "a", &format!("{}\n{people}", day(3)))
+    };
+    submit(&site, "anna", "crew", &message("anna", "REQUEST")).await;
+    submit(&site, "anna", "crew", &message("anna", "CANCEL")).await;
+    // She does receive a message to her own address, and an invitation that a member forwards.
+    submit(&site, "anna", "anna", &message("anna", "REQUEST")).await;
+    submit(&site, "ben", "crew", &message("ben", "REQUEST")).await;
+    assert_eq!((site.inbox("anna").await.len(), site.inbox("ben").await.len()), (2, 3));
+}
+
 /// Sends a booking request and returns the room's reply.
 async fn book(site: &TestServer, who: &str, uid: &str, lines: &str) -> String {
     let from = format!("{who}@example.test");

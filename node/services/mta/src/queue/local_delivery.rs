@@ -156,7 +156,14 @@ impl QueueContext {
             ItipContent::Unusable(reason) => Some(reason.clone()),
             ItipContent::Absent => None,
         };
-        Ok(LocalRoute { note, ..self.route(state).map_err(DeliveryOutcome::Failed)? })
+        let mut route = self.route(state).map_err(DeliveryOutcome::Failed)?;
+        if let ItipContent::Invitation(invitation) = itip
+            && let Some(address) = delivered_to_address(&state.recipient)
+            && let Some(organizer) = invitation.excluded_member(&self.directory, &address)
+        {
+            route.mailboxes.retain(|mailbox| mailbox.0 != organizer.0);
+        }
+        Ok(LocalRoute { note, ..route })
     }
 
     /// Adds the delegates to the routes of an invitation, and groups all mailboxes by store.

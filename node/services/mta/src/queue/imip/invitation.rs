@@ -5,7 +5,7 @@ mod encoding_tests;
 
 use std::sync::Arc;
 
-use posthouse_directory::{AccountId, DeliveryTarget, Directory};
+use posthouse_directory::{AccountId, AccountKind, DeliveryTarget, Directory};
 use posthouse_filter::auth_results::AUTHENTICATED_DOMAIN_FIELD;
 use posthouse_groupware::{
     Calendar,
@@ -128,6 +128,23 @@ impl Invitation {
             (_, Some(_)) if !self.is_reply => Err(IgnoreReason::NotTheOrganizer),
             _ => Ok(&self.address),
         }
+    }
+
+    /// Returns the local organizer who sent this message, if `recipient` is a group or an alias.
+    /// That account needs no copy of its own invitations and cancellations.
+    pub(crate) fn excluded_member(
+        &self,
+        directory: &Directory,
+        recipient: &str,
+    ) -> Option<AccountId> {
+        if !self.is_internal || !self.is_scheduling || self.is_reply {
+            return None;
+        }
+        let holder = directory.address_owner(recipient)?;
+        let is_expanded = matches!(holder.kind, AccountKind::Group(_) | AccountKind::Alias(_));
+        let organizer = self.organizer.as_deref().filter(|_| is_expanded)?;
+        account_at(directory, organizer)
+            .filter(|_| self.effective_sender(directory) == Ok(organizer))
     }
 
     /// Returns the local accounts responsible for the message: the account on whose behalf it was
