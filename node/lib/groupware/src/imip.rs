@@ -78,7 +78,7 @@ fn body_parts(outgoing: &ItipMessage, content: &ReadableContent) -> [Vec<u8>; 2]
     let plain = part("text/plain; charset=UTF-8", content.to_plain_text().as_bytes());
     let calendar_type = format!("text/calendar; method={}; charset=UTF-8", outgoing.method.name());
     let calendar = part(&calendar_type, &outgoing.object);
-    if outgoing.method == ItipMethod::Reply {
+    if outgoing.method.is_from_attendee() {
         // Return the parts of a reply unwrapped, because Outlook does not recognise a reply inside
         // `multipart/alternative`.
         return [plain, calendar];
@@ -134,6 +134,12 @@ fn readable_content(
             ("Tentative", format!("{from} has tentatively accepted the invitation."))
         }
         (ItipMethod::Reply, _) => ("Response", format!("{from} has responded to the invitation.")),
+        (ItipMethod::Counter, _) => {
+            ("New time proposed", format!("{from} has proposed a new time."))
+        }
+        (ItipMethod::DeclineCounter, _) => {
+            ("Proposal declined", format!("{from} has declined your proposal of a new time."))
+        }
     };
     let (mut when, mut others) = (String::new(), 0);
     if let (Some(item), Some(calendar)) = (item, calendar) {
@@ -143,7 +149,9 @@ fn readable_content(
     if others > 0 {
         let _ = write!(when, ", and {others} other date{}", if others == 1 { "" } else { "s" });
     }
-    let mut rows = vec![("What", summary.clone()), ("When", when), ("Where", text("LOCATION"))];
+    let when =
+        (if outgoing.method == ItipMethod::Counter { "Proposed time" } else { "When" }, when);
+    let mut rows = vec![("What", summary.clone()), when, ("Where", text("LOCATION"))];
     let mut description = String::new();
     if outgoing.method == ItipMethod::Request {
         let attendees: Vec<Property<'_>> =
@@ -159,7 +167,7 @@ fn readable_content(
         rows.push(("Who", describe::format_list(&names)));
         description = text("DESCRIPTION").chars().take(MAX_DESCRIPTION_CHARS).collect();
     }
-    if outgoing.method == ItipMethod::Reply {
+    if outgoing.method.is_from_attendee() {
         rows.push(("Comment", text("COMMENT")));
     }
     rows.retain(|(_, value)| !value.is_empty());

@@ -5,6 +5,8 @@ mod add;
 mod address;
 mod attendee;
 mod cancel;
+mod comment;
+mod counter;
 mod meeting;
 mod merge;
 pub(crate) mod object;
@@ -21,6 +23,7 @@ mod status;
 mod tests;
 
 pub use address::{with_attendee_address, with_member};
+pub use counter::{ProposalAction, ProposalError, original_start, proposal_message};
 pub use merge::{after_removal, cancel_sequence};
 pub use partstat::{ParticipationStatus, with_partstat};
 pub use receive::{IgnoreReason, ReceiveResult, receive, receive_external};
@@ -45,6 +48,10 @@ pub enum ItipMethod {
     Cancel,
     /// An attendee's participation status.
     Reply,
+    /// An attendee proposes another time.
+    Counter,
+    /// The organizer declines a proposal.
+    DeclineCounter,
 }
 
 impl ItipMethod {
@@ -54,7 +61,14 @@ impl ItipMethod {
             Self::Request => "REQUEST",
             Self::Cancel => "CANCEL",
             Self::Reply => "REPLY",
+            Self::Counter => "COUNTER",
+            Self::DeclineCounter => "DECLINECOUNTER",
         }
+    }
+
+    /// Returns whether an attendee, rather than the organizer, sends messages with this method.
+    pub fn is_from_attendee(self) -> bool {
+        matches!(self, Self::Reply | Self::Counter)
     }
 }
 
@@ -79,7 +93,7 @@ impl ItipMessage {
     pub fn with_sent_by(self, delegate: &str) -> Self {
         let Ok(calendar) = Calendar::parse(&self.object) else { return self };
         let mut changed = calendar.editable();
-        let name = if self.method == ItipMethod::Reply { "ATTENDEE" } else { "ORGANIZER" };
+        let name = if self.method.is_from_attendee() { "ATTENDEE" } else { "ORGANIZER" };
         for at in 0..changed.tree.items.len() {
             let part = object::component_at(&mut changed.tree, at);
             // A reply lists only the replying attendee.
@@ -238,10 +252,11 @@ pub fn on_remove(
     }
 }
 
-/// Returns the address on whose behalf a message is sent: the attendee for a REPLY, and the
-/// organizer otherwise.
+/// Returns the address on whose behalf a message is sent: the attendee for a REPLY or a COUNTER,
+/// and the organizer otherwise.
 pub fn author(message: &Calendar<'_>) -> Option<String> {
-    let name = if message.root().has_value("METHOD", "REPLY") { "ATTENDEE" } else { "ORGANIZER" };
+    let is_method = |method: &str| message.root().has_value("METHOD", method);
+    let name = if is_method("REPLY") || is_method("COUNTER") { "ATTENDEE" } else { "ORGANIZER" };
     message.items().find_map(|item| calendar_user::email_address(item.property(name)?))
 }
 

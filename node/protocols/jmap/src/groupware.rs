@@ -11,6 +11,7 @@ mod kind;
 mod lookup;
 mod parse;
 mod participants;
+mod proposals;
 mod query;
 mod record_set;
 mod records;
@@ -59,6 +60,8 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
         method!("CalendarEvent/query", CALENDARS, query::query, Event),
         method!("CalendarEvent/set", CALENDARS, record_set::set, Event),
         method!("CalendarEvent/parse", PARSE, parse::parse),
+        method!("CalendarEvent/proposeTime", POSTHOUSE, proposals::propose),
+        method!("CalendarEvent/declineProposal", POSTHOUSE, proposals::decline),
         method!("ParticipantIdentity/get", CALENDARS, participants::get_identities),
         method!("ParticipantIdentity/changes", CALENDARS, participants::changes),
         method!("Principal/getAvailability", AVAILABILITY, free_busy::get_availability),

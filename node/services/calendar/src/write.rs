@@ -346,7 +346,7 @@ impl CalendarService {
 
     /// Builds the emails for iTIP messages. If the viewer is not the owner, the emails name the
     /// viewer as their sender.
-    fn build_emails(
+    pub(crate) fn build_emails(
         &self,
         view: &CollectionView,
         messages: Vec<itip::ItipMessage>,

@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use ical::tree::cst::{IcalCst, IcalItem};
 
 use super::{
-    CalendarOwner, ItipMessage, ItipMethod, SchedulingError, SchedulingResult, is_server_scheduled,
+    CalendarOwner, ItipMessage, ItipMethod, SchedulingError, SchedulingResult, comment,
+    is_server_scheduled,
     meeting::{Meeting, MeetingItem},
     object::{
         FORCE_SEND, build_object, component_at, minimal_component, push_override,
@@ -19,7 +20,7 @@ use super::{
 use crate::{
     calendar::Calendar,
     calendar_user::{NEEDS_ACTION, email_address},
-    content_line::{Component, EditProperties, Property},
+    content_line::{Component, EditProperties, Property, escape_text},
 };
 
 const DECLINED: &str = "DECLINED";
@@ -110,9 +111,14 @@ fn reply_components(
     };
     let series = new.master().filter(|master| !master.is_cancelled);
     let series = series.and_then(|master| Some((master, partstat(master, owner)?)));
-    let series = series.filter(|(_, is)| is != NEEDS_ACTION && previous(None).as_ref() != Some(is));
+    let series_note = comment::added((old, new), None, owner);
+    let series = series.filter(|(_, is)| {
+        is != NEEDS_ACTION && (series_note.is_some() || previous(None).as_ref() != Some(is))
+    });
     let mut parts = Vec::new();
-    parts.extend(series.as_ref().map(|(master, is)| reply_component(master.part.0, is, owner)));
+    if let Some((master, status)) = &series {
+        parts.push(reply_component(master.part.0, status, series_note.as_deref(), owner));
+    }
 
     let excluded = attendee_exdates(old, new, owner);
     let items = old.into_iter().flat_map(|old| &old.items).chain(&new.items);
@@ -134,8 +140,12 @@ fn reply_components(
             }
             None => is_changed && (status != NEEDS_ACTION || new.find_override(id).is_none()),
         };
-        let part = is_needed.then(|| source.instance_component(id, owner.zones))??;
-        (!is_removed || id >= owner.now).then(|| reply_component(&part, &status, owner))
+        let note = comment::added((old, new), Some(id), owner);
+        let note = note.filter(|note| series_note.as_ref() != Some(note));
+        let part =
+            (is_needed || note.is_some()).then(|| source.instance_component(id, owner.zones))??;
+        (!is_removed || id >= owner.now)
+            .then(|| reply_component(&part, &status, note.as_deref(), owner))
     };
     parts.extend(ids.into_iter().filter_map(instance_reply).take(MAX_REPLY_INSTANCES));
     parts
@@ -191,9 +201,10 @@ fn reconcile(
     };
     let mut changed = new.calendar.editable();
     let was_forced = remove_force_send(&mut changed);
+    let had_note = comment::remove(&mut changed, owner);
     let sender = state::sender(old.unwrap_or(new).calendar);
     let has_records = are_recorded && sender == state::sender(new.calendar);
-    if has_records && !was_forced && !new.items.iter().any(needs_change) {
+    if has_records && !was_forced && !had_note && !new.items.iter().any(needs_change) {
         return None;
     }
     state::set_sender(&mut changed, sender.as_deref());
@@ -259,7 +270,7 @@ pub(super) fn on_remove(old: &Meeting<'_>, owner: CalendarOwner<'_>) -> Vec<Itip
     let items = old.items.iter().filter(is_committed).filter(is_needed);
     build_reply(
         old,
-        items.map(|item| reply_component(item.part.0, DECLINED, owner)).collect(),
+        items.map(|item| reply_component(item.part.0, DECLINED, None, owner)).collect(),
         owner,
     )
 }
@@ -270,7 +281,12 @@ fn partstat(item: &MeetingItem<'_>, owner: CalendarOwner<'_>) -> Option<String> 
 }
 
 /// Reduces a component to the form used in a REPLY, which has exactly one attendee.
-fn reply_component(part: &IcalCst<'_>, status: &str, owner: CalendarOwner<'_>) -> IcalCst<'static> {
+fn reply_component(
+    part: &IcalCst<'_>,
+    status: &str,
+    note: Option<&str>,
+    owner: CalendarOwner<'_>,
+) -> IcalCst<'static> {
     let mut part = minimal_component(part, owner.addresses, owner.stamp()).into_static();
     let mut is_first = true;
     part.items.retain(|item| match item {
@@ -278,6 +294,9 @@ fn reply_component(part: &IcalCst<'_>, status: &str, owner: CalendarOwner<'_>) -
         _ => true,
     });
     set_partstat(&mut part, status, owner);
+    if let Some(note) = note {
+        part.replace_property("COMMENT", &[], &escape_text(note));
+    }
     part
 }
 

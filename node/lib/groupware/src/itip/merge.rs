@@ -14,8 +14,8 @@ use super::{
     is_server_scheduled,
     meeting::{Meeting, MeetingItem},
     object::{
-        REPLY_STAMP, SCHEDULE_STATUS, attendee_lines, component_at, copy_reply, create_override,
-        inherit_participants, push_override, remove_components,
+        REPLY_STAMP, RESPONSE_COMMENT, SCHEDULE_STATUS, attendee_lines, component_at, copy_reply,
+        create_override, inherit_participants, push_override, remove_components,
     },
     personal::is_plain_copy,
 };
@@ -219,6 +219,7 @@ fn reset_reply(line: &mut IcalLine<'_>, previous: Option<Property<'_>>) -> bool 
     if has_replied {
         set_parameter(line, "PARTSTAT", NEEDS_ACTION);
         set_parameter(line, "RSVP", "TRUE");
+        set_parameter(line, RESPONSE_COMMENT, "");
     }
     // A changed stamp keeps a client that still has the old reply from storing it again.
     let stamp = previous.and_then(|previous| previous.parameter(REPLY_STAMP));

@@ -22,10 +22,12 @@ use crate::{
 
 /// The parameters that are private to a client and its server, and are removed from outgoing
 /// messages.
-pub(super) const PRIVATE_PARAMETERS: [&str; 5] =
-    ["SCHEDULE-AGENT", SCHEDULE_STATUS, FORCE_SEND, REPLY_STAMP, ADDED_MEMBER];
+pub(super) const PRIVATE_PARAMETERS: [&str; 6] =
+    ["SCHEDULE-AGENT", SCHEDULE_STATUS, FORCE_SEND, REPLY_STAMP, ADDED_MEMBER, RESPONSE_COMMENT];
 /// The parameter that marks a group member whom the server has listed as an attendee.
 pub(super) const ADDED_MEMBER: &str = "X-POSTHOUSE-ADDED";
+/// The parameter that holds the note of an attendee's reply. Google Calendar uses the same name.
+pub(crate) const RESPONSE_COMMENT: &str = "X-RESPONSE-COMMENT";
 /// The parameter that reports the delivery of the last message (RFC 6638 §7.3).
 pub(super) const SCHEDULE_STATUS: &str = "SCHEDULE-STATUS";
 /// The parameter with which a client requests a message although nothing has changed (RFC 6638 §7.2).
@@ -323,7 +325,7 @@ pub(super) fn components_mut<'t, 'c>(
 
 /// Copies an attendee's reply, and the record of its delivery, from `source`.
 pub(super) fn copy_reply(line: &mut IcalLine<'_>, source: Property<'_>) {
-    for name in ["PARTSTAT", "RSVP", SCHEDULE_STATUS, REPLY_STAMP] {
+    for name in ["PARTSTAT", "RSVP", SCHEDULE_STATUS, REPLY_STAMP, RESPONSE_COMMENT] {
         set_parameter(line, name, &source.parameter(name).unwrap_or_default());
     }
 }

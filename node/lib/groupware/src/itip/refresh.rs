@@ -8,7 +8,8 @@ use super::{
     CalendarOwner, IgnoreReason, ReceiveResult, is_server_scheduled,
     meeting::{Meeting, MeetingItem},
     object::{
-        REPLY_STAMP, SCHEDULE_STATUS, attendee_lines, component_at, copy_reply, push_override,
+        REPLY_STAMP, RESPONSE_COMMENT, SCHEDULE_STATUS, attendee_lines, component_at, copy_reply,
+        push_override,
     },
 };
 use crate::{
@@ -120,7 +121,7 @@ fn replace_attendees(
         if let IcalItem::Prop(mut line) = item
             && is_other(Property(&line))
         {
-            for name in ["SCHEDULE-AGENT", SCHEDULE_STATUS] {
+            for name in ["SCHEDULE-AGENT", SCHEDULE_STATUS, RESPONSE_COMMENT] {
                 set_parameter(&mut line, name, "");
             }
             part.push_line(line);

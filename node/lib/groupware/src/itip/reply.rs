@@ -3,11 +3,11 @@
 use ical::tree::cst::IcalItem;
 
 use super::{
-    CalendarOwner, IgnoreReason,
+    CalendarOwner, IgnoreReason, comment,
     meeting::{Meeting, MeetingItem},
     object::{
-        REPLY_STAMP, SCHEDULE_STATUS, attendee_lines, component_at, inherit_participants,
-        push_override,
+        REPLY_STAMP, RESPONSE_COMMENT, SCHEDULE_STATUS, attendee_lines, component_at,
+        inherit_participants, push_override,
     },
     receive::dtstamp,
 };
@@ -74,9 +74,14 @@ pub(super) fn apply_reply(
                 })
         };
         let version = reply_version(item, invited, &status);
+        let note = comment::received(item, known, &sender);
         for at in stored.items.iter().filter(follows).map(|other| other.index).chain([index]) {
             let lines = component_at(&mut changed.tree, at).into_iter().flat_map(attendee_lines);
             for (_, line) in lines.filter(|(address, _)| sender.contains(address)) {
+                // A reply that only repeats the status keeps the earlier note.
+                if !note.is_empty() || partstat(Property(line)) != status {
+                    set_parameter(line, RESPONSE_COMMENT, &note);
+                }
                 set_parameter(line, "PARTSTAT", &status);
                 set_parameter(line, "RSVP", if is_left_open { "TRUE" } else { "" });
                 set_parameter(line, SCHEDULE_STATUS, "2.0");

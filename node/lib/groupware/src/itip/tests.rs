@@ -1,5 +1,6 @@
 mod addresses;
 mod agreement;
+mod notes;
 mod updates;
 
 use super::*;

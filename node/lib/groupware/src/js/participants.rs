@@ -21,6 +21,7 @@ use super::{
 use crate::{
     calendar_user::email_address,
     content_line::{Component, EditProperties, Property, set_parameter},
+    itip::object::RESPONSE_COMMENT,
 };
 
 pub(super) const ORGANIZER: &str = "organizerCalendarAddress";
@@ -87,6 +88,7 @@ pub(super) fn read(item: Component<'_>, record: &mut Value) {
             set_non_empty(&mut one, property, word(*name, *pairs))
         });
         set_non_empty(&mut one, "expectReply", line.has_parameter("RSVP", "TRUE").then_some(true));
+        set_non_empty(&mut one, "participationComment", line.parameter(RESPONSE_COMMENT));
         if one["participationStatus"].is_null() {
             one["participationStatus"] = json!("needs-action");
         }
@@ -176,6 +178,9 @@ fn update_attendee(line: &mut IcalLine<'_>, old: &Value, new: &Value) -> ValueRe
         ENUM_PARAMETERS.into_iter().filter(|(property, ..)| differs(property))
     {
         set_parameter(line, name, write_enum(pairs, &new[property])?);
+    }
+    if differs("participationComment") {
+        set_parameter(line, RESPONSE_COMMENT, text(&new["participationComment"])?);
     }
     if differs("roles") {
         let role = ROLES.iter().find(|(role, _)| new["roles"][*role] == true);

@@ -1,7 +1,7 @@
 //! `CalendarEvent/parse`: extracts the events from an invitation or an iCalendar file.
 
 use posthouse_calendar::{CalendarError, CalendarService};
-use posthouse_groupware::{Calendar, MAX_SIZE, TimeZones, ics_file, js::CalendarEntry};
+use posthouse_groupware::{Calendar, MAX_SIZE, TimeZones, ics_file, itip, js::CalendarEntry};
 use posthouse_store::ObjectKind;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -34,6 +34,11 @@ fn parse_events(
         let mut record = entry.to_json();
         if let Some(method) = &method {
             record["method"] = json!(method);
+        }
+        if method.as_deref() == Some("counter") {
+            record["comment"] = json!(entry.base_component().text("COMMENT"));
+            record["originalUtcStart"] =
+                json!(itip::original_start(&calendar, zones).map(format_utc_date));
         }
         if let Some((properties, span)) = properties.zip(entry.time_range()) {
             (record["utcStart"], record["utcEnd"]) =

@@ -3,6 +3,7 @@
 mod cards;
 mod default_folder;
 mod events;
+mod proposals;
 mod round_trip;
 mod sharing;
 

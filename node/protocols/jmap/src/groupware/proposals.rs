@@ -1,0 +1,91 @@
+//! `CalendarEvent/proposeTime` and `CalendarEvent/declineProposal`, which are extensions.
+
+use posthouse_calendar::{CalendarError, MAX_ATTEMPTS, ProposalRequest};
+use posthouse_directory::ShareAccess;
+use posthouse_groupware::{TimeZones, filter::TimeRange, itip::ProposalAction};
+use posthouse_store::Refusal;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{
+    kind::{RecordId, RecordKind},
+    lookup::find_object,
+    require_access,
+};
+use crate::{
+    codec::{MethodError, Object, SetError, parse_arguments, parse_date},
+    server::{MethodCall, MethodResult},
+};
+
+/// The maximum length of a comment in bytes.
+const MAX_COMMENT_LEN: usize = 10_000;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ProposeRequest {
+    id: String,
+    utc_start: String,
+    utc_end: String,
+    comment: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct DeclineRequest {
+    id: String,
+    calendar_address: String,
+}
+
+pub(super) async fn propose(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let request = parse_arguments::<ProposeRequest>(&arguments)?;
+    let time = parse_date(&request.utc_start).zip(parse_date(&request.utc_end));
+    let (from, to) = time.filter(|(from, to)| from < to).ok_or_else(|| {
+        MethodError::invalid_arguments(
+            "utcStart and utcEnd must be dates, and utcStart must come first",
+        )
+    })?;
+    let comment = request.comment.unwrap_or_default();
+    if comment.len() > MAX_COMMENT_LEN {
+        return Err(MethodError::invalid_arguments("the comment is too long"));
+    }
+    let action = ProposalAction::Propose { time: TimeRange { from, to }, comment };
+    let zones = call.requested_time_zone(&arguments)?;
+    Ok(response(send(call, &request.id, action, zones).await))
+}
+
+pub(super) async fn decline(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let request = parse_arguments::<DeclineRequest>(&arguments)?;
+    let attendee = request.calendar_address.to_lowercase().trim_start_matches("mailto:").to_owned();
+    Ok(response(send(call, &request.id, ProposalAction::Decline { attendee }, None).await))
+}
+
+fn response(result: Result<(), SetError>) -> Value {
+    json!({ "notSent": result.err().map(|error| error.0) })
+}
+
+async fn send(
+    call: &MethodCall,
+    id: &str,
+    action: ProposalAction,
+    zones: Option<TimeZones>,
+) -> Result<(), SetError> {
+    let (service, viewer) = (&call.context.calendar_service, &call.viewer.identity.account);
+    let id = RecordId::parse(call.resolve_id(id)).ok_or_else(SetError::not_found)?;
+    for _ in 0..MAX_ATTEMPTS {
+        let views = call.folder_views(RecordKind::Event).await?;
+        let found = find_object(service, &views, RecordKind::Event, id.object).await?;
+        let (view, object) = found.ok_or_else(SetError::not_found)?;
+        require_access(view, ShareAccess::Write)?;
+        let request = ProposalRequest {
+            object,
+            recurrence_id: id.recurrence_id,
+            action: action.clone(),
+            zones: zones.clone().unwrap_or_else(|| service.time_zones(view)),
+        };
+        match service.send_proposal(viewer, view, request).await {
+            Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
+            result => return result.map_err(SetError::from),
+        }
+    }
+    Err(CalendarError::contended().into())
+}

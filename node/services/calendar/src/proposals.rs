@@ -1,0 +1,72 @@
+//! Sends proposals of a new time, and the organizer's refusals of them.
+
+use std::sync::Arc;
+
+use posthouse_directory::Account;
+use posthouse_groupware::{
+    Calendar, TimeZones,
+    itip::{self, CalendarOwner, ProposalAction, ProposalError},
+    js::CalendarEntry,
+};
+use posthouse_store::{Object, OutgoingMessage, Precondition};
+
+use crate::{CalendarError, CalendarService, CollectionView, PreparedPut, modified};
+
+/// A request to send a message about the time of a stored meeting.
+pub struct ProposalRequest {
+    /// The meeting, with its content.
+    pub object: Object,
+    /// The JSCalendar `recurrenceId` of an occurrence, or `None` for the whole event.
+    pub recurrence_id: Option<i64>,
+    pub action: ProposalAction,
+    /// The time zones, with the one for all-day events and floating times as the default.
+    pub zones: TimeZones,
+}
+
+impl CalendarService {
+    /// Sends a COUNTER or a DECLINECOUNTER, and leaves the meeting unchanged. The caller must have
+    /// checked that the viewer has write access.
+    pub async fn send_proposal(
+        self: &Arc<Self>,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        request: ProposalRequest,
+    ) -> Result<(), CalendarError> {
+        view.check_modifiable(&request.object)?;
+        let (object, target) = (request.object.clone(), view.clone());
+        let build = move |service: &Self| service.proposal_mail(&target, &request);
+        let mail = self.compute(false, build).await?;
+        self.check_may_send(viewer, view, &mail).await?;
+        // The write queues the message only if the meeting has not changed in the meantime.
+        let unchanged = PreparedPut {
+            text: object.content.unwrap_or_default(),
+            is_rewritten: false,
+            facts: object.row.facts,
+            keeps_schedule_tag: true,
+            mail,
+        };
+        self.commit_put(view, &object.row.name, unchanged, Precondition::Body(object.body)).await?;
+        Ok(())
+    }
+
+    fn proposal_mail(
+        &self,
+        view: &CollectionView,
+        request: &ProposalRequest,
+    ) -> Result<Vec<OutgoingMessage>, CalendarError> {
+        let ProposalRequest { object, recurrence_id, action, zones } = request;
+        let denied = |error: ProposalError| CalendarError::SendDenied(error.to_string());
+        let calendar = Calendar::parse(object.content.as_deref().unwrap_or_default())?;
+        let resolve = |key: i64| {
+            let entry = CalendarEntry::new(&calendar, zones);
+            let found = entry.and_then(|entry| Some(entry.instance(key)?.instance.recurrence_id));
+            found.ok_or(ProposalError::NoEvent)
+        };
+        let instance = recurrence_id.map(resolve).transpose().map_err(denied)?;
+        let addresses = self.addresses_in(view.owner, &[&calendar]);
+        let (now, previous_stamp) = (self.now(), Some(modified(object)));
+        let owner = CalendarOwner { addresses: &addresses, zones, now, previous_stamp };
+        let message = itip::proposal_message(&calendar, instance, action, owner).map_err(denied)?;
+        Ok(self.build_emails(view, vec![message], zones))
+    }
+}
