@@ -25,6 +25,9 @@ const MAX_LISTED_ATTENDEES: usize = 50;
 const MAX_DESCRIPTION_CHARS: usize = 20_000;
 /// The maximum number of characters of the subject and of a display name.
 const MAX_HEADER_CHARS: usize = 200;
+/// The maximum size in bytes of an object that is also attached as a file. A second copy of an
+/// event with attachments could exceed the size limit of the recipient's server.
+const MAX_REPEATED_BYTES: usize = 256 << 10;
 /// The MIME boundaries cannot occur in the parts, which are Base64-encoded.
 const MIXED_BOUNDARY: &str = "=_posthouse_mixed";
 const ALTERNATIVE_BOUNDARY: &str = "=_posthouse_alternative";
@@ -71,7 +74,7 @@ pub fn build_email(outgoing: &ItipMessage, zones: &TimeZones, now: i64, id: &str
         .multipart("multipart/mixed", MIXED_BOUNDARY, body_parts(outgoing, &content))
 }
 
-fn body_parts(outgoing: &ItipMessage, content: &ReadableContent) -> [Vec<u8>; 2] {
+fn body_parts(outgoing: &ItipMessage, content: &ReadableContent) -> Vec<Vec<u8>> {
     let part = |content_type: &str, body: &[u8]| {
         MimeWriter::new().field("Content-Type", content_type).body(TransferEncoding::Base64, body)
     };
@@ -81,12 +84,17 @@ fn body_parts(outgoing: &ItipMessage, content: &ReadableContent) -> [Vec<u8>; 2]
     if outgoing.method.is_from_attendee() {
         // Return the parts of a reply unwrapped, because Outlook does not recognise a reply inside
         // `multipart/alternative`.
-        return [plain, calendar];
+        return vec![plain, calendar];
     }
     let html = part("text/html; charset=UTF-8", content.to_html().as_bytes());
     let alternatives = [plain, html, calendar];
-    [
-        MimeWriter::new().multipart("multipart/alternative", ALTERNATIVE_BOUNDARY, alternatives),
+    let body =
+        MimeWriter::new().multipart("multipart/alternative", ALTERNATIVE_BOUNDARY, alternatives);
+    if outgoing.object.len() > MAX_REPEATED_BYTES {
+        return vec![body];
+    }
+    vec![
+        body,
         MimeWriter::new()
             .field("Content-Type", "application/ics; name=\"invite.ics\"")
             .field("Content-Disposition", "attachment; filename=\"invite.ics\"")

@@ -7,6 +7,7 @@
 
 mod alert_triggers;
 mod alerts;
+mod attachments;
 mod card;
 mod card_properties;
 mod component;
@@ -19,6 +20,9 @@ mod search;
 mod times;
 
 pub use alert_triggers::AlertTrigger;
+pub use attachments::{
+    MAX_ATTACHMENT_BYTES, attachment_content, embed_attachment, split_attachment_id,
+};
 pub use card::{card_to_json, new_card, update_card};
 pub use entry::{CalendarEntry, EntryInstance, InstanceUpdate, new_entry};
 pub use search::{CardField, CardSearchText, SearchTerms};
@@ -48,6 +52,9 @@ pub(crate) fn fuzz(bytes: &[u8], zones: &crate::TimeZones) {
         && let Some(entry) = CalendarEntry::new(&calendar, zones)
     {
         let record = entry.to_json();
+        let _ = record["links"]
+            .as_object()
+            .and_then(|all| attachment_content(&calendar, all.keys().next_back()?));
         let _ = (entry.update(&record, 0), new_entry(entry.kind(), "1", &record, zones, 0));
     }
     if let Ok(found) = crate::Card::parse(bytes) {

@@ -1,6 +1,7 @@
 //! JMAP methods for calendars, tasks, notes and contacts. They use the same calendar service as
 //! CalDAV and CardDAV.
 
+pub(crate) mod attachments;
 mod cards;
 mod changes;
 mod content;

@@ -4,7 +4,7 @@ use ical::tree::cst::IcalCst;
 use serde_json::{Value, json};
 
 use super::{
-    PropertyError, ValueResult, alerts,
+    PropertyError, ValueResult, alerts, attachments,
     convert::{
         EnumMapping, MapProperty, edit_property, entries, read_enum, read_jsprops, read_keywords,
         set_non_empty, set_or_remove, set_value, text, uri, write_enum, write_jsprops,
@@ -111,7 +111,8 @@ const MAP_PROPERTIES: [MapProperty; 2] = [
     },
 ];
 
-pub(super) fn read(item: Component<'_>, reader: &TimeReader<'_>) -> Value {
+/// Converts a component to a record. `object_id` begins the blob ids of its attachments.
+pub(super) fn read(item: Component<'_>, reader: &TimeReader<'_>, object_id: &str) -> Value {
     let kinds = [("VTODO", "Task"), ("VJOURNAL", "Note")];
     let kind = kinds.iter().find(|(name, _)| item.is(name)).map_or("Event", |(_, kind)| kind);
     let mut record = json!({ "@type": kind, "uid": item.text("UID").unwrap_or_default().trim() });
@@ -144,6 +145,7 @@ pub(super) fn read(item: Component<'_>, reader: &TimeReader<'_>) -> Value {
     set_non_empty(&mut record, "locations", item.text("LOCATION").map(location));
     set_non_empty(&mut record, "alerts", alerts::read(item));
     MAP_PROPERTIES.iter().for_each(|keyed| keyed.read_into(item, &mut record));
+    attachments::read(item, object_id, &mut record);
     participants::read(item, &mut record);
     if !item.is("VJOURNAL") {
         times::read(item, reader, &mut record);
@@ -188,7 +190,12 @@ pub(super) fn write(
     if differs("alerts") {
         in_property("alerts", alerts::write(part, &old["alerts"], &new["alerts"]))?;
     }
-    MAP_PROPERTIES.iter().try_for_each(|keyed| keyed.update(part, old, new))?;
+    let [virtual_locations, links] = &MAP_PROPERTIES;
+    virtual_locations.update(part, old, new)?;
+    if differs("links") {
+        links.update(part, &attachments::other_links(old), &attachments::other_links(new))?;
+        in_property("links", attachments::write(part, &new["links"]))?;
+    }
     if participants::differ(old, new) {
         participants::write(part, old, new)?;
     }

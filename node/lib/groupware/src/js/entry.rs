@@ -42,6 +42,8 @@ pub struct CalendarEntry<'c> {
     pub(super) time_format: TimeFormat,
     /// The overrides, keyed by their recurrence ID as a local time in `time_format`.
     pub(super) overrides_by_key: BTreeMap<i64, IndexedComponent<'c>>,
+    /// The id with which the blob ids of attachments begin.
+    pub(super) object_id: String,
 }
 
 /// One instance of an entry.
@@ -118,7 +120,20 @@ impl<'c> CalendarEntry<'c> {
                 Some((time_format.base.to_local(date.recurrence_id, zones), part(date.component)?))
             })
             .collect();
-        Some(Self { calendar, reader, series, base, time_format, overrides_by_key })
+        Some(Self {
+            calendar,
+            reader,
+            series,
+            base,
+            time_format,
+            overrides_by_key,
+            object_id: String::new(),
+        })
+    }
+
+    /// Sets the id under which the object can be read, for the blob ids of its attachments.
+    pub fn with_object_id(self, object_id: String) -> Self {
+        Self { object_id, ..self }
     }
 
     pub fn kind(&self) -> ObjectKind {
@@ -161,7 +176,7 @@ impl<'c> CalendarEntry<'c> {
 
     /// Converts the whole entry to a JSCalendar record.
     pub fn to_json(&self) -> Value {
-        let mut record = component::read(self.base.1, &self.reader);
+        let mut record = component::read(self.base.1, &self.reader, &self.object_id);
         if self.kind() == ObjectKind::Event {
             let overrides = self.read_overrides(&record);
             set_non_empty(&mut record, "recurrenceOverrides", overrides);
@@ -218,7 +233,7 @@ impl<'c> CalendarEntry<'c> {
     /// Converts a component to a record. An override without attendees inherits those of the base
     /// component.
     pub(super) fn read_with_participants(&self, item: Component<'_>) -> Value {
-        let mut record = component::read(item, &self.reader);
+        let mut record = component::read(item, &self.reader, &self.object_id);
         if item.property("ATTENDEE").is_none() {
             participants::read(self.base.1, &mut record);
         }

@@ -95,7 +95,8 @@ impl CalendarEntry<'_> {
         for (key, (_, item)) in
             self.overrides_by_key.iter().filter(|(_, (at, _))| *at != self.base.0)
         {
-            let (date, key) = (component::read(*item, &self.reader), format_local_time(*key));
+            let date = component::read(*item, &self.reader, &self.object_id);
+            let key = format_local_time(*key);
             let inherits_attendees = item.property("ATTENDEE").is_none();
             let names =
                 [series, &date].into_iter().filter_map(Value::as_object).flat_map(Map::keys);

@@ -19,7 +19,7 @@ struct ParseRequest {
 }
 
 fn parse_events(
-    text: &[u8],
+    (blob_id, text): (&str, &[u8]),
     zones: &TimeZones,
     properties: Option<&[String]>,
 ) -> Option<Vec<Value>> {
@@ -31,6 +31,7 @@ fn parse_events(
         let calendar = Calendar::parse(text).ok()?;
         let entry = CalendarEntry::new(&calendar, zones)
             .filter(|entry| entry.kind() == ObjectKind::Event)?;
+        let entry = entry.with_object_id(blob_id.to_owned());
         let mut record = entry.to_json();
         if let Some(method) = &method {
             record["method"] = json!(method);
@@ -73,10 +74,10 @@ pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodRes
         if bytes > MAX_SIZE {
             return Err(too_large());
         }
-        let (zones, properties) = (zones.clone(), request.properties.clone());
+        let (zones, properties, blob_id) = (zones.clone(), request.properties.clone(), id.clone());
         let read = move |service: &CalendarService| {
             Ok::<_, CalendarError>(parse_events(
-                &text,
+                (blob_id.as_str(), &text[..]),
                 zones.as_ref().unwrap_or(&service.zones),
                 properties.as_deref(),
             ))

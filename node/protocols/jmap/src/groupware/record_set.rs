@@ -14,6 +14,7 @@ use posthouse_store::{
 use serde_json::{Value, json};
 
 use super::{
+    attachments,
     content::{self, ContentChange},
     kind::{GAL_ID, RecordId, RecordKind, parse_gal_card_id},
     lookup::find_object,
@@ -111,8 +112,12 @@ impl SetOperation<'_> {
         Ok(view)
     }
 
-    /// Embeds uploaded photos in a card or in a patch to a card.
-    async fn inline_photos(&self, mut submitted: Object) -> Result<Object, SetError> {
+    /// Embeds photos and attachments in a new record, or in a patch to the object `own`.
+    async fn inline_blobs(
+        &self,
+        own: Option<ObjectId>,
+        mut submitted: Object,
+    ) -> Result<Object, SetError> {
         if self.kind == RecordKind::Card {
             let mut remaining = posthouse_groupware::MAX_SIZE;
             for (entry, id) in content::uploaded_photos(&mut submitted) {
@@ -124,6 +129,8 @@ impl SetOperation<'_> {
                     remaining.checked_sub(bytes.len()).ok_or(CalendarError::LimitExceeded)?;
                 content::embed_photo(entry, &bytes)?;
             }
+        } else {
+            attachments::embed_blobs(self.call, own, &mut submitted).await?;
         }
         Ok(submitted)
     }
@@ -131,7 +138,7 @@ impl SetOperation<'_> {
     async fn create(&mut self, requested: Object) -> Result<Value, SetError> {
         let submitted = Value::from(requested.clone());
         let (requested, name) =
-            (Value::from(self.inline_photos(requested).await?), self.kind.new_resource_name());
+            (Value::from(self.inline_blobs(None, requested).await?), self.kind.new_resource_name());
         for _ in 0..MAX_ATTEMPTS {
             let views = self.call.folder_views(self.kind).await?;
             let view = self.target_folder(&views, &requested)?;
@@ -225,7 +232,7 @@ impl SetOperation<'_> {
         }
         let id = RecordId::parse(self.call.resolve_id(id)).ok_or_else(SetError::not_found)?;
         let patch = match patch {
-            Some(patch) => Some(self.inline_photos(patch).await?),
+            Some(patch) => Some(self.inline_blobs(Some(id.object), patch).await?),
             None => None,
         };
         for _ in 0..MAX_ATTEMPTS {

@@ -50,7 +50,8 @@ impl RecordReader {
     ) -> Option<T> {
         let text = self.view.visible_content(object);
         let calendar = Calendar::parse(&text).ok()?;
-        Some(action(&CalendarEntry::new(&calendar, &self.zones)?))
+        let id = RecordId::from_object(object.row.id).to_string();
+        Some(action(&CalendarEntry::new(&calendar, &self.zones)?.with_object_id(id)))
     }
 
     /// Returns the record of an object or of one occurrence, together with its time span.

@@ -7,6 +7,7 @@ use axum::{
     http::{HeaderMap, header},
     response::{IntoResponse, Response},
 };
+use posthouse_groupware::js::split_attachment_id;
 use posthouse_net::percent::{AsciiSet, COMPONENT, utf8_percent_encode};
 use serde::Deserialize;
 
@@ -15,7 +16,10 @@ use super::{
     http_error::{HttpError, acquire_permit},
     message::sniff_inline_type,
 };
-use crate::server::{JmapContext, Viewer};
+use crate::{
+    groupware::attachments,
+    server::{JmapContext, Viewer},
+};
 
 /// A Content Security Policy under which content has an opaque origin and runs no scripts, however
 /// the browser interprets it.
@@ -48,8 +52,17 @@ pub(super) async fn download(
         return Err(HttpError::not_found());
     }
     let _permit = acquire_permit(&context, &viewer, "downloads").await?;
-    let mail = MailAccount::from_id(&context, &viewer, &account).await?;
-    let bytes = blobs::read(&mail, &blob).await?.ok_or_else(HttpError::not_found)?;
+    let bytes = if let Some(id) = split_attachment_id(&blob) {
+        // The account may be that of a room, which has a calendar but no mail.
+        let own = (account == "me").then(|| context.own_account(&viewer));
+        let account = own.or_else(|| context.account(&viewer, &account));
+        let account = account.ok_or_else(HttpError::not_found)?;
+        attachments::read(&context, &viewer, &account, id).await?
+    } else {
+        let mail = MailAccount::from_id(&context, &viewer, &account).await?;
+        blobs::read(&mail, &blob).await?
+    };
+    let bytes = bytes.ok_or_else(HttpError::not_found)?;
     // An unencoded plus sign in the media type, as in `image/svg+xml`, arrives as a space and is
     // restored here.
     let kind =

@@ -1,5 +1,6 @@
 //! Tests and helpers for calendars, tasks, notes and contacts.
 
+mod attachments;
 mod cards;
 mod default_folder;
 mod events;

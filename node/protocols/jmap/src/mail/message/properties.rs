@@ -73,7 +73,7 @@ const DEFAULT_BODY_PROPERTIES: [&str; 10] = [
     "location",
 ];
 /// The maximum size in bytes of a calendar part that is parsed for an invitation.
-const MAX_INVITATION_SIZE: usize = 1 << 20;
+const MAX_INVITATION_SIZE: usize = posthouse_groupware::MAX_SIZE;
 
 /// The arguments of `Email/get` and `Email/parse` that select properties and body values.
 #[derive(Debug, Default, Deserialize)]
