@@ -225,6 +225,44 @@ test("a colleague and a room are invited at a time that all have, and the collea
   await bob.page.keyboard.press("Escape");
 });
 
+test("an attachment reaches a guest, who responds with a note and proposes a time that the organiser accepts", async () => {
+  const day = "2098-03-04";
+  await add(anna, { title: "Audit", start: `${day}T15:00:00` });
+  await show(anna, "day", day);
+  await events(anna, "Audit").click();
+  await anna.button("Edit", anna.dialog).click();
+  await anna.dialog.getByRole("combobox", { name: "Invite" }).fill("bo");
+  await anna.dialog.getByRole("option", { name: /Bob Example/ }).click();
+  await anna.dialog.locator('input[type="file"]').setInputFiles({ name: "agenda.txt", mimeType: "text/plain", buffer: Buffer.from("Figures") });
+  await anna.button("Remove agenda.txt").waitFor();
+  await anna.button("Attach files").waitFor();
+  await anna.told("saved", () => anna.button("Save and send").click());
+
+  await bob.go("/");
+  await bob.page.getByRole("main").getByText("Invitation: Audit").first().click();
+  const invitation = bob.page.getByRole("region", { name: "Invitation" });
+  const href = await invitation.getByRole("link", { name: "agenda.txt" }).getAttribute("href");
+  assert.equal(await (await bob.context.request.get(URL + href)).text(), "Figures");
+  await invitation.getByLabel("Note to the organiser").fill(HOSTILE);
+  await bob.button("Maybe", invitation).click();
+  await invitation.getByRole("button", { name: "Maybe", pressed: true }).waitFor();
+  await events(anna, "Audit").click();
+  await anna.dialog.getByRole("listitem").filter({ hasText: "Bob Example" }).getByText(HOSTILE).waitFor();
+  await anna.page.keyboard.press("Escape");
+
+  await bob.button("Propose a new time").click();
+  await bob.dialog.getByLabel("Start time").fill("11:00");
+  await bob.told("Proposal sent", () => bob.button("Send proposal").click());
+  await anna.go("/");
+  await anna.page.getByRole("main").getByText("New time proposed: Audit").first().click();
+  await anna.button("Decline proposal").waitFor();
+  assert.equal((await stored(anna, "Audit"))[0].start, `${day}T15:00:00`);
+  await anna.button("Accept proposal").click();
+  await anna.page.getByText("The event takes place at the proposed time.").waitFor();
+  const [{ start, links }] = await stored(anna, "Audit");
+  assert.deepEqual([start, Object.values(links).map(({ title }) => title)], [`${day}T17:00:00`, ["agenda.txt"]]);
+});
+
 test("the invitation of a stranger comes into the calendar only when it is answered", async () => {
   const { page, context, button } = bob;
   const message = ["From: Dora <dora@stranger.invalid>", "To: bob@example.test", "Subject: Our offer", "MIME-Version: 1.0", "Content-Type: text/calendar; method=REQUEST", "",

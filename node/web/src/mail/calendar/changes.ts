@@ -8,6 +8,7 @@ import { call, isPassing, ownAccount, type SetAnswer, settled, whole } from "../
 import { notify } from "../notices";
 import { type Answer, type CalendarEvent, datesBetween, defaultAlerts, EVENT, hasGuests, type Shown } from "./events";
 import { type Rule, ruleMoved } from "./rule";
+import { saveFiles } from "./saved-files";
 import { isBefore, type Local, localText, type Times, timingOf } from "./time";
 
 export type Scope = "one" | "following" | "all";
@@ -53,8 +54,9 @@ export async function subjectOf(event: CalendarEvent, scope: Scope): Promise<Sub
 }
 
 async function patched(event: CalendarEvent, changes: Patch): Promise<Undo> {
+  const previous = await saveFiles(event.accountId, inverse(event, changes));
   await patch(event, changes);
-  return () => patch(event, inverse(event, changes));
+  return async () => patch(event, await previous());
 }
 
 /** What ends a series before one of its dates. */
@@ -93,7 +95,10 @@ function withExceptions({ event, before }: Subject, changes: Patch): Patch {
 async function store({ event, before }: Subject, wanted: Patch): Promise<Undo> {
   const changes = withExceptions({ event, before }, wanted);
   if (!before) return patched(event, changes);
-  return split(before, ending(before, event.start), { ...asked(event), ...changes, sequence: null });
+  // Ending the series removes the attachments of its later occurrences, which the new series needs.
+  const saved = await saveFiles(before.accountId, { series: before, rest: { ...asked(event), ...changes, sequence: null } });
+  const { series, rest } = await saved();
+  return split(series, ending(before, event.start), rest);
 }
 
 /** By `uid`: what was asked to be made, until an answer has told that it is. */
@@ -139,7 +144,7 @@ async function split(series: CalendarEvent, end: Patch, rest: Patch, tries = 3):
 
 /** For a new series all are asked again; but not those whom an imported event only lists. */
 function asked(event: CalendarEvent): CalendarEvent {
-  const anew = event.organizerCalendarAddress ? { participationStatus: "needs-action" } : { scheduleAgent: "none" };
+  const anew = event.organizerCalendarAddress ? { participationStatus: "needs-action", participationComment: undefined } : { scheduleAgent: "none" };
   const entries = Object.entries(event.participants ?? {}).map(([key, one]) => [key, one.roles?.owner ? one : { ...one, ...anew }]);
   return { ...event, participants: orNull(Object.fromEntries(entries)) };
 }
@@ -186,9 +191,10 @@ export async function removeEvent(event: CalendarEvent, scope: Scope) {
     const { event: subject, before } = await subjectOf(event, scope);
     if (before) return patched(before, ending(before, subject.start));
     const series = await seriesOf(subject);
+    const lost = subject.baseEventId ? { recurrenceOverrides: series.recurrenceOverrides ?? null } : { ...series };
+    const previous = await saveFiles<Patch>(accountId, hasGuests(event) ? {} : lost);
     await destroy(EVENT, accountId, subject.id, TELL);
-    if (subject.baseEventId) return () => patch(series, { recurrenceOverrides: series.recurrenceOverrides ?? null });
-    return () => create(EVENT, accountId, series);
+    return async () => (subject.baseEventId ? patch(series, await previous()) : create(EVENT, accountId, await previous()));
   };
   const goes = (one: CalendarEvent) => one.accountId === accountId && (one.id === event.id
     || (scope !== "one" && !!event.baseEventId && one.baseEventId === event.baseEventId && (scope === "all" || one.recurrenceId! >= event.recurrenceId!)));
@@ -197,11 +203,12 @@ export async function removeEvent(event: CalendarEvent, scope: Scope) {
   done(t("Event deleted."), hasGuests(event) ? undefined : undo);
 }
 
-export async function answer(event: CalendarEvent, guest: string, status: Answer, scope: Scope) {
+export async function answer(event: CalendarEvent, guest: string, status: Answer, scope: Scope, note = "") {
   const id = scope === "one" ? event.id : (event.baseEventId ?? event.id);
   const isFirstResponse = (event.participants?.[guest]?.participationStatus ?? "needs-action") === "needs-action";
   const alerts = isFirstResponse && status !== "declined" && !event.alerts && event.accountId === ownAccount() && orNull(defaultAlerts(!!event.showWithoutTime));
-  await changing(EVENT, () => update(EVENT, event.accountId, id, { [`participants/${guest}/participationStatus`]: status, ...(alerts && { alerts }) }, TELL));
+  const response = { [`participants/${guest}/participationStatus`]: status, [`participants/${guest}/participationComment`]: note.trim() || null };
+  await changing(EVENT, () => update(EVENT, event.accountId, id, { ...response, ...(alerts && { alerts }) }, TELL));
   done(t("Response sent."));
 }
 
@@ -210,7 +217,7 @@ const TIMING = ["start", "duration", "timeZone", "showWithoutTime", "recurrenceR
 
 /** Stores the version `sent`, which the server has not applied. The user's reminders and other settings are kept. */
 export async function applyUpdate(event: CalendarEvent, sent: CalendarEvent, guest: string) {
-  const names = [...TIMING, "sequence", "title", "description", "status", "locations", "virtualLocations"] as const;
+  const names = [...TIMING, "sequence", "title", "description", "status", "locations", "virtualLocations", "links"] as const;
   const changes = difference({ ...event }, Object.fromEntries(names.map((name) => [name, sent[name] ?? null])));
   if (TIMING.some((name) => name in changes)) changes[`participants/${guest}/participationStatus`] = "needs-action";
   if (sent.recurrenceOverrides) changes.recurrenceOverrides = sent.recurrenceOverrides;

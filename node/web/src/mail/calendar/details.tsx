@@ -3,18 +3,19 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { t } from "../../shared/language";
-import { Dialog, Failure, Form, FormEnd, Linked, useAction } from "../groupware/parts";
+import { Dialog, Failure, Form, FormEnd, useAction } from "../groupware/parts";
 import { FRESH } from "../groupware/records";
 import { compose } from "../compose/open";
+import { Attachments } from "./attachments";
 import { answer, type Scope, seriesOf } from "./changes";
 import { Description } from "./description";
 import { addressOf, alertText, EVENT, hasGuests, isRoom, type Shown } from "./events";
-import { Answers, Fact, Guests, WhenAndWhere } from "./facts";
+import { Answers, Fact, Guests, NoteField, WhenAndWhere } from "./facts";
 import type { Actions } from "./gestures";
 import { EventPopover } from "./popover";
 import { moved, stretched, type Times } from "./time";
 
-interface Props { shown: Shown; anchor: DOMRect; zone: string; actions: Actions; onEdit: () => void; onCopy?: () => void; onClose: () => void }
+interface Props { shown: Shown; anchor: DOMRect; zone: string; actions: Actions; onEdit: () => void; onPropose: () => void; onCopy?: () => void; onClose: () => void }
 
 /** What dragging does, for who does not drag. */
 function moves(shown: Shown): [string, Times][] {
@@ -27,13 +28,13 @@ function moves(shown: Shown): [string, Times][] {
   ];
 }
 
-export default function Details({ shown, anchor, zone, actions, onEdit, onCopy, onClose }: Props) {
+export default function Details({ shown, anchor, zone, actions, onEdit, onPropose, onCopy, onClose }: Props) {
   const { event, calendar, guest } = shown;
   const series = useQuery({ queryKey: [EVENT, "series", event.accountId, event.baseEventId], queryFn: () => seriesOf(event), enabled: !!event.baseEventId, ...FRESH }).data;
   const [scope, setScope] = useState<Scope>("all");
+  const [note, setNote] = useState("");
   const action = useAction();
   const alerts = Object.values(event.alerts ?? {});
-  const links = Object.values(event.links ?? {}).flatMap(({ href }) => (href && /^https?:/i.test(href) ? [href] : []));
   const others = Object.entries(event.participants ?? {}).filter(([key, one]) => !isRoom(one) && (guest ? key !== guest : !one.roles?.owner));
   const write = () => {
     onClose();
@@ -46,7 +47,7 @@ export default function Details({ shown, anchor, zone, actions, onEdit, onCopy, 
         <WhenAndWhere event={event} series={series} zone={zone} />
         <Guests event={event} />
         {event.description && <Fact icon="text"><Description text={event.description} /></Fact>}
-        {links.length > 0 && <Fact icon="clip">{links.map((href, at) => <Linked key={at} text={href} />)}</Fact>}
+        <Attachments accountId={event.accountId} links={event.links} />
         {alerts.length > 0 && <Fact icon="bell">{alerts.map(alertText).join(", ")}</Fact>}
         <Fact icon="calendar">
           <bdi>{calendar.label}</bdi>
@@ -54,8 +55,10 @@ export default function Details({ shown, anchor, zone, actions, onEdit, onCopy, 
         </Fact>
         {guest && shown.mayChange && event.status !== "cancelled" && (
           <div className="cal-answering">
-            <Answers status={event.participants![guest].participationStatus} onAnswer={(status) => action.run(() => answer(event, guest, status, scope))} />
+            <NoteField value={note} onChange={setNote} />
+            <Answers status={event.participants![guest].participationStatus} onAnswer={(status) => action.run(() => answer(event, guest, status, scope, note).then(() => setNote("")))} />
             {event.baseEventId && <Scopes value={scope} offered={["all", "one"]} onChange={setScope} />}
+            {!event.recurrenceRule && <Button size="xs" variant="default" onClick={onPropose}>{t("Propose a new time")}</Button>}
           </div>
         )}
         <Failure error={action.error} />

@@ -4,7 +4,7 @@ import { Temporal } from "temporal-polyfill";
 import type { Folder } from "../groupware/folders";
 import { difference, type Keyed, orNull, type Patch } from "../groupware/records";
 import type { Subject } from "./changes";
-import { type Alert, type CalendarEvent, hasGuests, type Identity, isOrganiser, nameOf, type Participant } from "./events";
+import { type Alert, type CalendarEvent, hasGuests, type Identity, isOrganiser, type Link, nameOf, type Participant } from "./events";
 import { type Repeat, repeatOf, ruleOf, weekdaysMoved } from "./rule";
 import { daysBetween, knownZone, lastDay, type Local, type Times, timesIn, type Timing, timingOf } from "./time";
 
@@ -25,6 +25,7 @@ export interface Draft {
   place: string;
   description: string;
   alerts: Keyed<Alert>;
+  links: Keyed<Link>;
   isPrivate: boolean;
   isFree: boolean;
   participants: Keyed<Participant>;
@@ -40,7 +41,7 @@ export function draftOf({ calendar, event, subject }: Editing, readersZone: stri
     end: times.allDay ? lastDay(times).toPlainDateTime({ hour: 10 }) : times.end,
     repeat: rule ? (repeatOf(rule, Temporal.PlainDate.from(event.start)) ?? "kept") : undefined,
     place: Object.values(event.locations ?? {})[0]?.name ?? "", description: event.description ?? "",
-    alerts: event.alerts ?? {}, isPrivate: (event.privacy ?? "public") !== "public", participants: event.participants ?? {},
+    alerts: event.alerts ?? {}, links: event.links ?? {}, isPrivate: (event.privacy ?? "public") !== "public", participants: event.participants ?? {},
     isFree: event.freeBusyStatus ? event.freeBusyStatus === "free" : !subject && times.allDay,
   };
 }
@@ -82,6 +83,8 @@ function recordOf(draft: Draft, event: Editing["event"], readersZone: string): P
     recurrenceRule: draft.repeat === "kept" ? event.recurrenceRule : draft.repeat ? ruleOf(draft.repeat, draft.start.toPlainDate()) : null,
     locations: orNull(Object.fromEntries([...(place ? [[key, { ...first, name: place }]] : []), ...further])),
     alerts: orNull(draft.alerts), privacy: draft.isPrivate ? "private" : "public", freeBusyStatus: draft.isFree ? "free" : "busy",
+    // An empty map keeps the attachments of single occurrences, which null would remove.
+    links: draft.links,
   };
 }
 

@@ -1,34 +1,24 @@
 import { Checkbox, Group, NativeSelect, Text, Textarea, TextInput } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
-import { Temporal } from "temporal-polyfill";
 
 import { t } from "../../shared/language";
-import { DateInput, TimeInput } from "../groupware/date-input";
 import type { Folder } from "../groupware/folders";
 import { FolderChoice } from "../groupware/frame";
 import { Dialog, Form, FormEnd, useAction } from "../groupware/parts";
 import { isSame, newKey } from "../groupware/records";
 import { queries } from "../queries";
 import { Tool } from "../shell/icon";
+import { AttachmentEditor } from "./attachments";
 import { addEvent, changeEvent } from "./changes";
 import { changesOf, type Draft, draftOf, type Editing, inviting, startingAt, timesOf, withOrganiser } from "./draft";
 import { alertAt, alertText, defaultAlerts, hasGuests, identitiesOf } from "./events";
 import { Availability } from "./availability";
 import { GuestEditor } from "./guests";
+import { Moment } from "./moment";
 import { RepeatEditor } from "./repeat";
-import { isBefore, knownZone, type Local, parseDay } from "./time";
+import { isBefore, knownZone } from "./time";
 import { REMINDER_OFFSETS, reminderText, zoneText } from "./words";
-
-function Moment({ labels, time, allDay, error, onChange }: { labels: [string, string]; time: Local; allDay: boolean; error?: boolean; onChange: (time: Local) => void }) {
-  return (
-    <div className="gw-row cal-moment">
-      <DateInput required label={labels[0]} error={error} value={time.toPlainDate().toString()} onChange={(day) => onChange(parseDay(day)!.toPlainDateTime(time.toPlainTime()))} />
-      {!allDay && <TimeInput required aria-label={labels[1]} error={error} value={time.toPlainTime().toString({ smallestUnit: "minute" })}
-        onChange={(text) => onChange(time.withPlainTime(Temporal.PlainTime.from(text)))} />}
-    </div>
-  );
-}
 
 function Reminders({ alerts, onChange }: { alerts: Draft["alerts"]; onChange: (alerts: Draft["alerts"]) => void }) {
   const add = (offset: string) => {
@@ -59,6 +49,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   // a second Save after a lost answer finds the event of the first
   const [uid] = useState(() => crypto.randomUUID());
   const action = useAction();
+  const uploading = useAction();
   const { accountId } = draft.calendar;
   const usual = <T extends { isDefault?: boolean }>(all: T[] = []) => all.find((one) => one.isDefault) ?? all[0];
   const me = usual(useQuery(identitiesOf(accountId)).data);
@@ -73,6 +64,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   const isBackwards = isBefore(times.end, times.start) || (draft.allDay && times.end.equals(times.start));
   const save = async () => {
     if (isBackwards) throw new Error(t("The end is before the start. Choose a later end."));
+    if (uploading.busy) throw new Error(t("Wait until the files have been uploaded."));
     const organiser = hasGuests(meeting) ? usual(await queries.ensureQueryData(identitiesOf(accountId))) : me;
     const changes = changesOf(draft, subject && before, event, zone, organiser);
     await (subject ? changeEvent(subject, changes) : addEvent(accountId, { ...changes, uid }));
@@ -103,6 +95,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
                 )}
                 <TextInput label={t("Location")} dir="auto" value={draft.place} onChange={({ target }) => change({ place: target.value })} />
                 <Textarea label={t("Description")} dir="auto" rows={3} resize="vertical" value={draft.description} onChange={({ target }) => change({ description: target.value })} />
+                <AttachmentEditor links={draft.links} uploading={uploading} onChange={(update) => setDraft((now) => ({ ...now, links: update(now.links) }))} />
               </>
             )}
           </div>

@@ -23,8 +23,12 @@ export interface Participant {
   kind?: string;
   roles?: Record<string, boolean>;
   participationStatus?: string;
+  participationComment?: string;
   expectReply?: boolean;
 }
+
+/** A link has either an `href` or, if it is an attachment, a `blobId`. */
+export interface Link { href?: string; blobId?: string; title?: string; contentType?: string; size?: number }
 
 export interface Alert {
   "@type"?: "Alert";
@@ -49,7 +53,7 @@ export interface CalendarEvent extends Timing {
   privacy?: string;
   locations?: Keyed<{ name?: string }> | null;
   virtualLocations?: Keyed<{ uri?: string }> | null;
-  links?: Keyed<{ href?: string }> | null;
+  links?: Keyed<Link> | null;
   alerts?: Keyed<Alert> | null;
   recurrenceRule?: Rule | null;
   recurrenceOverrides?: Keyed<Patch> | null;

@@ -1,8 +1,8 @@
 // What is told about an event, in the calendar and above an invitation.
 import "./calendar.css";
 
-import { Button, Group } from "@mantine/core";
-import type { ComponentProps, ReactNode } from "react";
+import { Button, Group, TextInput } from "@mantine/core";
+import type { ComponentProps, ReactElement, ReactNode } from "react";
 import { Temporal } from "temporal-polyfill";
 
 import { t } from "../../shared/language";
@@ -47,7 +47,10 @@ export function Guests({ event }: { event: CalendarEvent }) {
       <ul className="gw-list" aria-label={t("Guests")}>
         {all.map(([key, one]) => (
           <li key={key} className="cal-guest">
-            <span><bdi>{nameOf(one)}</bdi> {nameOf(one).toLowerCase() !== addressOf(one.calendarAddress) && <small className="gw-dim">{addressOf(one.calendarAddress)}</small>}</span>
+            <span>
+              <bdi>{nameOf(one)}</bdi> {nameOf(one).toLowerCase() !== addressOf(one.calendarAddress) && <small className="gw-dim">{addressOf(one.calendarAddress)}</small>}
+              {one.participationComment && <q dir="auto" className="gw-text gw-dim">{one.participationComment}</q>}
+            </span>
             {one.roles?.optional && <small className="gw-dim">{t("optional")}</small>}
             <Standing event={event} one={one} />
           </li>
@@ -55,6 +58,11 @@ export function Guests({ event }: { event: CalendarEvent }) {
       </ul>
     </Fact>
   );
+}
+
+export function NoteField({ value, onChange }: { value: string; onChange: (note: string) => void }): ReactElement {
+  const label = t("Note to the organiser (optional)");
+  return <TextInput size="xs" w="100%" dir="auto" maxLength={1000} aria-label={label} placeholder={label} value={value} onChange={({ target }) => onChange(target.value)} />;
 }
 
 export function Answers({ status, onAnswer }: { status: string | undefined; onAnswer: (answer: Answer) => void }) {

@@ -12,7 +12,7 @@ import { addressOf, type CalendarEvent, type Identity, isOrganiser, isRoom, name
 import { Standing } from "./facts";
 import { expandGroups } from "./groups";
 
-export interface Principal { id: string; type: string; name: string; email?: string | null; description?: string | null }
+export interface Principal { id: string; type: string; name: string; email?: string | null; description?: string | null; capacity?: number | null }
 
 const MOST = 8;
 
@@ -20,9 +20,10 @@ function guest(address: string, name?: string, kind?: string): Participant {
   return { "@type": "Participant", calendarAddress: `mailto:${address}`, name, kind, roles: { required: true }, participationStatus: "needs-action", expectReply: true };
 }
 
-function offered({ name, email, type, description }: Principal): Found<Participant[]>[] {
+function offered({ name, email, type, description, capacity }: Principal): Found<Participant[]>[] {
   const kind = ["location", "resource", "group"].find((one) => one === type);
-  return email ? [{ key: email.toLowerCase(), name, detail: kind && kind !== "group" && description ? description : email, value: [guest(email, name, kind)] }] : [];
+  const details = kind && kind !== "group" ? [capacity && t("Capacity: {capacity}", { capacity }), description].filter(Boolean).join(" · ") : "";
+  return email ? [{ key: email.toLowerCase(), name, detail: details || email, value: [guest(email, name, kind)] }] : [];
 }
 
 const principals = async (filter: object, signal: AbortSignal) =>

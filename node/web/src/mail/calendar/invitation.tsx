@@ -2,21 +2,28 @@
 import { Button, Group, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useRouter } from "@tanstack/react-router";
+import { lazy, useState } from "react";
 
 import { t } from "../../shared/language";
 import { useFolders } from "../groupware/folders";
 import { Failure, useAction } from "../groupware/parts";
 import { changing, create, findAll, FRESH, useFresh } from "../groupware/records";
+import { Optional } from "../inbox/reading/optional";
 import { call } from "../jmap/client";
 import { ownAccount } from "../jmap/session";
 import { timeZone } from "../preferences";
+import { Attachments } from "./attachments";
 import { answer, applyUpdate, removeEvent, seriesOf } from "./changes";
 import { type Answer, type CalendarEvent, datesBetween, EVENT, guestIn, identitiesOf } from "./events";
-import { Answers, Fact, Guests, WhenAndWhere } from "./facts";
+import { Answers, Fact, Guests, NoteField, WhenAndWhere } from "./facts";
+import { ProposalDecision } from "./proposal-decision";
+import { eventOfCounter } from "./proposals";
 import { knownZone, localOf, timesIn } from "./time";
 import { hoursText } from "./words";
 
-interface Props { accountId: string; invitation: { uid: string; method: string | null; blobId: string } }
+const ProposeDialog = lazy(() => import("./propose-dialog"));
+
+interface Props { accountId: string; sender: string; invitation: { uid: string; method: string | null; blobId: string } }
 
 /** So far, in milliseconds, a long event is held against others. */
 const MONTH = 31 * 86_400_000;
@@ -47,6 +54,7 @@ function isReadable(event: CalendarEvent, zone: string): boolean {
 export default function Invitation(props: Props) {
   const { uid, blobId } = props.invitation;
   const method = props.invitation.method?.toLowerCase();
+  const isCounter = method === "counter";
   const zone = knownZone(timeZone()) ?? "UTC";
   const { history } = useRouter();
   const { folders } = useFolders("Calendar");
@@ -55,10 +63,11 @@ export default function Invitation(props: Props) {
   const accountId = calendar?.accountId;
   const sent = useQuery({ queryKey: ["invitation", props.accountId, blobId, uid], queryFn: () => eventIn(props), staleTime: Infinity });
   const stored = useQuery({
-    queryKey: [EVENT, "invited", accountId, uid, blobId], queryFn: () => eventOf(accountId, uid, sent.data, zone), enabled: !!calendar && !sent.isPending, ...FRESH,
+    queryKey: [EVENT, "invited", accountId, uid, blobId], enabled: !!calendar && !sent.isPending, ...FRESH,
+    queryFn: () => (isCounter && sent.data ? eventOfCounter(accountId, sent.data) : eventOf(accountId, uid, sent.data, zone)),
   });
   const identities = useQuery({ ...identitiesOf(accountId), enabled: !!calendar }).data;
-  const event = [stored.data, sent.data].find((one) => one && isReadable(one, zone));
+  const event = (isCounter ? [sent.data] : [stored.data, sent.data]).find((one) => one && isReadable(one, zone));
   const times = event && timesIn(event, zone);
   const isCancelled = event?.status === "cancelled" || (method === "cancel" && !stored.data);
   const others = useQuery({
@@ -68,6 +77,8 @@ export default function Invitation(props: Props) {
   }).data;
   useFresh(EVENT);
   const action = useAction();
+  const [note, setNote] = useState("");
+  const [isProposing, setProposing] = useState(false);
   if (sent.isPending || (calendar && stored.isPending)) return <div className="cal-invitation gw-dim" role="status">{t("Loading the invitation…")}</div>;
   if (!event || !times) return <Failure error={sent.error && stored.error} again={stored.refetch} />;
 
@@ -75,19 +86,21 @@ export default function Invitation(props: Props) {
   const takesTime = (one: CalendarEvent) => one.uid !== uid && one.status !== "cancelled" && one.freeBusyStatus !== "free"
     && one.participants?.[guestIn(one, identities) ?? ""]?.participationStatus !== "declined" && isReadable(one, zone) && timesIn(one, zone).from < times.to;
   const conflicts = others?.filter(takesTime);
-  const isOpen = !!calendar && !isCancelled && !stored.error && (!!stored.data || (["request", "publish", undefined].includes(method) && !event.recurrenceId));
+  const isOpen = !!calendar && !isCounter && !isCancelled && !stored.error && (!!stored.data || (["request", "publish", undefined].includes(method) && !event.recurrenceId));
   const add = async () => {
     const id = await changing(EVENT, () => create(EVENT, accountId, { ...event, calendarIds: { [calendar.id]: true } }));
     return seriesOf({ ...event, accountId, id, baseEventId: null });
   };
   const reply = async (status: Answer) => {
     const there = stored.data ?? (await add());
-    await answer(there, guestIn(there, identities) ?? guest!, status, "one");
+    await answer(there, guestIn(there, identities) ?? guest!, status, "one", note);
+    setNote("");
   };
   const age = stored.data && sent.data ? (sent.data.sequence ?? 0) - (stored.data.sequence ?? 0) : 0;
   const remark = isCancelled ? t("This event is cancelled.")
     : method === "cancel" ? t("The message cancels this event, but your calendar still has it.")
-    : method === "reply" ? undefined
+    : method === "reply" || isCounter ? undefined
+    : method === "declinecounter" ? t("The organiser has declined your proposal of a new time.")
     : !stored.data && event.recurrenceId ? t("This event belongs to a series that is not in your calendar. Respond to the invitation to the series, or contact the organiser.")
     : age < 0 ? t("The event has changed since this message was sent. The current version is shown.")
     : age > 0 ? t("This message contains an update that was not applied to your calendar. Apply it only if you trust the sender.") : undefined;
@@ -96,9 +109,11 @@ export default function Invitation(props: Props) {
     <section className="cal-invitation" aria-label={t("Invitation")}>
       <Text fw={600} dir="auto" className="gw-text">{event.title || t("(no title)")}</Text>
       {remark && <Text size="sm" fw={500} c="var(--mantine-color-error)">{remark}</Text>}
+      {isCounter && <Text size="sm" fw={500}>{t("Proposed time:")}</Text>}
       <WhenAndWhere event={event} zone={zone} />
       {update && <><Text size="sm" fw={500}>{t("After the update:")}</Text><WhenAndWhere event={update} zone={zone} /></>}
       {method === "reply" && <Guests event={event} />}
+      <Attachments accountId={event === stored.data ? accountId : props.accountId} links={event.links} />
       {conflicts && !isCancelled && (
         <Fact icon="calendar">
           {conflicts.length === 0 && (event.recurrenceRule ? t("No conflicts with the first event.") : t("No conflicts."))}
@@ -109,9 +124,12 @@ export default function Invitation(props: Props) {
           ))}
         </Fact>
       )}
+      {isCounter && !stored.error && <ProposalDecision counter={event} stored={stored.data} calendar={calendar} sender={props.sender} zone={zone} />}
+      {isOpen && guest && <NoteField value={note} onChange={setNote} />}
       <Failure error={action.error ?? stored.error} />
       <Group gap="xs">
         {isOpen && guest && <Answers status={stored.data ? event.participants![guest].participationStatus : undefined} onAnswer={(status) => action.run(() => reply(status))} />}
+        {isOpen && guest && stored.data && !event.recurrenceRule && <Button size="xs" variant="default" onClick={() => setProposing(true)}>{t("Propose a new time")}</Button>}
         {update && <Button size="xs" onClick={() => action.run(() => applyUpdate(event, update, guest!))}>{t("Apply the update")}</Button>}
         {isOpen && identities && !guest && !stored.data && <Button size="xs" onClick={() => action.run(add)}>{t("Add to the calendar")}</Button>}
         {stored.data && (isCancelled || method === "cancel") && guest && (
@@ -119,6 +137,7 @@ export default function Invitation(props: Props) {
         )}
         <Button size="xs" variant="default" onClick={() => history.push(`/calendar/day/${times.start.toPlainDate()}`)}>{t("Show the day")}</Button>
       </Group>
+      {isProposing && guest && <Optional><ProposeDialog event={event} guest={guest} zone={zone} onClose={() => setProposing(false)} /></Optional>}
     </section>
   );
 }
