@@ -261,6 +261,7 @@ test("an attachment reaches a guest, who responds with a note and proposes a tim
   await anna.page.getByText("The event takes place at the proposed time.").waitFor();
   const [{ start, links }] = await stored(anna, "Audit");
   assert.deepEqual([start, Object.values(links).map(({ title }) => title)], [`${day}T17:00:00`, ["agenda.txt"]]);
+  await show(anna, "week", day);
 });
 
 test("the invitation of a stranger comes into the calendar only when it is answered", async () => {

@@ -1,6 +1,6 @@
 // The attachments of an event, in its details and in the editor.
 import { Button, FileButton } from "@mantine/core";
-import type { ReactElement } from "react";
+import { type ReactElement, useRef } from "react";
 
 import { bytes } from "../../shared/format";
 import { t } from "../../shared/language";
@@ -42,7 +42,10 @@ interface EditorProps { links: Links; uploading: ReturnType<typeof useAction>; o
 
 export function AttachmentEditor({ links, uploading, onChange }: EditorProps): ReactElement {
   const files = filesOf(links);
+  const reset = useRef<() => void>(null);
   const attach = async (chosen: File[]): Promise<void> => {
+    // Otherwise a file that was removed could not be chosen again.
+    reset.current?.();
     let total = files.reduce((sum, [, { size = 0 }]) => sum + size, 0);
     for (const file of chosen) {
       total += file.size;
@@ -54,9 +57,8 @@ export function AttachmentEditor({ links, uploading, onChange }: EditorProps): R
   };
   return (
     <div>
-      {/* The key resets the input, so that a removed file can be chosen again. */}
-      <FileButton key={files.length} multiple inputProps={{ "aria-label": t("Attachments") }} onChange={(chosen) => uploading.run(() => attach(chosen))}>
-        {(props) => <Button {...props} size="xs" variant="default" disabled={uploading.busy}>{uploading.busy ? t("Uploading files…") : t("Attach files")}</Button>}
+      <FileButton multiple resetRef={reset} disabled={uploading.busy} inputProps={{ "aria-label": t("Attachments") }} onChange={(chosen) => uploading.run(() => attach(chosen))}>
+        {(props) => <Button {...props} size="xs" variant="default" aria-busy={uploading.busy}>{uploading.busy ? t("Uploading files…") : t("Attach files")}</Button>}
       </FileButton>
       <Failure error={uploading.error} />
       <ul className="gw-list">
