@@ -96,7 +96,11 @@ pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {
 }
 
 /// Returns a property that is available without reading the message.
-pub(crate) fn stored_property(email: &Email, snoozed_folder: Option<FolderId>, name: &str) -> Option<Value> {
+pub(crate) fn stored_property(
+    email: &Email,
+    snoozed_folder: Option<FolderId>,
+    name: &str,
+) -> Option<Value> {
     Some(match name {
         "id" => json!(ids::email(email.id)),
         "blobId" => json!(blobs::email_blob_id(email.id)),
