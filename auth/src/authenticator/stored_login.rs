@@ -34,7 +34,7 @@ impl StoredLogin {
 
 impl Authenticator {
     /// Returns the identity of a stored login if it is still valid for `service`.
-    pub fn resume_login(&self, login: &StoredLogin, service: Service) -> Option<Identity> {
+    pub fn validate_stored_login(&self, login: &StoredLogin, service: Service) -> Option<Identity> {
         let access = (&*self.inner.admission.rules(), service, login.address);
         let account = self.inner.validate_session(&login.grant, access).ok()?;
         let (rights, grant) = (self.inner.directory.rights(account.id), login.grant.clone());

@@ -178,7 +178,7 @@ impl PushService {
 
     /// Returns the subscriber's identity, or `None` if the subscription or its login has ended.
     pub(crate) fn identity(&self, subscription: &Subscription) -> Option<Identity> {
-        let identity = self.auth.resume_login(&subscription.login, Service::Jmap);
+        let identity = self.auth.validate_stored_login(&subscription.login, Service::Jmap);
         identity.filter(|_| self.now() < subscription.ends_at())
     }
 
