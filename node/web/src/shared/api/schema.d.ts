@@ -7214,6 +7214,12 @@ export interface components {
              */
             from: string;
             /**
+             * @description The HTML version of `text`. If it is omitted, the stored version is kept as long as `text`
+             *     is unchanged. An empty string removes it. The API returns it as `away_html`.
+             * @default null
+             */
+            html: string | null;
+            /**
              * @description The reply to external senders. If empty, they receive `text`.
              * @default
              */
@@ -12977,6 +12983,11 @@ export interface components {
         };
         /** @description A user's mail rules. */
         SortingView: {
+            /**
+             * @description The HTML version of the out-of-office reply; empty if there is none. It is not part of
+             *     `rules`, so that a client which changes only the text does not store it again.
+             */
+            away_html?: string;
             /**
              * @description The name of the active script if the web UI did not generate it or it was edited by hand;
              *     otherwise empty.
