@@ -34,13 +34,16 @@ for (const file of files.filter((file) => /languages\/.*\.json$/.test(file))) {
     const other = typeof value === "string" ? value : value.other;
     if (words.has(key) && words.get(key) !== other) complaints.push(`${file}: "${key}" is "${words.get(key)}" elsewhere`);
     if (places(key) !== places(other ?? "")) complaints.push(`${file}: "${key}" has other {places}`);
-    if (!texts.has(key) && !file.endsWith(SERVER) && WHOLE.includes(code)) complaints.push(`${file}: "${key}" is not used`);
+    if (!texts.has(key) && !file.endsWith(SERVER)) complaints.push(`${file}: "${key}" is not used`);
     words.set(key, other);
     if (!isAdmin(file)) sharedKeys.add(`${code} ${key}`);
   }
 }
 
-const lacking = (code) => [...texts.keys()].filter((text) => !languages.get(code)?.has(text));
+// The admin console is shown only in languages that have files under `admin/`. The others need only the texts of webmail.
+const hasConsole = (code) => files.some((file) => file.startsWith(`admin/languages/${code}`));
+const needed = (code) => [...texts].filter(([, file]) => hasConsole(code) || !isAdmin(file)).map(([text]) => text);
+const lacking = (code) => needed(code).filter((text) => !languages.get(code)?.has(text));
 const asked = process.argv[2];
 if (asked) {
   console.log(JSON.stringify(Object.fromEntries(lacking(asked).map((text) => [text, text.split("|")[0]])), null, 2));
@@ -51,7 +54,7 @@ if (asked) {
     const misplaced = WHOLE.filter((code) => !isAdmin(file) && languages.get(code)?.has(text) && !sharedKeys.has(`${code} ${text}`));
     complaints.push(...misplaced.map((code) => `${file}: "${text}" must be in shared/languages/${code}, because webmail does not load admin/languages`));
   }
-  for (const code of languages.keys()) console.log(`${code}: ${texts.size - lacking(code).length} of ${texts.size} texts`);
+  for (const code of languages.keys()) console.log(`${code}: ${needed(code).length - lacking(code).length} of ${needed(code).length} texts`);
   for (const complaint of complaints) console.error(complaint);
   process.exitCode = complaints.length > 0 ? 1 : 0;
 }

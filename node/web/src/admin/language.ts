@@ -1,11 +1,12 @@
 // The admin console follows the same language preference as webmail.
 // This module loads before the language is chosen, so it must not import a module that calls `t` at its top level.
 
-import { chooseLanguage, type Words } from "../shared/language";
+import { chooseLanguage, languagesOf, type Words } from "../shared/language";
 import type { Start } from "../shared/start";
 
 /** These texts are kept apart from the shared ones, so that webmail does not download them. */
 const ADMIN_TEXTS = import.meta.glob<Words>("./languages/**/*.json", { import: "default" });
+export const ADMIN_LANGUAGES = languagesOf(ADMIN_TEXTS);
 
 /** The console must open even if the node is slow to return the preferences. */
 const TIMEOUT_MS = 3000;

@@ -7,8 +7,10 @@ const RIGHT_TO_LEFT = ["ar", "fa", "he", "ur"];
 
 const codeOf = (path: string) => /languages\/([\w-]+)/.exec(path)![1];
 
+export const languagesOf = (files: typeof FILES): string[] => [...new Set(["en", ...Object.keys(files).map(codeOf)])];
+
 /** Those that there are texts for. */
-export const LANGUAGES = [...new Set(["en", ...Object.keys(FILES).map(codeOf)])];
+export const LANGUAGES = languagesOf(FILES);
 
 /** The language of the texts. */
 export let language = "en";
@@ -18,10 +20,12 @@ export let locale = navigator.language;
 let words: Words = {};
 
 /** Takes the first of the wishes that there are texts for. Called once, before anything is drawn or loaded later: the first screen has no `t` at the top of a module. `extra` has the files of texts that only the caller shows. */
-export async function chooseLanguage(wishes: readonly (string | undefined)[], formats?: string, extra: typeof FILES = {}) {
+export async function chooseLanguage(wishes: readonly (string | undefined)[], formats?: string, extra: typeof FILES = FILES) {
+  // A language that lacks the caller's own texts would leave its pages half translated.
+  const offered = languagesOf(extra);
   const base = (tag: string) => tag.toLowerCase().split("-")[0];
   const tags = wishes.filter((tag): tag is string => !!tag);
-  const chosen = tags.map((tag) => LANGUAGES.find((code) => code === tag) ?? base(tag)).find((code) => LANGUAGES.includes(code)) ?? "en";
+  const chosen = tags.map((tag) => offered.find((code) => code === tag) ?? base(tag)).find((code) => offered.includes(code)) ?? "en";
   try {
     const files = Object.entries({ ...FILES, ...extra }).filter(([path]) => codeOf(path) === chosen);
     words = Object.assign({}, ...(await Promise.all(files.map(([, load]) => load()))));

@@ -2,9 +2,9 @@ import { Menu } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 
 import { set } from "../../mail/jmap/client";
-import { LANGUAGES, t } from "../../shared/language";
+import { t } from "../../shared/language";
 import { ProblemAlert } from "../../shared/parts/feedback";
-import { preferences } from "../language";
+import { ADMIN_LANGUAGES, preferences } from "../language";
 
 const nativeName = (code: string) => new Intl.DisplayNames(code, { type: "language" }).of(code) ?? code;
 
@@ -20,7 +20,7 @@ export function LanguageMenu({ userId }: { userId: string }) {
       <Menu.Label>{t("Language")}</Menu.Label>
       <Menu.RadioGroup value={preferences.language} onChange={(language) => save.mutate(language)}>
         <Menu.RadioItem value="" closeMenuOnClick={false}>{t("System default")}</Menu.RadioItem>
-        {LANGUAGES.map((code) => <Menu.RadioItem key={code} value={code} lang={code} closeMenuOnClick={false}>{nativeName(code)}</Menu.RadioItem>)}
+        {ADMIN_LANGUAGES.map((code) => <Menu.RadioItem key={code} value={code} lang={code} closeMenuOnClick={false}>{nativeName(code)}</Menu.RadioItem>)}
       </Menu.RadioGroup>
       <ProblemAlert error={save.error} />
     </>
