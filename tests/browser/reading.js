@@ -96,8 +96,9 @@ export async function reader(browser, name, { viewport = DESK, isPublic, ...opti
   };
 }
 
-/** Waits until the page's routes are in effect. A busy page can handle a key, and send its request, before it has learnt of the first route. */
-async function intercepting(page) {
+/** Routes JMAP requests and waits until that is in effect. A busy page can handle a key, and send its request, before it has learnt of its first route. */
+export async function interceptApi(page, handler) {
+  await page.route(API, handler);
   if (!page.url().startsWith(URL)) return;
   const probe = `${URL}/icon.svg?probe`;
   await page.route(probe, (route) => route.fulfill({ status: 202 }), { times: 1 });
@@ -113,7 +114,6 @@ export async function hold(page, pattern) {
     const answer = await released;
     return answer ? route.fulfill({ json: { methodResponses: [answer], sessionState: "" } }) : route.fallback();
   };
-  await page.route(API, handler);
-  await intercepting(page);
+  await interceptApi(page, handler);
   return release;
 }

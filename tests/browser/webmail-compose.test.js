@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
 import { assertAccessible, assertFits, DESK, finish, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { interceptApi } from "./reading.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const API = `${URL}/jmap/api`;
@@ -78,7 +79,7 @@ async function attach(name, buffer) {
 /** The node does what the next request with this in it asks for, and its answer is lost. `cause` leads to that request. */
 async function loseAnswerTo(part, cause) {
   let [isTaken, isLost] = [false, false];
-  await page.route(API, async (route) => {
+  await interceptApi(page, async (route) => {
     if (isTaken || !route.request().postData().includes(part)) return route.fallback();
     isTaken = true;
     await route.fetch({ headers: await route.request().allHeaders() });

@@ -6,7 +6,7 @@ import { gzipSync } from "node:zlib";
 
 import { finish, launch, need } from "./browser.js";
 import { ORDINARY } from "./letters.js";
-import { API, hold, reader, until, URL } from "./reading.js";
+import { API, hold, interceptApi, reader, until, URL } from "./reading.js";
 
 /** KB after gzip. */
 const BUDGET = { script: 190, styles: 18, editor: 40, calendar: 80 };
@@ -144,7 +144,7 @@ test("a public computer keeps nothing; an ended sign-on and a new release are sa
   await again.waitFor({ state: "detached" });
   await chen.isIn(id, "archive");
 
-  await page.route(API, async (route) => {
+  await interceptApi(page, async (route) => {
     const response = await route.fetch({ headers: await route.request().allHeaders() });
     await route.fulfill({ response, headers: { ...response.headers(), "x-posthouse-release": "another" } });
   });
@@ -242,7 +242,7 @@ test("a message that arrives between a list and its headers is shown", async () 
   const push = () => page.evaluate((id) => new BroadcastChannel("posthouse-news").postMessage({ [id]: { Email: "changed" } }), accountId);
 
   let hasArrived = false;
-  await page.route(API, async (route) => {
+  await interceptApi(page, async (route) => {
     if (hasArrived) return route.fallback();
     const request = route.request().postDataJSON();
     // An unknown state makes the page load the list again, and then the headers in a second request.

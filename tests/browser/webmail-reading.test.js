@@ -4,7 +4,7 @@ import { after, afterEach, before, test } from "node:test";
 
 import { assertAccessible, assertFits, DESK, finish, launch, PHONE, shot } from "./browser.js";
 import { ORDINARY } from "./letters.js";
-import { API, hold, reader, until } from "./reading.js";
+import { API, hold, interceptApi, reader, until } from "./reading.js";
 
 let browser, anna, page;
 before(async () => {
@@ -349,7 +349,7 @@ test("in German, for an administrator, while older mail is still being indexed",
   await admin.put("inbox", { subject: "Größenänderung" });
   await admin.visit();
   await admin.page.getByRole("link", { name: "Posteingang, 1 ungelesen" }).waitFor();
-  await admin.page.route(API, async (route) => {
+  await interceptApi(admin.page, async (route) => {
     if (!route.request().postData().includes('"text"')) return route.fallback();
     const json = await (await route.fetch({ headers: await route.request().allHeaders() })).json();
     json.methodResponses[0][1].isIncomplete = true;
@@ -428,8 +428,8 @@ test("emptying the trash spares what was moved meanwhile", async () => {
   const [early, late, lost] = await anna.put("trash", { subject: "Saved early" }, { subject: "Saved late" }, { subject: "Not saved" });
   await anna.visit("trash");
   // one is moved after the ids are collected, one while the change is on its way
-  const moves = [[/"properties":\["mailboxIds","keywords"\]/, early], [/"destroy"/, late]];
-  await page.route(API, async (route) => {
+  const moves = [[/"properties":\["mailboxIds","keywords","snoozed"\]/, early], [/"destroy"/, late]];
+  await interceptApi(page, async (route) => {
     if (moves[0]?.[0].test(route.request().postData())) await anna.call("Email/set", { update: { [moves.shift()[1]]: { mailboxIds: inbox } } });
     return route.fallback();
   });
