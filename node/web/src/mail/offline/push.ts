@@ -36,10 +36,9 @@ async function findOnServer(subscription: PushSubscription): Promise<Subscriptio
   return (await call<Got<Subscription>>("PushSubscription/get", { ids: null })).list.find(({ deviceClientId }) => deviceClientId === clientId);
 }
 
-async function unsubscribe(subscription: PushSubscription): Promise<void> {
+async function unsubscribe(subscription: PushSubscription, known: Subscription | undefined): Promise<void> {
   pushWorker = undefined;
   await Promise.all([subscription.unsubscribe(), caches.delete(PUSH_CACHE)]);
-  const known = await findOnServer(subscription);
   if (known) await set("PushSubscription", { destroy: [known.id] });
 }
 
@@ -51,9 +50,8 @@ async function storeSettings(owner: Owner): Promise<void> {
   await (await caches.open(PUSH_CACHE)).put(SETTINGS, Response.json({ ...owner, texts, locale, timeZone: timeZone() }));
 }
 
-async function register(subscription: PushSubscription, types: string[]): Promise<void> {
+async function register(subscription: PushSubscription, types: string[], known: Subscription | undefined): Promise<void> {
   const options = { types, timeZone: timeZone(), includeDetails: true };
-  const known = await findOnServer(subscription);
   if (known) {
     // Even an update that changes nothing binds the subscription to the current session, so that signing out ends it.
     const renewal = Date.parse(known.expires) - Date.now() < RENEW_BEFORE_MS ? { expires: null } : {};
@@ -72,12 +70,15 @@ async function synchronise(): Promise<void> {
   const key = types.length > 0 ? pushKey(await jmapSession()) : undefined;
   const owner = (await (await caches.match(SETTINGS))?.json()) as Owner | undefined;
   const existing = await worker.pushManager.getSubscription();
+  const known = existing ? await findOnServer(existing) : undefined;
   // A subscription survives a session timeout, so it may belong to the previous user of this browser.
-  if (existing && (!key || owner?.key !== key || owner.account !== ownAccount())) await unsubscribe(existing);
+  // If the server has removed it, the push service may no longer accept its URL.
+  const isReusable = known && key && owner?.key === key && owner.account === ownAccount();
+  if (existing && !isReusable) await unsubscribe(existing, known);
   if (!key) return;
   const subscription = await worker.pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key });
   await storeSettings({ account: ownAccount(), key });
-  await register(subscription, types);
+  await register(subscription, types, isReusable ? known : undefined);
   pushWorker = worker;
 }
 
