@@ -7,6 +7,7 @@ import { useQuery } from "@tanstack/react-query";
 import { type ReactElement, useEffect, useState } from "react";
 
 import { locale, plural, t } from "../../shared/language";
+import { PUSH_CACHE } from "../../shared/worker";
 import { ownAccount } from "../jmap/client";
 import { useNews } from "../jmap/news";
 import { complain } from "../notices";
@@ -49,6 +50,12 @@ function announce(reminder: Reminder): void {
     // Chrome on Android shows notifications only through a service worker.
     void showInWorker();
   }
+}
+
+/** A reminder that triggered before this tab was opened has already been shown by Web Push, if this browser is subscribed. */
+async function announceUnlessPushed(reminder: Reminder): Promise<void> {
+  const wasPushed = reminder.triggersAt < performance.timeOrigin && (await globalThis.caches?.has(PUSH_CACHE).catch(() => false));
+  if (!wasPushed) announce(reminder);
 }
 
 /** Returns the due reminders, grouped by item. The clock is polled, because a single long timer is late after the computer has slept. */
@@ -101,8 +108,11 @@ function Bar(): ReactElement | null {
   useEffect(() => {
     if (!announces || globalThis.Notification?.permission !== "granted") return;
     for (const reminders of due.filter((group) => group.some(({ key }) => !states.get()[key]?.isAnnounced))) {
+      const latest = reminders[reminders.length - 1];
+      const isSnoozed = !!states.get()[latest.key]?.hiddenUntil;
       setState(reminders, { isAnnounced: true });
-      announce(reminders[reminders.length - 1]);
+      if (isSnoozed) announce(latest);
+      else void announceUnlessPushed(latest);
     }
   });
   if (due.length === 0) return null;
