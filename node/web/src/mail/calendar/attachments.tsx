@@ -65,7 +65,7 @@ export function AttachmentEditor({ links, uploading, onChange }: EditorProps): R
         {files.map(([key, link]) => (
           <li key={key} className="cal-guest">
             <span><bdi>{fileName(link)}</bdi> <small className="gw-dim">{bytes(link.size)}</small></span>
-            <Tool icon="close" label={t("Remove {name}", { name: fileName(link) })} onClick={() => onChange(({ [key]: _, ...rest }) => rest)} />
+            <Tool icon="close" label={t("Remove {name}", { name: fileName(link) })} onClick={() => onChange((now) => Object.fromEntries(Object.entries(now).filter(([other]) => other !== key)))} />
           </li>
         ))}
       </ul>
