@@ -2,7 +2,8 @@
 
 export type Words = Record<string, string | Partial<Record<Intl.LDMLPluralRule, string>>>;
 
-const FILES = import.meta.glob<Words>("./languages/**/*.json", { import: "default" });
+// The build merges all files of a folder into its `server.json` (see vite.config.ts).
+const FILES = import.meta.glob<Words>(["./languages/*.json", "./languages/*/server.json"], { import: "default" });
 const RIGHT_TO_LEFT = ["ar", "fa", "he", "ur"];
 
 const codeOf = (path: string) => /languages\/([\w-]+)/.exec(path)![1];
@@ -27,7 +28,7 @@ export async function chooseLanguage(wishes: readonly (string | undefined)[], fo
   const tags = wishes.filter((tag): tag is string => !!tag);
   const chosen = tags.map((tag) => offered.find((code) => code === tag) ?? base(tag)).find((code) => offered.includes(code)) ?? "en";
   try {
-    const files = Object.entries({ ...FILES, ...extra }).filter(([path]) => codeOf(path) === chosen);
+    const files = [FILES, extra].flatMap((group) => Object.entries(group)).filter(([path]) => codeOf(path) === chosen);
     words = Object.assign({}, ...(await Promise.all(files.map(([, load]) => load()))));
     language = chosen;
   } catch {
