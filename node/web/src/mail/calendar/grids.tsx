@@ -196,7 +196,7 @@ export function List({ days, events, actions, empty }: Pick<ViewProps, "events" 
   const hours = (one: Shown, day: Day) => {
     const [isFirst, isLast] = [one.start.toPlainDate().equals(day), lastDay(one).equals(day)];
     if (one.allDay || (!isFirst && !isLast)) return t("All day");
-    return isFirst && isLast ? hoursText(one) : isFirst ? t("from {time}", { time: timeText(one.start) }) : t("until {date}", { date: timeText(one.end) });
+    return isFirst && isLast ? hoursText(one) : isFirst ? t("from {time}", { time: timeText(one.start) }) : t("until {time}", { time: timeText(one.end) });
   };
   return (
     <div className="gw-scroll cal-list">

@@ -125,18 +125,18 @@ function patternWords(repeat: Repeat, first: Day): string {
   const n = repeat.interval;
   switch (repeat.frequency) {
     case "daily":
-      return n === 1 ? t("Daily") : t("Every {n} days", { n });
+      return n === 1 ? t("Daily") : plural(n, "Every {n} day", "Every {n} days");
     case "weekly": {
       const days = new Intl.ListFormat(locale).format([...repeat.weekdays].sort().map((weekday) => weekdayName(weekday, "long")));
-      return n === 1 ? t("Weekly on {days}", { days }) : t("Every {n} weeks on {days}", { n, days });
+      return n === 1 ? t("Weekly on {days}", { days }) : plural(n, "Every {n} week on {days}", "Every {n} weeks on {days}", { days });
     }
     case "monthly": {
       const way = wayWords(wayOf(repeat, first), first);
-      return n === 1 ? t("Monthly {way}", { way }) : t("Every {n} months {way}", { n, way });
+      return n === 1 ? t("Monthly {way}", { way }) : plural(n, "Every {n} month {way}", "Every {n} months {way}", { way });
     }
     case "yearly": {
       const date = dayText(first, { day: "numeric", month: "long" });
-      return n === 1 ? t("Yearly on {date}", { date }) : t("Every {n} years on {date}", { n, date });
+      return n === 1 ? t("Yearly on {date}", { date }) : plural(n, "Every {n} year on {date}", "Every {n} years on {date}", { date });
     }
   }
 }

@@ -40,7 +40,7 @@ function imageSizeChoices(editor: MailEditor): Choice[] {
     cursor.collapse();
     editor.setSelection(cursor);
   };
-  const sizes: [string, number][] = [[t("Small"), 160], [t("Medium"), 320], [t("Large"), 600], [t("Original size"), 0]];
+  const sizes: [string, number][] = [[t("Small"), 160], [t("Medium|image size"), 320], [t("Large"), 600], [t("Original size"), 0]];
   return sizes.map(([label, width]) => ({ label, run: () => resize(width), isDisabled: images.length === 0 }));
 }
 

@@ -95,7 +95,7 @@ function Form({ identity, done }: { identity: Identity; done: () => void }) {
     <form onSubmit={onSubmit} onInput={() => setChanged(true)}>
       <Stack>
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
-          <TextInput name="name" label={t("Name")} defaultValue={identity.name} dir="auto" maxLength={100} autoFocus />
+          <TextInput name="name" label={t("Name|person")} defaultValue={identity.name} dir="auto" maxLength={100} autoFocus />
           <TextInput name="email" label={t("Address")} defaultValue={identity.email} readOnly={!!identity.id} required={!identity.id} />
           <TextInput name="replyTo" label={t("Reply-To")} defaultValue={identity.replyTo?.map(written).join(", ")} />
           <TextInput name="bcc" label={t("Always Bcc")} defaultValue={identity.bcc?.map(written).join(", ")} />

@@ -144,7 +144,7 @@ function Members({ accountId, stored, draft, change }: { accountId: string; stor
   const add = ([card]: Card[]) => { setAdded([...added, card]); change({ members: { ...draft.members, [card.uid!]: true } }); };
   return (
     <>
-      <Field label={t("Name")} required data-autofocus value={draft.name?.full ?? ""} onChange={(full) => change({ name: { full } })} />
+      <Field label={t("Name|person")} required data-autofocus value={draft.name?.full ?? ""} onChange={(full) => change({ name: { full } })} />
       <Finder label={t("Add a member")} placeholder={t("Name or address")} queryKey={[CARD, "found", accountId]} find={find} hint={t("Choose one from the list.")} onChoose={add} />
       <ul className="gw-list con-members" aria-label={t("Members")}>
         {Object.keys(draft.members ?? {}).flatMap((uid) => known.get(uid) ?? []).map((card) => (

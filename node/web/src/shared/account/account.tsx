@@ -23,7 +23,7 @@ export function AccountPage({ about, children, ...leaving }: Leaving & { about?:
   const failures = useQuery({ queryKey: ["own-failures"], queryFn: () => api("get", "/session/failures") });
   if (!session) return null;
   const facts: [string, string][] = [
-    [t("Name"), session.display_name || session.name],
+    [t("Name|person"), session.display_name || session.name],
     [t("Email address"), session.mail || "—"],
     [t("User name"), session.name],
   ];

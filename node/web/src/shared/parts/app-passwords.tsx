@@ -44,7 +44,7 @@ export function AppPasswords(props: {
                   <Text size="sm" className="wrap">{servicesLabel(one.services)}</Text>
                   <Text size="sm" c="dimmed" className="wrap">{lastUse(one)}; {t("created {time}", { time: when(one.created) })}</Text>
                 </div>
-                <RemoveButton label={t("Revoke")} what={one.name} onRemoved={() => undefined} remove={() => props.revoke(one.id)}
+                <RemoveButton label={t("Revoke")} what={one.name} title={t("Revoke {name}?", { name: one.name })} onRemoved={() => undefined} remove={() => props.revoke(one.id)}
                   consequence={t("The client that uses this password can no longer sign in, and its connections are closed.")} />
               </Group>
             </Paper>

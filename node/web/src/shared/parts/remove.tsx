@@ -25,10 +25,11 @@ export function RemoveButton(props: {
       await queries.invalidateQueries();
     },
   });
+  const question = props.label ? t("{action} {what}?", { action: props.label, what: props.what }) : t("Remove {name}?", { name: props.what });
   return (
     <>
       <Button color="red" variant="light" flex="none" onClick={() => { removal.reset(); setAsking(true); }}>{props.label ?? t("Remove")}</Button>
-      <Confirm opened={asking} title={props.title ?? t("{action} {what}?", { action: props.label ?? t("Remove"), what: props.what })} action={props.label ?? t("Remove")} busy={removal.isPending}
+      <Confirm opened={asking} title={props.title ?? question} action={props.label ?? t("Remove")} busy={removal.isPending}
         error={removal.error} onConfirm={() => removal.mutate()} onClose={() => setAsking(false)}>
         <Text component="div">{props.consequence}</Text>
       </Confirm>

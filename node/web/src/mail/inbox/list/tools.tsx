@@ -47,8 +47,8 @@ export function Tools({ commands, isOpen }: { commands: Commands; isOpen?: boole
       <Tool icon="move" label={t("Move to…")} caption={t("Move")} keys="v" {...button(commands.move)} />
       <Tool icon="clock" className="mail-snooze-tool" label={t("Snooze…")} caption={t("Snooze")} keys="b" {...button(commands.snooze)} />
       {commands.hasUnread && !isOpen
-        ? <Tool icon="read" label={t("Mark as read")} caption={t("Read|state")} keys="Shift+I" {...button(commands.read)} />
-        : <Tool icon="mail" label={t("Mark as unread")} caption={t("Unread")} keys="Shift+U" {...button(commands.unread)} />}
+        ? <Tool icon="read" label={t("Mark as read")} caption={t("Read|mark as")} keys="Shift+I" {...button(commands.read)} />
+        : <Tool icon="mail" label={t("Mark as unread")} caption={t("Unread|mark as")} keys="Shift+U" {...button(commands.unread)} />}
       <Tool icon="more" label={t("More")} caption={t("More")} aria-haspopup="menu"
         onClick={({ currentTarget }) => openMenu(({ showActions }) => showActions(pointBelow(currentTarget), commands))} />
     </div>

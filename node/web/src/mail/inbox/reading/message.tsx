@@ -31,7 +31,7 @@ const ReceiptRequest = lazy(() => import("./receipt-request"));
 /** A message of a conversation that is not being read. */
 export function Folded({ email, unfold }: { email: Email; unfold: () => void }) {
   const from = email.from?.[0];
-  const names = [...(email.to ?? []), ...(email.cc ?? [])].slice(0, 10).map((one) => (isMe(one) ? t("me") : nameOf(one))).join("; ");
+  const names = [...(email.to ?? []), ...(email.cc ?? [])].slice(0, 10).map((one) => (isMe(one) ? t("me|recipient") : nameOf(one))).join("; ");
   return (
     <button type="button" className="mail-folded" data-draft={email.keywords.$draft} aria-expanded={false} onClick={unfold}>
       <Avatar name={from?.name ?? ""} address={from?.email ?? ""} />

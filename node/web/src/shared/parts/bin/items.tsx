@@ -84,7 +84,7 @@ export function Items({ home }: { home: Home }) {
         <Button disabled={chosen.length === 0} loading={recover.isPending} onClick={() => recover.mutate(portions(chosen))}>{t("Recover selected")}</Button>
         {folder && !words && <Button variant="default" disabled={recover.isPending} onClick={() => recover.mutate([{ folder }])}>{t("Recover the whole folder")}</Button>}
         {home !== OWN && chosen.length > 0 && (
-          <RemoveButton label={t("Purge")} what={plural(chosen.length, "{n} item", "{n} items")} consequence={t("This cannot be undone.")}
+          <RemoveButton label={t("Purge")} what="" title={plural(chosen.length, "Purge {n} item?", "Purge {n} items?")} consequence={t("This cannot be undone.")}
             remove={() => take(`${home}/bin/erase`, portions(chosen))} onRemoved={recover.reset} />
         )}
       </Group>
