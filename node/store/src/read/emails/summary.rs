@@ -20,7 +20,8 @@ const MAX_REFERENCES: usize = 10;
 /// The length of the prefix of a text in which the preview is sought.
 const MAX_PREVIEW_SOURCE_BYTES: usize = 256 << 10;
 /// The reply and forward prefixes that clients use in languages other than English.
-const REPLY_PREFIXES: [&str; 9] = ["aw", "wg", "antw", "sv", "vs", "tr", "rv", "odp", "res"];
+const REPLY_PREFIXES: [&str; 13] =
+    ["aw", "wg", "antw", "doorst", "sv", "vs", "tr", "rv", "odp", "pd", "res", "r", "i"];
 /// The names in HTML markup with which clients start quoted text.
 const QUOTE_MARKERS: [&str; 5] =
     ["gmail_quote", "divrplyfwdmsg", "appendonsend", "moz-cite-prefix", "yahoo_quoted"];

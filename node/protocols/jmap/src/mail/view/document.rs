@@ -86,8 +86,9 @@ impl ViewDocument {
         let (view_options, envelope) = (self.view_options, &message.structure.envelope);
         let subject = headers::decode_text(envelope.subject.as_deref().unwrap_or_default());
         // Forwarded content is not collapsed as quoted text.
-        let is_forward =
-            ["fw:", "fwd:", "wg:"].iter().any(|start| subject.to_lowercase().starts_with(start));
+        let is_forward = ["fw:", "fwd:", "wg:", "tr:", "tr :", "rv:", "pd:", "doorst:", "i:"]
+            .iter()
+            .any(|start| subject.to_lowercase().starts_with(start));
         let options = RewriteOptions {
             css_options: CssOptions {
                 is_dark: view_options.dark > 0,
