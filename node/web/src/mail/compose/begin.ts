@@ -8,7 +8,7 @@ import { notify } from "../notices";
 import { preferences } from "../preferences";
 import { queries } from "../queries";
 import { distinct, isSame, leadsTo, written } from "./addresses";
-import { type Draft, following, type Ids, type Piece, randomId } from "./draft";
+import { type Draft, following, type Ids, type Piece, randomId, REPLY_PREFIXES } from "./draft";
 import { cleaned, escaped, htmlOf, isPicture, linesOf, loadSanitiser, quotedText, textOf } from "./html";
 import { bodyHtml, hasStylesOrImageParts, type MessageBody, type Part, partText } from "./message-body";
 import { blank, sharedAddress } from "./new-draft";
@@ -110,7 +110,7 @@ function answer(kind: string, source: Source, identity: Identity, all: Identity[
   const [from, to, cc] = [source.from ?? [], source.to ?? [], source.cc ?? []];
   const [subject, time] = [source.subject ?? "", longTime(source.sentAt ?? source.receivedAt)];
   const names = (people: Address[]) => people.map(written).join(", ");
-  const forwardSubject = /^(fwd?|wg):/i.test(subject) ? subject : `Fwd: ${subject}`;
+  const forwardSubject = /^(fwd?|wg|tr ?|rv|pd|doorst|i):/i.test(subject) ? subject : `Fwd: ${subject}`;
   draft.references = following(source).references;
   if (kind === "attach") return { ...draft, subject: forwardSubject };
   const quoted = hasStylesOrImageParts(source) ? bodyHtml(source) : htmlOf(cleaned(source.quotedHtml ?? ""));
@@ -127,7 +127,7 @@ function answer(kind: string, source: Source, identity: Identity, all: Identity[
   const first = from.some(isMine) && to.length > 0 ? to : source.replyTo?.length ? source.replyTo : from;
   draft.to = distinct(others(first).length > 0 ? others(first) : first);
   if (kind === "all") draft.cc = distinct([...draft.to, ...others([...to, ...cc])]).slice(draft.to.length);
-  draft.subject = `Re: ${subject.replace(/^((re|aw):\s*)+/i, "")}`;
+  draft.subject = `Re: ${subject.replace(REPLY_PREFIXES, "")}`;
   draft.inReplyTo = following(source).inReplyTo;
   const line = t("On {time}, {name} wrote:", { time, name: names(from) });
   draft.body += draft.isPlain

@@ -4,7 +4,7 @@ import { t } from "../../shared/language";
 import { sizeOf } from "../inbox/words";
 import type { JmapSession } from "../jmap/session";
 import { isAddress } from "./addresses";
-import { type Draft, FIELDS, usedPieces } from "./draft";
+import { type Draft, FIELDS, REPLY_PREFIXES, usedPieces } from "./draft";
 import { textOf } from "./html";
 
 /** Encoded for mail, so many bytes of a file are 78. */
@@ -32,7 +32,7 @@ export function doubt(draft: Draft): string | undefined {
   const own = draft.isPlain ? draft.body.split(/^(?:-- |----- .* -----)$/m)[0].replace(/^>.*/gm, "") : textOf(draft.body, true);
   // people write in English whatever language their pages have
   const words = `attached,attachment,enclosed,${t("attached,attachment,enclosed|words that speak of a file, with commas")}`.split(",");
-  const text = `${/^(re|aw):/i.test(draft.subject) ? "" : draft.subject} ${own}`.toLowerCase();
+  const text = `${REPLY_PREFIXES.test(draft.subject) ? "" : draft.subject} ${own}`.toLowerCase();
   const word = words.find((word) => text.includes(word));
   if (word && !usedPieces(draft).some(({ cid }) => !cid)) return t("Your message mentions “{word}”, but no file is attached.", { word });
   return draft.subject.trim() ? undefined : t("The message has no subject.");

@@ -3,6 +3,10 @@ import type { Address } from "./open";
 import { outgoing, textOf } from "./html";
 
 export type Field = "to" | "cc" | "bcc";
+
+/** Matches the reply prefixes that mail clients write in the supported languages. French has a space before the colon. */
+export const REPLY_PREFIXES = /^((re?|aw|antw|odp)\s?:\s*)+/i;
+
 export const FIELDS: Field[] = ["to", "cc", "bcc"];
 
 /** An attached file, or with `cid` a picture of the text. Its bytes are in the browser, at the node, or both. */
