@@ -176,7 +176,7 @@ test("an answer keeps the look and the pictures of what it quotes, and a forward
   const upload = async (data) => (await (await anna.context.request.post(`${URL}/jmap/upload/me`, { headers, data })).json()).blobId;
   const html = '<table><tr><td style="background-color: #123456; padding: 7px">Offer</td></tr></table><img src="cid:logo@x"><img src="https://far.test/t.png">';
   const offer = {
-    mailboxIds: { [await folder(anna, "inbox")]: true }, subject: "Spring offer", messageId: ["offer@example.test"],
+    mailboxIds: { [await folder(anna, "inbox")]: true }, subject: "Odp: RE : Spring offer", messageId: ["offer@example.test"],
     from: [{ name: "Bob", email: "bob@example.test" }], to: [{ email: "anna@example.test" }], cc: [{ email: "chen@example.test" }],
     htmlBody: [{ partId: "1", type: "text/html" }], bodyValues: { 1: { value: html } },
     attachments: [
@@ -199,7 +199,8 @@ test("an answer keeps the look and the pictures of what it quotes, and a forward
   assert.equal(await text().locator("div").first().evaluate((line) => getComputedStyle(line).direction), "rtl");
   await page.keyboard.press("Control+Enter");
   await gone();
-  const answer = await arrived("Re: Spring offer");
+  const answer = await arrived("Spring offer");
+  assert.equal(answer.subject, "Re: Spring offer");
   assert.deepEqual([emails(answer.to), emails(answer.cc), answer.inReplyTo], [["bob@example.test"], ["chen@example.test"], ["offer@example.test"]]);
   assert.match(answer.html, /שלום.*<blockquote[^>]*type="cite".*rgb\(18, 52, 86\); padding: 7px.*src="cid:logo@x".*src="https:\/\/far.test\/t.png"/s);
   assert.match(answer.text, /^שלום.*Bob <bob@example.test> wrote:\r?\n> Offer/s);
@@ -345,7 +346,8 @@ test("sending is undone before the draft opens, and a message waits for its time
   await button("Send later").click();
   await page.getByRole("menuitem", { name: "Another time…" }).click();
   const clock = new Date(Date.now() + 40 * 86_400_000).toLocaleDateString("sv-SE") + "T09:30";
-  await editor.getByLabel("Date and time").fill(clock);
+  await editor.getByLabel("Date", { exact: true }).fill(new Date(clock).toLocaleDateString("en-US"));
+  await editor.getByLabel("Time", { exact: true }).fill("9:30 am");
   await page.keyboard.press("Enter");
   await gone();
   const [, waiting] = await submissions("Price");

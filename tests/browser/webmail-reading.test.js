@@ -281,6 +281,13 @@ test("a long folder: search goes on when scrolled, all is selected, marked, drag
   await page.getByRole("searchbox").fill('"hall 12" -from:dora after:2001-02-03 larger:1k before:soon');
   await page.getByText("Not understood: before:soon").waitFor();
   await page.getByText("No results.").waitFor();
+  await anna.button("Advanced search").click();
+  assert.equal(await dialog().getByLabel("Since").inputValue(), "03/02/2001");
+  assert.match(await dialog().getByLabel("Words").inputValue(), /before:soon/);
+  await dialog().getByLabel("Since").fill("4/2/2001");
+  await dialog().getByRole("button", { name: "Search" }).click();
+  await dialog().waitFor({ state: "detached" });
+  await until(async () => (await page.getByRole("searchbox").inputValue()).includes("after:2001-02-04"));
   await anna.button("Remove Not understood: before:soon").click();
   await anna.button("Remove Larger than: 1k").click();
   await subjects("Report 12");

@@ -18,17 +18,18 @@ import { doubt, mistake, tooLarge } from "./checks";
 import { type Field, FIELDS, filesOf, usedPieces } from "./draft";
 import { isPicture, linesOf, loadSanitiser, textOf } from "./html";
 import { claim } from "./keep";
-import { Later, usualTimes } from "./later";
 import { compose } from "./open";
 import { OptionsMenu, OptionsSummary } from "./options";
 import { Recipients } from "./recipients";
 import { choose, insertPicture } from "./rich";
+import { usualTimes } from "./send-times";
 import { carryOn, send } from "./sending";
 import type { TemplateContent } from "./templates";
 import { Lines } from "./toolbar";
 import { IDENTITIES, type Identity, signatureHtml, signatureText, writerOf } from "./writers";
 import { mayWorkLater, Writing } from "./writing";
 
+const Later = lazy(() => import("./later"));
 const TemplateBar = lazy(() => import("./template-bar"));
 
 /** The signature and the hidden copies go with the identity. */
@@ -243,8 +244,8 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
           <OptionsSummary draft={draft} />
         </fieldset>
         {refusal && <p className="compose-bar" data-wrong role="alert">{refusal}</p>}
-        {question === "later" && <Later done={(at) => answer(at && (() => go(at)))} />}
         <Suspense>
+          {question === "later" && <Later done={(at) => answer(at && (() => go(at)))} />}
           {(question === "insert" || question === "save") && <TemplateBar key={question} action={question} writing={writing} insert={insertTemplate} done={() => answer()} />}
         </Suspense>
         {typeof question === "object" && (

@@ -14,8 +14,8 @@ import { plain } from "../words";
 import { Dialog, Form } from "./dialog";
 import { Empty, MoveFolder, Name, Pick, Remove, Share } from "./folders";
 import { ChooseLabels, DeleteLabel, EditLabel } from "./labels";
-import { SearchForm } from "./search";
 
+const SearchForm = lazy(() => import("./search"));
 const Snooze = lazy(() => import("./snooze"));
 
 /** Characters of a source that are shown. */

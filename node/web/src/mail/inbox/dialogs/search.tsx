@@ -2,6 +2,8 @@ import { Checkbox, Group, NativeSelect, SimpleGrid, TextInput } from "@mantine/c
 import { useState } from "react";
 
 import { t } from "../../../shared/language";
+import { parseDay } from "../../calendar/time";
+import { DateInput } from "../../groupware/date-input";
 import type { Account } from "../data/account";
 import { ANYWHERE, type Term, termsOf, textOf } from "../search/terms";
 import { treeOf } from "../words";
@@ -16,15 +18,17 @@ function split(words: string): Record<string, string> {
   const rest: Term[] = [];
   for (const term of termsOf(words)) {
     const name = TICKS.find((tick) => tick === textOf([term])) ?? FIELDS.find((field) => field === term.field);
-    if (name && !term.not && !(name in values)) values[name] = term.value;
+    const fitsField = (name !== "after" && name !== "before") || parseDay(term.value);
+    if (name && fitsField && !term.not && !(name in values)) values[name] = term.value;
     else rest.push(term);
   }
   return { ...values, words: textOf(rest) };
 }
 
-export function SearchForm({ account, words, search }: { account: Account; words: string; search: (words: string) => void }) {
+export default function SearchForm({ account, words, search }: { account: Account; words: string; search: (words: string) => void }) {
   const [values, setValues] = useState(() => split(words));
   const input = (name: string) => ({ value: values[name] ?? "", onChange: (event: { currentTarget: { value: string } }) => setValues({ ...values, [name]: event.currentTarget.value }) });
+  const date = (name: string, label: string) => <DateInput label={label} value={values[name] ?? ""} onChange={(value) => setValues({ ...values, [name]: value })} />;
   const tick = (name: string, label: string) => <Checkbox label={label} checked={!!values[name]} onChange={() => setValues({ ...values, [name]: values[name] ? "" : "yes" })} />;
   const folders = new Map([["", t("All but Trash and Junk")], [ANYWHERE, t("With Trash and Junk")], ...treeOf(account).map(({ folder, path }) => [folder.role ?? folder.name, path] as const)]);
   const run = () => {
@@ -39,8 +43,8 @@ export function SearchForm({ account, words, search }: { account: Account; words
         <TextInput label={t("To|recipient")} dir="auto" {...input("to")} />
         <TextInput label={t("Subject")} dir="auto" {...input("subject")} />
         <NativeSelect label={t("Folder")} data={[...folders].map(([value, label]) => ({ value, label }))} {...input("in")} />
-        <TextInput type="date" label={t("Since")} {...input("after")} />
-        <TextInput type="date" label={t("Before")} {...input("before")} />
+        {date("after", t("Since"))}
+        {date("before", t("Before"))}
         <TextInput label={t("Larger than")} placeholder="5MB" {...input("larger")} />
       </SimpleGrid>
       <Group>{tick("has:attachment", t("With attachment"))}{tick("is:unread", t("Unread"))}{tick("is:starred", t("Starred"))}</Group>
