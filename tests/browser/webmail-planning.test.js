@@ -284,6 +284,11 @@ test("the invitation of a stranger comes into the calendar only when it is answe
   await invitation.getByText(`Offer ${HOSTILE}`).waitFor();
   await invitation.getByText("No conflicts.").waitFor();
   assert.deepEqual(await stored(bob, "Offer"), []);
+  await button("Propose a new time").click();
+  await bob.dialog.getByRole("img", { name: "bob@example.test: free" }).waitFor();
+  await bob.dialog.getByLabel("Start time").fill("08:15");
+  await bob.told("Proposal sent", () => button("Send proposal").click());
+  await invitation.getByRole("button", { name: "Maybe", pressed: true }).waitFor();
   await button("Accept").click();
   await invitation.getByRole("button", { name: "Accepted", pressed: true }).waitFor();
   const [{ participants }] = await stored(bob, "Offer");

@@ -91,9 +91,12 @@ export default function Invitation(props: Props) {
     const id = await changing(EVENT, () => create(EVENT, accountId, { ...event, calendarIds: { [calendar.id]: true } }));
     return seriesOf({ ...event, accountId, id, baseEventId: null });
   };
-  const reply = async (status: Answer) => {
+  const store = async (): Promise<[CalendarEvent, string]> => {
     const there = stored.data ?? (await add());
-    await answer(there, guestIn(there, identities) ?? guest!, status, "one", note);
+    return [there, guestIn(there, identities) ?? guest!];
+  };
+  const reply = async (status: Answer) => {
+    await answer(...(await store()), status, "one", note);
     setNote("");
   };
   const age = stored.data && sent.data ? (sent.data.sequence ?? 0) - (stored.data.sequence ?? 0) : 0;
@@ -129,7 +132,7 @@ export default function Invitation(props: Props) {
       <Failure error={action.error ?? stored.error} />
       <Group gap="xs">
         {isOpen && guest && <Answers status={stored.data ? event.participants![guest].participationStatus : undefined} onAnswer={(status) => action.run(() => reply(status))} />}
-        {isOpen && guest && stored.data && !event.recurrenceRule && <Button size="xs" variant="default" onClick={() => setProposing(true)}>{t("Propose a new time")}</Button>}
+        {isOpen && guest && !event.recurrenceRule && <Button size="xs" variant="default" onClick={() => setProposing(true)}>{t("Propose a new time")}</Button>}
         {update && <Button size="xs" onClick={() => action.run(() => applyUpdate(event, update, guest!))}>{t("Apply the update")}</Button>}
         {isOpen && identities && !guest && !stored.data && <Button size="xs" onClick={() => action.run(add)}>{t("Add to the calendar")}</Button>}
         {stored.data && (isCancelled || method === "cancel") && guest && (
@@ -137,7 +140,7 @@ export default function Invitation(props: Props) {
         )}
         <Button size="xs" variant="default" onClick={() => history.push(`/calendar/day/${times.start.toPlainDate()}`)}>{t("Show the day")}</Button>
       </Group>
-      {isProposing && guest && <Optional><ProposeDialog event={event} guest={guest} zone={zone} onClose={() => setProposing(false)} /></Optional>}
+      {isProposing && guest && <Optional><ProposeDialog event={event} guest={guest} zone={zone} store={stored.data ? undefined : store} onClose={() => setProposing(false)} /></Optional>}
     </section>
   );
 }
