@@ -78,10 +78,12 @@ test("encrypted, signed and TNEF messages, bounces and invitations are explained
   }
   await note("Delivery to slow@paper.example is delayed.").waitFor();
   await shot(page, "webmail-bounce");
+  await read({ subject: "Returned header", mime: multipart("report", TEXT, part("text/rfc822-headers", "Subject: Order 88\r\n")) });
+  await anna.shown.getByRole("button", { name: /^Order 88/ }).waitFor();
 
   const event = ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:test", "METHOD:PUBLISH", "BEGIN:VEVENT", "UID:review", "DTSTAMP:20300101T000000Z", "DTSTART:20300107T090000Z",
     "DTEND:20300107T100000Z", "SUMMARY:Review", "END:VEVENT", "END:VCALENDAR", ""].join("\r\n");
-  await read({ subject: "Review", mime: multipart("alternative", TEXT, part("text/calendar; method=PUBLISH", event)) });
+  await read({ subject: "Review", mime: multipart("mixed", TEXT, part("text/calendar; method=PUBLISH", event), part("application/ics; name=invite.ics", event)) });
   await anna.shown.getByRole("region", { name: "Invitation" }).getByText("Review").waitFor();
   assert.deepEqual(await fileNames(), []);
 });

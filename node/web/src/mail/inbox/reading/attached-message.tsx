@@ -69,7 +69,7 @@ export function AttachedMessage({ accountId, file, isActive }: { accountId: stri
     <li className="mail-attached" data-open={isOpen || undefined}>
       <button type="button" aria-expanded={isOpen} onClick={() => setIsOpen(!isOpen)}>
         <Icon name="mail" size={24} />
-        <span><bdi>{subject || file.name}</bdi><small>{data?.from && <><bdi>{nameOf(data.from[0])}</bdi>, </>}{sizeOf(file.size)}</small></span>
+        <span><bdi>{subject || file.name}</bdi><small>{data?.from && <><bdi>{nameOf(data.from[0])}</bdi> · </>}{sizeOf(file.size)}</small></span>
       </button>
       <SaveLink file={{ ...file, name, address: downloadAddress(accountId, file.blobId, name, file.type) }} />
       {isOpen && <Body accountId={accountId} blobId={file.blobId} />}

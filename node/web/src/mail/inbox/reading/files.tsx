@@ -21,7 +21,7 @@ const SHOWN = new Map([
 /** The extensions for parts that have no name. */
 const EXTENSIONS = new Map([
   ...[...SHOWN].map(([extension, type]) => [type, extension] as const),
-  ["text/calendar", "ics"], ["text/html", "html"], ["text/plain", "txt"], ["text/rfc822-headers", "txt"], ["message/delivery-status", "txt"],
+  ["text/calendar", "ics"], ["text/html", "html"], ["text/plain", "txt"], ["message/delivery-status", "txt"],
 ]);
 /** A thumbnail downloads and decodes the whole image, so their number and size are limited. */
 const MAX_THUMBNAILS = 12;
@@ -34,7 +34,8 @@ export interface ListedFile { blobId: string; name: string; extension: string; t
 /** A name that is one part of a path. */
 export const fileName = (name: string) => plain(name).replace(/[\p{Cc}/\\]/gu, "_").replace(/^\.+$/, "_");
 
-const isMessage = ({ type, name }: Attached): boolean => /^message\/(rfc822|global)$/.test(type) || /\.eml$/i.test(name ?? "");
+/** A bounce may return only the header of a message, which still tells the user its subject. */
+const isMessage = ({ type, name }: Attached): boolean => /^(message\/(rfc822|global|global-headers)|text\/rfc822-headers)$/.test(type) || /\.eml$/i.test(name ?? "");
 const isShown = ({ type }: ListedFile): boolean => [...SHOWN.values()].includes(type);
 const isImage = (file: ListedFile): boolean => isShown(file) && file.type.startsWith("image/");
 const isViewable = (file: ListedFile): boolean => isImage(file) || (isShown(file) && navigator.pdfViewerEnabled);

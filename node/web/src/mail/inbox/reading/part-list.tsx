@@ -24,7 +24,7 @@ export function PartList({ accountId, content, preview, isActive }: Props): Reac
       {protection === "unverified" && <Note><p>{t("This message has a digital signature. Webmail has not verified it.")}</p></Note>}
       {hasTnef && <Note><p>{t("Some content, such as formatting or Outlook items, is only in winmail.dat (Outlook's Rich Text format) and cannot be shown.")}</p></Note>}
       {deliveryStatus && <Bounce accountId={accountId} part={deliveryStatus} />}
-      {calendar && <div className="mail-calendar-part"><Files accountId={accountId} files={[calendar]} /></div>}
+      {calendar.length > 0 && <div className="mail-calendar-part"><Files accountId={accountId} files={calendar} /></div>}
       {receipt && <Optional><Receipt accountId={accountId} messageBlobId={content.blobId!} part={receipt} /></Optional>}
       <Files accountId={accountId} files={files.filter((file) => file !== receipt)} isActive={isActive} />
     </>

@@ -10,8 +10,8 @@ export interface Parts {
   protection?: Protection;
   /** The machine-readable part of a delivery status notification (RFC 3464). */
   deliveryStatus?: Attached;
-  /** The unnamed calendar part of an invitation. */
-  calendar?: Attached;
+  /** The unnamed calendar part of an invitation, and its copy `invite.ics`. */
+  calendar: Attached[];
   hasTnef: boolean;
 }
 
@@ -35,7 +35,7 @@ function protectionOf(content: Content, preview: string): Protection | undefined
 export function partsOf(content: Content, preview: string): Parts {
   const protection = protectionOf(content, preview);
   const deliveryStatus = content.files.find(({ type }) => /^message\/(global-)?delivery-status$/.test(type));
-  const calendar = content.files.find(({ blobId, name }) => !name && blobId === content.invitation?.blobId);
-  const isTechnical = (file: Attached) => file === deliveryStatus || file === calendar || isMessageSignature(file) || (protection === "encrypted" && isPgpVersion(file));
+  const calendar = content.files.filter(({ blobId, name }) => content.invitation && (blobId === content.invitation.blobId ? !name : name === "invite.ics"));
+  const isTechnical = (file: Attached) => file === deliveryStatus || calendar.includes(file) || isMessageSignature(file) || (protection === "encrypted" && isPgpVersion(file));
   return { files: content.files.filter((file) => !isTechnical(file)), protection, deliveryStatus, calendar, hasTnef: content.files.some(isTnef) };
 }
