@@ -1,11 +1,12 @@
 // The attachments of an event, in its details and in the editor.
 import { Button, FileButton } from "@mantine/core";
-import { type ReactElement, useRef } from "react";
+import { type ReactElement, useEffect, useRef } from "react";
 
 import { bytes } from "../../shared/format";
 import { t } from "../../shared/language";
 import { Failure, Linked, type useAction } from "../groupware/parts";
 import { type Keyed, newKey } from "../groupware/records";
+import { sizeOf } from "../inbox/words";
 import { downloadAddress, ownAccount } from "../jmap/client";
 import { upload } from "../jmap/upload";
 import { Tool } from "../shell/icon";
@@ -30,7 +31,7 @@ export function Attachments({ accountId, links }: { accountId: string; links?: L
       {files.map(([key, link]) => (
         <div key={key}>
           <a className="gw-link" dir="auto" download={fileName(link)} href={downloadAddress(accountId, link.blobId!, fileName(link), "application/octet-stream")}>{fileName(link)}</a>
-          {" "}<small className="gw-dim">{bytes(link.size)}</small>
+          {" "}<small className="gw-dim">{sizeOf(link.size ?? 0)}</small>
         </div>
       ))}
       {urls.map((href, at) => <Linked key={at} text={href} />)}
@@ -43,6 +44,10 @@ interface EditorProps { links: Links; uploading: ReturnType<typeof useAction>; o
 export function AttachmentEditor({ links, uploading, onChange }: EditorProps): ReactElement {
   const files = filesOf(links);
   const reset = useRef<() => void>(null);
+  const list = useRef<HTMLUListElement>(null);
+  const hasAttached = useRef(false);
+  // In a low window, a new file would be hidden behind the buttons of the dialog.
+  useEffect(() => void (hasAttached.current && list.current?.scrollIntoView({ block: "nearest" })), [files.length]);
   const attach = async (chosen: File[]): Promise<void> => {
     // Otherwise a file that was removed could not be chosen again.
     reset.current?.();
@@ -52,6 +57,7 @@ export function AttachmentEditor({ links, uploading, onChange }: EditorProps): R
       if (total > MAX_BYTES) throw new Error(t("{name} is too large. The attachments of an event can total {most}.", { name: file.name, most: bytes(MAX_BYTES) }));
       const { blobId, type, size } = await upload(ownAccount(), file);
       const key = newKey();
+      hasAttached.current = true;
       onChange((now) => ({ ...now, [key]: { blobId, title: file.name, contentType: type, size } }));
     }
   };
@@ -61,10 +67,10 @@ export function AttachmentEditor({ links, uploading, onChange }: EditorProps): R
         {(props) => <Button {...props} size="xs" variant="default" aria-busy={uploading.busy}>{uploading.busy ? t("Uploading files…") : t("Attach files")}</Button>}
       </FileButton>
       <Failure error={uploading.error} />
-      <ul className="gw-list">
+      <ul ref={list} className="gw-list cal-files">
         {files.map(([key, link]) => (
           <li key={key} className="cal-guest">
-            <span><bdi>{fileName(link)}</bdi> <small className="gw-dim">{bytes(link.size)}</small></span>
+            <span><bdi>{fileName(link)}</bdi> <small className="gw-dim">{sizeOf(link.size ?? 0)}</small></span>
             <Tool icon="close" label={t("Remove {name}", { name: fileName(link) })} onClick={() => onChange((now) => Object.fromEntries(Object.entries(now).filter(([other]) => other !== key)))} />
           </li>
         ))}

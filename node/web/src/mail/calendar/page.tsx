@@ -37,7 +37,7 @@ type Open =
 const VIEWS: View[] = ["day", "workweek", "week", "month", "list"];
 
 function titleOf(view: View, day: Day, days: Day[], isShort: boolean): string {
-  const month = isShort ? "short" : "long";
+  const month = isShort || (view !== "month" && days[0].month !== days[days.length - 1].month) ? "short" : "long";
   if (view === "month") return dayText(day, { month, year: "numeric" });
   return daysText(days[0], days[days.length - 1], { weekday: view === "day" ? month : undefined, day: "numeric", month, year: isShort ? undefined : "numeric" });
 }

@@ -102,7 +102,7 @@ export const RowView = memo(function RowView(props: Props) {
           <bdi className="mail-row-subject">{snippet?.subject ? marked(snippet.subject) : subject}</bdi>
           <span className="mail-row-gap" />
           {labels.map((label) => <bdi key={label.keyword} className="mail-chip mail-label" style={{ color: label.colour }}><span>{label.name}</span></bdi>)}
-          {snoozed && <span className="mail-chip">{snoozed}</span>}
+          {snoozed && <span className="mail-chip" style={{ maxInlineSize: "none" }}>{snoozed}</span>}
           {props.hasAttachment && <Icon name="clip" size={15} />}
           {props.folder && <bdi className="mail-chip">{props.folder}</bdi>}
         </div>
