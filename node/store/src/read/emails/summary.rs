@@ -54,14 +54,21 @@ pub(crate) fn summarise(message: &[u8]) -> EmailSummary {
     EmailSummary { links: threading_keys(message, &structure), preview, has_attachment }
 }
 
-/// Collects the leaf parts, except signatures. The recursion depth is bounded by
-/// [`MessageStructure::MAX_DEPTH`].
+/// Collects the leaf parts, except those that a client does not list as files. The recursion depth
+/// is bounded by [`MessageStructure::MAX_DEPTH`].
 fn collect_leaves<'a>(part: &'a BodyPart, leaves: &mut Vec<&'a BodyPart>) {
     if part.kind == "multipart" {
         part.children.iter().for_each(|child| collect_leaves(child, leaves));
-    } else if !part.subtype.ends_with("-signature") {
+    } else if !is_technical(part) {
         leaves.push(part);
     }
+}
+
+/// Returns whether the part is a signature, a read receipt or the unnamed part of an invitation.
+fn is_technical(part: &BodyPart) -> bool {
+    part.subtype.ends_with("-signature")
+        || part.subtype.ends_with("disposition-notification")
+        || (part.subtype == "calendar" && part.file_name().is_none())
 }
 
 fn is_text(part: &BodyPart) -> bool {

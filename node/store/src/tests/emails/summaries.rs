@@ -61,6 +61,9 @@ fn part_with_content_id_is_attachment_unless_html_references_it() {
         ("none", "Content-Type: message/rfc822", true),
         ("none", "Content-Type: text/plain", false),
         ("none", "Content-Type: application/pkcs7-signature; name=smime.p7s", false),
+        ("none", "Content-Type: message/disposition-notification", false),
+        ("none", "Content-Type: text/calendar; method=REPLY", false),
+        ("none", "Content-Type: text/calendar; name=ticket.ics", true),
     ] {
         assert_eq!(
             summary::summarise(multipart_related(html, other).as_bytes()).has_attachment,
