@@ -14,5 +14,5 @@ mod tests;
 mod verification;
 
 pub use certificate::{CertificateError, SYSTEM_ROOTS, validate_certificate};
-pub use message::SignedMessage;
+pub use message::{SignedMessage, open_opaque};
 pub use verification::{Failure, Signer, Verification};

@@ -65,6 +65,15 @@ impl<'a> SignedMessage<'a> {
     }
 }
 
+/// Returns an opaque-signed message without its signature, or `None` for any other message, whose
+/// text can be read as it is.
+pub fn open_opaque(message: &[u8], structure: &MessageStructure) -> Option<Vec<u8>> {
+    if structure.root.kind != "application" {
+        return None;
+    }
+    SignedMessage::detect(message, structure)?.without_signature()
+}
+
 fn is_clear_signed(root: &BodyPart) -> bool {
     let is_signature = |kind: &str| kind.to_ascii_lowercase().ends_with("pkcs7-signature");
     root.kind == "multipart"

@@ -5,6 +5,7 @@ use std::{collections::HashSet, io};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use posthouse_smime::open_opaque;
 use rusqlite::{Connection, OptionalExtension};
 
 use super::{
@@ -16,7 +17,7 @@ use super::{
 use crate::{
     BodyHash, BodyPart, MailboxId, MessageStructure,
     error::OperationError,
-    read,
+    read::{self, text::SearchableText},
     rows::cached,
     stored_body::{StoredBody, load_body},
 };
@@ -49,15 +50,29 @@ pub trait AttachmentExtractor: Send + Sync {
     fn extract(&self, file: Vec<u8>) -> BoxFuture<'_, io::Result<String>>;
 }
 
-/// A sequence of examined messages, of which only the last can have supported attachments.
+/// A sequence of examined messages, of which only the last can have text to add.
 pub(crate) struct AttachmentBatch {
     mailbox: MailboxId,
     /// The next batch starts below this document.
     position: DocumentId,
     examined: Vec<BodyHash>,
-    /// The message that contains `files`.
+    /// The message that contains `files` and `signed_text`.
     message: Option<(BodyHash, Bytes)>,
+    /// The text inside an opaque S/MIME signature, which the first indexing does not see.
+    signed_text: String,
     pub files: Vec<Vec<u8>>,
+}
+
+impl AttachmentBatch {
+    fn read_message(&mut self, message: &[u8], extractor: &dyn AttachmentExtractor) {
+        let structure = MessageStructure::parse(message);
+        let Some(opened) = open_opaque(message, &structure) else {
+            return collect_files(message, &structure.root, extractor, &mut self.files);
+        };
+        let SearchableText { body, names, .. } = SearchableText::parse(&opened);
+        self.signed_text = names + &body;
+        collect_files(&opened, &MessageStructure::parse(&opened).root, extractor, &mut self.files);
+    }
 }
 
 impl FullTextIndexes {
@@ -89,18 +104,20 @@ impl FullTextIndexes {
         let backlog =
             self.with_backlog(mailbox, |db, source| list_backlog(db, source, position))?;
         let (examined, files, mut size) = (Vec::new(), Vec::new(), 0);
-        let mut batch = AttachmentBatch { mailbox, position, examined, message: None, files };
+        let (message, signed_text) = (None, String::new());
+        let mut batch =
+            AttachmentBatch { mailbox, position, examined, message, signed_text, files };
         for (id, stored) in backlog {
             batch.position = id;
             // A deleted or unreadable message stays in the backlog, because it may be restored.
             let Some(stored) = stored else { continue };
             let hash = stored.hash();
             let Ok(message) = load_body(&self.bodies, stored) else { continue };
-            let root = MessageStructure::parse(&message).root;
-            collect_files(&message, &root, extractor, &mut batch.files);
+            batch.read_message(&message, extractor);
             batch.examined.push(hash);
             size += message.len();
-            batch.message = (!batch.files.is_empty()).then_some((hash, message));
+            let has_text = !batch.files.is_empty() || !batch.signed_text.is_empty();
+            batch.message = has_text.then_some((hash, message));
             if batch.message.is_some() || size >= BATCH_BYTES {
                 break;
             }
@@ -115,6 +132,7 @@ impl FullTextIndexes {
         batch: AttachmentBatch,
         mut texts: Vec<String>,
     ) -> Result<(), OperationError> {
+        texts.push(batch.signed_text);
         // The shortest texts come first, so that one long file does not displace the others.
         texts.sort_by_key(String::len);
         let text = texts.join("\n");

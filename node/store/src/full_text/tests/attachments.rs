@@ -4,10 +4,11 @@ use std::io;
 
 use futures_util::future::BoxFuture;
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
+use posthouse_mime::compose::{MimeWriter, TransferEncoding};
 use tokio::sync::{mpsc, oneshot};
 
 use super::{index_files::is_on_disk, *};
-use crate::{Store, StoreOptions, Stores, tests::new_item};
+use crate::{Store, StoreOptions, Stores, read::emails::summary::summarise, tests::new_item};
 use SearchField::{Any, Body, FileName, Subject};
 
 type Extraction = (Vec<u8>, oneshot::Sender<io::Result<String>>);
@@ -84,6 +85,31 @@ fn attachment_text_is_added_once_to_an_existing_index_and_purged_with_its_messag
         run_maintenance(&indexes, bench.now.after(Duration::from_secs(days * 24 * 3600)));
     }
     assert!(!is_on_disk(&indexes, "zwalnut"));
+}
+
+#[test]
+fn opaque_signed_message_has_a_preview_and_is_searchable() {
+    // This is a SignedData structure with indefinite lengths and without signers.
+    let content = with_attachment("pecan");
+    let signature = [
+        b"\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02\xa0\x80\x30\x80\x02\x01\x01\x31\0"
+            .as_slice(),
+        b"\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01\xa0\x80\x04\x81",
+        &[u8::try_from(content.len()).unwrap()],
+        content.as_bytes(),
+        b"\0\0\0\0\x31\0\0\0\0\0\0\0",
+    ];
+    let message = MimeWriter::new()
+        .field("Content-Type", "application/pkcs7-mime; smime-type=signed-data")
+        .body(TransferEncoding::Base64, &signature.concat());
+    assert_eq!(summarise(&message).preview, "note");
+
+    let mut bench = TestBench::with_ada();
+    bench.append(ADA, "INBOX", &[std::str::from_utf8(&message).unwrap()]);
+    let indexes = indexes(&bench);
+    run_maintenance(&indexes, bench.now);
+    assert_eq!(extract_all(&indexes), 1);
+    assert_eq!(find(&bench, &indexes, WITH_UPDATE, (Body, "note pecan")).0, [1]);
 }
 
 async fn count_matches(store: &Store, text: &str) -> usize {

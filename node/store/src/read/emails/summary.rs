@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use mail_parser::decoders::html::html_to_text;
 use posthouse_mime::decode_words;
+use posthouse_smime::open_opaque;
 
 use crate::{
     BodyPart, Email, EmailSummary, MessageStructure,
@@ -30,6 +31,13 @@ const BLOCK_ELEMENTS: [&str; 10] = ["div", "p", "td", "th", "li", "h1", "h2", "h
 
 pub(crate) fn summarise(message: &[u8]) -> EmailSummary {
     let structure = MessageStructure::parse(message);
+    match open_opaque(message, &structure) {
+        Some(opened) => summarise_parsed(&opened, &MessageStructure::parse(&opened)),
+        None => summarise_parsed(message, &structure),
+    }
+}
+
+fn summarise_parsed(message: &[u8], structure: &MessageStructure) -> EmailSummary {
     let mut leaves = Vec::new();
     collect_leaves(&structure.root, &mut leaves);
     let (texts, others): (Vec<&BodyPart>, Vec<&BodyPart>) =
@@ -51,7 +59,7 @@ pub(crate) fn summarise(message: &[u8]) -> EmailSummary {
         };
         others.iter().any(|part| id(part).is_none_or(|id| !shown.contains(&id)))
     };
-    EmailSummary { links: threading_keys(message, &structure), preview, has_attachment }
+    EmailSummary { links: threading_keys(message, structure), preview, has_attachment }
 }
 
 /// Collects the leaf parts, except those that a client does not list as files. The recursion depth
