@@ -26,7 +26,7 @@ use std::{
 use posthouse_mime::{BodyPart, Header, MessageStructure, decode_quoted_printable, decode_words};
 
 pub use removal::{Removal, remove};
-pub use unpack::{Unpacked, Unpacker};
+pub use unpack::{Unpacked, Unpacker, without_repeated_text};
 pub use uuencode::may_be_present as may_have_uuencoded_files;
 
 /// Maximum nesting depth of archives.

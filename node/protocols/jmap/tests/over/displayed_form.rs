@@ -67,6 +67,21 @@ async fn winmail_is_displayed_and_forwarded_but_stored_unchanged() {
 }
 
 #[tokio::test]
+async fn html_body_of_winmail_replaces_only_a_text_that_it_repeats() {
+    let server = TestServer::new().await;
+    for (plain, shown, files) in [
+        ("Rich\r\nbody", "<p>Rich body</p>", vec!["Offer.txt"]),
+        ("Rich body, and a footer", "a footer", vec!["Offer.txt", "winmail.dat"]),
+    ] {
+        let id = server.deliver_to_anna(&winmail(plain)).await;
+        let email = server.anna.get_email(&id, &["files", "quotedHtml"]).await;
+        let html = text(&email["quotedHtml"]);
+        assert!(html.contains(shown) && html.matches("Rich").count() == 1, "{html}");
+        assert_eq!(names(&email["files"]), files);
+    }
+}
+
+#[tokio::test]
 async fn winmail_is_not_unpacked_twice_and_stays_if_it_is_unreadable() {
     let server = TestServer::new().await;
     let unpacker = Unpacker { tnef: true, uuencode: false };

@@ -12,6 +12,7 @@ use posthouse_directory::{Directory, key};
 use posthouse_mime::{
     BodyPart, Field, Fields, MessageStructure,
     compose::{MimeWriter, TransferEncoding},
+    html,
     tnef::{Tnef, TnefAttachment, TnefBody, TnefBodyFormat},
 };
 
@@ -87,6 +88,21 @@ impl Unpacker {
         let message = [before, &replacement(message, part, conversion)?, after].concat();
         (message.len() <= MAX_SIZE).then_some(Unpacked { message, note })
     }
+}
+
+/// Returns the message with an empty plain text part, if the HTML body in its `winmail.dat` has all
+/// of that text. [`Unpacker::unpack`] then converts the HTML body.
+pub fn without_repeated_text(message: &[u8]) -> Option<Vec<u8>> {
+    let structure = MessageStructure::parse(message);
+    let [plain, packed] = structure.root.children.as_slice() else { return None };
+    if !is_body_text(plain) || plain.subtype != "plain" || !is_tnef(packed) {
+        return None;
+    }
+    let content = packed.content(message);
+    let body = Tnef::parse(&content)?.body().filter(|body| body.format == TnefBodyFormat::Html)?;
+    let (before, after) = (message.get(..plain.body as usize)?, message.get(plain.end as usize..)?);
+    let is_repeated = essence(&html::to_text(&body.text)).contains(&essence(&plain.text(message)));
+    is_repeated.then(|| [before, after].concat())
 }
 
 /// Collects the parts that have no children, without entering attached messages. Returns `None` if

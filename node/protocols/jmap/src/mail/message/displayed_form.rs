@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use posthouse_filter::attachments::Unpacker;
+use posthouse_filter::attachments::{Unpacker, without_repeated_text};
 use posthouse_smime::SignedMessage;
 
 use super::ParsedMessage;
@@ -28,10 +28,13 @@ impl ParsedMessage {
         if !TNEF_UNPACKER.may_apply(&self.bytes) {
             return None;
         }
-        let unpacked = Self::parse(TNEF_UNPACKER.unpack(&self.bytes)?.message.into());
+        let unpack = |bytes: &[u8]| Some(Self::parse(TNEF_UNPACKER.unpack(bytes)?.message.into()));
+        let unpacked = unpack(&self.bytes);
         // Delivery or forwarding may have placed the files beside winmail.dat already.
-        let has_new_parts = !unpacked.part_hashes().is_subset(&self.part_hashes());
-        has_new_parts.then_some(unpacked)
+        if unpacked.as_ref().is_some_and(|new| new.part_hashes().is_subset(&self.part_hashes())) {
+            return None;
+        }
+        without_repeated_text(&self.bytes).and_then(|bytes| unpack(&bytes)).or(unpacked)
     }
 
     fn part_hashes(&self) -> HashSet<blake3::Hash> {
