@@ -41,6 +41,8 @@ interface Props {
   /** Files that were pasted, or chosen as pictures. */
   take: (files: File[]) => void;
   isLocked?: boolean;
+  /** Omits the button that inserts an image. */
+  isTextOnly?: boolean;
 }
 
 export function Rich(props: Props) {
@@ -113,7 +115,7 @@ export function Rich(props: Props) {
           <button type="button" className="shell-button" onClick={() => endLink()}>{t("Cancel")}</button>
         </div>
       )}
-      {squire && <Toolbar editor={squire} askLink={askLink} chooseImage={chooseImage} />}
+      {squire && <Toolbar editor={squire} askLink={askLink} chooseImage={props.isTextOnly ? undefined : chooseImage} />}
     </>
   );
 }

@@ -13,7 +13,7 @@ export interface FormatTool { label: string; icon: string; run?: () => unknown; 
 
 export const Lines = ({ d }: { d: string }): ReactElement => <svg className="line-icon" width={20} height={20} viewBox="0 0 24 24" aria-hidden><path d={d} /></svg>;
 
-function basicTools(editor: MailEditor, askLink: () => void, chooseImage: () => void): FormatTool[] {
+function basicTools(editor: MailEditor, askLink: () => void, chooseImage?: () => void): FormatTool[] {
   const toggle = (tag: string, on: () => unknown, off: () => unknown): Partial<FormatTool> => {
     const isOn = editor.getPath().split(">").some((step) => step.split(/[.#[]/)[0] === tag);
     return { run: isOn ? off : on, isOn };
@@ -28,7 +28,7 @@ function basicTools(editor: MailEditor, askLink: () => void, chooseImage: () => 
     { label: t("Numbered list"), icon: "M11 7h9M11 12h9M11 17h9M4.5 6L6 5v5M4 14.5c2-2 4.5 0 2 2L4 19h3.5", ...toggle("OL", () => editor.makeOrderedList(), () => editor.removeList()) },
     { label: t("Quote"), icon: "M5 5v14M10 8h10M10 12h10M10 16h6", ...toggle("BLOCKQUOTE", () => editor.increaseQuoteLevel(), () => editor.decreaseQuoteLevel()) },
     { label: t("Link"), icon: "M10 8H7a4 4 0 0 0 0 8h3M14 8h3a4 4 0 0 1 0 8h-3M8.5 12h7", run: askLink },
-    { label: t("Image"), icon: "M4 5h16v14H4zM4 16l5-5 4 4 2.5-2.5L20 17M15.5 9v.1", run: chooseImage },
+    ...(chooseImage ? [{ label: t("Image"), icon: "M4 5h16v14H4zM4 16l5-5 4 4 2.5-2.5L20 17M15.5 9v.1", run: chooseImage }] : []),
     { label: t("Remove formatting"), icon: "M7 5h12M13 5l-3.5 14M15 15l5 5M20 15l-5 5", run: () => editor.removeAllFormatting() },
   ];
 }
@@ -54,7 +54,7 @@ function ToolButton({ tool: { label, icon, run, isOn, choices }, isTabStop, edit
   );
 }
 
-export function Toolbar({ editor, askLink, chooseImage }: { editor: MailEditor; askLink: () => void; chooseImage: () => void }): ReactElement {
+export function Toolbar({ editor, askLink, chooseImage }: { editor: MailEditor; askLink: () => void; chooseImage?: () => void }): ReactElement {
   const [, setPath] = useState("");
   const [stop, setStop] = useState(0);
   const [extra, setExtra] = useState<FormatTool[]>();

@@ -39,7 +39,7 @@ function Editor({ label, away, change }: ReplyFieldProps): ReactElement {
     change({ text, html: text && outgoing(html) });
   };
   return (
-    <Rich key={initial.current} label={label} html={initial.current} ready={(editor) => (last.current = editor.getHTML())} change={onChange}
+    <Rich key={initial.current} isTextOnly label={label} html={initial.current} ready={(editor) => (last.current = editor.getHTML())} change={onChange}
       take={() => notify({ text: t("Images and files cannot be added to an automatic reply."), isError: true })} />
   );
 }
