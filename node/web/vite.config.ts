@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { readFileSync } from "node:fs";
 
 import react from "@vitejs/plugin-react";
 import { defineConfig, type Plugin } from "vite";
@@ -22,23 +21,12 @@ const worker: Plugin = {
   },
 };
 
-/** Replaces the `server.json` of a shared language with all files of its folder, so that a language is one request. */
-const languages: Plugin = {
-  name: "languages",
-  load(id) {
-    if (!/\/shared\/languages\/[\w-]+\/server\.json$/.test(id)) return;
-    const files = readdirSync(dirname(id)).filter((name) => name.endsWith(".json")).sort().map((name) => join(dirname(id), name));
-    for (const file of files) this.addWatchFile(file);
-    return JSON.stringify(Object.assign({}, ...files.map((file) => JSON.parse(readFileSync(file, "utf8")))));
-  },
-};
-
 const node = { target: "https://localhost:4040", secure: false };
 
 // Everything ends up in files of our own origin: no inline scripts, no data: addresses (Content-Security-Policy).
 // The two programs are built apart, so that the first screen of each is one script and one style sheet.
 export default defineConfig({
-  plugins: [react(), languages, worker],
+  plugins: [react(), worker],
   build: { assetsInlineLimit: 0, modulePreload: { polyfill: false }, chunkSizeWarningLimit: 1500, reportCompressedSize: false },
   environments: {
     client: { build: { cssCodeSplit: false, rolldownOptions: { input: "index.html" } } },

@@ -2,8 +2,7 @@
 
 export type Words = Record<string, string | Partial<Record<Intl.LDMLPluralRule, string>>>;
 
-// The build merges all files of a folder into its `server.json` (see vite.config.ts).
-const FILES = import.meta.glob<Words>(["./languages/*.json", "./languages/*/server.json"], { import: "default" });
+const FILES = import.meta.glob<Words>("./languages/**/*.json", { import: "default" });
 const RIGHT_TO_LEFT = ["ar", "fa", "he", "ur"];
 
 const codeOf = (path: string) => /languages\/([\w-]+)/.exec(path)![1];
