@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
-import { chromium } from "playwright-core";
+import { chromium, firefox } from "playwright-core";
 
 const FLAGS = [
   "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
@@ -27,6 +27,21 @@ export function need(name) {
 /** Service workers need `--ignore-certificate-errors` among `flags`. */
 export async function launch(flags = []) {
   return chromium.launch({ executablePath: CHROMIUM, headless: true, args: [...FLAGS, ...flags] });
+}
+
+/** Starts an unmodified Firefox, which Playwright controls with WebDriver BiDi. */
+export async function launchFirefox() {
+  // Playwright turns off updates and telemetry. These preferences stop the other background connections.
+  const firefoxUserPrefs = {
+    "network.dns.disabled": true, "network.trr.mode": 5, "network.proxy.type": 0, "network.captive-portal-service.enabled": false,
+    "dom.push.connection.enabled": false, "services.settings.server": "data:,#remote-settings-dummy/v1",
+  };
+  const browser = await firefox.launch({ channel: "moz-firefox", executablePath: process.env.FIREFOX ?? "/usr/bin/firefox-esr", headless: true, firefoxUserPrefs });
+  // Playwright 1.65 sets the colour scheme of every context with a command that Firefox 153 lacks, and has no option to omit it.
+  const session = browser._connection.toImpl(browser)._browserSession;
+  const send = session.send.bind(session);
+  session.send = async (method, parameters) => (method === "emulation.setMediaFeaturesOverride" ? {} : send(method, parameters));
+  return browser;
 }
 
 /** While working on the pages: those of a folder in place of the ones that are built into the node. */

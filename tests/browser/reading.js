@@ -1,11 +1,13 @@
 // For the tests of reading: somebody who is signed on, mail put into their folders, and the parts of the page.
 import assert from "node:assert/strict";
+import { connect } from "node:net";
+import { createInterface } from "node:readline";
 
 import { DESK, need, open } from "./browser.js";
 
 export const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 export const API = `${URL}/jmap/api`;
-const USING = ["core", "mail", "principals"].map((name) => `urn:ietf:params:jmap:${name}`).concat("urn:posthouse:jmap");
+const USING = ["core", "mail", "calendars", "principals"].map((name) => `urn:ietf:params:jmap:${name}`).concat("urn:posthouse:jmap");
 const headers = { "x-posthouse-request": "1" };
 
 let count = 0;
@@ -26,6 +28,22 @@ export function letter({ subject, name = "Carla Weiss", from = "carla@paper.exam
     ...(answers ? [`In-Reply-To: <${answers}@paper.example>`, `References: <${answers}@paper.example>`] : []), "MIME-Version: 1.0",
     mime ?? (files.length === 0 ? body : `Content-Type: multipart/mixed; boundary=cut\r\n\r\n${[body, ...attached].map((one) => `--cut\r\n${one}\r\n`).join("")}--cut--`), "",
   ].join("\r\n");
+}
+
+/** Delivers a message to anna at POSTHOUSE_SMTP. It takes the arguments of `letter`. */
+export async function deliver(message) {
+  const [host, port] = need("POSTHOUSE_SMTP").split(":");
+  const socket = connect(Number(port), host);
+  const commands = ["HELO paper.example", `MAIL FROM:<${message.from ?? "carla@paper.example"}>`, "RCPT TO:<anna@example.test>", "DATA", `${letter(message)}.`];
+  try {
+    for await (const reply of createInterface({ input: socket })) {
+      assert.match(reply, /^[23]/);
+      if (commands.length === 0) break;
+      socket.write(`${commands.shift()}\r\n`);
+    }
+  } finally {
+    socket.destroy();
+  }
 }
 
 export async function until(look) {

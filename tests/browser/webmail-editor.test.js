@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 
 import { assertAccessible, assertFits, finish, launch, PHONE, shot } from "./browser.js";
-import { hostile, ORDINARY, picture } from "./letters.js";
+import { EXCEL, hostile, ORDINARY, OUTLOOK, picture } from "./letters.js";
 import { API, reader, until, URL } from "./reading.js";
 
 const LAPTOP = { width: 1366, height: 768 };
@@ -14,15 +14,9 @@ const USING = ["core", "mail", "submission"].map((name) => `urn:ietf:params:jmap
 const headers = { "x-posthouse-request": "1" };
 const PNG = picture(400, 100, [20, 110, 90], [240, 190, 80]);
 
-const EXCEL = `<html><head><style><!--table {mso-displayed-decimal-separator:"\\.";} .xl66 {color:red; border:.5pt solid windowtext;}
-  td {color:black; border:none; font-family:Calibri;} .xl65 {font-weight:700; background:yellow;} --></style></head>
-  <body><table style='border-collapse:collapse'><!--StartFragment--><tr><td class=xl65>Item</td><td class=xl65 style='background:lime'>Price</td></tr>
-  <tr><td>Overdue</td><td class=xl66 align=right>240.00</td></tr><!--EndFragment--></table></body></html>`;
 const wordItem = (list, level, marker, words) => `<p class=MsoListParagraph style='text-indent:-18.0pt;mso-list:${list} level${level} lfo1'><![if !supportLists]><span
   style='font-family:Symbol'><span style='mso-list:Ignore'>${marker}<span>&nbsp;&nbsp; </span></span></span><![endif]>${words}<o:p></o:p></p>`;
 const WORD = `<style>p.MsoListParagraph {margin-left:36.0pt}</style>${wordItem("l0", 1, "·", "Paper")}${wordItem("l0", 2, "o", "Matt")}${wordItem("l0", 1, "·", "Ink")}${wordItem("l1", 1, "3.", "Print")}`;
-const OUTLOOK = `<html><head><style><!-- p.MsoNormal {margin:0cm; font-family:"Calibri",sans-serif;} --></style></head><body><div class=WordSection1>
-  <p class=MsoNormal>Which paper?<o:p></o:p></p><p class=MsoNormal><o:p>&nbsp;</o:p></p><ol><li>Which date?</li><li>Which price?</li></ol></div></body></html>`;
 
 /** The hostile message refers to this server, which must never be contacted. */
 const trap = createServer((_, response) => response.end());

@@ -1,4 +1,4 @@
-//! Tests the web UI in headless Chromium against real nodes. The scenarios are in `tests/browser`.
+//! Tests the web UI in headless browsers against real nodes. The scenarios are in `tests/browser`.
 
 use std::{ffi::OsStr, fs, process::Command};
 
@@ -427,13 +427,29 @@ fn a_fresh_node_is_set_up_in_the_browser() -> Result<()> {
 
 /// Runs a scenario file against the webmail port of a new node.
 fn run_webmail_scenarios(file: &str) -> Result<()> {
+    run_webmail_scenarios_in("chromium", file)
+}
+
+fn run_webmail_scenarios_in(browser: &str, file: &str) -> Result<()> {
     install()?;
     let node = TestNode::start()?;
     let mut command = scenarios(file);
     command
         .env("POSTHOUSE_URL", format!("https://{}", node.port("https")))
+        .env("POSTHOUSE_SMTP", node.port("smtp").to_string())
+        .env("POSTHOUSE_BROWSER", browser)
         .env("POSTHOUSE_PASSWORD", PASSWORD);
     run(&mut command, file)
+}
+
+#[test]
+fn webmail_supports_a_working_day_in_chromium() -> Result<()> {
+    run_webmail_scenarios("webmail-office.test.js")
+}
+
+#[test]
+fn webmail_supports_the_core_of_a_working_day_in_firefox() -> Result<()> {
+    run_webmail_scenarios_in("firefox", "webmail-office.test.js")
 }
 
 #[test]
