@@ -251,32 +251,25 @@ async fn attempt_counts_even_if_client_disconnects() {
     assert!(matches!(reason, AuthError::LockedOut(_)));
 }
 
-/// Compares the median times of 1,000 interleaved attempts each. The minimum failure delay is
-/// disabled, which models a node so busy that the delay hides nothing.
+/// The hash dominates the time of an attempt, so equal hashes keep the time from revealing whether
+/// an account exists, even on a node so busy that the minimum failure delay hides nothing.
 #[tokio::test]
-async fn unknown_user_and_wrong_password_take_the_same_time() {
+async fn every_failure_computes_one_hash_of_the_same_cost() {
     let fake = MemoryDirectory::new();
     let (auth, _folder) = tuned_authenticator(fake.clone(), 512, Duration::ZERO).await;
-    fake.put(user("ada", Some(auth.hash_password("correct horse").await)));
-    fake.set(key::LOCKOUT_ACCOUNT, 1_000_000);
-    fake.set(key::LOCKOUT_ADDRESS, 1_000_000);
-    let round = async || {
-        let mut times = [Vec::new(), Vec::new()];
-        for _ in 0..1_000 {
-            for (name, times) in ["ada", "bob"].iter().zip(&mut times) {
-                let started = Instant::now();
-                assert!(login(&auth, name, "wrong").await.is_err());
-                times.push(started.elapsed());
-            }
-        }
-        let [known, unknown] = times.map(median);
-        known.as_secs_f64() / unknown.as_secs_f64()
-    };
-    // An exploitable difference appears in every round, whereas noise from a busy machine does not.
-    let mut ratios = Vec::new();
-    while !ratios.last().is_some_and(|ratio| (0.75..1.33).contains(ratio)) {
-        assert!(ratios.len() < 3, "known to unknown: {ratios:?}");
-        ratios.push(round().await);
+    let verifier = auth.hash_password("correct horse").await;
+    let cost = verifier.0.split('$').nth(3).unwrap().to_owned();
+    assert!(cost.starts_with("m=512,"), "{cost}");
+    fake.put(user("ada", Some(verifier)));
+    fake.put(user("cleo", None));
+    for (name, reason) in [
+        ("ada", AuthError::WrongPassword),
+        ("bob", AuthError::UnknownUser),
+        ("cleo", AuthError::WrongPassword),
+    ] {
+        assert_eq!(login(&auth, name, "wrong").await.unwrap_err(), reason);
+        let verified = std::mem::take(&mut *auth.inner.hasher.verified.lock());
+        assert_eq!(verified, [cost.as_str()], "{name}");
     }
 }
 
@@ -289,11 +282,6 @@ async fn failure_takes_at_least_minimum_delay() {
         assert!(login(&auth, name, password).await.is_err());
         assert!(started.elapsed() >= Duration::from_millis(60), "{name:?} {password:?}");
     }
-}
-
-fn median(mut times: Vec<Duration>) -> Duration {
-    times.sort();
-    times[times.len() / 2]
 }
 
 async fn wait_until(mut done: impl FnMut() -> bool) {

@@ -42,6 +42,9 @@ pub(crate) struct Argon2Hasher {
     hasher: Argon2<'static>,
     /// The verifier that is checked when there is no real one, so that the timing is the same.
     dummy: String,
+    /// The cost parameters of each verification that has been computed.
+    #[cfg(test)]
+    pub(crate) verified: std::sync::Arc<parking_lot::Mutex<Vec<String>>>,
 }
 
 impl Argon2Hasher {
@@ -53,7 +56,13 @@ impl Argon2Hasher {
             .hash_password(b"nobody has this password")
             .map_err(|e| format!("argon2: {e}"))?
             .to_string();
-        Ok(Self { pool: BlockingPool::per_core(MAX_QUEUED), hasher, dummy })
+        Ok(Self {
+            pool: BlockingPool::per_core(MAX_QUEUED),
+            hasher,
+            dummy,
+            #[cfg(test)]
+            verified: Default::default(),
+        })
     }
 
     /// Computes a verifier. This waits however long the pool is overloaded, because silently
@@ -83,17 +92,17 @@ impl Argon2Hasher {
         let hash = Zeroizing::new(verifier.map_or(INVALID_VERIFIER, |v| v.0.as_str()).to_owned());
         let dummy = self.dummy.clone();
         let hasher = self.hasher.clone();
-        self.pool
-            .run(move || match PasswordHash::new(&hash) {
-                Ok(hash) => hasher.verify_password(text.as_bytes(), &hash).is_ok(),
-                Err(_) => {
-                    if let Ok(dummy) = PasswordHash::new(&dummy) {
-                        let _ = hasher.verify_password(text.as_bytes(), &dummy);
-                    }
-                    false
-                }
-            })
-            .await
+        #[cfg(test)]
+        let verified = self.verified.clone();
+        let verify = move || {
+            let stored = PasswordHash::new(&hash);
+            let is_real = stored.is_ok();
+            let Ok(hash) = stored.or_else(|_| PasswordHash::new(&dummy)) else { return false };
+            #[cfg(test)]
+            verified.lock().push(hash.params.to_string());
+            hasher.verify_password(text.as_bytes(), &hash).is_ok() && is_real
+        };
+        self.pool.run(verify).await
     }
 }
 
