@@ -47,6 +47,30 @@ impl TextMatches {
             _ => None,
         }
     }
+
+    /// Splits a filter into the matches of the full-text conditions that every email must meet, and
+    /// its other conditions. The latter are `None` if they contain a further text condition.
+    pub(super) fn split(&self, filter: &EmailFilter) -> (Vec<&[i64]>, Option<EmailFilter>) {
+        let (mut open, mut words, mut others) = (vec![filter], Vec::new(), Vec::new());
+        while let Some(filter) = open.pop() {
+            match filter {
+                EmailFilter::And(all) => open.extend(all),
+                EmailFilter::FullText(..) => words.push(self.bodies_of(filter)),
+                _ if has_text_condition(filter) => return (words, None),
+                _ => others.push(filter.clone()),
+            }
+        }
+        (words, Some(EmailFilter::And(others)))
+    }
+}
+
+fn has_text_condition(filter: &EmailFilter) -> bool {
+    match filter {
+        EmailFilter::And(all) | EmailFilter::Or(all) | EmailFilter::Not(all) => {
+            all.iter().any(has_text_condition)
+        }
+        _ => matches!(filter, EmailFilter::FullText(..) | EmailFilter::Header(..)),
+    }
 }
 
 /// Returns the text conditions of a query, or a refusal if the query exceeds the limits.

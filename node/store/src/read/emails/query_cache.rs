@@ -1,5 +1,7 @@
 //! Runs email queries. A page near the start of a folder is read directly from the folder's index.
 //! For any other query, the whole result is computed once, cached, and updated thread by thread.
+//! A search for common words filters the cached result of the query without its words, so that each
+//! further letter that a user types reads no email.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -16,7 +18,7 @@ use crate::{
     rows::{cached, email::EmailRow, signed, unsigned},
 };
 
-/// The memory for all cached results. Each email takes 16 bytes.
+/// The memory for all cached results. Each email takes 24 bytes.
 const CACHE_BYTES: usize = 48 << 20;
 /// The maximum number of emails that are scanned for a page near the start of a folder.
 const MAX_INDEX_SCAN: usize = if cfg!(test) { 8 } else { 2000 };
@@ -25,11 +27,20 @@ const MAX_CHANGED_THREADS: usize = 200;
 /// If more bodies than this match a full-text condition, scanning all emails is faster than looking
 /// up each body.
 const MAX_BODY_LOOKUPS: usize = 20_000;
+/// If more bodies than this match the words of a search, it filters a cached result.
+const MAX_RARE_MATCHES: usize = if cfg!(test) { 2 } else { 2000 };
 
 const NEWEST_FIRST: &[EmailComparator] =
     &[EmailComparator { by: EmailSortProperty::Received, ascending: false }];
 
-type ResultEntry = (EmailId, ThreadId);
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct ResultEntry {
+    pub id: EmailId,
+    thread: ThreadId,
+    /// The row id of the body. It is 0 in entries from a folder's index, which does not contain it.
+    body: i64,
+}
+
 /// An entry with its sort key.
 pub(super) type KeyedEntry = (Vec<u8>, ResultEntry);
 
@@ -58,6 +69,8 @@ pub(super) struct QueryRunner<'a> {
     folders: BTreeSet<FolderId>,
     /// The filter only selects folders, so all emails in `folders` match.
     is_folder_only: bool,
+    /// The entries must have their bodies.
+    needs_bodies: bool,
 }
 
 impl QueryCache {
@@ -71,19 +84,51 @@ impl QueryCache {
         if let Some(near) = runner.page_from_index()? {
             return Ok(near);
         }
-        let sort = runner.sort;
-        let cache_key =
-            (view.mailbox.id, &view.visible, &query.filter, sort, query.collapse, text_matches);
+        let (words, others) = text_matches.split(&query.filter);
+        let is_common = |bodies: &&[i64]| bodies.len() > MAX_RARE_MATCHES;
+        let Some(filter) = others.filter(|_| !words.is_empty() && words.iter().all(is_common))
+        else {
+            return Ok(self.with_result(runner, |entries| slice_page(query, entries))??);
+        };
+        let unfiltered = EmailQuery { filter, collapse: false, ..query.clone() };
+        let no_text = TextMatches::default();
+        let runner =
+            QueryRunner { needs_bodies: true, ..QueryRunner::new(view, &unfiltered, &no_text) };
+        let has_words =
+            |entry: &&ResultEntry| words.iter().all(|all| all.binary_search(&entry.body).is_ok());
+        let mut entries: Vec<_> =
+            self.with_result(runner, |all| all.iter().filter(has_words).copied().collect())?;
+        if query.collapse {
+            collapse(&mut entries);
+        }
+        Ok(slice_page(query, &entries)?)
+    }
+
+    /// Passes the whole current result of a query to `read`.
+    fn with_result<T>(
+        &self,
+        mut runner: QueryRunner<'_>,
+        read: impl FnOnce(&[ResultEntry]) -> T,
+    ) -> Result<T, OperationError> {
+        let QueryRunner { view, query, sort, text_matches, needs_bodies, .. } = runner;
+        let selection = (view.mailbox.id, &view.visible, &query.filter, text_matches);
+        let cache_key = (selection, sort, query.collapse, needs_bodies);
         let key = *blake3::hash(&postcard::to_stdvec(&cache_key)?).as_bytes();
         let slot = self.0.get(key);
         let mut slot = slot.lock();
         let updated = slot.take().map(|old| runner.update_cached(old)).transpose()?.flatten();
         let entries = updated.map_or_else(|| runner.all(), Ok)?;
-        let page = slice_page(query, &entries);
+        let result = read(&entries);
         self.0.set_size(key, 200 + entries.capacity() * size_of::<ResultEntry>());
         *slot = Some(CachedResult { state: view.counters().state, entries });
-        Ok(page?)
+        Ok(result)
     }
+}
+
+/// Keeps the first entry of each thread.
+fn collapse(entries: &mut Vec<ResultEntry>) {
+    let mut threads = HashSet::new();
+    entries.retain(|entry| threads.insert(entry.thread));
 }
 
 fn limit(query: &EmailQuery) -> usize {
@@ -97,12 +142,13 @@ fn slice_page(query: &EmailQuery, entries: &[ResultEntry]) -> Result<EmailQueryR
         QueryStart::Position(back @ ..0) => length.saturating_add_signed(back),
         QueryStart::Position(position) => position.unsigned_abs(),
         QueryStart::Anchor(anchor, offset) => {
-            let at = entries.iter().position(|(id, _)| *id == anchor).ok_or(Refusal::NotFound)?;
+            let at = entries.iter().position(|one| one.id == anchor).ok_or(Refusal::NotFound)?;
             (at as u64).saturating_add_signed(offset)
         }
     };
     let tail = usize::try_from(position).ok().and_then(|at| entries.get(at..));
-    let ids = tail.unwrap_or_default().iter().take(limit(query)).copied().collect();
+    let ids = tail.unwrap_or_default().iter().take(limit(query));
+    let ids = ids.map(|entry| (entry.id, entry.thread)).collect();
     Ok(EmailQueryResult { ids, position, total: query.total.then_some(length) })
 }
 
@@ -116,7 +162,8 @@ impl<'a> QueryRunner<'a> {
         let is_folder_only = narrow_folders(&query.filter, &mut folders);
         let sort = if query.sort.is_empty() { NEWEST_FIRST } else { &query.sort };
         let evaluator = QueryEvaluator::new(view, text_matches);
-        Self { view, query, sort, text_matches, evaluator, folders, is_folder_only }
+        let needs_bodies = false;
+        Self { view, query, sort, text_matches, evaluator, folders, is_folder_only, needs_bodies }
     }
 
     /// If the query covers one folder and is sorted by received time, returns the folder and the
@@ -149,7 +196,8 @@ impl<'a> QueryRunner<'a> {
         let mut statement = cached(view.db, &sql)?;
         let mut rows = statement.query([signed(folder.0)])?;
         while let Some(row) = rows.next()? {
-            if !each((EmailId(unsigned(row.get(0)?)), ThreadId(unsigned(row.get(1)?))))? {
+            let (id, thread) = (EmailId(unsigned(row.get(0)?)), ThreadId(unsigned(row.get(1)?)));
+            if !each(ResultEntry { id, thread, body: 0 })? {
                 return Ok(false);
             }
         }
@@ -175,7 +223,7 @@ impl<'a> QueryRunner<'a> {
             QueryStart::Anchor(..) => usize::MAX,
         };
         let (mut entries, mut threads, mut scanned) = (Vec::new(), HashSet::new(), 0);
-        let is_all = Self::walk(view, index, |(id, thread)| {
+        let is_all = Self::walk(view, index, |entry @ ResultEntry { id, thread, .. }| {
             let is_in = self.is_folder_only || {
                 let email = self.email(id)?;
                 self.evaluator.matches(&query.filter, &email)?
@@ -186,7 +234,7 @@ impl<'a> QueryRunner<'a> {
                 {
                     needed = end(offset.saturating_add(entries.len() as i64));
                 }
-                entries.push((id, thread));
+                entries.push(entry);
             }
             scanned += 1;
             Ok(entries.len() < needed && scanned < MAX_INDEX_SCAN)
@@ -204,7 +252,7 @@ impl<'a> QueryRunner<'a> {
 
     fn all(&mut self) -> Result<Vec<ResultEntry>, OperationError> {
         let mut entries = Vec::new();
-        match self.by_index().filter(|_| self.is_folder_only) {
+        match self.by_index().filter(|_| self.is_folder_only && !self.needs_bodies) {
             Some(index) => drop(Self::walk(self.view, index, |entry| {
                 entries.push(entry);
                 Ok(true)
@@ -212,8 +260,7 @@ impl<'a> QueryRunner<'a> {
             None => entries = self.sorted()?,
         }
         if self.query.collapse {
-            let mut threads = HashSet::new();
-            entries.retain(|(_, thread)| threads.insert(*thread));
+            collapse(&mut entries);
         }
         entries.shrink_to_fit();
         Ok(entries)
@@ -251,7 +298,8 @@ impl<'a> QueryRunner<'a> {
         if !self.view.is_visible(email) || !self.evaluator.matches(&self.query.filter, email)? {
             return Ok(None);
         }
-        Ok(Some((self.evaluator.sort_key(self.sort, email)?, (email.id, email.thread))))
+        let entry = ResultEntry { id: email.id, thread: email.thread, body: email.item.body };
+        Ok(Some((self.evaluator.sort_key(self.sort, email)?, entry)))
     }
 
     /// Returns the emails of a thread that match the filter, in sort order.
@@ -289,7 +337,7 @@ impl<'a> QueryRunner<'a> {
             return Ok(None);
         }
         if !threads.is_empty() {
-            entries.retain(|(_, thread)| !threads.contains(thread));
+            entries.retain(|entry| !threads.contains(&entry.thread));
         }
         for thread in threads {
             let mut keyed = self.thread_matches(thread)?;
@@ -311,9 +359,9 @@ impl<'a> QueryRunner<'a> {
         key: &[u8],
     ) -> Result<usize, OperationError> {
         let mut failed = None;
-        let at = entries.partition_point(|(id, _)| {
+        let at = entries.partition_point(|entry| {
             let other =
-                self.email(*id).and_then(|email| self.evaluator.sort_key(self.sort, &email));
+                self.email(entry.id).and_then(|email| self.evaluator.sort_key(self.sort, &email));
             other.map_err(|error| failed = Some(error)).is_ok_and(|other| other.as_slice() < key)
         });
         failed.map_or(Ok(at), Err)

@@ -46,11 +46,11 @@ impl MailboxView<'_> {
             let mut matches = runner.thread_matches(thread)?;
             if query.collapse {
                 // The earlier exemplar is either a changed email or the first unchanged match.
-                let mut ids = matches.iter().map(|(_, (id, _))| *id);
+                let mut ids = matches.iter().map(|(_, entry)| entry.id);
                 removed.extend(ids.find(|id| !changed.contains_key(id)));
                 matches.truncate(1);
             } else {
-                matches.retain(|(_, (id, _))| changed.contains_key(id));
+                matches.retain(|(_, entry)| changed.contains_key(&entry.id));
             }
             added.extend(matches);
         }
@@ -113,7 +113,7 @@ impl MailboxView<'_> {
         query: &EmailQuery,
         entries: &[KeyedEntry],
     ) -> Result<Vec<(EmailId, u64)>, OperationError> {
-        let mut pending = entries.iter().map(|(_, (id, _))| *id).peekable();
+        let mut pending = entries.iter().map(|(_, entry)| entry.id).peekable();
         let mut window = EmailQuery { limit: FIRST_PAGE_SIZE, total: false, ..query.clone() };
         let mut found = Vec::new();
         while let Some(&anchor) = pending.peek() {

@@ -129,6 +129,37 @@ pub(super) fn check_queries(
     }
 }
 
+/// A full-text condition inside `Or` is evaluated for each email, whereas one at the top level
+/// filters a cached result. Both must agree while the mailbox changes.
+#[test]
+fn search_in_cached_result_equals_evaluation_of_each_email() {
+    let mut bench = TestBench::with_ada();
+    let mut user = random_user::RandomUser::new(3, &mut bench);
+    let word = EmailFilter::FullText(crate::TextField::Text, "word".into());
+    let bodies = vec![(word.clone(), (1..2000).step_by(2).collect())];
+    let text_matches = TextMatches { bodies, ..TextMatches::default() };
+    let mut most = 0;
+    for _ in 0..8 {
+        (0..8).for_each(|_| user.step(&mut bench));
+        bench.assign_email_ids();
+        let lists = filters_and_sorts(bench.folder(ADA, "INBOX").id);
+        let view = MailboxView::load(&bench.reader, ADA, &FolderScope::All).unwrap();
+        for ((filter, sort), collapse) in lists.iter().flat_map(|one| [(one, false), (one, true)]) {
+            let [cached, evaluated] =
+                [word.clone(), EmailFilter::Or(vec![word.clone()])].map(|word| {
+                    let filter = EmailFilter::And(vec![word, filter.clone()]);
+                    let query = EmailQuery { sort: sort.clone(), collapse, ..query(filter) };
+                    let request = EmailRequest::Query(query.into());
+                    view.execute(&request, &bench.memory.queries, &text_matches).unwrap().value
+                });
+            assert_eq!(cached, evaluated, "{filter:?} {sort:?} {collapse}");
+            let EmailResponse::Query(found) = cached else { panic!("{cached:?}") };
+            most = most.max(found.ids.len());
+        }
+    }
+    assert!(most > 2, "{most}");
+}
+
 #[test]
 fn queries_sort_by_sender_recipient_subject_and_date() {
     let mut bench = TestBench::with_ada();
