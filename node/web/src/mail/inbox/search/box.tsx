@@ -14,7 +14,7 @@ import { ANYWHERE, type Term, termsOf, textOf } from "./terms";
 
 /** Letters from which on it searches while one types. */
 const ENOUGH = 3;
-/** Keys that follow each other so quickly lead to one search. */
+/** A key starts its search at once, unless it follows the previous key within this many milliseconds. Such keys lead to one search. */
 const PAUSE = 40;
 
 /** Where an empty box leads back to. */
@@ -32,6 +32,7 @@ export function SearchBox({ account, here }: { account: Account; here: Place }) 
   const room = headRoom.use();
   const field = useRef<HTMLInputElement>(null);
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
+  const typedAt = useRef<number>(-Infinity);
   const [text, setText] = useState(here.words ?? "");
   /** What the box itself has asked for last: typing may be ahead of it. */
   const sent = useRef(here.words);
@@ -53,7 +54,11 @@ export function SearchBox({ account, here }: { account: Account; here: Place }) 
     // three letters of Chinese are a whole sentence
     const isEnough = ({ value, field, group }: Term): boolean => (group ? group.terms.slice(-1).some(isEnough) : value.length >= ENOUGH || (!!field && /^(me|no|\d+\w)$/.test(value)))
       || /[\u0e00-\u0eff\u3040-\u9fff\uac00-\ud7af]/.test(value);
-    if (words === "" || (terms.length > 0 && isEnough(terms.at(-1)!))) timer.current = setTimeout(() => send(words), PAUSE);
+    const isBurst = performance.now() - typedAt.current < PAUSE;
+    typedAt.current = performance.now();
+    if (words !== "" && !(terms.length > 0 && isEnough(terms.at(-1)!))) return;
+    if (isBurst) timer.current = setTimeout(() => send(words), PAUSE);
+    else send(words);
   };
   const finish = (words: string) => {
     setText(words);
