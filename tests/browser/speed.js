@@ -1,5 +1,6 @@
 // Measures, and is no test: from a key to what it shows, in an inbox of many messages. It starts a node of its own.
-// Usage: node speed.js PROGRAM [MESSAGES]
+// Usage: node speed.js PROGRAM [MESSAGES [FOLDER]]
+// FOLDER keeps the node's data, so that a later run can measure another program on the same mailbox without filling it again.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -11,7 +12,7 @@ import { connect } from "node:tls";
 
 import { launch } from "./browser.js";
 
-const [program, messages = "100000"] = process.argv.slice(2);
+const [program, messages = "100000", kept] = process.argv.slice(2);
 const COUNT = Number(messages);
 const ROUNDS = 21;
 /** Between two keys, as for somebody who skims. */
@@ -78,13 +79,21 @@ function watch(what) {
   }, { once: true, capture: true }));
 }
 
+/** Waits until the node has ended its background work, such as the examination of attachments: it then uses under a twentieth of a processor. */
+async function waitUntilIdle() {
+  const ticks = () => readFileSync(`/proc/${node.pid}/stat`, "utf8").split(") ")[1].split(" ").slice(11, 13).reduce((sum, one) => sum + Number(one), 0);
+  for (let before = -Infinity; ticks() - before > 15; await pause(3000)) before = ticks();
+}
+
 async function measure(browser) {
   const { reader } = await import("./reading.js");
   const anna = await reader(browser, "anna", { isPublic: true });
   const { page } = anna;
   page.setDefaultTimeout(600_000);
   const begun = Date.now();
-  while ((await anna.folder("inbox")).totalEmails < COUNT || (await anna.call("Email/query", { filter: { text: "order" }, limit: 1 })).isIncomplete) await pause(1000);
+  const numbered = async () => (await anna.folder("inbox")).totalEmails + (await anna.folder("archive")).totalEmails;
+  while ((await numbered()) < COUNT || (await anna.call("Email/query", { filter: { text: "order" }, limit: 1 })).isIncomplete) await pause(1000);
+  await waitUntilIdle();
   console.error(`numbered and indexed after another ${Math.round((Date.now() - begun) / 1000)} s`);
   const times = {};
   const note = (name, time) => (times[name] ??= []).push(time);
@@ -122,15 +131,17 @@ async function measure(browser) {
   }
 }
 
-const folder = mkdtempSync(join(tmpdir(), "posthouse-speed-"));
+const folder = kept ?? mkdtempSync(join(tmpdir(), "posthouse-speed-"));
 const [answers, data] = [join(folder, "answers.toml"), join(folder, "data")];
 const user = (section, name) => `${section}\nname = '${name}'\npassword = '${PASSWORD}'\n`;
 writeFileSync(answers, `host = 'mail.example.test'\ndomain = 'example.test'\n${user("[administrator]", "admin")}${user("[[users]]", "anna")}`, { mode: 0o600 });
+const file = join(data, "addresses.json");
+if (existsSync(data)) stored = COUNT;
+rmSync(file, { force: true });
 const node = spawn(program, ["run", "--data", data, "--listen", "free", "--answers", answers], { stdio: "ignore" });
 const ended = once(node, "exit");
 let browser;
 try {
-  const file = join(data, "addresses.json");
   while (!existsSync(file) || !readFileSync(file, "utf8").includes("imaps")) {
     if (node.exitCode !== null) throw new Error("the node has ended");
     await pause(100);
@@ -145,5 +156,5 @@ try {
   await browser?.close();
   node.kill();
   await ended;
-  rmSync(folder, { recursive: true });
+  if (!kept) rmSync(folder, { recursive: true });
 }
