@@ -189,6 +189,9 @@ document_spaces! {
     GroupFolder: "group folder", "public folder assignment", 21, Account;
     /// JMAP push subscriptions. Key: account id, then subscription id, 16 bytes each.
     PushSubscription: "push subscription", "push subscription", 26, Account;
+    /// What EWS clients store on folders and items, beyond the item model. Key: the id of the
+    /// mailbox's owner, then a suffix that the protocol defines.
+    ClientData: "client data", "client data", 28, Account;
 }
 
 impl DocumentSpace {
@@ -207,7 +210,7 @@ impl DocumentSpace {
     /// so they cause neither an audit entry nor a [`crate::DirectoryUpdate`].
     pub(crate) const fn is_client_state(self) -> bool {
         matches!(self, Self::Device | Self::DeviceSyncState | Self::ListMember)
-            || matches!(self, Self::CollectionResult | Self::CollectionLedger)
+            || matches!(self, Self::CollectionResult | Self::CollectionLedger | Self::ClientData)
     }
 
     /// Returns whether a write causes a generic audit entry. The device service writes its own
