@@ -241,7 +241,7 @@ mod tests {
 
     #[test]
     fn expunging_half_of_a_million_messages_is_fast() {
-        let started = std::time::Instant::now();
+        let started = cpu_time::ThreadTime::now();
         let mut seq_map = SequenceMap::new(RangeSet::span(1, 1_000_000));
         let odd: RangeSet = (1..=1_000_000).step_by(2).collect();
         assert_eq!(seq_map.remove(&odd).len(), 500_000);

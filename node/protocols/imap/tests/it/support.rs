@@ -10,11 +10,7 @@ use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
     DirectoryOptions, Domain, DomainId, SettingChange, User, new_id,
 };
-use posthouse_imap::{
-    ImapContext, ImapServices, TlsMode,
-    codec::limits::{IDLE_KEEPALIVE_INTERVAL, Timeouts},
-    serve,
-};
+use posthouse_imap::{ImapContext, ImapServices, TlsMode, codec::limits::Timeouts, serve};
 use posthouse_store::{
     Envelope, Flags, LocalRecipient, MailboxId, Message, NewItem, Request, Response, Store,
     StoreOptions, Stores,
@@ -32,6 +28,9 @@ pub const HOST: &str = "mail.example.test";
 pub const PASSWORD: &str = "correct horse";
 /// A timeout that is longer than any operation in these tests.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// The first keepalive of IDLE comes at a point in the interval that depends on the random mailbox
+/// id. This interval is long enough to keep it out of the responses that a test expects.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(365 * 86_400);
 
 pub struct TestServer {
     pub directory: Directory,
@@ -58,7 +57,7 @@ impl TestServer {
     }
 
     pub async fn with_timeouts(timeouts: Timeouts) -> Self {
-        Self::with_keepalive(timeouts, IDLE_KEEPALIVE_INTERVAL).await
+        Self::with_keepalive(timeouts, KEEPALIVE_INTERVAL).await
     }
 
     /// Starts a server with a custom IDLE keepalive interval.
