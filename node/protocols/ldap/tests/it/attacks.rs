@@ -17,15 +17,45 @@ const START_TLS: &[u8] = b"\x30\x1d\x02\x01\x01\x77\x18\x80\x161.3.6.1.4.1.1466.
 const ROOT_DSE_SEARCH: &[u8] = b"\x30\x25\x02\x01\x02\x63\x20\x04\x00\x0a\x01\x00\x0a\x01\x00\x02\x01\x00\x02\x01\x00\x01\x01\x00\
     \x87\x0bobjectClass\x30\x00";
 const DISCONNECT_NOTICE_OID: &[u8] = b"1.3.6.1.4.1.1466.20036";
+/// The limit for every wait. It is shorter than all of the server's default timeouts, so
+/// that these cannot be what closes a connection.
+const TEST_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// Sends bytes and reads until the server closes the connection or one second has passed. Returns
-/// the response and whether the connection was closed.
-async fn send(address: SocketAddr, bytes: &[u8]) -> (Vec<u8>, bool) {
+/// Sends bytes on a new connection and returns the response, or `None` if the server does not close
+/// the connection.
+async fn send(address: SocketAddr, bytes: &[u8]) -> Option<Vec<u8>> {
     let mut socket = TcpStream::connect(address).await.unwrap();
     let _ = socket.write_all(bytes).await;
+    read_until_closed(&mut socket).await
+}
+
+/// Returns the remaining input, or `None` if the server does not close the connection.
+async fn read_until_closed(socket: &mut TcpStream) -> Option<Vec<u8>> {
     let mut response = Vec::new();
-    let closed = timeout(Duration::from_secs(1), socket.read_to_end(&mut response)).await.is_ok();
-    (response, closed)
+    let is_closed = timeout(TEST_TIMEOUT, socket.read_to_end(&mut response)).await.is_ok();
+    is_closed.then_some(response)
+}
+
+/// Asserts that the server answers a search on a new connection and keeps it open for another.
+async fn assert_is_served(address: SocketAddr) {
+    let mut socket = TcpStream::connect(address).await.unwrap();
+    for _ in 0..2 {
+        socket.write_all(ROOT_DSE_SEARCH).await.unwrap();
+        let mut response = Vec::new();
+        while !contains(&response, b"supportedLDAPVersion") {
+            let read = timeout(TEST_TIMEOUT, socket.read_buf(&mut response)).await;
+            assert_ne!(read.unwrap().unwrap(), 0, "{response:?}");
+        }
+    }
+}
+
+/// Waits until at most `count` connections are open.
+async fn wait_for_connections(server: &TestServer, count: usize) {
+    let deadline = Instant::now() + TEST_TIMEOUT;
+    while server.connection_limiter.connections() > count {
+        assert!(Instant::now() < deadline, "{} left", server.connection_limiter.connections());
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
 }
 
 fn contains(bytes: &[u8], part: &[u8]) -> bool {
@@ -54,8 +84,7 @@ async fn hostile_input_disconnects_only_its_sender() {
             [&b"\x30\x0b\x02\x01\x01\x60\x80"[..], &[0x60, 0x80].repeat(3)].concat(),
         ),
     ] {
-        let (response, closed) = send(server.plain, &bytes).await;
-        assert!(closed, "{what}");
+        let response = send(server.plain, &bytes).await.expect(what);
         // An unbind is not an error, so the connection closes without a notice.
         assert_eq!(
             contains(&response, DISCONNECT_NOTICE_OID),
@@ -63,11 +92,7 @@ async fn hostile_input_disconnects_only_its_sender() {
             "{what}: {response:?}"
         );
     }
-    let (response, closed) = send(server.plain, ROOT_DSE_SEARCH).await;
-    assert!(
-        !closed && contains(&response, b"supportedLDAPVersion"),
-        "others are served: {response:?}"
-    );
+    assert_is_served(server.plain).await;
 }
 
 /// Returns the start of a 4 MB search whose filter is an AND of a million presence tests. The first
@@ -96,23 +121,15 @@ async fn unbind_flood_leaks_no_connections() {
             for _ in 0..50 {
                 let mut socket = TcpStream::connect(address).await.unwrap();
                 let _ = socket.write_all(&b"\x30\x05\x02\x01\x01\x42\x00".repeat(20)).await;
-                let mut response = Vec::new();
-                let _ = timeout(Duration::from_secs(10), socket.read_to_end(&mut response))
-                    .await
-                    .unwrap();
-                assert!(response.is_empty());
+                assert!(read_until_closed(&mut socket).await.unwrap().is_empty());
             }
         });
     }
     while let Some(done) = tasks.join_next().await {
         done.unwrap();
     }
-    let start = Instant::now();
-    while server.connection_limiter.connections() > 0 {
-        assert!(start.elapsed() < Duration::from_secs(5));
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
-    assert!(contains(&send(server.plain, ROOT_DSE_SEARCH).await.0, b"supportedLDAPVersion"));
+    wait_for_connections(&server, 0).await;
+    assert_is_served(server.plain).await;
 }
 
 /// A paging cookie is invalid on any other connection, even one of the same user.
@@ -148,8 +165,7 @@ async fn cookie_of_another_session_is_rejected() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn plaintext_pipelined_after_starttls_is_rejected() {
     let server = TestServer::start().await;
-    let (response, closed) = send(server.plain, &[START_TLS, ROOT_DSE_SEARCH].concat()).await;
-    assert!(closed);
+    let response = send(server.plain, &[START_TLS, ROOT_DSE_SEARCH].concat()).await.unwrap();
     assert!(!contains(&response, b"supportedLDAPVersion"), "{response:?}");
     // A lone StartTLS request succeeds, and afterwards only a TLS handshake is accepted.
     let mut socket = TcpStream::connect(server.plain).await.unwrap();
@@ -158,8 +174,7 @@ async fn plaintext_pipelined_after_starttls_is_rejected() {
     let length = socket.read(&mut response).await.unwrap();
     assert!(contains(&response[..length], b"1.3.6.1.4.1.1466.20037"));
     socket.write_all(ROOT_DSE_SEARCH).await.unwrap();
-    let mut rest = Vec::new();
-    let _ = timeout(Duration::from_secs(2), socket.read_to_end(&mut rest)).await.unwrap();
+    let rest = read_until_closed(&mut socket).await.unwrap();
     assert!(!contains(&rest, b"supportedLDAPVersion"), "{rest:?}");
 }
 
@@ -170,10 +185,10 @@ async fn slow_clients_time_out() {
     let short = Duration::from_millis(400);
     let timeouts = LdapTimeouts { handshake: short, message: short, bind: short * 3, write: short };
     let server = TestServer::with_timeouts(timeouts).await;
-    let start = Instant::now();
-    let silent = TcpStream::connect(server.plain).await.unwrap();
-    let stalled = TcpStream::connect(server.tls).await.unwrap();
+    // The listener accepts in order, so `drip` has been counted by the time `silent` is closed.
     let mut drip = TcpStream::connect(server.plain).await.unwrap();
+    let mut silent = TcpStream::connect(server.plain).await.unwrap();
+    let mut stalled = TcpStream::connect(server.tls).await.unwrap();
     let dripping = tokio::spawn(async move {
         for byte in ROOT_DSE_SEARCH {
             if drip.write_all(&[*byte]).await.is_err() {
@@ -182,28 +197,21 @@ async fn slow_clients_time_out() {
             tokio::time::sleep(Duration::from_millis(150)).await;
         }
     });
-    while server.connection_limiter.connections() < 3 {
-        assert!(start.elapsed() < Duration::from_secs(5));
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
-    while server.connection_limiter.connections() > 0 {
-        assert!(
-            start.elapsed() < Duration::from_secs(10),
-            "{} left",
-            server.connection_limiter.connections()
-        );
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    assert!(read_until_closed(&mut silent).await.is_some());
+    assert!(read_until_closed(&mut stalled).await.is_some());
+    wait_for_connections(&server, 0).await;
     drop((silent, stalled));
     dripping.abort();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn rebind_restarts_the_bind_timeout() {
-    let bind = Duration::from_millis(1_500);
+    let bind = Duration::from_secs(20);
     let server = TestServer::with_timeouts(LdapTimeouts { bind, ..LdapTimeouts::default() }).await;
     let mut ldap = support::bind_as_anna(&server).await;
-    tokio::time::sleep(bind).await;
+    tokio::time::pause();
+    tokio::time::advance(bind).await;
+    tokio::time::resume();
     let wrong = ldap.simple_bind("anna@example.test", "wrong").await.unwrap();
     assert_eq!(wrong.rc, 49);
     let right = ldap.simple_bind("anna@example.test", support::PASSWORD).await.unwrap();
@@ -238,11 +246,7 @@ async fn client_that_does_not_read_times_out() {
     // The driver stops reading, and 30 MB do not fit in the socket buffers.
     driving.abort();
     let _ = driving.await;
-    let start = Instant::now();
-    while server.connection_limiter.connections() > 0 {
-        assert!(start.elapsed() < Duration::from_secs(10));
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    wait_for_connections(&server, 0).await;
     drop(stream);
 }
 
@@ -257,15 +261,10 @@ async fn connections_per_address_are_limited() {
         socket.read_u8().await.unwrap();
         open.push(socket);
     }
-    let (response, closed) = send(server.plain, ROOT_DSE_SEARCH).await;
-    assert!(closed && response.is_empty());
+    assert!(send(server.plain, ROOT_DSE_SEARCH).await.unwrap().is_empty());
     open.pop();
-    let start = Instant::now();
-    while server.connection_limiter.connections() > 2 {
-        assert!(start.elapsed() < Duration::from_secs(5));
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
-    assert!(!send(server.plain, ROOT_DSE_SEARCH).await.0.is_empty());
+    wait_for_connections(&server, 2).await;
+    assert_is_served(server.plain).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -276,7 +275,7 @@ async fn shutdown_sends_a_notice_of_disconnection() {
     socket.read_u8().await.unwrap();
     server.stop.cancel();
     let mut rest = Vec::new();
-    timeout(Duration::from_secs(5), socket.read_to_end(&mut rest)).await.unwrap().unwrap();
+    timeout(TEST_TIMEOUT, socket.read_to_end(&mut rest)).await.unwrap().unwrap();
     assert!(contains(&rest, DISCONNECT_NOTICE_OID));
 }
 
