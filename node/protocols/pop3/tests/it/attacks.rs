@@ -160,31 +160,38 @@ async fn connections_per_address_are_limited() {
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_and_slow_clients_time_out() {
     let short = Duration::from_millis(700);
-    let timeouts =
-        Timeouts { pre_login: short, login: short, idle: short, write: short, ..Timeouts::DEFAULT };
-    let server = TestServer::with_timeouts(timeouts, LockConfig::DEFAULT).await;
-    server.deliver(server.ada, &[b'x'; 8 << 20]).await;
-    let started = Instant::now();
-    let mut silent = server.connect_plaintext().await;
-    let mut half = server.connect().await;
+    // Each server shortens only the timeout under test, so that none expires during a login.
+    let start = |timeouts| TestServer::with_timeouts(timeouts, LockConfig::DEFAULT);
+
+    let pre_login_server = start(Timeouts { pre_login: short, ..Timeouts::DEFAULT }).await;
+    let mut silent = pre_login_server.connect_plaintext().await;
+    let mut half = pre_login_server.connect_plaintext().await;
     half.send(b"USER a").await;
-    let mut authenticated = server.login("bob").await;
-    let mut stalled_reader = server.login("ada").await;
+
+    let idle_server = start(Timeouts { idle: short, ..Timeouts::DEFAULT }).await;
+    let mut authenticated = idle_server.login("bob").await;
+
+    let write_server = start(Timeouts { write: short, ..Timeouts::DEFAULT }).await;
+    write_server.deliver(write_server.ada, &[b'x'; 8 << 20]).await;
+    let mut stalled_reader = write_server.login("ada").await;
     stalled_reader.command("DELE 1").await;
     stalled_reader.command("RSET").await;
     stalled_reader.send(b"RETR 1\r\n").await;
+
     assert_eq!(silent.read_to_end().await, "");
     assert_eq!(half.read_to_end().await, "");
     assert_eq!(authenticated.read_to_end().await, "");
-    while server.limiter.connections() > 0 {
-        assert!(
-            started.elapsed() < Duration::from_secs(10),
-            "{} are left",
-            server.limiter.connections()
-        );
-        tokio::time::sleep(Duration::from_millis(20)).await;
+    let deadline = Instant::now() + support::TEST_TIMEOUT;
+    for server in [&pre_login_server, &idle_server, &write_server] {
+        while server.limiter.connections() > 0 {
+            assert!(Instant::now() < deadline, "{} are left", server.limiter.connections());
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
     }
-    let mut again = server.login("ada").await;
+    // A login on another node proves that the idle session has released its lock.
+    let other = idle_server.second_node("other.example.test").await;
+    assert!(idle_server.connect_to(other).await.login("bob").await.starts_with("+OK"));
+    let mut again = write_server.login("ada").await;
     assert!(again.command("STAT").await.starts_with("+OK 1 "));
 }
 

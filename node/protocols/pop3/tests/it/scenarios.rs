@@ -138,17 +138,17 @@ async fn lock_is_renewed_while_held_and_stale_locks_are_reclaimed() {
     let server = TestServer::with_timeouts(Timeouts::DEFAULT, lock_config).await;
     let mut updates = server.directory.updates();
     let mut holder = server.login("ada").await;
-    // The first counted update is the acquisition of the lock.
+    // The entry that the login wrote expires within `ttl`, so only a renewal can outlast that.
     let started = Instant::now();
+    let is_locked = || server.directory.ephemeral("pop3", server.ada.0.as_bytes()).is_some();
+    // The first counted update is the acquisition of the lock.
     let mut renewals = 0;
-    while renewals < 3 || started.elapsed() < lock_config.ttl {
+    while renewals < 3 || started.elapsed() <= lock_config.ttl || !is_locked() {
+        assert!(started.elapsed() < support::TEST_TIMEOUT, "the lock is not renewed");
         let update = tokio::time::timeout(support::TEST_TIMEOUT, updates.recv()).await.unwrap();
         renewals +=
             usize::from(matches!(update, Ok(DirectoryUpdate::Ephemeral(space)) if space == "pop3"));
     }
-    let other = server.second_node("other.example.test").await;
-    let mut second = server.connect_to(other).await;
-    assert!(second.login("ada").await.starts_with("-ERR [IN-USE]"), "it was renewed");
     assert!(holder.command("NOOP").await.starts_with("+OK"));
     holder.command("QUIT").await;
 
