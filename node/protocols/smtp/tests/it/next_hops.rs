@@ -295,12 +295,13 @@ async fn name_servers_are_queried_in_order_and_config_is_reloaded() {
     };
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("resolv.conf");
-    let write = |servers: &[&str]| {
+    let write = |servers: &[&str], timeout: u32| {
         let lines: String = servers.iter().map(|ip| format!("nameserver {ip}\n")).collect();
-        std::fs::write(&file, format!("search x.test\n{lines}options timeout:1 attempts:1\n"))
-            .unwrap();
+        let text = format!("search x.test\n{lines}options timeout:{timeout} attempts:1\n");
+        std::fs::write(&file, text).unwrap();
     };
-    write(&["127.0.0.2", "127.0.0.3"]);
+    // The timeout is short only while it is meant to expire.
+    write(&["127.0.0.2", "127.0.0.3"], 15);
     let resolver = Resolver::from_file(&file, inside.address.port()).unwrap();
     let options = TestOptions { resolver: Some(resolver), ..TestOptions::default() };
     let site = TestServer::with_options(Timeouts::default(), options).await;
@@ -311,7 +312,7 @@ async fn name_servers_are_queried_in_order_and_config_is_reloaded() {
     hop.wait(1).await;
     // The internal server does not respond, so a name that the external server does not know may
     // still exist.
-    write(&["127.0.0.9", "127.0.0.3"]);
+    write(&["127.0.0.9", "127.0.0.3"], 1);
     submit(&site, &["friend@branch2.test"]).await;
     hop.wait(2).await;
     site.wait_for_spool(<[_]>::is_empty).await;
@@ -319,7 +320,7 @@ async fn name_servers_are_queried_in_order_and_config_is_reloaded() {
     let error = error_after(&site, 1).await;
     assert!(error.contains("127.0.0.9"), "{error}");
     assert!(site.inbox("anna").await.is_empty());
-    write(&["127.0.0.3"]);
+    write(&["127.0.0.3"], 15);
     submit(&site, &["friend@nowhere.test"]).await;
     assert!(site.wait_for_inbox("anna", 1).await[0].contains("Status: 5.1.2"));
 }

@@ -4,7 +4,7 @@ use std::{net::SocketAddr, time::Duration};
 
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpListener,
+    net::{TcpListener, TcpSocket},
     time::Instant,
 };
 
@@ -45,7 +45,7 @@ pub(super) async fn mock_server(end: &'static [u8], response: &'static [u8]) -> 
 }
 
 pub(super) fn deadline() -> Instant {
-    Instant::now() + Duration::from_secs(5)
+    Instant::now() + Duration::from_secs(60)
 }
 
 pub(super) async fn scan_with(url: &str) -> ScanResult {
@@ -79,8 +79,16 @@ async fn hanging_scanner_leaves_time_for_the_next() {
     let clamd = mock_server(&[0; 4], b"stream: OK\0").await;
     let addresses = format!("clamd://{}, clamd://{clamd}", unresponsive.local_addr().unwrap());
     let addresses = ScannerAddress::parse_list(&addresses).unwrap();
-    let until = Instant::now() + Duration::from_secs(2);
-    let found = Scanners::default().scan(&addresses, &scan_request(), None, until).await;
+    let (scanners, request, until) = (Scanners::default(), scan_request(), deadline());
+    // The first scanner accepts the connection and stays silent for its half of the time.
+    let hang = async {
+        let connection = unresponsive.accept().await.unwrap();
+        tokio::time::pause();
+        tokio::time::advance((until - Instant::now()) / 2).await;
+        tokio::time::resume();
+        connection
+    };
+    let (found, _connection) = tokio::join!(scanners.scan(&addresses, &request, None, until), hang);
     assert_eq!(found, ScanResult::Clean);
 }
 
@@ -118,9 +126,10 @@ async fn milter_receives_only_the_negotiated_steps() {
 
 #[tokio::test]
 async fn scanner_outage_defers_mail_for_a_limited_time() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let closed = format!("clamd://{}", listener.local_addr().unwrap());
-    drop(listener);
+    // A socket that does not listen refuses connections, and nobody else can take its port.
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let closed = format!("clamd://{}", socket.local_addr().unwrap());
     let addresses = ScannerAddress::parse_list(&closed).unwrap();
     let scanners = Scanners::default();
     let scan =

@@ -112,7 +112,9 @@ async fn authenticate_from(dns: &TokioResolver, sender: &str, message: &str) -> 
         host: "mail.example.test",
         sender,
     };
-    let until = Instant::now() + Duration::from_secs(2);
+    // The deadline is short only where it is meant to pass.
+    let seconds = if sender.ends_with("@silent.test") { 2 } else { 60 };
+    let until = Instant::now() + Duration::from_secs(seconds);
     authenticate(dns, &connection, message.as_bytes(), until).await
 }
 
@@ -295,7 +297,7 @@ async fn aligned_dkim_or_spf_authenticates_without_dmarc_policy() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn unresponsive_dns_does_not_exceed_the_deadline() {
     let signer = signer("silent.test");
     let dns = dns(&[]).await;
