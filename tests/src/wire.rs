@@ -38,6 +38,19 @@ pub fn tls_config(ca: &Path) -> Result<Arc<ClientConfig>> {
     Ok(Arc::new(config))
 }
 
+/// Returns a loopback address on which another process can listen.
+///
+/// The function leaves a connection on the port in the `TIME_WAIT` state. For one minute, the kernel
+/// then assigns the port to no other test, but a server that sets `SO_REUSEADDR` can bind it.
+pub fn reserve_address() -> Result<SocketAddr> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let address = listener.local_addr()?;
+    let _client = TcpStream::connect(address)?;
+    // The side that closes first enters TIME_WAIT.
+    drop(listener.accept()?);
+    Ok(address)
+}
+
 /// Returns a loopback address whose port is free for both TCP and UDP, as a DNS server requires.
 pub fn free_dns_address() -> Result<SocketAddr> {
     loop {

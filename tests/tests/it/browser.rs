@@ -12,6 +12,7 @@ use posthouse_tests::{
     npm::{folder, install},
     process::in_own_session,
     sasl::TestCa,
+    wire::reserve_address,
 };
 use serde_json::json;
 
@@ -386,7 +387,7 @@ fn a_fresh_node_joins_in_the_browser() -> Result<()> {
     install()?;
     let first = TestNode::start()?;
     let invitation = first.json(["cluster", "invite"])?;
-    let free = std::net::TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+    let free = reserve_address()?;
     let node = TestNode::with(NodeOptions {
         no_answers: true,
         node_toml: Some(format!("profile = 'free'\n[listen]\nnodes = ['{free}']\n")),

@@ -3,7 +3,7 @@
 
 use std::{
     fs,
-    net::{SocketAddr, TcpListener, TcpStream},
+    net::{SocketAddr, TcpStream},
     path::Path,
     process::{Command, Stdio},
     time::Duration,
@@ -14,7 +14,7 @@ use posthouse_auth::CertificateInfo;
 use posthouse_tests::{
     cluster::{TestCluster, wait},
     daemon::Daemon,
-    wire::free_dns_address,
+    wire::{free_dns_address, reserve_address},
 };
 
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -24,10 +24,6 @@ fn run(program: &str, args: &[&str]) -> Result<String> {
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
     ensure!(output.status.success(), "{program} {args:?}: {stderr}");
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-}
-
-fn free_port() -> Result<u16> {
-    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?.port())
 }
 
 /// Starts a DNS server that resolves names in example.test to this machine, except that the `lost`
@@ -79,7 +75,7 @@ fn start_pebble(
             &certificate,
         ],
     )?;
-    let (listen, management) = (free_port()?, free_port()?);
+    let (listen, management) = (reserve_address()?.port(), reserve_address()?.port());
     let config = serde_json::json!({ "pebble": {
         "listenAddress": format!("127.0.0.1:{listen}"),
         "managementListenAddress": format!("127.0.0.1:{management}"),

@@ -16,7 +16,7 @@ use posthouse_tests::{
     daemon::Daemon,
     load::{NodeEndpoint, message},
     node::TestNode,
-    wire::{Imap, Smtp},
+    wire::{Imap, Smtp, reserve_address},
 };
 use serde_json::{Value, json};
 
@@ -45,7 +45,7 @@ impl Prometheus {
         });
         fs::write(folder.path().join("rules.yml"), rules)?;
         fs::write(folder.path().join("prometheus.yml"), config.to_string())?;
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let address = reserve_address()?;
         let process = Command::new("prometheus")
             .args(["--config.file=prometheus.yml", "--storage.tsdb.path=data", "--log.level=warn"])
             .arg(format!("--web.listen-address={address}"))
