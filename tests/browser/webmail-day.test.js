@@ -178,6 +178,9 @@ step("Dave reads, answers with a picture, takes that back, and sends it", async 
 step("Alice invites, Dave accepts, and she sees it", async () => {
   const { dialog } = alice;
   await area(alice, "Calendar");
+  // An event for today would start at the next full hour, and its reminder would appear at some times of day. Next week it starts at 9:00.
+  await alice.role("button", "New event").waitFor();
+  await alice.keyboard.press("j");
   await alice.press(alice.role("button", "New event"));
   await alice.type(dialog.getByLabel("Title"), "Rehearsal");
   await alice.type(alice.role("combobox", "Invite", dialog), "dave");

@@ -211,6 +211,7 @@ fn invitations_and_replies_are_sent_once_by_the_side_that_the_version_names() ->
         Phone::new(Connection { version: "14.1", ..Connection::new(&node, "anna", "old")? })
             .provisioned()?;
     let (id, inbox) = (anna.id(CALENDAR), bob.id(INBOX));
+    let date = day(3);
     let meeting = |subject: &str| {
         let attendee = calendar::Attendee
             .of([calendar::Email.text("bob@example.test"), calendar::Name.text("Bob")]);
@@ -219,9 +220,7 @@ fn invitations_and_replies_are_sent_once_by_the_side_that_the_version_names() ->
             calendar::MeetingStatus.text(1),
             calendar::Attendees.of([attendee]),
         ];
-        fields
-            .into_iter()
-            .chain(times(&format!("{}T090000Z", day(3)), &format!("{}T100000Z", day(3))))
+        fields.into_iter().chain(times(&format!("{date}T090000Z"), &format!("{date}T100000Z")))
     };
     old.add(&id, meeting("Silent"))?;
     anna.sync(&id)?;
