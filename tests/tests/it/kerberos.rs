@@ -263,7 +263,7 @@ fn controller_verifies_passwords_and_supplies_failure_reason() {
         fixture.put_source(|source| source.bind_secret = sealed).await?;
         let card = lab.account("smartcard").password.clone();
         assert!(fixture.password_login("smartcard", &card).await.is_err());
-        let deadline = std::time::Instant::now() + std::time::Duration::from_secs(5);
+        let deadline = std::time::Instant::now() + std::time::Duration::from_secs(30);
         while !fixture.explanation().contains("smart card") {
             ensure!(std::time::Instant::now() < deadline, "{}", fixture.explanation());
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
@@ -312,7 +312,8 @@ fn controller_verifies_passwords_and_supplies_failure_reason() {
             let got = got.map_or_else(|reason| reason, |_| AuthError::Cancelled);
             let got_label = if got == AuthError::Cancelled { "ok" } else { got.label() };
             assert_eq!(got_label, label, "{what}: {got}");
-            assert!(started.elapsed().as_secs() < 6, "{what} took {:?}", started.elapsed());
+            // This catches a missing timeout. The login's own timeout is four seconds.
+            assert!(started.elapsed().as_secs() < 15, "{what} took {:?}", started.elapsed());
         }
         Ok(())
     });

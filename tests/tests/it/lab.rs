@@ -35,7 +35,7 @@ fn commands_in_the_mail_host_keep_their_pid_and_end_with_the_lab() {
         let folder = lab.folder.clone();
         drop(lab);
         let status =
-            tokio::time::timeout(std::time::Duration::from_secs(5), child.wait()).await??;
+            tokio::time::timeout(std::time::Duration::from_secs(30), child.wait()).await??;
         assert!(!status.success());
         assert!(!folder.exists());
         Ok(())

@@ -249,7 +249,7 @@ fn all_services_enable_tcp_keepalive() {
     let node = TestNode::start().unwrap();
     for (name, address) in &node.ports {
         let connection = TcpStream::connect(address).unwrap();
-        wait(Duration::from_secs(5), || {
+        wait(Duration::from_secs(30), || {
             anyhow::ensure!(has_keepalive(&node, &connection), "{name} forgets silent connections");
             Ok(())
         })

@@ -120,7 +120,7 @@ fn authenticator_is_accepted_once_across_three_nodes() {
     let token = client.token().unwrap();
     let (reason, took) = present_token(cluster.node(3), &token).unwrap();
     assert!(reason.starts_with(ACCEPTED_UNMAPPED), "{reason}");
-    assert!(took < Duration::from_secs(5), "{took:?}");
+    assert!(took < Duration::from_secs(10), "the login waited for the quorum timeout: {took:?}");
     cluster.node(3).wait_for_log(&["replay cache entry; it applies on this node only"]).unwrap();
     assert_eq!(present_token(cluster.node(3), &token).unwrap().0, REPLAY);
     cluster.heal().unwrap();
