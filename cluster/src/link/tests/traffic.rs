@@ -6,7 +6,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures_util::FutureExt;
+use futures_util::{FutureExt, future::join_all};
 
 use super::support::*;
 use crate::{
@@ -45,7 +45,7 @@ async fn concurrent_requests_queue_and_get_their_own_responses() {
                 node.request(NodeId(2), &n.to_be_bytes()).await.unwrap() == n.to_be_bytes()[..]
             }
         });
-    let responses = futures_util::future::join_all(pending).await;
+    let responses = join_all(pending).await;
     assert!(responses.iter().all(|right| *right));
 }
 
@@ -90,15 +90,17 @@ async fn a_node_that_stops_loses_pending_requests_and_becomes_unreachable() {
     let open = nodes[0].links.request(NodeId(2), Service::STORE, "never".into(), REQUEST_TIMEOUT);
     let open = tokio::spawn(open);
     wait_until("the question", || nodes[1].echo.seen.load(Ordering::SeqCst) == 2).await;
-    let stopped = Instant::now();
     nodes[1].links.stop().await;
     // The bind fails if the node still listens. This socket does not listen, so the peer's reconnection is refused.
     let port = tokio::net::TcpSocket::new_v4().unwrap();
     port.set_reuseaddr(true).unwrap();
     port.bind(nodes[1].address()).unwrap();
-    assert!(matches!(open.await.unwrap(), Err(LinkError::Lost(..))));
+    let lost = open.await.unwrap();
+    let Err(LinkError::Lost(_, reason)) = &lost else { panic!("{lost:?}") };
+    // The closed connection ends the request, not the request timeout or the idle timeout.
+    assert!(!reason.contains("timed out") && !reason.contains("no data was received"), "{reason}");
     wait_until("the hint", || hints.lock().contains(&(NodeId(2), PeerEvent::Died))).await;
-    assert!(stopped.elapsed() < Duration::from_secs(1), "{:?}", stopped.elapsed());
+    assert!(!hints.lock().contains(&(NodeId(2), PeerEvent::Silent)));
     let later = nodes[0].request(NodeId(2), b"x").await;
     assert!(matches!(later, Err(LinkError::Unreachable(..))), "{later:?}");
     wait_until("the state to show it", || !nodes[0].links.peers()[0].reachable).await;
@@ -108,15 +110,14 @@ async fn a_node_that_stops_loses_pending_requests_and_becomes_unreachable() {
 async fn a_black_hole_is_detected_by_idle_timeout_and_link_recovers() {
     let (nodes, proxy) = with_proxy(short_idle_timeout()).await;
     eventually("an answer", || nodes[0].links.peers()[0].round_trip).await;
-    proxy.set_fault(BLACK_HOLE);
     let since = Instant::now();
+    proxy.set_fault(BLACK_HOLE);
     let lost = nodes[0].request(NodeId(2), b"x").await;
-    assert!(matches!(lost, Err(LinkError::Lost(..) | LinkError::Unreachable(..))), "{lost:?}");
-    let noticed = since.elapsed();
-    assert!(
-        noticed > Duration::from_millis(100) && noticed < Duration::from_secs(2),
-        "{noticed:?}"
-    );
+    let Err(LinkError::Lost(_, reason) | LinkError::Unreachable(_, reason)) = &lost else {
+        panic!("{lost:?}")
+    };
+    assert!(reason.contains("no data was received from it for 300ms"), "{reason}");
+    assert!(since.elapsed() > Duration::from_millis(100), "{:?}", since.elapsed());
     wait_until("the state to show it", || !nodes[0].links.peers()[0].reachable).await;
     proxy.set_fault(PASS);
     wait_for_recovery(&nodes[0], NodeId(2)).await;
@@ -132,60 +133,59 @@ async fn round_trip_clock_and_level_of_a_peer_are_measured() {
         NodeBuilder { env: skewed_env(hour), ..NodeBuilder::new(&authority) }.build(2).await;
     let nodes = [first, second];
     introduce(&nodes);
-    let state = eventually("a measurement", || {
-        nodes[0].links.peers().into_iter().find(|state| state.round_trip.is_some())
+    // A slow sample makes the clock difference inaccurate, until later samples supersede it.
+    let is_fast = |round_trip: Duration| round_trip < Duration::from_secs(1);
+    let state = eventually("a round trip below one second", || {
+        nodes[0].links.peers().into_iter().find(|state| state.round_trip.is_some_and(is_fast))
     })
     .await;
     assert!(state.reachable && state.problem.is_none(), "{state:?}");
     let difference = state.clock_difference.unwrap();
     assert!((difference - hour).abs() < 2000, "{difference}");
-    assert!(state.round_trip.unwrap() < Duration::from_secs(1));
     assert_eq!(nodes[0].links.level(NodeId(2)), Some(2));
     assert_eq!(nodes[0].links.level(NodeId(3)), None);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_bodies_do_not_delay_small_requests() {
-    let nodes = Arc::new(nodes(&authority(), 2).await);
-    let there = Arc::clone(&nodes);
-    let bodies = tokio::spawn(async move {
-        loop {
-            let body = Bytes::from(vec![7; MAX_MESSAGE_SIZE]);
-            there[0]
-                .links
-                .request(NodeId(2), Service::BODIES, body, REQUEST_TIMEOUT)
-                .await
-                .unwrap();
+    let nodes = nodes(&authority(), 2).await;
+    let (links, body) = (&nodes[0].links, Bytes::from(vec![7; MAX_MESSAGE_SIZE]));
+    let mut transferred = 0;
+    let bodies = async {
+        while transferred < 30 {
+            links.request(NodeId(2), Service::BODIES, body.clone(), REQUEST_TIMEOUT).await.unwrap();
+            transferred += 1;
         }
-    });
-    wait_until("a body", || nodes[1].echo.seen.load(Ordering::SeqCst) > 0).await;
-    let mut worst = Duration::ZERO;
-    for service in [Service::RAFT, Service::STORE].into_iter().cycle().take(60) {
-        let since = Instant::now();
-        nodes[0].links.request(NodeId(2), service, "x".into(), REQUEST_TIMEOUT).await.unwrap();
-        worst = worst.max(since.elapsed());
+    };
+    let small = async {
+        wait_until("a body", || nodes[1].echo.seen.load(Ordering::SeqCst) > 0).await;
+        for service in [Service::RAFT, Service::STORE].into_iter().cycle().take(120) {
+            links.request(NodeId(2), service, "x".into(), REQUEST_TIMEOUT).await.unwrap();
+        }
+    };
+    // If the requests of either service waited behind a body, 60 bodies would be transferred first.
+    tokio::select! {
+        () = bodies => panic!("the small requests waited for the bodies"),
+        () = small => {}
     }
-    assert!(!bodies.is_finished());
-    bodies.abort();
-    // The limit is far below the transfer time of a body, but leaves a margin for a busy machine.
-    assert!(worst < Duration::from_millis(500), "{worst:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_requests_of_the_same_class_do_not_delay_small_ones() {
-    let nodes = Arc::new(nodes(&authority(), 2).await);
-    let large: Vec<_> = (0..4)
-        .map(|_| {
-            let body = Bytes::from(vec![7; MAX_MESSAGE_SIZE]);
-            tokio::spawn(nodes[0].links.request(NodeId(2), Service::STORE, body, REQUEST_TIMEOUT))
-        })
-        .collect();
-    wait_until("no small one before", || nodes[0].links.peers()[0].reachable).await;
-    nodes[0].request(NodeId(2), b"x").await.unwrap();
-    let unfinished = large.iter().filter(|pending| !pending.is_finished()).count();
-    assert!(unfinished > 0, "the small one came last");
-    for pending in large {
-        assert_eq!(pending.await.unwrap().unwrap().len(), MAX_MESSAGE_SIZE);
+    let nodes = nodes(&authority(), 2).await;
+    wait_until("the peer", || nodes[0].links.peers()[0].reachable).await;
+    let body = Bytes::from(vec![7; MAX_MESSAGE_SIZE]);
+    let send = |_| nodes[0].links.request(NodeId(2), Service::STORE, body.clone(), REQUEST_TIMEOUT);
+    let mut large = Box::pin(join_all((0..4).map(send)));
+    // The first poll queues the large requests ahead of the small one.
+    assert!(large.as_mut().now_or_never().is_none());
+    tokio::select! {
+        biased;
+        response = nodes[0].request(NodeId(2), b"x") => assert_eq!(response.unwrap(), "x"),
+        _ = large.as_mut() => panic!("the small request finished last"),
+    }
+    for response in large.await {
+        assert_eq!(response.unwrap().len(), MAX_MESSAGE_SIZE);
     }
 }
 

@@ -53,7 +53,7 @@ async fn silent_slow_and_garbage_clients_time_out() {
         let mut tcp = TcpStream::connect(node.address()).await.unwrap();
         let _ = tcp.write_all(&piece).await;
         let closed = async { while matches!(tcp.read(&mut [0; 64]).await, Ok(1..)) {} };
-        tokio::time::timeout(Duration::from_secs(3), closed).await.unwrap();
+        tokio::time::timeout(REQUEST_TIMEOUT, closed).await.unwrap();
     }
     wait_until("the gate to be empty", || node.links.unauthenticated_count() == 0).await;
 }
