@@ -74,6 +74,36 @@ pub fn environment(seed: u64, disk: &SimDisk, clock: &SimClock) -> Environment {
     }
 }
 
+/// Builds an environment with the real disk for a tokio runtime whose clock is paused.
+///
+/// Workers are tasks of that runtime, so time advances only while every task waits for a timer. A
+/// slow processor or disk therefore causes no timeout.
+pub fn paused_environment() -> Environment {
+    Environment {
+        clock: Arc::new(RuntimeClock(tokio::time::Instant::now())),
+        spawner: Arc::new(SimSpawner),
+        ..Environment::real()
+    }
+}
+
+/// A clock that follows the time of the tokio runtime.
+struct RuntimeClock(tokio::time::Instant);
+
+impl Clock for RuntimeClock {
+    fn now(&self) -> Timestamp {
+        Timestamp(START_TIME_MS + self.0.elapsed().as_millis() as u64)
+    }
+
+    fn monotonic(&self) -> Duration {
+        // The clock does not start at zero, because a group uses that value to mean "never".
+        Duration::from_millis(1) + self.0.elapsed()
+    }
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<()> {
+        Box::pin(tokio::time::sleep(duration))
+    }
+}
+
 #[derive(Default)]
 struct ClockState {
     now: Duration,

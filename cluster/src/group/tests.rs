@@ -1,13 +1,16 @@
 //! Tests of multi-member groups in one process.
+//!
+//! A leader loses its lease if the machine stalls for a third of a second. Tests that depend on a
+//! stable leader therefore run on a paused clock, and the others run on real threads.
 
-use std::{
-    collections::BTreeSet,
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use bytes::Bytes;
 use openraft::{raft::VoteRequest, vote::leader_id_adv::LeaderId};
+use tokio::{
+    runtime::{Handle, RuntimeFlavor},
+    time::Instant,
+};
 
 use crate::{
     Environment, ForceError, Group, GroupId, GroupSpec, MembershipError, Node, NodeId, NodeOptions,
@@ -28,6 +31,13 @@ use local::{Failure, Switch};
 
 const GROUP: GroupId = GroupId(3);
 const TEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// The one-way latency on a paused clock, where a request would otherwise take no time at all.
+const MIN_LATENCY: Duration = Duration::from_millis(1);
+
+/// Returns whether the test runs on a paused clock, as every single-threaded test here does.
+fn is_paused() -> bool {
+    Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread
+}
 
 /// A node and its member of the test group.
 struct Member {
@@ -48,7 +58,8 @@ impl Member {
     async fn start_with(switch: &Switch, id: u64, dir: tempfile::TempDir, log: LogOptions) -> Self {
         let (path, network) = (dir.path().join("log"), switch.port(id));
         let options = NodeOptions { id: NodeId(id), log: path, network, level: crate::LEVEL };
-        let node = Node::open_with(Environment::real(), options, log).await.unwrap();
+        let env = if is_paused() { crate::sim::paused_environment() } else { Environment::real() };
+        let node = Node::open_with(env, options, log).await.unwrap();
         let group = start_group(&node, dir.path(), id == 1).await;
         Self { node, group, dir }
     }
@@ -75,6 +86,9 @@ async fn start_group(node: &Node, dir: &Path, bootstrap: bool) -> Group {
 /// Starts nodes 1 to `count` as voters, with node 1 as the leader.
 async fn start_voters(count: u64) -> (Switch, Vec<Member>) {
     let switch = Switch::default();
+    if is_paused() {
+        switch.delay(MIN_LATENCY);
+    }
     let mut members = Vec::new();
     for id in 1..=count {
         members.push(Member::start(&switch, id).await);
@@ -113,7 +127,7 @@ async fn leader(members: &[Member]) -> &Member {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn accepted_commands_replicate_to_all_members() {
     let (_switch, members) = start_voters(3).await;
     assert!(members[0].group.leads() && !members[1].group.leads());
@@ -134,18 +148,16 @@ async fn accepted_commands_replicate_to_all_members() {
     assert!(members[2].group.status().quorum);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn read_barrier_with_valid_lease_sends_no_requests() {
     let (switch, members) = start_voters(3).await;
     let leader = leader(&members).await;
     leader.group.propose(command("one")).await.unwrap();
-    let (before, start) = (switch.asked(Service::RAFT), Instant::now());
+    let before = switch.asked(Service::RAFT);
     for _ in 0..1000 {
         leader.group.read_barrier().await.unwrap();
     }
-    let took = start.elapsed();
     assert!(switch.asked(Service::RAFT) - before < 100, "it asked");
-    println!("1000 barriers: {took:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -171,7 +183,7 @@ async fn failover_loses_no_acknowledged_command() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn leadership_transfers_on_request() {
     let (_switch, members) = start_voters(3).await;
     members[0].group.submit(command("x")).await.unwrap();
@@ -208,7 +220,7 @@ async fn leader_transfers_leadership_before_shutdown() {
     assert_eq!(members[2].content(), [b"one", b"two"]);
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn transfer_to_stopping_member_fails_without_blocking_writes() {
     let (_switch, members) = start_voters(3).await;
     let [first, second, _] = members.as_slice() else { panic!() };
@@ -222,7 +234,7 @@ async fn transfer_to_stopping_member_fails_without_blocking_writes() {
     second.group.propose(command("still")).await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn learners_are_promoted_and_members_are_removed() {
     let (switch, members) = start_voters(3).await;
     let fourth = Member::start(&switch, 4).await;
@@ -297,7 +309,7 @@ async fn sole_voter_is_replaced_by_learner() {
     wait_until("node 2 has everything", async || second.content().len() == 2).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn non_member_is_refused_and_cannot_raise_term() {
     let (switch, members) = start_voters(3).await;
     members[0].group.submit(command("one")).await.unwrap();
@@ -333,7 +345,7 @@ async fn non_member_is_refused_and_cannot_raise_term() {
     assert!(members[0].group.leads());
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn partitioned_member_rejoins_without_new_term() {
     let (switch, members) = start_voters(3).await;
     members[0].group.submit(command("one")).await.unwrap();
@@ -509,7 +521,7 @@ async fn forced_survivor_continues_alone_and_reports_possible_loss() {
     assert!(matches!(nothing, Err(ForceError::NoLog(_))), "{nothing:?}");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn timings_adapt_to_round_trip_and_distant_group_is_stable() {
     let (switch, members) = start_voters(3).await;
     members[0].group.submit(command("one")).await.unwrap();
@@ -530,7 +542,7 @@ async fn timings_adapt_to_round_trip_and_distant_group_is_stable() {
         assert!(start.elapsed() < Duration::from_secs(1), "{:?}", start.elapsed());
     }
     assert_eq!(lead.group.status().term, term);
-    switch.delay(Duration::ZERO);
+    switch.delay(MIN_LATENCY);
     wait_until("all are fast again", all(class(1))).await;
     members[0].group.submit(command("three")).await.unwrap();
     members[1].group.read_barrier().await.unwrap();

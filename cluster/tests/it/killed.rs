@@ -7,13 +7,14 @@ use std::{
     io::Write,
     path::Path,
     process::{Command, Stdio},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use bytes::Bytes;
-use posthouse_cluster::failpoint;
+use posthouse_cluster::{Node, failpoint, sim::paused_environment};
+use tokio::{runtime::Builder, time::Instant};
 
-use crate::common::{content, ledger_path, open, start};
+use crate::common::{content, ledger_path, open, options, start};
 
 /// The environment variable that marks the child process and names its directory.
 const CHILD_VAR: &str = "POSTHOUSE_TEST_CHILD";
@@ -65,10 +66,11 @@ fn spawn_child(dir: &Path, run: u64, fail_point: &str) -> std::process::Child {
 
 /// Restarts the node and checks its contents.
 fn check(dir: &Path, what: &str) {
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    let began = Instant::now();
+    // The paused clock measures only how long the recovery waits for timers.
+    let runtime = Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
     runtime.block_on(async {
-        let node = open(dir).await;
+        let began = Instant::now();
+        let node = Node::open(paused_environment(), options(dir)).await.unwrap();
         start(&node, dir, 0).await;
         assert!(began.elapsed() < Duration::from_secs(2), "{what}: took {:?}", began.elapsed());
         node.shutdown().await.unwrap();

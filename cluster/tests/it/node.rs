@@ -1,10 +1,13 @@
 //! Tests one node with real files.
 #![allow(missing_docs, clippy::unwrap_used)]
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
-use posthouse_cluster::{Environment, GroupId, GroupSpec, Node, OpenError, ProposeError};
+use posthouse_cluster::{
+    Environment, GroupId, GroupSpec, Node, OpenError, ProposeError, sim::paused_environment,
+};
+use tokio::time::Instant;
 
 use crate::common;
 use crate::common::{Ledger, content, ledger_path, open, options, start};
@@ -25,9 +28,7 @@ async fn acknowledged_commands_survive_restart_in_order() {
     group.read_barrier().await.unwrap();
     node.shutdown().await.unwrap();
     let node = open(dir.path()).await;
-    let started = Instant::now();
     let group = start(&node, dir.path(), 0).await;
-    assert!(started.elapsed() < Duration::from_secs(2), "took {:?}", started.elapsed());
     let response = group.propose(Bytes::from_static(b"more")).await.unwrap();
     assert_eq!(count(&response), 51);
     node.shutdown().await.unwrap();
@@ -36,18 +37,19 @@ async fn acknowledged_commands_survive_restart_in_order() {
     assert_eq!(content, expected.collect::<Vec<_>>());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn new_group_elects_leader_immediately() {
     let dir = tempfile::tempdir().unwrap();
-    let node = open(dir.path()).await;
-    let started = Instant::now();
-    let group = start(&node, dir.path(), 0).await;
-    let took = started.elapsed();
-    // The start takes about 50 ms. The limit allows for a busy machine.
-    assert!(took < Duration::from_secs(2), "took {took:?}");
-    let status = group.status();
-    assert_eq!((status.leader, status.failed), (Some(node.id()), None));
-    node.shutdown().await.unwrap();
+    for case in ["first start", "restart"] {
+        let node = Node::open(paused_environment(), options(dir.path())).await.unwrap();
+        let started = Instant::now();
+        let group = start(&node, dir.path(), 0).await;
+        let took = started.elapsed();
+        assert!(took < Duration::from_secs(2), "{case}: took {took:?}");
+        let status = group.status();
+        assert_eq!((status.leader, status.failed), (Some(node.id()), None), "{case}");
+        node.shutdown().await.unwrap();
+    }
 }
 
 #[tokio::test]

@@ -121,9 +121,16 @@ async fn member_ahead_of_forced_leader_diverges_and_is_rebuilt() {
 async fn lease_read_index_covers_acknowledged_commands() {
     let (_switch, members) = start_voters(3).await;
     members[0].group.submit(command("one")).await.unwrap();
-    let leader = leader(&members).await;
-    for _ in 0..300 {
-        let (index, _) = leader.group.propose_with_index(command("x")).await.unwrap();
+    // The race needs real threads, on which the lease can expire. Only acknowledged commands count.
+    let mut acknowledged = 0;
+    while acknowledged < 300 {
+        let leader = leader(&members).await;
+        let index = match leader.group.propose_with_index(command("x")).await {
+            Ok((index, _)) => index,
+            Err(ProposeError::NotLeader { .. } | ProposeError::Unavailable) => continue,
+            Err(error) => panic!("{error}"),
+        };
+        acknowledged += 1;
         let known = leader.group.lease_read_index();
         assert!(known.is_none_or(|known| known >= index), "{known:?} after {index}");
     }
