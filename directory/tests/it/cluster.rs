@@ -3,21 +3,23 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use posthouse_cluster::{
-    Environment, LEVEL, Node, NodeId, NodeOptions,
+    LEVEL, Node, NodeId, NodeOptions,
     env::BoxFuture,
     network::{LinkError, Network, PeerState, RequestHandler, Service},
+    sim::paused_environment,
 };
 use posthouse_directory::{
     Actor, Change, ChangeError, ChangeRefusedError, Directory, DirectoryOptions, Domain, DomainId,
     NodeInfo, new_id,
 };
 use tempfile::TempDir;
+use tokio::time::Instant;
 
 type Handlers = BTreeMap<(NodeId, Service), Arc<dyn RequestHandler>>;
 
@@ -43,6 +45,8 @@ impl Network for Endpoint {
     ) -> BoxFuture<Result<Bytes, LinkError>> {
         let (me, net) = (self.me, self.net.clone());
         Box::pin(async move {
+            // On the paused clock, a request would otherwise take no time at all.
+            tokio::time::sleep(Duration::from_millis(1)).await;
             let is_partitioned = || {
                 let off = net.isolated.lock();
                 off.contains(&me) || off.contains(&to)
@@ -91,7 +95,7 @@ impl Cluster {
             let network = Arc::new(Endpoint { me: id, net: net.clone() });
             let log = folder.path().join("log");
             let options = NodeOptions { network, ..NodeOptions::standalone(id, log) };
-            let node = Node::open(Environment::real(), options).await.unwrap();
+            let node = Node::open(paused_environment(), options).await.unwrap();
             let options = DirectoryOptions {
                 folder: folder.path().join("directory"),
                 bootstrap: id == NodeId(1),
@@ -140,7 +144,7 @@ async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn any_node_accepts_changes_and_is_read_only_without_quorum() {
     let cluster = Cluster::with_three_nodes().await;
     for (node, name) in [(1, "one.test"), (2, "two.test"), (3, "three.test")] {
@@ -178,7 +182,7 @@ async fn any_node_accepts_changes_and_is_read_only_without_quorum() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn single_node_raises_level_and_several_nodes_must_agree() {
     let cluster = Cluster::with_three_nodes().await;
     let directory = cluster.directory(1);
