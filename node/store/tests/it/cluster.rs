@@ -3,7 +3,7 @@
 
 use std::{
     io::{Read, Seek, SeekFrom, Write},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -14,6 +14,7 @@ use posthouse_cluster::{
 use posthouse_store::{
     BodyHash, Event, Item, ItemParts, MailboxId, Request, Response, StoreError, Stores, UidSet,
 };
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::common::cluster::{Cluster, deliver, sized_message, wait_until};
@@ -83,7 +84,7 @@ async fn any_node_accepts_and_serves_mail() {
     assert!(!cluster.stores(1).is_reachable(GroupId(2)));
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn leader_failover_loses_no_acknowledged_mail() {
     let cluster = with_ada().await;
     let stores = cluster.stores(2);

@@ -4,12 +4,13 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
+use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, sim::paused_environment};
 use posthouse_store::{
     DeliveryId, Envelope, LocalRecipient, MailboxId, Message, Quota, RelayRecipient, Request,
     Response, Store, StoreLocator, StoreOptions, Stores,
 };
 use tempfile::TempDir;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::wires::Wires;
 
@@ -52,6 +53,11 @@ pub(crate) struct Cluster {
     pub(crate) machines: BTreeMap<NodeId, TestNode>,
 }
 
+/// Returns whether the test runs on a paused clock, as every single-threaded cluster test does.
+pub(crate) fn is_paused() -> bool {
+    Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread
+}
+
 /// Polls until `condition` holds, and panics after 20 seconds.
 pub(crate) async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     let deadline = tokio::time::Instant::now() + Duration::from_secs(20);
@@ -72,7 +78,7 @@ impl Cluster {
             let log = folder.path().join("log");
             let options =
                 NodeOptions { network: network.clone(), ..NodeOptions::standalone(id, log) };
-            let env = Environment::real();
+            let env = if is_paused() { paused_environment() } else { Environment::real() };
             let node = Node::open(env.clone(), options).await.unwrap();
             let stores = Stores::new(env, network, cluster.places.clone());
             cluster.machines.insert(id, TestNode { folder, node, stores });

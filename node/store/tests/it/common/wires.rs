@@ -94,6 +94,10 @@ impl Network for Endpoint {
     ) -> BoxFuture<Result<Bytes, LinkError>> {
         let (me, wires) = (self.me, self.wires.clone());
         Box::pin(async move {
+            if super::cluster::is_paused() {
+                // A request would otherwise take no time at all.
+                tokio::time::sleep(Duration::from_millis(1)).await;
+            }
             let handler = {
                 let mut state = wires.0.lock();
                 state.record_size(service, request.len());
