@@ -428,7 +428,7 @@ mod tests {
             "; ",
         ] {
             let value = format!("a/b; name={}", piece.repeat((64 << 10) / piece.len()));
-            let started = std::time::Instant::now();
+            let started = cpu_time::ThreadTime::now();
             parse(&value);
             assert!(started.elapsed().as_secs() < 2, "{piece}: {:?}", started.elapsed());
         }
