@@ -36,6 +36,20 @@ impl ChannelConfig for TestConfig {
     }
 }
 
+/// Advances the paused clock one millisecond at a time, and never faster than real time.
+///
+/// A stall of the machine then counts as one millisecond and cannot trigger the client's timeouts.
+/// Without this task, the clock would jump to the next timeout whenever the client waits for a socket.
+fn pace_clock() {
+    const STEP: Duration = Duration::from_millis(1);
+    tokio::spawn(async {
+        loop {
+            std::thread::sleep(STEP);
+            tokio::time::sleep(STEP).await;
+        }
+    });
+}
+
 fn logon() -> NetworkLogon {
     NetworkLogon {
         user: "alice".into(),
@@ -62,8 +76,9 @@ async fn validate_within(
     Ok(format!("{}\\{}", validated.domain, validated.account))
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn session_and_connection_are_reused() {
+    pace_clock();
     let (fake, controller) = FakeController::start(SECRET, false).await;
     let (client, config) = (NetlogonClient::default(), TestConfig(vec![controller], vec![SECRET]));
     for reply in [LogonReply::Success, LogonReply::Status(WRONG_PASSWORD), LogonReply::Success] {
@@ -80,8 +95,9 @@ async fn session_and_connection_are_reused() {
     assert_eq!(client.check(&config, reach).await.as_deref(), Ok("127.0.0.1"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn invalidated_session_is_reestablished_once() {
+    pace_clock();
     let (fake, controller) = FakeController::start(SECRET, false).await;
     let (client, config) = (NetlogonClient::default(), TestConfig(vec![controller], vec![SECRET]));
     for (replies, succeeds) in [
@@ -109,8 +125,9 @@ async fn invalidated_session_is_reestablished_once() {
     assert_eq!(fake.logons.load(SeqCst), logons + 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn logon_with_unknown_outcome_is_not_retried() {
+    pace_clock();
     let (fake, controller) = FakeController::start(SECRET, false).await;
     let (client, config) = (NetlogonClient::default(), TestConfig(vec![controller], vec![SECRET]));
     for reply in [LogonReply::Disconnect, LogonReply::Fault(0x1c00_0001), LogonReply::Hang] {
@@ -125,8 +142,9 @@ async fn logon_with_unknown_outcome_is_not_retried() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn any_known_machine_password_is_tried() {
+    pace_clock();
     let (_fake, controller) = FakeController::start(SECRET, false).await;
     for (secrets, succeeds) in
         [(vec![[7; 16], SECRET], true), (vec![[7; 16]], false), (vec![], false)]
@@ -137,8 +155,9 @@ async fn any_known_machine_password_is_tried() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn controller_with_invalid_credential_is_rejected() {
+    pace_clock();
     let (fake, controller) = FakeController::start(SECRET, true).await;
     let config = TestConfig(vec![controller], vec![SECRET]);
     let result = validate(&NetlogonClient::default(), &config).await;
@@ -147,8 +166,9 @@ async fn controller_with_invalid_credential_is_rejected() {
     assert_eq!(fake.logons.load(SeqCst), 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn unreachable_and_silent_controllers_are_skipped() {
+    pace_clock();
     let (fake, good) = FakeController::start(SECRET, false).await;
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let at = |port| DomainController { host: "127.0.0.1".into(), port };
@@ -169,8 +189,9 @@ async fn unreachable_and_silent_controllers_are_skipped() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn concurrent_logons_share_a_session() {
+    pace_clock();
     let (fake, controller) = FakeController::start(SECRET, false).await;
     let client = std::sync::Arc::new(NetlogonClient::default());
     let mut tasks = tokio::task::JoinSet::new();
@@ -214,8 +235,9 @@ async fn concurrent_logons(
     outcomes
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn hanging_controller_causes_only_bounded_delay() {
+    pace_clock();
     // This listener accepts connections but never responds.
     let unresponsive = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let unresponsive = DomainController {
@@ -247,8 +269,9 @@ async fn hanging_controller_causes_only_bounded_delay() {
     assert_eq!(concurrent_logons(&client, &[unresponsive, all[1].clone()]).await[0], 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn oversized_logon_is_not_sent() {
+    pace_clock();
     let (fake, controller) = FakeController::start(SECRET, false).await;
     let (client, config) = (NetlogonClient::default(), TestConfig(vec![controller], vec![SECRET]));
     let end = Instant::now() + Duration::from_secs(20);

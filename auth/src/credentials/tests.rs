@@ -1,15 +1,12 @@
 //! Tests of app passwords, second factors and directory outages.
 
-use std::{
-    net::TcpListener,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{net::TcpListener, sync::Arc, time::Duration};
 
 use posthouse_directory::{
     Account, AccountId, AccountState, Actor, DomainId, PasswordVerifier, SourceId, SourceKind,
     SourceSpec, SourceTls, key, new_id,
 };
+use tokio::time::Instant;
 
 use crate::{
     AuthError, Authenticator, Service, Step,
@@ -167,7 +164,7 @@ fn black_holes(fake: &MemoryDirectory, number: usize) -> (SourceId, Vec<TcpListe
     (id, holes)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn directory_outage_uses_cached_password_within_five_seconds() {
     let fake = MemoryDirectory::new();
     let (auth, _folder) = authenticator(fake.clone()).await;

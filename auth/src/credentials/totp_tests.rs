@@ -30,14 +30,16 @@ impl TotpFixture {
         let account = user("anna", Some(auth.hash_password("correct horse").await));
         fake.put(account.clone());
         let mut anna = Self { fake, auth, account, recovery: Vec::new(), _folder: folder };
-        anna.recovery = anna.enable_totp().await;
+        anna.recovery = anna.enable_totp().await.1;
         anna
     }
 
-    async fn enable_totp(&self) -> Vec<String> {
+    /// Returns the code that confirmed the second factor, and the recovery codes.
+    async fn enable_totp(&self) -> (String, Vec<String>) {
         self.auth.begin_totp(test_actor(), &self.account, "anna").await.unwrap();
         let code = self.code(0);
-        self.auth.confirm_totp(test_actor(), self.id(), &code).await.unwrap().unwrap()
+        let recovery = self.auth.confirm_totp(test_actor(), self.id(), &code).await.unwrap();
+        (code, recovery.unwrap())
     }
 
     fn id(&self) -> AccountId {
@@ -136,7 +138,7 @@ async fn enabling_totp_ends_other_sessions_and_consumes_code() {
     let (this, other) = (login().await.unwrap(), login().await.unwrap());
     let other = anna.auth.create_session(&other, web.address.into()).await.unwrap();
     anna.fake.ephemerals.lock().retain(|(space, _), _| space != "totp-used");
-    anna.enable_totp().await;
+    let (used, _) = anna.enable_totp().await;
     assert!(anna.auth.session(&other, web.address).is_none());
     let here = anna
         .auth
@@ -144,7 +146,7 @@ async fn enabling_totp_ends_other_sessions_and_consumes_code() {
         .await
         .unwrap();
     assert!(anna.auth.session(&here, web.address).is_some());
-    assert_eq!(anna.login(&anna.code(0)).await, Err(AuthError::SecondFactorWrong));
+    assert_eq!(anna.login(&used).await, Err(AuthError::SecondFactorWrong));
     assert_eq!(anna.login(&anna.code(1)).await, Ok(()));
 }
 
@@ -161,7 +163,7 @@ async fn totp_secret_is_bound_to_its_account() {
     assert!(anna.auth.inner.current_code(bert.id, 0).is_none());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn proxy_login_depends_only_on_proxy_user_credentials() {
     let anna = TotpFixture::new().await;
     let (fake, auth) = (&anna.fake, &anna.auth);

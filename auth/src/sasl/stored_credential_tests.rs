@@ -130,6 +130,8 @@ struct OutageFixture {
     anna: Account,
     password: Password,
     source: SourceId,
+    /// Reserves the controller's port without listening on it.
+    _socket: tokio::net::TcpSocket,
     _folder: tempfile::TempDir,
 }
 
@@ -138,7 +140,9 @@ impl OutageFixture {
     async fn new(kind: SourceKind, ca: &str) -> Self {
         let fake = MemoryDirectory::new();
         let (auth, folder) = authenticator(fake.clone()).await;
-        let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let closed = socket.local_addr().unwrap();
         let source = SourceId(new_id());
         let spec = SourceSpec {
             id: source,
@@ -162,7 +166,7 @@ impl OutageFixture {
         let anna = mapped("anna", source, "anna@AD.EXAMPLE.TEST");
         fake.put(anna.clone());
         let password = Password::new("of the directory").unwrap();
-        let outage = Self { fake, auth, anna, password, source, _folder: folder };
+        let outage = Self { fake, auth, anna, password, source, _socket: socket, _folder: folder };
         outage.cache_password().await;
         outage
     }
@@ -240,13 +244,13 @@ async fn directory_rejection_invalidates_cached_verifier() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn verifier_is_invalidated_locally_without_quorum() {
     let outage = OutageFixture::new(SourceKind::ActiveDirectory, "").await;
     for silent in [false, true] {
         outage.fake.set_down(!silent);
         outage.fake.set_silent(silent);
-        let started = Instant::now();
+        let started = tokio::time::Instant::now();
         outage.auth.inner.verifier_cache.invalidate(outage.anna.id).await;
         assert!(started.elapsed() < Duration::from_secs(4));
         assert_eq!(outage.matches_cache().await, None);

@@ -191,7 +191,7 @@ mod tests {
         assert!(both.0.is_ok() != both.1.is_ok(), "{both:?}");
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn batch_rejects_only_replayed_authenticators() {
         let fake = MemoryDirectory::new();
         let (auth, _folder) = authenticator(fake.clone()).await;
@@ -246,12 +246,12 @@ mod tests {
         assert_eq!(check_and_record(&second.inner.replays, b"one").await, Err(AuthError::Replay));
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn write_timeout_rejects_ticket_temporarily() {
         let fake = MemoryDirectory::new();
         let (auth, _folder) = authenticator(fake.clone()).await;
         fake.set_silent(true);
-        let started = Instant::now();
+        let started = tokio::time::Instant::now();
         let refused = check_and_record(&auth.inner.replays, b"one").await.unwrap_err();
         assert_eq!(refused.label(), "directory_down");
         assert!(started.elapsed() < WRITE_TIMEOUT + Duration::from_secs(2));

@@ -372,12 +372,12 @@ mod tests {
         }
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn unresponsive_directory_delays_login_at_most_two_seconds() {
         let fake = MemoryDirectory::new();
         fake.set_silent(true);
         let sessions = SessionStore::new(fake.clone());
-        let started = std::time::Instant::now();
+        let started = tokio::time::Instant::now();
         let session = grant(user("anna", None).id);
         let token = sessions.create(&session, CLIENT, Timestamp(0)).await.unwrap();
         assert!(started.elapsed() < WRITE_TIMEOUT + Duration::from_secs(2));

@@ -26,7 +26,7 @@ fn test_actor() -> Actor {
     Actor::System("test".to_owned())
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn session_ends_when_account_becomes_invalid() {
     type Event = fn(&MemoryDirectory, Account);
     let events: [(&str, Event, SessionEndReason); 4] = [
@@ -69,6 +69,12 @@ async fn session_ends_when_account_becomes_invalid() {
         assert_eq!(session.check(), Ok(()));
         assert!(timeout(Duration::from_millis(50), session.ended()).await.is_err(), "{what}");
         event(&fake, anna);
+        if cause == SessionEndReason::Expired {
+            // The monitor handles the update first, so that only its periodic check sees the expiry.
+            tokio::time::sleep(Duration::from_millis(200)).await;
+            // Accounts expire by the wall clock, which the paused clock does not advance.
+            std::thread::sleep(Duration::from_millis(310));
+        }
         assert_eq!(timeout(END_TIMEOUT, session.ended()).await.as_ref(), Ok(&cause), "{what}");
         assert_eq!(session.check(), Err(cause.clone()), "{what}");
         assert!(auth.session(&token, from.address).is_none(), "{what}");
