@@ -48,7 +48,7 @@ pub(crate) async fn check(session: &mut Session) -> Result<()> {
 pub(crate) async fn changed(session: &Session) {
     let admitted = if session.is_quarantined { Admission::Quarantined } else { Admission::Allowed };
     let devices = &session.server.devices;
-    devices.admission_changed(&session.identity, session.client, session.device, admitted).await;
+    devices.admission_changed(&session.identity, session.client, session.device(), admitted).await;
 }
 
 pub(crate) fn supports_account_wipe(line: &RequestLine) -> bool {

@@ -4,171 +4,67 @@
 //! owner. An item is identified by its folder and its UID or object id. Ids survive renaming and
 //! are never reused.
 
-use std::{collections::HashMap, time::Duration};
+use std::collections::HashMap;
 
-use posthouse_calendar::CollectionView;
-use posthouse_directory::{AccountId, MailboxAccess, ShareAccess};
+use posthouse_directory::AccountId;
+pub(crate) use posthouse_items::{Class, MailFolder, ObjectFolder};
 use posthouse_mailbox::MailboxView;
-use posthouse_store::{
-    Folder, FolderId, FolderUse, Item, ItemParts, MailboxId, ModSeq, Object, ObjectId, ObjectKind,
-    ObjectSelector, Request, Response, Uid, UidSet,
-};
+use posthouse_store::{FolderId, MailboxId, ModSeq, ObjectId, Uid};
 
 use crate::{
-    ActiveSync,
     error::{Error, Result},
     session::Session,
 };
 
-/// How long a request waits for another account's store that has just been unreachable.
-const UNREACHABLE_STORE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The id of the Outbox, which Android requires. It is always empty.
 pub(crate) const OUTBOX: &str = "outbox";
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Class {
-    Email,
-    Calendar,
-    Contacts,
-    Tasks,
-    Notes,
-}
-
-impl Class {
-    pub(crate) fn of(purpose: FolderUse) -> Self {
-        match purpose {
-            FolderUse::Calendar => Self::Calendar,
-            FolderUse::Contacts => Self::Contacts,
-            FolderUse::Tasks => Self::Tasks,
-            FolderUse::Notes => Self::Notes,
-            _ => Self::Email,
-        }
-    }
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Email => "Email",
-            Self::Calendar => "Calendar",
-            Self::Contacts => "Contacts",
-            Self::Tasks => "Tasks",
-            Self::Notes => "Notes",
-        }
-    }
-
-    /// Returns whether objects of this kind are items of the class. Contact groups belong to none.
-    pub(crate) fn includes(self, kind: ObjectKind) -> bool {
-        matches!(
-            (self, kind),
-            (Self::Calendar, ObjectKind::Event)
-                | (Self::Contacts, ObjectKind::Contact)
-                | (Self::Tasks, ObjectKind::Task)
-                | (Self::Notes, ObjectKind::Note)
-        )
+pub(crate) fn class_name(class: Class) -> &'static str {
+    match class {
+        Class::Email => "Email",
+        Class::Calendar => "Calendar",
+        Class::Contacts => "Contacts",
+        Class::Tasks => "Tasks",
+        Class::Notes => "Notes",
     }
 }
 
-/// A mail folder that the user may read.
-#[derive(Clone)]
-pub(crate) struct MailFolder {
-    pub(crate) id: String,
-    pub(crate) view: MailboxView,
-    pub(crate) folder: Folder,
-    pub(crate) access: ShareAccess,
-}
+/// The ids of a mail folder and its messages.
+pub(crate) trait MailIds {
+    fn id(&self) -> String;
 
-impl MailFolder {
-    /// Returns `None` if the folder is hidden from the user.
-    pub(crate) fn new(view: &MailboxView, folder: Folder) -> Option<Self> {
-        let id = collection_id(folder.id, (!view.is_own()).then_some(view.owner.id));
-        Some(Self { id, access: view.folder_access(&folder)?, view: view.clone(), folder })
-    }
-
-    pub(crate) fn mailbox(&self) -> MailboxId {
-        self.view.mailbox()
-    }
-
-    pub(crate) fn server_id(&self, uid: Uid) -> String {
-        format!("{}:{uid}", self.id)
+    fn server_id(&self, uid: Uid) -> String {
+        format!("{}:{uid}", self.id())
     }
 
     /// Returns the UID in the id of one of this folder's items.
-    pub(crate) fn uid(&self, server_id: &str) -> Result<Uid> {
-        item_number(&self.id, server_id)
-    }
-
-    pub(crate) fn check_writable(&self) -> Result<()> {
-        (self.access >= ShareAccess::Write).then_some(()).ok_or(Error::Denied)
-    }
-
-    /// Returns those of up to [`Request::MAX_ITEMS`] items that exist, in ascending order and
-    /// without their structure.
-    pub(crate) async fn items(&self, session: &Session, uids: UidSet) -> Result<Vec<Item>> {
-        let (mailbox, folder, parts) = (self.mailbox(), self.folder.id, ItemParts::default());
-        match session
-            .request(Request::Items { mailbox, folder, uids, parts, changed_since: 0 })
-            .await?
-        {
-            Response::Items { items, .. } => Ok(items),
-            _ => Err(Error::unexpected_response()),
-        }
-    }
-
-    pub(crate) async fn item(&self, session: &Session, uid: Uid) -> Result<Item> {
-        self.items(session, UidSet::from_uids([uid])).await?.pop().ok_or(Error::NoSuchItem)
+    fn uid(&self, server_id: &str) -> Result<Uid> {
+        item_number(&self.id(), server_id)
     }
 }
 
-/// A calendar, address book, task list or notebook that the user may read.
-#[derive(Clone)]
-pub(crate) struct ObjectFolder {
-    pub(crate) id: String,
-    pub(crate) view: CollectionView,
+impl MailIds for MailFolder {
+    fn id(&self) -> String {
+        collection_id(self.folder.id, (!self.view.is_own()).then_some(self.view.owner.id))
+    }
 }
 
-impl ObjectFolder {
-    fn new(view: CollectionView) -> Self {
-        Self { id: collection_id(view.folder.id, view.access.map(|_| view.owner)), view }
+/// The ids of an object folder and its objects.
+pub(crate) trait ObjectIds {
+    fn id(&self) -> String;
+
+    fn server_id(&self, object: ObjectId) -> String {
+        format!("{}:{}", self.id(), object.0)
     }
 
-    pub(crate) fn class(&self) -> Class {
-        Class::of(self.view.folder.purpose)
+    fn object_id(&self, server_id: &str) -> Result<ObjectId> {
+        item_number(&self.id(), server_id).map(ObjectId)
     }
+}
 
-    pub(crate) fn server_id(&self, object: ObjectId) -> String {
-        format!("{}:{}", self.id, object.0)
-    }
-
-    pub(crate) fn object_id(&self, server_id: &str) -> Result<ObjectId> {
-        item_number(&self.id, server_id).map(ObjectId)
-    }
-
-    pub(crate) fn check_writable(&self) -> Result<()> {
-        self.view.allows(ShareAccess::Write).then_some(()).ok_or(Error::Denied)
-    }
-
-    /// Returns the selected objects that are visible and of the folder's class.
-    pub(crate) async fn objects(
-        &self,
-        session: &Session,
-        selector: ObjectSelector,
-        with_content: bool,
-    ) -> Result<Vec<Object>> {
-        let (mut all, mut after) = (Vec::new(), Some(String::new()));
-        while let Some(from) = after {
-            let (batch, which);
-            which = (selector.clone(), with_content);
-            (batch, after) = session.server.calendar.fetch_batch(&self.view, which, from).await?;
-            all.extend(batch.into_iter().filter(|one| self.class().includes(one.row.facts.kind)));
-        }
-        Ok(all)
-    }
-
-    /// Returns an object with its unredacted content.
-    pub(crate) async fn object(&self, session: &Session, id: ObjectId) -> Result<Object> {
-        self.objects(session, ObjectSelector::Ids(vec![id]), true)
-            .await?
-            .pop()
-            .ok_or(Error::NoSuchItem)
+impl ObjectIds for ObjectFolder {
+    fn id(&self) -> String {
+        collection_id(self.view.folder.id, self.view.access.map(|_| self.view.owner))
     }
 }
 
@@ -181,11 +77,11 @@ pub(crate) enum Collection {
 }
 
 impl Collection {
-    pub(crate) fn id(&self) -> &str {
+    pub(crate) fn id(&self) -> String {
         match self {
-            Self::Mail(MailFolder { id, .. })
-            | Self::Objects(ObjectFolder { id, .. })
-            | Self::Empty(id) => id,
+            Self::Mail(folder) => folder.id(),
+            Self::Objects(folder) => folder.id(),
+            Self::Empty(id) => id.clone(),
         }
     }
 
@@ -199,10 +95,8 @@ impl Collection {
     /// Returns the mailbox, the folder and the modseq of its last change.
     pub(crate) fn state(&self) -> Option<(MailboxId, FolderId, ModSeq)> {
         match self {
-            Self::Mail(one) => Some((one.mailbox(), one.folder.id, one.folder.highest_modseq)),
-            Self::Objects(ObjectFolder { view, .. }) => {
-                Some((view.mailbox(), view.folder.id, view.folder.modseq))
-            }
+            Self::Mail(folder) => Some(folder.state()),
+            Self::Objects(folder) => Some(folder.state()),
             Self::Empty(_) => None,
         }
     }
@@ -237,43 +131,6 @@ fn item_number<T: std::str::FromStr>(collection: &str, server_id: &str) -> Resul
 }
 
 impl Session {
-    /// Returns the visible mail folders of a mailbox, sorted by name.
-    pub(crate) async fn mail_folders(&self, view: &MailboxView) -> Result<Vec<MailFolder>> {
-        if !view.has_mail() {
-            return Ok(Vec::new());
-        }
-        let all = view.all_folders(&self.server.stores).await?.into_iter();
-        Ok(all.filter_map(|folder| MailFolder::new(view, folder)).collect())
-    }
-
-    pub(crate) async fn own_mail_folders(&self) -> Result<Vec<MailFolder>> {
-        self.mail_folders(&MailboxView::for_owner(self.account().clone())).await
-    }
-
-    pub(crate) async fn own_object_folders(&self) -> Result<Vec<ObjectFolder>> {
-        let (owner, mailbox) = (self.account().id, MailboxId(self.account().id.0));
-        let all = self.server.stores.object_folders(mailbox, Some(mailbox)).await??;
-        Ok(all
-            .iter()
-            .map(|one| ObjectFolder::new(CollectionView::for_owner(owner, one, &all)))
-            .collect())
-    }
-
-    /// Returns the visible calendars and other object folders of another account.
-    pub(crate) async fn shared_object_folders(
-        &self,
-        access: &MailboxAccess,
-    ) -> Result<Vec<ObjectFolder>> {
-        let (service, viewer) = (&self.server.calendar, self.account());
-        let Some(owner) = self.server.directory.account(access.owner) else {
-            return Ok(Vec::new());
-        };
-        let all = service.shared_folders(&owner, viewer).await?;
-        let views =
-            all.iter().filter_map(|one| service.mount_view(viewer, (&owner, access), one, &all));
-        Ok(views.map(ObjectFolder::new).collect())
-    }
-
     /// Looks up a folder, and checks that the user may read it.
     pub(crate) async fn collection(&self, id: &str) -> Result<Collection> {
         self.collections(&[id]).await?.pop().unwrap_or(Err(Error::NoSuchFolder))
@@ -317,33 +174,13 @@ impl Session {
     ) -> Result<HashMap<String, Collection>> {
         let empty = if view.is_own() { OUTBOX.to_owned() } else { owner_folder_id(view.owner.id) };
         let mail = self.mail_folders(view).await?.into_iter().map(Collection::Mail);
-        let by_id = |one: Collection| (one.id().to_owned(), one);
+        let by_id = |one: Collection| (one.id(), one);
         let mut all: HashMap<_, _> = mail.chain([Collection::Empty(empty)]).map(by_id).collect();
         if !ids.iter().all(|id| all.contains_key(*id)) {
-            let objects = match &view.shared_access {
-                None => self.own_object_folders().await?,
-                Some(access) => self.shared_object_folders(access).await?,
-            };
+            let objects = self.object_folders(view).await?;
             all.extend(objects.into_iter().map(Collection::Objects).map(by_id));
         }
         Ok(all)
-    }
-
-    /// Reads from another account's mailbox, without letting a store that is down delay the user's
-    /// own mail for long.
-    pub(crate) async fn in_shared_mailbox<T>(
-        &self,
-        view: &MailboxView,
-        read: impl Future<Output = Result<T>>,
-    ) -> Result<T> {
-        let ActiveSync { stores, env, .. } = &*self.server;
-        let is_down = !stores.is_reachable(stores.store_of(view.mailbox()));
-        tokio::select! {
-            result = read => result,
-            () = env.clock.sleep(UNREACHABLE_STORE_TIMEOUT), if is_down => {
-                Err(Error::Unavailable("the store of a shared folder is unreachable".into()))
-            }
-        }
     }
 
     fn mailbox_by_tag(&self, tag: Option<&str>) -> Option<MailboxView> {

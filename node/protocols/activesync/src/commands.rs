@@ -1,7 +1,7 @@
 //! The commands other than Sync, Ping and GetItemEstimate, and the dispatch of all commands.
 
 pub(crate) mod address_list;
-mod folder_edit;
+pub(crate) mod folder_edit;
 pub(crate) mod folder_sync;
 pub(crate) mod item_operations;
 pub(crate) mod meeting_response;

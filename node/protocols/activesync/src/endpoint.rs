@@ -12,6 +12,7 @@ use axum::{
 use posthouse_auth::Identity;
 use posthouse_devices::DeviceId;
 use posthouse_directory::key;
+use posthouse_items::ItemSession;
 
 use crate::{
     ActiveSync, admission,
@@ -21,7 +22,6 @@ use crate::{
     remote_wipe,
     request_line::{Command, RequestLine, Version},
     session::Session,
-    wait,
     wbxml::{self, DecodeError, Element},
 };
 
@@ -38,7 +38,6 @@ const MAX_BODY: usize = 1 << 20;
 /// must carry the client's [`IpAddr`] as an extension, and an [`Identity`] if they are
 /// authenticated. The router limits the size of bodies itself.
 pub fn router(server: Arc<ActiveSync>) -> Router {
-    tokio::spawn(wait::forward_events(server.clone()));
     Router::new().fallback(serve).with_state(server)
 }
 
@@ -59,12 +58,10 @@ async fn serve(State(server): State<Arc<ActiveSync>>, request: Request) -> Respo
                 Ok(line) => {
                     // The headers refer to the connection's read buffer, which a Ping must not keep.
                     drop(parts);
-                    let device = DeviceId::from_client_id(&line.device_id);
-                    post(
-                        Session { server, identity, client, line, device, is_quarantined: false },
-                        body,
-                    )
-                    .await
+                    let (service, DeviceId(salt)) =
+                        (server.items.clone(), DeviceId::from_client_id(&line.device_id));
+                    let items = ItemSession { service, identity, client, salt };
+                    post(Session { server, items, line, is_quarantined: false }, body).await
                 }
                 Err(error) => encode(error_reply(Command::Sync, error)),
             }

@@ -3,8 +3,13 @@
 use axum::http::StatusCode;
 use posthouse_calendar::CalendarError;
 use posthouse_directory::ChangeError;
-use posthouse_mailbox::MailboxError;
-use posthouse_store::{Refusal, StoreError};
+use posthouse_exchange::appointment::AppointmentError;
+use posthouse_items::ItemError;
+
+use crate::{
+    commands::{folder_edit, send_mail::submission},
+    sync,
+};
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -50,70 +55,42 @@ pub(crate) enum Error {
 impl Error {
     pub(crate) const BAD_REQUEST: Self = Self::Http(StatusCode::BAD_REQUEST);
 
-    pub(crate) fn unexpected_response() -> Self {
-        Self::Unavailable("unexpected response from the store".into())
-    }
-
     pub(crate) fn conversion(reason: impl ToString) -> Self {
         Self::Conversion(reason.to_string())
     }
 }
 
-impl From<Refusal> for Error {
-    fn from(refusal: Refusal) -> Self {
-        match refusal {
-            Refusal::NoSuchFolder => Self::NoSuchFolder,
-            Refusal::FolderExists => Self::FolderExists,
-            Refusal::FolderInUse => Self::Denied,
-            Refusal::NotFound => Self::NoSuchItem,
-            Refusal::OverQuota(_) => Self::OverQuota,
-            Refusal::PreconditionFailed | Refusal::UidConflict(_) => Self::Conflict,
-            Refusal::BadName => Self::Malformed,
-            Refusal::Limit(_) if !refusal.is_unfinished() => Self::conversion(refusal),
-            _ => Self::Unavailable(refusal.to_string()),
-        }
-    }
-}
-
-impl From<StoreError> for Error {
-    fn from(error: StoreError) -> Self {
+impl From<ItemError> for Error {
+    fn from(error: ItemError) -> Self {
         match error {
-            StoreError::Damaged(_) => Self::conversion(error),
-            _ => Self::Unavailable(error.to_string()),
+            ItemError::Unavailable(reason) => Self::Unavailable(reason),
+            ItemError::Malformed => Self::Malformed,
+            ItemError::Conversion(reason) => Self::Conversion(reason),
+            ItemError::NoSuchFolder => Self::NoSuchFolder,
+            ItemError::FolderExists => Self::FolderExists,
+            ItemError::InvalidParent => folder_edit::PARENT_NOT_FOUND,
+            ItemError::NoSuchItem => Self::NoSuchItem,
+            // `NoSuchItem` would make the client discard the whole series.
+            ItemError::NoSuchOccurrence => Self::conversion(AppointmentError::NoSuchOccurrence),
+            ItemError::Conflict => Self::Conflict,
+            ItemError::OverQuota => Self::OverQuota,
+            ItemError::Denied | ItemError::Calendar(_) => Self::Denied,
+            ItemError::PositionExpired => Self::Status(sync::INVALID_KEY),
+            ItemError::NoRecipients => Self::Status(submission::NO_RECIPIENT),
+            ItemError::TooManyMeetingMessages => Self::Status(submission::SUBMISSION_FAILED),
+            ItemError::Submission(error) => submission::to_error(error),
         }
     }
 }
 
-impl From<ChangeError> for Error {
-    fn from(error: ChangeError) -> Self {
-        Self::Unavailable(error.to_string())
-    }
+macro_rules! from_item_error {
+    ($($source:ty),*) => {$(
+        impl From<$source> for Error {
+            fn from(error: $source) -> Self {
+                ItemError::from(error).into()
+            }
+        }
+    )*};
 }
 
-impl From<MailboxError> for Error {
-    fn from(error: MailboxError) -> Self {
-        match error {
-            MailboxError::Refused(refusal) => refusal.into(),
-            MailboxError::Failed(error) => error.into(),
-            MailboxError::UnexpectedResponse => Self::unexpected_response(),
-        }
-    }
-}
-
-impl From<CalendarError> for Error {
-    fn from(error: CalendarError) -> Self {
-        match error {
-            CalendarError::Refused(refusal) => refusal.into(),
-            CalendarError::Transient(reason) => Self::Unavailable(reason),
-            CalendarError::Invalid(_) => Self::conversion("the item is not valid"),
-            CalendarError::UnsupportedKind => Self::conversion("the folder is for another class"),
-            CalendarError::LimitExceeded => Self::conversion("the item exceeds a limit"),
-            CalendarError::Scheduling(_)
-            | CalendarError::Private(_)
-            | CalendarError::NotDelegate
-            | CalendarError::SendDenied(_)
-            | CalendarError::OrganizerNotOwner
-            | CalendarError::BookingConflict(_) => Self::Denied,
-        }
-    }
-}
+from_item_error!(AppointmentError, CalendarError, ChangeError);

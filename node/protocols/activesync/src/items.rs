@@ -9,15 +9,18 @@ pub(crate) mod recurrence;
 pub(crate) mod tasks;
 pub(crate) mod text_fields;
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::{
+    ops::Deref,
+    panic::{AssertUnwindSafe, catch_unwind},
+};
 
 use posthouse_calendar::{CalendarService, are_cheap};
 use posthouse_directory::AccountId;
-use posthouse_groupware::{Calendar, TimeZones};
-use posthouse_store::{Object, ObjectMetadata};
+use posthouse_items::objects::OwnerContext;
+use posthouse_store::Object;
 
 use crate::{
-    collection::{Class, Collection, ObjectFolder},
+    collection::{Class, Collection, MailIds, ObjectFolder, ObjectIds},
     error::{Error, Result},
     options::Options,
     request_line::Version,
@@ -31,50 +34,39 @@ pub(crate) struct ObjectContext {
     pub(crate) version: Version,
     /// The `DeviceType` of the request.
     pub(crate) device_type: String,
-    /// The time zones, with that of the folder as the default.
-    pub(crate) zones: TimeZones,
-    /// The current time in seconds since the Unix epoch.
-    pub(crate) now: i64,
-    /// The addresses of the folder's owner in lower case. The primary one comes first.
-    pub(crate) owner_addresses: Vec<String>,
-    pub(crate) owner_name: String,
+    pub(crate) owner: OwnerContext,
     pub(crate) options: Options,
     /// The `Supported` list of the first Sync request, if that had one.
     pub(crate) supported: Option<Vec<Tag>>,
 }
 
+impl Deref for ObjectContext {
+    type Target = OwnerContext;
+
+    fn deref(&self) -> &OwnerContext {
+        &self.owner
+    }
+}
+
 impl ObjectContext {
     pub(crate) fn new(session: &Session, folder: &ObjectFolder, options: &Options) -> Self {
-        let (service, owner) = (&session.server.calendar, folder.view.owner);
-        let name =
-            service.directory.account(owner).map(|one| one.display_name_or_login().to_owned());
         Self {
             version: session.version(),
             device_type: session.line.device_type.clone(),
-            zones: service.time_zones(&folder.view),
-            now: session.now(),
-            owner_addresses: service.addresses(owner),
-            owner_name: name.unwrap_or_default(),
+            owner: OwnerContext::new(session, folder),
             options: options.clone(),
             supported: None,
         }
     }
 
-    /// Adds the aliases and subaddresses by which a meeting names the owner of its calendar.
+    /// See [`OwnerContext::for_object`].
     pub(crate) fn for_object(
-        mut self,
+        self,
         service: &CalendarService,
         owner: AccountId,
         object: &Object,
     ) -> Self {
-        let content = object
-            .content
-            .as_ref()
-            .filter(|_| object.row.facts.flags & ObjectMetadata::MEETING != 0);
-        if let Some(meeting) = content.and_then(|content| Calendar::parse(content).ok()) {
-            self.owner_addresses.extend(service.addresses_in(owner, &[&meeting]));
-        }
-        self
+        Self { owner: self.owner.for_object(service, owner, object), ..self }
     }
 }
 

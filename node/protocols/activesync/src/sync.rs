@@ -1,13 +1,12 @@
 //! The Sync command (MS-ASCMD §2.2.1.21), and the commands that ask what it would return.
 //!
 //! A sync key says what the device has, so an older key stays valid and a lost response costs one
-//! repeated request. `mail` and `objects` plan the steps from a key to the current state, and
-//! `upload` executes the client's own changes idempotently.
+//! repeated request. `plan` finds the steps from a key to the current state, and `upload`
+//! executes the client's own changes idempotently.
 
 mod download;
 pub(crate) mod estimate;
 mod key;
-mod mail;
 mod objects;
 pub(crate) mod ping;
 mod plan;
@@ -17,7 +16,7 @@ use std::{collections::HashSet, time::Duration};
 
 use self::{download::Budget, key::SyncKey, plan::Target, upload::Upload};
 use crate::{
-    collection::Collection,
+    collection::{Collection, class_name},
     error::{Error, Result, status::SUCCESS},
     options::Options,
     session::Session,
@@ -26,7 +25,7 @@ use crate::{
     wbxml::{Element, tags::air_sync},
 };
 
-const INVALID_KEY: u16 = 3;
+pub(crate) const INVALID_KEY: u16 = 3;
 const PROTOCOL_ERROR: Error = Error::Status(4);
 const HIERARCHY_CHANGED: u16 = 12;
 /// The server does not cache requests, so the client must repeat an empty or partial one in full.
@@ -133,7 +132,7 @@ fn has_news(request: &Element, response: &Element) -> bool {
 /// Returns the options for the collection's own class. Some clients add a second block for SMS.
 fn requested_options(request: &Element, collection: &Collection) -> Option<Options> {
     let is_own = |options: &&Element| {
-        options.text_of(air_sync::Class).is_none_or(|class| class == collection.class().name())
+        options.text_of(air_sync::Class).is_none_or(|class| class == class_name(collection.class()))
     };
     request.all(air_sync::Options).find(is_own).map(Options::parse)
 }
@@ -194,7 +193,7 @@ async fn start(session: &Session, request: &Element, collection: &Collection) ->
         supported: request.child(air_sync::Supported).map(tags),
         ..CollectionState::default()
     };
-    State::new(session, collection.id()).put(&state).await?;
+    State::new(session, &collection.id()).put(&state).await?;
     Ok(SyncKey::initial(collection, session.server.env.random.u64() as u32))
 }
 

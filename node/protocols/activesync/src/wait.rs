@@ -1,18 +1,17 @@
-//! Lets Ping and Sync wait for changes. One task reads the events of all stores and wakes only the
-//! requests that watch the changed mailbox.
+//! Lets Ping and Sync wait for changes, for as long as the device has access and has not sent a newer
+//! request.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{collections::HashMap, time::Duration};
 
-use futures_util::future::select_all;
 use parking_lot::Mutex;
 use posthouse_devices::DeviceKey;
 use posthouse_directory::key;
-use posthouse_store::{Event, MailboxId};
-use tokio::sync::{broadcast::error::RecvError, watch};
+use posthouse_items::wait::MailboxWatch;
+use posthouse_store::MailboxId;
+use tokio::sync::watch;
 
 use crate::{
-    ActiveSync, admission, collection::Collection, error::Result, request_line::Command,
-    session::Session,
+    admission, collection::Collection, error::Result, request_line::Command, session::Session,
 };
 
 const MIN_HEARTBEAT_SECONDS: u64 = 60;
@@ -20,31 +19,8 @@ const MIN_HEARTBEAT_SECONDS: u64 = 60;
 /// The senders that wake waiting requests. An entry lives as long as a request listens to it.
 #[derive(Default)]
 pub(crate) struct Waiters {
-    /// The value counts the changes of the mailbox's folder list.
-    mailboxes: Mutex<HashMap<MailboxId, watch::Sender<u64>>>,
     /// Signals that the device has sent a newer request with the same command.
     requests: Mutex<HashMap<(DeviceKey, Command), watch::Sender<()>>>,
-}
-
-pub(crate) async fn forward_events(server: Arc<ActiveSync>) {
-    let mut events = server.stores.events();
-    while let Some(event) = server.shutdown.run_until_cancelled(events.recv()).await {
-        let mailboxes = server.state.waiters.mailboxes.lock();
-        let wake = |mailbox, folder_changes| {
-            if let Some(sender) = mailboxes.get(&mailbox) {
-                sender.send_modify(|count| *count += folder_changes);
-            }
-        };
-        match event {
-            Ok(Event::Folder { mailbox, .. }) => wake(mailbox, 0),
-            Ok(Event::Folders { mailbox }) => wake(mailbox, 1),
-            Ok(Event::Spool) => {}
-            Ok(Event::Missed) | Err(RecvError::Lagged(_)) => {
-                mailboxes.keys().for_each(|one| wake(*one, 0))
-            }
-            Err(RecvError::Closed) => return,
-        }
-    }
 }
 
 /// Checks a heartbeat interval. The error is the nearest interval that is allowed.
@@ -76,7 +52,7 @@ pub(crate) enum Wake {
 pub(crate) struct Waiter<'a> {
     session: &'a Session,
     deadline: Duration,
-    mailboxes: Vec<(MailboxId, watch::Receiver<u64>)>,
+    mailboxes: MailboxWatch,
     superseded: Option<watch::Receiver<()>>,
 }
 
@@ -90,22 +66,20 @@ impl<'a> Waiter<'a> {
     ) -> Self {
         let waiters = &session.server.state.waiters;
         let ids = collections.iter().flatten().filter_map(Collection::state).map(|(id, ..)| id);
-        let mut ids: Vec<_> = ids.chain([MailboxId(session.account().id.0)]).collect();
-        ids.sort_unstable();
-        ids.dedup();
-        let subscribe = |id| (id, waiters.mailboxes.lock().entry(id).or_default().subscribe());
+        let mailboxes =
+            MailboxWatch::new(&session.service, ids.chain([MailboxId(session.account().id.0)]));
         let mut requests = waiters.requests.lock();
         let request = requests.entry((session.device_key(), session.line.command)).or_default();
         request.send_replace(());
         let superseded = Some(request.subscribe());
         drop(requests);
         let deadline = session.server.env.clock.monotonic() + heartbeat;
-        Self { session, deadline, mailboxes: ids.into_iter().map(subscribe).collect(), superseded }
+        Self { session, deadline, mailboxes, superseded }
     }
 
     /// Returns a number that changes whenever the folder list of a watched mailbox does.
     pub(crate) fn folder_changes(&self) -> u64 {
-        self.mailboxes.iter().map(|(_, receiver)| *receiver.borrow()).sum()
+        self.mailboxes.folder_changes()
     }
 
     /// Waits for a change. It fails if the device has lost its access in the meantime.
@@ -113,7 +87,6 @@ impl<'a> Waiter<'a> {
         let (session, server) = (self.session, &self.session.server);
         let Some(superseded) = &mut self.superseded else { return Ok(Wake::Finished) };
         let remaining = self.deadline.saturating_sub(server.env.clock.monotonic());
-        let changes = self.mailboxes.iter_mut().map(|(_, receiver)| Box::pin(receiver.changed()));
         let _counted = Counted::new();
         tokio::select! {
             biased;
@@ -121,7 +94,7 @@ impl<'a> Waiter<'a> {
             () = server.shutdown.cancelled() => {}
             _ = superseded.changed() => {}
             () = server.env.clock.sleep(remaining) => {}
-            _ = select_all(changes) => return Ok(Wake::Changed),
+            () = self.mailboxes.changed() => return Ok(Wake::Changed),
         }
         Ok(Wake::Finished)
     }
@@ -129,16 +102,12 @@ impl<'a> Waiter<'a> {
 
 impl Drop for Waiter<'_> {
     fn drop(&mut self) {
-        let waiters = &self.session.server.state.waiters;
-        for (id, receiver) in self.mailboxes.drain(..) {
-            drop(receiver);
-            remove_if_unused(&waiters.mailboxes, &id);
-        }
         self.superseded = None;
-        remove_if_unused(
-            &waiters.requests,
-            &(self.session.device_key(), self.session.line.command),
-        );
+        let key = (self.session.device_key(), self.session.line.command);
+        let mut requests = self.session.server.state.waiters.requests.lock();
+        if requests.get(&key).is_some_and(watch::Sender::is_closed) {
+            requests.remove(&key);
+        }
     }
 }
 
@@ -156,15 +125,5 @@ impl Counted {
 impl Drop for Counted {
     fn drop(&mut self) {
         self.0.decrement(1);
-    }
-}
-
-fn remove_if_unused<K: Eq + std::hash::Hash, T>(
-    senders: &Mutex<HashMap<K, watch::Sender<T>>>,
-    key: &K,
-) {
-    let mut senders = senders.lock();
-    if senders.get(key).is_some_and(watch::Sender::is_closed) {
-        senders.remove(key);
     }
 }

@@ -11,6 +11,7 @@ use posthouse_auth::ServerTls;
 use posthouse_calendar::{CalendarService, CalendarServiceState};
 use posthouse_dav::{DavContext, DavState};
 use posthouse_http::Peer;
+use posthouse_items::ItemService;
 use posthouse_jmap::{JmapContext, JmapSharedState};
 use posthouse_mta::{HttpClient, Mta};
 use posthouse_provisioning::NodeState;
@@ -44,17 +45,18 @@ pub(super) fn router(
     let NodeState { directory, auth, stores, env, .. } = node.open.parts.clone();
     let calendar = Arc::new(calendar_service(node, components.mta.clone()));
     let dav = DavContext { service: calendar.clone(), shared: DavState::default() };
-    let activesync = ActiveSync {
+    let items = ItemService {
         directory: directory.clone(),
         stores: stores.clone(),
         env: env.clone(),
         host: node.config.host.clone(),
         calendar: calendar.clone(),
         submission: components.mta.clone(),
-        devices: api.devices.clone(),
         shutdown: stop.child_token(),
-        state: Default::default(),
-    };
+        watchers: Default::default(),
+    }
+    .start();
+    let activesync = ActiveSync { items, devices: api.devices.clone(), state: Default::default() };
     let free_busy = posthouse_http::free_busy::router(calendar.clone(), auth.clone());
     let push_client = Arc::new(HttpsPushClient::new(components.resolver.clone()));
     let push_service = Arc::new(PushService::new(calendar.clone(), auth.clone(), push_client));

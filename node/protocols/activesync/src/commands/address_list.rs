@@ -2,9 +2,8 @@
 
 use std::ops::Range;
 
-use posthouse_directory::{AccountEntry, AccountId, AccountView};
-use posthouse_groupware::js::{CardField, SearchTerms};
-use posthouse_mime::fold_case;
+use posthouse_directory::AccountView;
+use posthouse_items::people::{display_name, matching_entries, photo};
 
 use crate::{
     error::{Error, Result, status::SUCCESS},
@@ -63,32 +62,6 @@ impl PictureLimits {
         self.remaining_bytes -= photo.len();
         Ok(photo)
     }
-}
-
-pub(super) async fn photo(session: &Session, account: AccountId) -> Result<Option<Vec<u8>>> {
-    let photo = session.server.directory.photo(account).await;
-    photo.map_err(|error| Error::Unavailable(error.to_string()))
-}
-
-pub(super) fn display_name<'a>(account: &AccountView<'a>) -> &'a str {
-    if account.display_name.is_empty() { account.name } else { account.display_name }
-}
-
-/// Returns the entries of the user's address list whose name contains the words of the query or
-/// that have an address that begins with it, sorted by name.
-pub(super) async fn matching_entries(session: &Session, query: &str) -> Result<Vec<AccountEntry>> {
-    let list = session.server.calendar.address_list(session.account()).await?;
-    let (terms, prefix) = (SearchTerms::new(query), fold_case(query));
-    let found = list.sorted_cards().filter_map(|card| {
-        let by_name = card.search_text.matches(Some(CardField::Name), &terms);
-        if !by_name && !card.search_text.matches(Some(CardField::Email), &terms) {
-            return None;
-        }
-        let entry = session.server.directory.entry(card.id)?;
-        let by_address = || entry.view().addresses().any(|one| fold_case(one).starts_with(&prefix));
-        (by_name || by_address()).then_some(entry)
-    });
-    Ok(found.collect())
 }
 
 /// A request for one page of entries.

@@ -1,15 +1,15 @@
 //! FolderCreate, FolderUpdate and FolderDelete (MS-ASCMD §2.2.1.3, 4 and 6), for the user's own
 //! folders. A repeated request succeeds like the first one.
 
-use posthouse_calendar::NotifyScope;
-use posthouse_directory::{Actor, Change};
-use posthouse_filter::rules::follow_folder_rename;
-use posthouse_mailbox::is_descendant;
-use posthouse_store::{FolderUse, MailboxId, ObjectChange, Property, Request, Response};
+use posthouse_items::folders::{
+    check_name, create_mail, create_objects, delete_mail, delete_objects, move_mail, rename_objects,
+};
+use posthouse_mailbox::MailboxView;
+use posthouse_store::{FolderId, FolderUse};
 
 use super::folder_sync::{self, Entry, FolderType, KnownFolders, MALFORMED_REQUEST, ROOT};
 use crate::{
-    collection::{Collection, MailFolder},
+    collection::{Class, Collection, MailFolder, MailIds},
     error::{Error, Result, status::SUCCESS},
     request_line::Command,
     session::Session,
@@ -20,8 +20,7 @@ use crate::{
 const NAME_EXISTS: u16 = 2;
 const SYSTEM_FOLDER: Error = Error::Status(3);
 const NOT_FOUND: u16 = 4;
-const PARENT_NOT_FOUND: Error = Error::Status(5);
-const MAX_NAME_CHARS: usize = 256;
+pub(crate) const PARENT_NOT_FOUND: Error = Error::Status(5);
 
 pub(super) async fn handle(session: &Session, request: &Element) -> Result<Element> {
     let mut known = KnownFolders::load(session, request).await?;
@@ -51,38 +50,19 @@ pub(super) async fn handle(session: &Session, request: &Element) -> Result<Eleme
 }
 
 fn requested(request: &Element, id: String, kind: FolderType) -> Result<Entry> {
-    let name = request.text_of(folders::DisplayName).filter(|name| !name.trim().is_empty());
-    let name =
-        name.filter(|name| name.chars().count() <= MAX_NAME_CHARS).ok_or(Error::Malformed)?;
+    let name = request.text_of(folders::DisplayName).ok_or(Error::Malformed)?;
+    check_name(name, kind.purpose().map_or(Class::Email, Class::of))?;
     let parent = request.text_of(folders::ParentId).ok_or(Error::Malformed)?;
     Ok(Entry { id, parent: parent.into(), name: name.into(), kind })
 }
 
-/// Returns the full name of a mail folder, and its parent.
-fn full_name<'a>(entry: &Entry, own: &'a [MailFolder]) -> Result<(String, Option<&'a MailFolder>)> {
-    if entry.name.contains('/') {
-        return Err(Error::Malformed);
-    }
+/// Returns the parent of a mail folder, or `None` for the top level.
+async fn parent_of(session: &Session, entry: &Entry) -> Result<Option<MailFolder>> {
     if entry.parent == ROOT {
-        return Ok((entry.name.clone(), None));
+        return Ok(None);
     }
-    let parent = own.iter().find(|one| one.id == entry.parent).ok_or(PARENT_NOT_FOUND)?;
-    Ok((format!("{}/{}", parent.folder.name, entry.name), Some(parent)))
-}
-
-fn name_property(entry: &Entry) -> Vec<Property> {
-    vec![Property { viewer: None, name: Property::NAME.into(), value: Some(entry.name.clone()) }]
-}
-
-/// Updates shares or mail rules. The folder has already changed, so a failure is only logged.
-async fn follow_in_directory(session: &Session, changes: Vec<Change>) {
-    let actor = Actor::Account(session.account().id);
-    if !changes.is_empty()
-        && let Err(error) = session.server.directory.change(actor, Change::All(changes)).await
-    {
-        tracing::warn!(target: "warning", user = %session.account().name, %error,
-            "cannot update the shares or mail rules of a folder");
-    }
+    let mut own = session.own_mail_folders().await?.into_iter();
+    own.find(|one| one.id() == entry.parent).map(Some).ok_or(PARENT_NOT_FOUND)
 }
 
 async fn create(session: &Session, request: &Element, known: &KnownFolders) -> Result<Entry> {
@@ -100,42 +80,18 @@ async fn create(session: &Session, request: &Element, known: &KnownFolders) -> R
             return Err(Error::FolderExists);
         }
         Some(existing) => existing.id,
-        None if purpose.is_mail() => create_mail_folder(session, &entry).await?,
-        None => create_object_folder(session, &entry, purpose).await?,
+        None => create_own(session, &entry, purpose).await?.0.to_string(),
     };
     Ok(entry)
 }
 
-async fn create_mail_folder(session: &Session, entry: &Entry) -> Result<String> {
-    let (own, mailbox) = (session.own_mail_folders().await?, MailboxId(session.account().id.0));
-    let (name, parent) = full_name(entry, &own)?;
-    let request = Request::CreateFolder { mailbox, name: name.clone(), purpose: FolderUse::None };
-    let Response::Folder(folder) = session.request(request).await? else {
-        return Err(Error::unexpected_response());
-    };
-    let parent = parent.map(|parent| parent.folder.id.0);
-    follow_in_directory(
-        session,
-        session.server.directory.initial_shares(session.account(), parent, folder.id.0),
-    )
-    .await;
-    session.request(Request::Subscribe { mailbox, name, subscribed: true }).await?;
-    Ok(folder.id.0.to_string())
-}
-
-async fn create_object_folder(
-    session: &Session,
-    entry: &Entry,
-    purpose: FolderUse,
-) -> Result<String> {
-    let (mailbox, slug) =
-        (MailboxId(session.account().id.0), posthouse_directory::new_id().to_string());
-    let change = ObjectChange::CreateFolder { purpose, slug, properties: name_property(entry) };
-    match session.request(Request::ChangeObjects { mailbox, change }).await? {
-        Response::ObjectFolders(created) => created.first().map(|one| one.id.0.to_string()),
-        _ => None,
-    }
-    .ok_or_else(Error::unexpected_response)
+async fn create_own(session: &Session, entry: &Entry, purpose: FolderUse) -> Result<FolderId> {
+    let own = MailboxView::for_owner(session.account().clone());
+    Ok(if purpose.is_mail() {
+        create_mail(session, &own, parent_of(session, entry).await?.as_ref(), &entry.name).await?
+    } else {
+        create_objects(session, &own, purpose, &entry.name).await?
+    })
 }
 
 /// Returns the folder that a request names and its type, unless the device may not change it.
@@ -151,43 +107,13 @@ async fn editable(session: &Session, request: &Element) -> Result<(Collection, F
 
 async fn update(session: &Session, request: &Element) -> Result<Entry> {
     let (collection, kind) = editable(session, request).await?;
-    let entry = requested(request, collection.id().to_owned(), kind)?;
+    let entry = requested(request, collection.id(), kind)?;
     match collection {
         Collection::Mail(mail) => {
-            let (from, (to, _)) =
-                (&mail.folder.name, full_name(&entry, &session.own_mail_folders().await?)?);
-            if is_descendant(&to, from) {
-                return Err(PARENT_NOT_FOUND);
-            }
-            if *from != to {
-                session
-                    .request(Request::RenameFolder {
-                        mailbox: mail.mailbox(),
-                        from: from.clone(),
-                        to: to.clone(),
-                    })
-                    .await?;
-                follow_in_directory(
-                    session,
-                    follow_folder_rename(
-                        &session.server.directory,
-                        session.account().id,
-                        from,
-                        &to,
-                    ),
-                )
-                .await;
-            }
+            let parent = parent_of(session, &entry).await?;
+            move_mail(session, &mail, parent.as_ref(), &entry.name).await?;
         }
-        Collection::Objects(objects) => {
-            let change = ObjectChange::SetProperties {
-                folder: objects.view.folder.id,
-                properties: name_property(&entry),
-            };
-            session
-                .request(Request::ChangeObjects { mailbox: objects.view.mailbox(), change })
-                .await?;
-        }
+        Collection::Objects(objects) => rename_objects(session, &objects, &entry.name).await?,
         Collection::Empty(_) => return Err(Error::Denied),
     }
     Ok(entry)
@@ -196,43 +122,11 @@ async fn update(session: &Session, request: &Element) -> Result<Entry> {
 async fn delete(session: &Session, request: &Element, known: &mut KnownFolders) -> Result<()> {
     let id = request.text_of(folders::ServerId).ok_or(Error::Malformed)?;
     match editable(session, request).await {
-        Ok((Collection::Mail(mail), _)) => delete_mail_folder(session, &mail).await?,
-        Ok((Collection::Objects(objects), _)) => {
-            session
-                .server
-                .calendar
-                .delete_folder(session.account(), &objects.view, NotifyScope::All)
-                .await?;
-        }
+        Ok((Collection::Mail(mail), _)) => delete_mail(session, &mail).await?,
+        Ok((Collection::Objects(objects), _)) => delete_objects(session, &objects).await?,
         Err(Error::NoSuchFolder) if known.folders.contains_key(id) => {}
         other => return other.and(Err(Error::Denied)),
     }
     known.folders.remove(id);
     State::new(session, id).remove().await
-}
-
-/// Deletes a folder with its subfolders, the deepest first.
-async fn delete_mail_folder(session: &Session, top: &MailFolder) -> Result<()> {
-    let mut all = session.own_mail_folders().await?;
-    all.retain(|one| one.id == top.id || is_descendant(&one.folder.name, &top.folder.name));
-    if all.iter().any(|one| {
-        matches!(one.folder.purpose, FolderUse::Drafts | FolderUse::Sent | FolderUse::Trash)
-    }) {
-        return Err(Error::Denied);
-    }
-    all.sort_by(|one, other| other.folder.name.cmp(&one.folder.name));
-    let mailbox = top.mailbox();
-    for MailFolder { folder, .. } in all {
-        session.request(Request::RemoveFolder { mailbox, name: folder.name.clone() }).await?;
-        // The store keeps the subscription of a deleted folder, as IMAP requires. There may be none.
-        let _ = session
-            .request(Request::Subscribe { mailbox, name: folder.name, subscribed: false })
-            .await;
-        follow_in_directory(
-            session,
-            session.server.directory.unshare(session.account().id, folder.id.0),
-        )
-        .await;
-    }
-    Ok(())
 }

@@ -4,15 +4,18 @@
 mod fetch;
 mod multipart;
 
-use posthouse_mailbox::{activity_log::ActivityLogAction, is_descendant};
-use posthouse_store::{FolderUse, Request};
+use posthouse_items::{
+    folders,
+    mail::{self, conversation},
+};
+use posthouse_store::FolderUse;
 
 use self::multipart::Parts;
 use super::Reply;
 use crate::{
     collection::{Collection, MailFolder},
     error::{Error, Result, status::SUCCESS},
-    items::mail::{self, conversation},
+    items::mail::parse_conversation_id,
     session::Session,
     wbxml::{
         Element,
@@ -101,38 +104,20 @@ async fn mail_folder(session: &Session, id: Option<&str>) -> Result<MailFolder> 
 /// Deletes the messages of a mail folder, and its subfolders if the client asks for that.
 async fn empty_folder(session: &Session, operation: &Element) -> Result<()> {
     let folder = mail_folder(session, operation.text_of(air_sync::CollectionId)).await?;
-    folder.check_writable()?;
-    let mut subfolders = Vec::new();
-    if operation.at(&[tags::Options, tags::DeleteSubFolders]).is_some() {
-        subfolders = folder.view.all_folders(&session.server.stores).await?;
-        subfolders.retain(|one| is_descendant(&one.name, &folder.folder.name));
-    }
-    if !subfolders.iter().all(|one| folder.view.may_manage(one)) {
-        return Err(Error::Denied);
-    }
-    mail::delete(session, &folder, &mail::all_uids(session, &folder).await?, false).await?;
-    // The list is sorted by name, so in reverse each folder precedes its parent.
-    for subfolder in subfolders.into_iter().rev() {
-        let entry = ActivityLogAction::FolderDeleted(&subfolder.name).entry();
-        session
-            .request(Request::RemoveFolder { mailbox: folder.mailbox(), name: subfolder.name })
-            .await?;
-        mail::record_activity(session, &folder, Some(entry)).await;
-    }
-    Ok(())
+    let with_subfolders = operation.at(&[tags::Options, tags::DeleteSubFolders]).is_some();
+    Ok(folders::empty_mail(session, &folder, with_subfolders, false).await?)
 }
 
 /// Moves the existing messages of a conversation within the target's mailbox. Sent messages and
 /// drafts stay where they are. Clients must always send `MoveAlways`, but no rule is created.
 async fn move_conversation(session: &Session, operation: &Element) -> Result<()> {
-    let id =
-        conversation::parse_id(operation.child(tags::ConversationId).ok_or(Error::Malformed)?)?;
+    let id = parse_conversation_id(operation.child(tags::ConversationId).ok_or(Error::Malformed)?)?;
     let target = mail_folder(session, operation.text_of(tags::DstFldId)).await?;
     target.check_writable()?;
     let mut exists = !conversation::find(session, &target, id).await?.is_empty();
     for folder in session.mail_folders(&target.view).await? {
         let stays = matches!(folder.folder.purpose, FolderUse::Sent | FolderUse::Drafts);
-        if stays || folder.id == target.id || folder.check_writable().is_err() {
+        if stays || folder.folder.id == target.folder.id || folder.check_writable().is_err() {
             continue;
         }
         let items = conversation::find(session, &folder, id).await?;

@@ -2,12 +2,11 @@
 
 use std::collections::HashMap;
 
-use posthouse_store::{ObjectChange, Precondition, Request};
+use posthouse_items::{mail, objects};
 
 use crate::{
-    collection::{Collection, ObjectFolder},
+    collection::{Collection, MailIds, ObjectIds},
     error::{Error, Result},
-    items,
     request_line::Command,
     session::Session,
     state::{CollectionState, State},
@@ -36,7 +35,7 @@ pub(super) async fn handle(session: &Session, request: &Element) -> Result<Eleme
         // A waiting Sync would add the moved items before they are noted below.
         wait::end_waiting(session, Command::Sync);
     }
-    let (mut responses, mut moved) = (Vec::new(), HashMap::<&str, Vec<u64>>::new());
+    let (mut responses, mut moved) = (Vec::new(), HashMap::<String, Vec<u64>>::new());
     for (one, pair) in moves.iter().zip(collections.as_chunks().0) {
         let item = one.text_of(move_items::SrcMsgId).unwrap_or_default();
         let (status, new_id) = match pair {
@@ -80,55 +79,25 @@ async fn move_item(
     match (from, to) {
         (Collection::Mail(from), Collection::Mail(to)) => {
             // A UID leaves a folder only once, so the ids identify the operation.
-            let validity = from.folder.uid_validity.to_be_bytes();
+            let (validity, uid) = (from.folder.uid_validity.to_be_bytes(), from.uid(item)?);
             let operation =
-                session.operation_id(&[b"move", &validity, item.as_bytes(), to.id.as_bytes()]);
-            let mut pairs =
-                items::mail::move_to(session, from, &[from.uid(item)?], to, operation).await?;
-            pairs.pop().map(|(_, uid)| uid.into()).ok_or(Error::NoSuchItem)
+                session.operation_id(&[b"move", &validity, item.as_bytes(), to.id().as_bytes()]);
+            let id = session.step_id(operation, &format!("move {} {uid} {}", from.id(), to.id()));
+            Ok(mail::move_one(session, from, uid, to, id).await?.into())
         }
         (Collection::Objects(from), Collection::Objects(to)) if from.class() == to.class() => {
-            move_object(session, from, item, to).await
+            let id = from.object_id(item)?;
+            objects::move_to(session, from, id, to).await?;
+            Ok(id.0)
         }
         _ => Err(Error::Status(INVALID_DESTINATION)),
     }
 }
 
-async fn move_object(
-    session: &Session,
-    from: &ObjectFolder,
-    item: &str,
-    to: &ObjectFolder,
-) -> Result<u64> {
-    from.check_writable().and(to.check_writable())?;
-    // A booking must pass the resource's checks, and a meeting belongs to its calendar's owner.
-    if from.view.owner != to.view.owner || session.server.calendar.is_resource_calendar(&to.view) {
-        return Err(Error::Denied);
-    }
-    let id = from.object_id(item)?;
-    let object = match from.object(session, id).await {
-        // The object keeps its id, so a repeated request finds it in the destination.
-        Err(Error::NoSuchItem) => return to.object(session, id).await.map(|_| id.0),
-        found => found?,
-    };
-    from.view.check_modifiable(&object)?;
-    let (folder, name, precondition) = (from.view.folder.id, object.row.name, Precondition::None);
-    let change = ObjectChange::Move {
-        folder,
-        new_name: name.clone(),
-        name,
-        to: to.view.folder.id,
-        replace: false,
-        precondition,
-    };
-    session.request(Request::ChangeObjects { mailbox: from.view.mailbox(), change }).await?;
-    Ok(id.0)
-}
-
 /// Outlook keeps a moved item under its new id, and would show it twice if Sync added it.
-async fn note_own_items(session: &Session, moved: HashMap<&str, Vec<u64>>) -> Result<()> {
+async fn note_own_items(session: &Session, moved: HashMap<String, Vec<u64>>) -> Result<()> {
     for (collection, numbers) in moved {
-        let stored = State::new(session, collection);
+        let stored = State::new(session, &collection);
         if let Some(mut state) = stored.get::<CollectionState>() {
             numbers.into_iter().for_each(|number| state.add_own_item(number));
             stored.put(&state).await?;

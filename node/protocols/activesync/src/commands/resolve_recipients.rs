@@ -1,22 +1,13 @@
 //! The ResolveRecipients command: finds recipients in the global address list and in the user's
 //! contacts, with their free/busy times and photos.
 
-use std::collections::HashSet;
+use posthouse_calendar::{CalendarError, MAX_FREE_BUSY_RANGE};
+use posthouse_directory::AccountId;
+use posthouse_exchange::availability::merged_free_busy;
+use posthouse_groupware::filter::TimeRange;
+use posthouse_items::people::{self, Recipient, Source, photo};
 
-use posthouse_calendar::{CalendarError, CollectionView, MAX_FREE_BUSY_RANGE};
-use posthouse_directory::{AccountEntry, AccountId, AccountKindView};
-use posthouse_exchange::{
-    availability::merged_free_busy,
-    contact::{Contact, Field},
-};
-use posthouse_groupware::{
-    filter::TimeRange,
-    js::{CardField, SearchTerms},
-};
-use posthouse_mime::fold_case;
-use posthouse_store::{FolderUse, MailboxId, ObjectSelector};
-
-use super::address_list::{MAX_QUERY_CHARS, PictureLimits, display_name, matching_entries, photo};
+use super::address_list::{MAX_QUERY_CHARS, PictureLimits};
 use crate::{
     dates,
     error::{Error, Result, status::SUCCESS},
@@ -40,26 +31,6 @@ const TOO_MANY_LOOKUPS: u16 = 160;
 const GROUP_TOO_LARGE: u16 = 161;
 const TEMPORARY_FAILURE: u16 = 162;
 const NO_FREE_BUSY: u16 = 163;
-
-struct Recipient {
-    name: String,
-    address: String,
-    source: Source,
-}
-
-enum Source {
-    Directory(AccountEntry),
-    /// One of the user's contacts, with its photo if photos are requested.
-    Contact(Option<Vec<u8>>),
-}
-
-impl From<AccountEntry> for Recipient {
-    fn from(entry: AccountEntry) -> Self {
-        let view = entry.view();
-        let (name, address) = (display_name(&view).to_owned(), view.primary_address().to_owned());
-        Self { name, address, source: Source::Directory(entry) }
-    }
-}
 
 /// The options of one request, and what remains of its limits.
 struct Resolver<'a> {
@@ -107,19 +78,10 @@ fn parse_span(availability: &Element) -> Result<TimeRange> {
     span().ok_or(Error::Status(PROTOCOL_ERROR))
 }
 
-/// Removes repeated addresses. A recipient that has exactly the requested address is the only one.
-fn narrow(mut found: Vec<Recipient>, query: &str) -> Vec<Recipient> {
-    let (mut seen, query) = (HashSet::new(), fold_case(query));
-    found.retain(|one| !one.address.is_empty() && seen.insert(fold_case(&one.address)));
-    if seen.contains(&query) {
-        found.retain(|one| fold_case(&one.address) == query);
-    }
-    found
-}
-
 impl Resolver<'_> {
     async fn response(&mut self, query: &str) -> Result<Element> {
-        let mut found = self.find(query.trim()).await?;
+        let mut found =
+            people::resolve(self.session, query.trim(), self.pictures.is_some()).await?;
         let count = found.len();
         let status = match count {
             0 => NOT_FOUND,
@@ -136,63 +98,6 @@ impl Resolver<'_> {
             children.push(self.describe(recipient, count == 1).await?);
         }
         Ok(tag::Response.of(children))
-    }
-
-    /// Returns an account's entry if it is the user's own or in the user's address list.
-    fn visible_entry(&self, account: AccountId) -> Option<AccountEntry> {
-        let (server, user) = (&self.session.server, self.session.account());
-        let is_visible =
-            account == user.id || server.calendar.directory_card(user, account).is_some();
-        server.directory.entry(account).filter(|_| is_visible)
-    }
-
-    async fn find(&self, query: &str) -> Result<Vec<Recipient>> {
-        if query.is_empty() {
-            return Ok(Vec::new());
-        }
-        let owner = self.session.server.directory.address_owner(query);
-        if let Some(entry) = owner.and_then(|owner| self.visible_entry(owner.id)) {
-            return Ok(vec![entry.into()]);
-        }
-        let entries = matching_entries(self.session, query).await?;
-        let mut found: Vec<Recipient> = entries.into_iter().map(Into::into).collect();
-        let (calendar, user) = (&self.session.server.calendar, self.session.account().id);
-        let folders = calendar.folders(MailboxId(user.0), None).await?;
-        for folder in &folders {
-            if folder.purpose == FolderUse::Contacts {
-                let view = CollectionView::for_owner(user, folder, &folders);
-                found.extend(self.contacts(&view, query).await?);
-            }
-        }
-        Ok(narrow(found, query))
-    }
-
-    /// Returns the matching addresses among the first [`MAX_RECIPIENTS`] matching contacts.
-    async fn contacts(&self, view: &CollectionView, query: &str) -> Result<Vec<Recipient>> {
-        let (calendar, terms) = (&self.session.server.calendar, SearchTerms::new(query));
-        let index = calendar.card_index(view).await?;
-        let matching = index.iter().filter(|(_, card)| {
-            [CardField::Name, CardField::Email].iter().any(|one| card.matches(Some(*one), &terms))
-        });
-        let ids: Vec<_> = matching.map(|(id, _)| *id).take(MAX_RECIPIENTS).collect();
-        if ids.is_empty() {
-            return Ok(Vec::new());
-        }
-        let (which, wants_photos) = ((ObjectSelector::Ids(ids), true), self.pictures.is_some());
-        let found = calendar.fold_objects(view, which, Vec::new(), move |_, found, object| {
-            let contact =
-                Contact::read(object.content.as_deref().unwrap_or_default()).unwrap_or_default();
-            let name = contact.get(Field::FileAs);
-            let addresses = (0..3).map(|at| contact.get(Field::Email(at)));
-            found.extend(addresses.filter(|address| terms.matches([name, *address])).map(
-                |address| {
-                    let source = Source::Contact(contact.picture.clone().filter(|_| wants_photos));
-                    Recipient { name: name.to_owned(), address: address.to_owned(), source }
-                },
-            ));
-            Ok::<_, Error>(())
-        });
-        found.await
     }
 
     /// Returns a `Recipient` element. A suggestion has neither free/busy times nor certificates.
@@ -218,7 +123,7 @@ impl Resolver<'_> {
         if let Some(limits) = &mut self.pictures {
             let photo = match source {
                 Source::Directory(entry) => photo(self.session, entry.id()).await?,
-                Source::Contact(photo) => photo,
+                Source::Contact { photo, .. } => photo,
             };
             let data = limits.admit(photo).map(|data| tag::Data.opaque(data));
             children.push(with_status(tag::Picture, data));
@@ -226,20 +131,13 @@ impl Resolver<'_> {
         Ok(tag::Recipient.of(children))
     }
 
-    /// Returns the accounts whose calendars make up the free/busy times of a recipient. For a group
-    /// these are its direct members that the user can see.
+    /// Returns the accounts whose calendars make up the free/busy times of a recipient.
     fn calendar_owners(&self, source: &Source) -> Result<Vec<AccountId>, u16> {
         let Source::Directory(entry) = source else { return Err(NO_FREE_BUSY) };
-        let view = entry.view();
-        if view.members().len() > MAX_GROUP_MEMBERS {
+        if entry.view().members().len() > MAX_GROUP_MEMBERS {
             return Err(GROUP_TOO_LARGE);
         }
-        let accounts =
-            view.members().filter_map(|member| self.visible_entry(member)).chain([entry.clone()]);
-        let has_calendar = |one: &AccountEntry| {
-            matches!(one.view().kind, AccountKindView::User(_) | AccountKindView::Resource(_))
-        };
-        let owners: Vec<_> = accounts.filter(has_calendar).map(|one| one.id()).collect();
+        let owners = people::calendar_owners(self.session, entry);
         if owners.is_empty() { Err(NO_FREE_BUSY) } else { Ok(owners) }
     }
 
@@ -280,19 +178,5 @@ mod tests {
         for end in ["2026-06-01T00:29:59.000Z", "2028-01-01T00:00:00.000Z", "soon"] {
             assert_eq!(length(Some(end)), Err(Error::Status(5)), "{end}");
         }
-    }
-
-    #[test]
-    fn exact_address_is_not_ambiguous() {
-        let addresses = |query| {
-            let all = ["jo@x.test", "JO@x.test", "", "jo@x.test.org"].map(|address| Recipient {
-                name: "Jo".into(),
-                address: address.into(),
-                source: Source::Contact(None),
-            });
-            narrow(all.into(), query).into_iter().map(|one| one.address).collect::<Vec<_>>()
-        };
-        assert_eq!(addresses("jo"), ["jo@x.test", "jo@x.test.org"]);
-        assert_eq!(addresses("Jo@X.test"), ["jo@x.test"]);
     }
 }

@@ -1,15 +1,15 @@
 //! Search and Find (MS-ASCMD §2.2.1.16, §2.2.1.2) in the mail of one mailbox.
 
-mod keywords;
 mod query;
 
 use posthouse_exchange::message::Message;
+use posthouse_items::mail::{compute, is_draft, read};
 use posthouse_store::{Flags, Item};
 
 use self::query::{MailQuery, Page};
 use super::address_list;
 use crate::{
-    collection::{Class, MailFolder},
+    collection::{Class, MailFolder, MailIds, class_name},
     dates,
     error::{Error, Result, status::SUCCESS},
     items::mail,
@@ -67,9 +67,9 @@ async fn search_mailbox(session: &Session, store: &Element) -> Result<Vec<Elemen
     for (folder, item) in &page.hits {
         let result = mail::render(session, folder, item, &options).await.map(|properties| {
             search::Result.of([
-                air_sync::Class.text(Class::Email.name()),
+                air_sync::Class.text(class_name(Class::Email)),
                 search::LongId.text(folder.server_id(item.uid)),
-                air_sync::CollectionId.text(&folder.id),
+                air_sync::CollectionId.text(folder.id()),
                 search::Properties.of(properties),
             ])
         });
@@ -111,7 +111,7 @@ async fn find_in_mailbox(session: &Session, criteria: &Element) -> Result<Vec<El
 
 async fn find_result(session: &Session, folder: &MailFolder, item: &Item) -> Result<Element> {
     let received = dates::extended(item.received.seconds().try_into().unwrap_or(0));
-    let (is_read, is_draft) = (item.flags.system & Flags::SEEN != 0, mail::is_draft(folder, item));
+    let (is_read, is_draft) = (item.flags.system & Flags::SEEN != 0, is_draft(folder, item));
     let summarise = move |bytes: &[u8]| {
         let message = Message::parse(bytes);
         let properties = find::Properties.of([
@@ -128,12 +128,12 @@ async fn find_result(session: &Session, folder: &MailFolder, item: &Item) -> Res
         ]);
         properties.with_all(mail::addresses(email::From, message.from.as_slice()))
     };
-    let bytes = mail::read(session, folder, item).await?;
+    let bytes = read(session, folder, item).await?;
     Ok(find::Result.of([
-        air_sync::Class.text(Class::Email.name()),
+        air_sync::Class.text(class_name(Class::Email)),
         air_sync::ServerId.text(folder.server_id(item.uid)),
-        air_sync::CollectionId.text(&folder.id),
-        mail::compute(session, &bytes, summarise).await?,
+        air_sync::CollectionId.text(folder.id()),
+        compute(session, &bytes, summarise).await?,
     ]))
 }
 

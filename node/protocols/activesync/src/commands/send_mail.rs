@@ -1,6 +1,5 @@
 //! SendMail, SmartReply and SmartForward (MS-ASCMD §2.2.1.17, §2.2.1.19, §2.2.1.20).
 
-mod repetition;
 mod source;
 pub(crate) mod submission;
 
@@ -8,11 +7,11 @@ use bytes::Bytes;
 use posthouse_exchange::message::{
     BodyFormat, DraftPatch, Mailbox, Message, Response, ResponseKind,
 };
+use posthouse_items::{ItemError, mail, send::Attempt};
 
-use self::{source::Source, submission::Attempt};
+use self::source::Source;
 use crate::{
     error::{Error, Result, status},
-    items::mail,
     options::BodyType,
     session::Session,
     wbxml::{
@@ -31,10 +30,8 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<()> {
         compose::SmartReply => ResponseKind::Reply,
         compose::SmartForward => ResponseKind::Forward,
         _ => {
-            return Attempt::begin(session, client_id, "", &own)
-                .await?
-                .send(session, own, save)
-                .await;
+            let attempt = Attempt::begin(session, client_id, "", &own).await?;
+            return submission::send(session, attempt, own, save).await;
         }
     };
     let source = Source::parse(request)?;
@@ -45,7 +42,7 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<()> {
         Ok(original) => original,
         // The original may have been moved since the first attempt.
         Err(Error::NoSuchItem | Error::NoSuchFolder) if is_complete || attempt.is_repetition() => {
-            return attempt.send(session, own, save).await;
+            return submission::send(session, attempt, own, save).await;
         }
         Err(Error::NoSuchItem | Error::NoSuchFolder) => {
             return Err(Error::Status(status::ITEM_NOT_FOUND));
@@ -68,10 +65,10 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<()> {
         }
     };
     let message = session.server.env.blocking(build).await.map_err(Error::Unavailable)?;
-    attempt.send(session, message.into(), save).await?;
+    submission::send(session, attempt, message.into(), save).await?;
     let Some((folder, uid)) = &original.stored else { return Ok(()) };
     match mail::mark_responded(session, folder, *uid, kind).await {
-        Err(error @ Error::Unavailable(_)) => Err(error),
+        Err(error @ ItemError::Unavailable(_)) => Err(error.into()),
         // The message has been sent, so a permanent failure to flag the original is not reported.
         _ => Ok(()),
     }

@@ -11,7 +11,7 @@ mod parse;
 mod render;
 
 use posthouse_exchange::{
-    appointment::{Appointment, AppointmentError, Attendee, Context, Response, Role},
+    appointment::{Appointment, Attendee, Response, Role},
     meeting::{respond, unwrap_uid},
 };
 use posthouse_groupware::{Calendar, itip::ParticipationStatus};
@@ -27,30 +27,15 @@ use crate::{
     wbxml::{Element, tags::calendar},
 };
 
-impl From<AppointmentError> for Error {
-    fn from(error: AppointmentError) -> Self {
-        match error {
-            AppointmentError::ReadOnlyRecurrence | AppointmentError::NotInvited => Self::Denied,
-            // `NoSuchItem` would make the client discard the whole series.
-            _ => Self::conversion(error),
-        }
-    }
-}
-
-pub(crate) fn model_context(context: &ObjectContext) -> Context<'_> {
-    let ObjectContext { zones, now, owner_addresses, owner_name, .. } = context;
-    Context { zones, now: *now, owner_addresses, owner_name }
-}
-
 /// Returns the children of `ApplicationData`.
 pub(crate) fn render(context: &ObjectContext, object: &StoredObject<'_>) -> Result<Vec<Element>> {
-    let appointment = Appointment::read(object.content, model_context(context))?;
+    let appointment = Appointment::read(object.content, context.model())?;
     Ok(render::appointment(context, &appointment, object.modified))
 }
 
 /// Returns the content after the edit. An edit that changes nothing returns the same bytes.
 pub(crate) fn apply(context: &ObjectContext, edit: &ObjectEdit<'_>) -> Result<Vec<u8>> {
-    let model = model_context(context);
+    let model = context.model();
     let Some(content) = edit.existing else {
         let data = edit.data.ok_or(Error::Malformed)?;
         let given =
@@ -74,7 +59,7 @@ fn change_series(
     data: &Element,
     stored: Appointment,
 ) -> Result<Vec<u8>> {
-    let model = model_context(context);
+    let model = context.model();
     let own = |all: &[Attendee]| {
         all.iter().find(|one| model.is_owner(&one.person.address)).map(|one| one.response)
     };

@@ -72,6 +72,7 @@ pub(crate) fn restore_truncated(sent: &str, stored: &str, preference: BodyPrefer
 #[cfg(test)]
 pub(crate) mod tests {
     use posthouse_groupware::TimeZones;
+    use posthouse_items::objects::OwnerContext;
 
     use super::*;
     use crate::{
@@ -84,10 +85,12 @@ pub(crate) mod tests {
         ObjectContext {
             version: Version::V16_1,
             device_type: "iPhone".into(),
-            zones: TimeZones::default().with_default("Europe/Berlin").unwrap(),
-            now: 1_800_000_000,
-            owner_addresses: Vec::new(),
-            owner_name: String::new(),
+            owner: OwnerContext {
+                zones: TimeZones::default().with_default("Europe/Berlin").unwrap(),
+                now: 1_800_000_000,
+                owner_addresses: Vec::new(),
+                owner_name: String::new(),
+            },
             options: Options::default(),
             supported: None,
         }

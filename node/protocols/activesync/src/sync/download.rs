@@ -10,7 +10,7 @@ use super::{
     upload::Upload,
 };
 use crate::{
-    collection::{Collection, MailFolder, ObjectFolder},
+    collection::{Collection, MailFolder, MailIds, ObjectFolder, ObjectIds},
     error::{Error, Result},
     items::{self, ObjectContext},
     options::Options,

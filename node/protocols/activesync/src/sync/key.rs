@@ -1,9 +1,10 @@
 //! The sync key of a collection: a position, in postcard and base64.
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use posthouse_items::mail_sync::MailPosition;
 use serde::{Deserialize, Serialize};
 
-use super::{mail::MailPosition, objects::ObjectPosition};
+use super::objects::ObjectPosition;
 use crate::collection::Collection;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -145,7 +145,7 @@ async fn pending_collections(
     if asks_peers && !pending.is_empty() {
         pending = without_current(session, pending, devices.peer_sync_keys(device).await).await?;
     }
-    Ok(pending.iter().filter_map(|one| Some((one.id().to_owned(), one.state()?.2))).collect())
+    Ok(pending.iter().filter_map(|one| Some((one.id(), one.state()?.2))).collect())
 }
 
 /// Removes the collections for which one of `keys` is up to date.
@@ -158,7 +158,7 @@ async fn without_current(
     keys.into_iter().for_each(|(id, key)| keys_of.entry(id).or_default().push(key));
     let mut pending = Vec::new();
     'collections: for collection in all {
-        for key in keys_of.remove(collection.id()).unwrap_or_default() {
+        for key in keys_of.remove(&collection.id()).unwrap_or_default() {
             let Some(target) = Target::load(session, collection.clone(), &key, None).await? else {
                 continue;
             };
@@ -166,7 +166,7 @@ async fn without_current(
                 Ok(plan) if plan.end.is_some() => {
                     session.server.devices.note_sync_key(
                         session.device_key(),
-                        collection.id(),
+                        &collection.id(),
                         &key,
                     );
                     continue 'collections;

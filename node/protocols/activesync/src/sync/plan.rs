@@ -3,14 +3,16 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_store::{DeviceId, ObjectRow};
+pub(super) use posthouse_items::mail_sync::Action;
+use posthouse_items::mail_sync::{self, MailPosition};
+use posthouse_store::{DeviceId, ObjectRow, Uid, UidSet};
 
 use super::{
     key::{Position, SyncKey},
-    mail, objects,
+    objects,
 };
 use crate::{
-    collection::Collection,
+    collection::{Collection, MailFolder},
     error::Result,
     options::Options,
     session::Session,
@@ -32,15 +34,6 @@ pub(super) fn first_day(filter: u8, now: i64) -> u32 {
         _ => return 0,
     };
     u32::try_from(now / DAY - days).unwrap_or(0)
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Action {
-    Add,
-    Change,
-    Delete,
-    /// The item still exists, but has left the filter.
-    SoftDelete,
 }
 
 /// One command for the device.
@@ -83,7 +76,7 @@ impl Target {
         options: Option<Options>,
     ) -> Result<Option<Self>> {
         let Some(key) = SyncKey::decode(key, &collection) else { return Ok(None) };
-        let stored = State::new(session, collection.id());
+        let stored = State::new(session, &collection.id());
         let Some(loaded) = stored.collection().await? else { return Ok(None) };
         let mut state = loaded.clone();
         state.options = options.unwrap_or(state.options);
@@ -102,7 +95,7 @@ impl Target {
 
     /// Stores what has changed, and returns the next key.
     pub(super) async fn save(mut self, session: &Session) -> Result<SyncKey> {
-        let stored = State::new(session, self.collection.id());
+        let stored = State::new(session, &self.collection.id());
         // Clients that vary their options also send them each time, so these need not stop mail in
         // a site that is cut off.
         if self.state != self.loaded
@@ -155,7 +148,7 @@ impl Target {
         let mut plan = match (&self.collection, self.key.position) {
             _ if session.is_quarantined => Plan { steps: Vec::new(), end: Some(self.key.position) },
             (Collection::Mail(folder), Position::Mail(position)) => {
-                mail::plan(session, folder, position, &self.state, limit).await?
+                self.plan_mail(session, folder, position, limit).await?
             }
             (Collection::Objects(folder), Position::Objects(position)) => {
                 objects::plan(session, folder, position, self).await?
@@ -167,5 +160,27 @@ impl Target {
             plan.end = None;
         }
         Ok(plan)
+    }
+
+    async fn plan_mail(
+        &self,
+        session: &Session,
+        folder: &MailFolder,
+        at: MailPosition,
+        limit: usize,
+    ) -> Result<Plan> {
+        let own = self.state.own_items.iter().filter_map(|uid| Uid::try_from(*uid).ok());
+        let (own, first_day) =
+            (UidSet::from_uids(own), first_day(self.state.options.filter, session.now()));
+        let plan = mail_sync::plan(session, folder, at, first_day, own, limit).await?;
+        let step = |mail_sync::Step { action, uid, position }| Step {
+            action,
+            item: uid.into(),
+            position: Position::Mail(position),
+        };
+        Ok(Plan {
+            steps: plan.steps.into_iter().map(step).collect(),
+            end: plan.end.map(Position::Mail),
+        })
     }
 }

@@ -14,7 +14,7 @@ use super::{
     plan::{Action, Target},
 };
 use crate::{
-    collection::Collection,
+    collection::{Collection, MailIds, class_name},
     error::{Error, Result, status::SUCCESS},
     items,
     options::Options,
@@ -115,7 +115,7 @@ impl Upload {
         }
         budget.requested_bytes = upload.remaining_bytes;
         target.key.serial = target.key.serial.wrapping_add(1);
-        target.collection = session.collection(collection.id()).await?;
+        target.collection = session.collection(&collection.id()).await?;
         Ok(upload)
     }
 
@@ -127,8 +127,9 @@ impl Upload {
         operation: u128,
     ) -> Result<()> {
         let client_id = add.text_of(air_sync::ClientId).unwrap_or_default();
-        let class =
-            add.text_of(air_sync::Class).filter(|class| *class != target.collection.class().name());
+        let class = add
+            .text_of(air_sync::Class)
+            .filter(|class| *class != class_name(target.collection.class()));
         let result = match &target.collection.clone() {
             _ if client_id.is_empty() || class.is_some() => Err(Error::Malformed),
             Collection::Mail(folder) => {

@@ -5,12 +5,16 @@ use std::collections::HashMap;
 
 use futures_util::future::join_all;
 use posthouse_directory::{AccountId, Share};
+use posthouse_items::{
+    ItemError,
+    folders::{DEFAULT_FOLDERS, create_default, use_of},
+};
 use posthouse_mailbox::{MailboxView, ancestors};
-use posthouse_store::{FolderUse, MailboxId, ObjectChange, PUBLIC_FOLDERS, Property, Request};
+use posthouse_store::{FolderUse, PUBLIC_FOLDERS};
 
 use crate::{
-    collection::{Class, MailFolder, OUTBOX, ObjectFolder, owner_folder_id},
-    error::{Error, Result},
+    collection::{Class, MailFolder, MailIds, OUTBOX, ObjectFolder, ObjectIds, owner_folder_id},
+    error::Result,
     session::Session,
     wbxml::{Element, tags::folders},
 };
@@ -18,13 +22,6 @@ use crate::{
 /// The parent id of top-level folders.
 pub(crate) const ROOT: &str = "0";
 const PUBLIC_FOLDERS_NAME: &str = "Public Folders";
-/// The folders that clients expect and that a user can delete or may never have had.
-const DEFAULT_FOLDERS: [(FolderUse, &str); 4] = [
-    (FolderUse::Drafts, "Drafts"),
-    (FolderUse::Trash, "Trash"),
-    (FolderUse::Sent, "Sent"),
-    (FolderUse::Notes, "Notes"),
-];
 
 /// The `Type` of a folder (MS-ASCMD §2.2.3.186.3).
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -128,59 +125,32 @@ pub(crate) async fn current(session: &Session) -> Result<Hierarchy> {
 /// account that has no Drafts folder.
 pub(super) async fn with_default_folders(session: &Session) -> Result<Hierarchy> {
     let hierarchy = current(session).await?;
-    let mailbox = MailboxId(session.account().id.0);
     let mut has_created = false;
-    for (purpose, name) in DEFAULT_FOLDERS {
+    for (purpose, _) in DEFAULT_FOLDERS {
         let is_listed =
             hierarchy.entries.iter().any(|entry| entry.kind == FolderType::new(purpose, true));
         if is_listed || purpose == FolderUse::Notes && session.is_outlook() {
             continue;
         }
-        let request = if purpose.is_mail() {
-            Request::CreateFolder { mailbox, name: name.into(), purpose }
-        } else {
-            let properties = vec![Property {
-                viewer: None,
-                name: Property::NAME.into(),
-                value: Some(name.into()),
-            }];
-            let change =
-                ObjectChange::CreateFolder { purpose, slug: name.to_lowercase(), properties };
-            Request::ChangeObjects { mailbox, change }
-        };
-        match session.request(request).await {
-            Err(error @ Error::Unavailable(_)) => return Err(error),
+        match create_default(session, purpose).await {
+            Err(error @ ItemError::Unavailable(_)) => return Err(error.into()),
             result => has_created |= result.is_ok(),
         }
     }
     if has_created { current(session).await } else { Ok(hierarchy) }
 }
 
-/// Returns the special use of a folder. If no folder has a use that clients expect, the folder with
-/// its usual name stands in, because no other folder can be created under that name.
-fn use_of(one: &MailFolder, all: &[MailFolder]) -> FolderUse {
-    let is_vacant = |purpose: FolderUse| {
-        purpose.is_mail() && all.iter().all(|other| other.folder.purpose != purpose)
-    };
-    match DEFAULT_FOLDERS
-        .iter()
-        .find(|(purpose, name)| one.folder.name == *name && is_vacant(*purpose))
-    {
-        Some((purpose, _)) if one.folder.purpose == FolderUse::None => *purpose,
-        _ => one.folder.purpose,
-    }
-}
-
 /// Returns the entries of a mailbox's folders. A folder whose parent is not listed appears below its
 /// nearest listed ancestor, or else below `root`.
 fn mail_entries(folders: &[MailFolder], root: &str) -> Vec<Entry> {
-    let ids: HashMap<&str, &str> =
-        folders.iter().map(|one| (&*one.folder.name, &*one.id)).collect();
+    let ids: HashMap<&str, String> =
+        folders.iter().map(|one| (&*one.folder.name, one.id())).collect();
     let mut sorted: Vec<_> = folders.iter().collect();
     sorted.sort_by_key(|one| &one.folder.name);
     let entry = |one: &MailFolder| {
         let (path, purpose) = (&one.folder.name, use_of(one, folders));
-        let parent = ancestors(path).find_map(|ancestor| Some((ancestor, *ids.get(ancestor)?)));
+        let parent =
+            ancestors(path).find_map(|ancestor| Some((ancestor, ids.get(ancestor)?.as_str())));
         let hidden_root = if one.view.owner.is_public() { PUBLIC_FOLDERS } else { "" };
         let (prefix, parent) = parent.unwrap_or((hidden_root, root));
         let name = path.strip_prefix(prefix).unwrap_or(path).trim_start_matches('/');
@@ -191,18 +161,13 @@ fn mail_entries(folders: &[MailFolder], root: &str) -> Vec<Entry> {
                 .iter()
                 .all(|other| other.folder.purpose != purpose || other.folder.id >= one.folder.id);
         Entry {
-            id: one.id.clone(),
+            id: one.id(),
             parent: parent.into(),
             name: name.into(),
             kind: FolderType::new(purpose, is_default),
         }
     };
     sorted.into_iter().map(entry).collect()
-}
-
-fn display_name(folder: &ObjectFolder) -> &str {
-    let folder = &folder.view.folder;
-    folder.property(Property::NAME).filter(|name| !name.is_empty()).unwrap_or(&folder.slug)
 }
 
 /// Outlook cannot handle notes, or more than one address book.
@@ -219,7 +184,7 @@ fn own_object_entries(session: &Session, mut folders: Vec<ObjectFolder>) -> Vec<
         let is_default = !seen.contains(&purpose);
         seen.extend(is_default.then_some(purpose));
         if suits_client(session, folder, is_default) {
-            let (id, name) = (folder.id.clone(), display_name(folder).into());
+            let (id, name) = (folder.id(), folder.name().into());
             entries.push(Entry {
                 id,
                 parent: ROOT.into(),
@@ -249,9 +214,9 @@ async fn shared_entries(session: &Session, view: &MailboxView) -> Result<Vec<Ent
     for folder in session.shared_object_folders(access).await? {
         if access.is_subscribed(folder.view.folder.id.0) && suits_client(session, &folder, false) {
             // Phones list calendars and address books without their parent.
-            let name = format!("{} ({owner})", display_name(&folder));
+            let name = format!("{} ({owner})", folder.name());
             let kind = FolderType::new(folder.view.folder.purpose, false);
-            entries.push(Entry { id: folder.id, parent: root.clone(), name, kind });
+            entries.push(Entry { id: folder.id(), parent: root.clone(), name, kind });
         }
     }
     if !entries.is_empty() {

@@ -4,10 +4,11 @@ use std::ops::Range;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_exchange::message::Message;
+use posthouse_items::mail::{compute, read};
 
 use super::{INVALID_ATTACHMENT, INVALID_RANGE, UNKNOWN_STORE, multipart::Parts};
 use crate::{
-    collection::collection_of,
+    collection::{MailIds, class_name, collection_of},
     error::{Error, Result},
     items::{self, mail},
     options::Options,
@@ -56,7 +57,7 @@ pub(super) async fn fetch(
             children.push(parts.add(data.as_bytes().to_vec()));
         }
     }
-    Ok(vec![air_sync::Class.text(collection.class().name()), tags::Properties.of(properties)])
+    Ok(vec![air_sync::Class.text(class_name(collection.class())), tags::Properties.of(properties)])
 }
 
 /// Returns the `Properties` of an attachment, or of a range of its bytes.
@@ -101,8 +102,8 @@ async fn load_attachment(session: &Session, reference: &str) -> Result<(String, 
         let attachment = message.attachments().into_iter().find(|one| one.number == number)?;
         Some((attachment.media_type(), message.content_of(&attachment).into_owned()))
     };
-    let bytes = mail::read(session, &folder, &item).await?;
-    mail::compute(session, &bytes, extract).await?.ok_or(Error::NoSuchItem)
+    let bytes = read(session, &folder, &item).await?;
+    compute(session, &bytes, extract).await?.ok_or(Error::NoSuchItem)
 }
 
 /// Parses an inclusive range, and limits it to `total` bytes. The result is never empty.

@@ -2,15 +2,18 @@
 
 use posthouse_cluster::Timestamp;
 use posthouse_exchange::message::ConversationId;
+use posthouse_items::{
+    mail::conversation,
+    search::{keywords, run_query},
+};
 use posthouse_mailbox::is_descendant;
-use posthouse_store::{Email, EmailError, EmailFilter, EmailQuery, FolderScope, Item, QueryStart};
+use posthouse_store::{EmailFilter, EmailQuery, Item, QueryStart};
 
-use super::keywords;
 use crate::{
-    collection::{Class, MailFolder},
+    collection::{Class, MailFolder, MailIds, class_name},
     dates,
     error::{Error, Result},
-    items::mail::conversation,
+    items::mail::parse_conversation_id,
     session::Session,
     wbxml::{
         Element,
@@ -20,8 +23,6 @@ use crate::{
 
 const MAX_RESULTS: usize = 100;
 const MAX_CRITERIA: usize = 64;
-/// The maximum number of times that a query is sent while the store reports it as unfinished.
-const MAX_ROUNDS: usize = 6;
 /// The id of the root of the folder hierarchy.
 const ROOT: &str = "0";
 
@@ -62,7 +63,7 @@ impl MailQuery {
         }
         criteria.children().iter().try_for_each(|criterion| parsed.add(criterion))?;
         let classes: Vec<_> = criteria.all(air_sync::Class).map(Element::as_text).collect();
-        if !classes.is_empty() && !classes.contains(&Class::Email.name()) {
+        if !classes.is_empty() && !classes.contains(&class_name(Class::Email)) {
             parsed.is_for_sms = classes.iter().all(|class| *class == "SMS");
             if !parsed.is_for_sms {
                 return Err(Error::conversion("only mail can be searched"));
@@ -79,7 +80,7 @@ impl MailQuery {
             search::FreeText | find::FreeText => {
                 self.filters.push(keywords::parse(criterion.as_text())?)
             }
-            search::ConversationId => self.conversation = Some(conversation::parse_id(criterion)?),
+            search::ConversationId => self.conversation = Some(parse_conversation_id(criterion)?),
             search::GreaterThan | search::LessThan if criterion.has(email::DateReceived) => {
                 let seconds = criterion.text_of(search::Value).and_then(dates::parse);
                 let seconds = u64::try_from(seconds.ok_or(Error::Malformed)?).unwrap_or(0);
@@ -108,9 +109,12 @@ impl MailQuery {
 
     /// Returns the folders to search, all of which are in one mailbox.
     async fn readable_folders(&self, session: &Session) -> Result<Vec<MailFolder>> {
-        let Some(first) = self.folders.first() else { return session.own_mail_folders().await };
+        let Some(first) = self.folders.first() else {
+            return Ok(session.own_mail_folders().await?);
+        };
         let mut all = session.mail_folders(&session.mail_folder(first).await?.view).await?;
-        let name_of = |id: &String| Some(all.iter().find(|one| one.id == *id)?.folder.name.clone());
+        let name_of =
+            |id: &String| Some(all.iter().find(|one| one.id() == *id)?.folder.name.clone());
         let names: Option<Vec<_>> = self.folders.iter().map(name_of).collect();
         let names = names.ok_or_else(|| Error::conversion("the folders are not in one mailbox"))?;
         all.retain(|one| {
@@ -143,9 +147,6 @@ impl MailQuery {
         session: &Session,
         folders: &[MailFolder],
     ) -> Result<(Vec<(MailFolder, Item)>, u64)> {
-        let Some(first) = folders.first() else { return Ok((Vec::new(), 0)) };
-        let scope = FolderScope::Only(folders.iter().map(|one| one.folder.id).collect());
-        let emails = session.server.stores.emails(first.mailbox(), scope);
         let query = EmailQuery {
             filter: EmailFilter::And(self.filters.clone()),
             sort: Vec::new(),
@@ -154,30 +155,7 @@ impl MailQuery {
             limit: self.count as u32,
             total: true,
         };
-        let mut round = 0;
-        let found = loop {
-            round += 1;
-            match emails.query(query.clone()).await {
-                Err(EmailError::Refused(refusal))
-                    if refusal.is_unfinished() && round < MAX_ROUNDS => {}
-                result => break result.map_err(to_error)?.value,
-            }
-        };
-        let ids = found.ids.iter().map(|(id, _)| *id).collect();
-        let hit = |Email { folder, uid, flags, received, size, body, .. }| {
-            let folder = folders.iter().find(|one| one.folder.id == folder)?.clone();
-            Some((folder, Item { uid, modseq: 0, flags, received, size, body, structure: None }))
-        };
-        let hits =
-            emails.get(ids, false).await.map_err(to_error)?.value.into_iter().filter_map(hit);
-        Ok((hits.collect(), found.total.unwrap_or(0)))
-    }
-}
-
-fn to_error(error: EmailError) -> Error {
-    match error {
-        EmailError::Refused(refusal) => refusal.into(),
-        EmailError::Failed(error) => error.into(),
+        Ok(run_query(session, folders, query).await?)
     }
 }
 

@@ -6,13 +6,13 @@ use posthouse_groupware::{
     Calendar, imip,
     itip::{self, ItipMessage, ItipMethod},
 };
+use posthouse_items::mail;
 use posthouse_store::Uid;
 
 use super::submission::SUBMISSION_FAILED;
 use crate::{
-    collection::{Class, Collection, MailFolder, ObjectFolder, collection_of},
+    collection::{Class, Collection, MailFolder, MailIds, ObjectFolder, ObjectIds, collection_of},
     error::{Error, Result},
-    items::mail,
     session::Session,
     wbxml::{Element, tags::compose},
 };

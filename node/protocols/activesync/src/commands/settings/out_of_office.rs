@@ -1,15 +1,11 @@
 //! The `Oof` property, which is the out-of-office reply of the web UI and of JMAP.
-//!
-//! That reply has whole days in UTC, plain text, and one audience for all external senders. A
-//! client's values are reduced to this, and Get returns what was stored.
 
 use posthouse_directory::{Actor, ChangeError};
-use posthouse_exchange::{
-    merge::is_same_text,
-    message::html_to_text,
-    note::{is_rendering_of, text_to_html},
-};
+use posthouse_exchange::note::text_to_html;
 use posthouse_filter::rules::{OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office};
+use posthouse_items::out_of_office::{
+    closed_period, external_text, plain_text, schedule, set_texts,
+};
 
 use crate::{
     dates,
@@ -21,9 +17,6 @@ use crate::{
 const DISABLED: u8 = 0;
 const ENABLED: u8 = 1;
 const SCHEDULED: u8 = 2;
-/// A period must have both ends, so an open one is sent as 2000-01-01 or 2100-01-01.
-const OPEN_START: i64 = 946_684_800;
-const OPEN_END: i64 = 4_102_444_800;
 
 const INVALID_ARGUMENTS: Error = Error::Status(5);
 const CONFLICTING_ARGUMENTS: Error = Error::Status(6);
@@ -53,22 +46,16 @@ fn is_html(parent: &Element) -> bool {
     parent.text_of(tag::BodyType).is_some_and(|kind| kind.trim().eq_ignore_ascii_case("HTML"))
 }
 
-fn external_text(reply: &OutOfOffice) -> &str {
-    if reply.outside.trim().is_empty() { &reply.text } else { &reply.outside }
-}
-
 fn render(reply: &OutOfOffice, as_html: bool) -> Element {
-    let (start, end) = reply.period();
-    let has_period = start.or(end).is_some();
-    let state = match (reply.enabled, has_period) {
+    let period = closed_period(reply);
+    let state = match (reply.enabled, period.is_some()) {
         (false, _) => DISABLED,
         (true, false) => ENABLED,
         (true, true) => SCHEDULED,
     };
-    let period = [
-        tag::StartTime.text(dates::extended(start.unwrap_or(OPEN_START))),
-        tag::EndTime.text(dates::extended(end.unwrap_or(OPEN_END))),
-    ];
+    let period = period.map(|(start, end)| {
+        [tag::StartTime.text(dates::extended(start)), tag::EndTime.text(dates::extended(end))]
+    });
     let message = |audience: Tag, is_enabled: bool, text: &str| {
         tag::OofMessage.of([
             audience.empty(),
@@ -80,7 +67,7 @@ fn render(reply: &OutOfOffice, as_html: bool) -> Element {
     let external = [tag::AppliesToExternalKnown, tag::AppliesToExternalUnknown];
     tag::Get
         .of([tag::OofState.text(state)])
-        .with_all(period.into_iter().filter(|_| has_period))
+        .with_all(period.into_iter().flatten())
         .with(message(tag::AppliesToInternal, true, &reply.text))
         .with_all(external.map(|one| message(one, !reply.colleagues_only, external_text(reply))))
 }
@@ -98,14 +85,7 @@ fn merge(stored: &OutOfOffice, request: &Element) -> Result<OutOfOffice> {
         }
         Some(Some(SCHEDULED)) => {
             let (start, end) = (time(tag::StartTime)?, time(tag::EndTime)?);
-            if start >= end {
-                return Err(INVALID_ARGUMENTS);
-            }
-            reply.enabled = true;
-            reply.set_period(
-                (start != OPEN_START).then_some(start),
-                (end != OPEN_END).then_some(end),
-            );
+            schedule(&mut reply, start, end).map_err(|_| INVALID_ARGUMENTS)?;
         }
         Some(_) => return Err(Error::Malformed),
     }
@@ -117,16 +97,10 @@ fn merge_messages(reply: &mut OutOfOffice, stored: &OutOfOffice, request: &Eleme
     let message = |audience| request.all(tag::OofMessage).find(|one| one.has(audience));
     let (known, unknown) =
         (message(tag::AppliesToExternalKnown), message(tag::AppliesToExternalUnknown));
-    if let Some(text) =
-        message(tag::AppliesToInternal).and_then(|one| reply_text(one, &stored.text))
-    {
-        reply.text = text;
-    }
+    let internal = message(tag::AppliesToInternal).and_then(|one| reply_text(one, &stored.text));
     let external =
         unknown.into_iter().chain(known).find_map(|one| reply_text(one, external_text(stored)));
-    if let Some(text) = external.filter(|text| text != external_text(reply)) {
-        reply.outside = if text == reply.text { String::new() } else { text };
-    }
+    set_texts(reply, internal, external);
     // Clients disable every audience when they turn the reply off, which is not the user's choice.
     // A reply for known senders only must not reach unknown ones, so it is sent to neither.
     let is_enabled = |message: Option<&Element>| message?.flag_of(tag::Enabled);
@@ -140,13 +114,7 @@ fn merge_messages(reply: &mut OutOfOffice, stored: &OutOfOffice, request: &Eleme
 
 /// Returns the plain text of a message, or `None` if it is blank.
 fn reply_text(message: &Element, stored: &str) -> Option<String> {
-    let text = match (message.text_of(tag::ReplyMessage)?, is_html(message)) {
-        (html, true) if is_rendering_of(html, stored) => stored.to_owned(),
-        (html, true) => html_to_text(html),
-        (text, false) if is_same_text(text, stored) => stored.to_owned(),
-        (text, false) => text.to_owned(),
-    };
-    (!text.trim().is_empty()).then_some(text)
+    plain_text(message.text_of(tag::ReplyMessage)?, is_html(message), stored)
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@ mod samples;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_exchange::{recurrence::DAY, time_zone::TimeZoneRule};
 use posthouse_groupware::{TimeZones, extract_metadata, filter::TimeRange, instances, itip};
+use posthouse_items::objects::OwnerContext;
 
 use self::samples::{APPLE, GOOGLE, OUTLOOK, THUNDERBIRD};
 use super::*;
@@ -29,10 +30,12 @@ impl Phone {
         Self(ObjectContext {
             version,
             device_type: "iPhone".into(),
-            zones: TimeZones::default().with_default("Europe/Berlin").unwrap(),
-            now: NOW,
-            owner_addresses: vec!["anna@example.org".into()],
-            owner_name: "Anna".into(),
+            owner: OwnerContext {
+                zones: TimeZones::default().with_default("Europe/Berlin").unwrap(),
+                now: NOW,
+                owner_addresses: vec!["anna@example.org".into()],
+                owner_name: "Anna".into(),
+            },
             options: Options::default(),
             supported: None,
         })
@@ -101,7 +104,7 @@ impl Phone {
 
     /// Returns the recipients of the messages that the server would send for a change.
     fn recipients(&self, old: Option<&str>, new: &str) -> Vec<String> {
-        let ObjectContext { zones, owner_addresses: addresses, .. } = &self.0;
+        let OwnerContext { zones, owner_addresses: addresses, .. } = &self.0.owner;
         let owner = itip::CalendarOwner { addresses, zones, now: NOW, previous_stamp: None };
         let (old, new) = (
             old.map(|old| Calendar::parse(old.as_bytes()).unwrap()),
@@ -504,7 +507,7 @@ fn a_series_that_exchange_cannot_express_shows_the_right_occurrences_and_keeps_i
                 phone.starts(&stored, days),
                 "{lines}"
             );
-            phone.0.now += 100 * DAY;
+            phone.0.owner.now += 100 * DAY;
             assert_eq!(
                 phone.edit(Some(&stored), None, Some(&data)).as_ref(),
                 Ok(&stored),

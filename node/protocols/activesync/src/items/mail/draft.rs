@@ -3,19 +3,26 @@
 
 use bytes::Bytes;
 use posthouse_exchange::message::{
-    BodyFormat, DraftPatch, Importance, Mailbox, Message, NewAttachment, complete_header,
+    BodyFormat, DraftPatch, Importance, Mailbox, Message, NewAttachment,
 };
-use posthouse_store::{Flags, FolderUse, NewItem, Response, Uid};
+use posthouse_items::{
+    ItemError,
+    mail::{
+        compute,
+        draft::{compose, remove, replace, store},
+        is_draft, read, removal,
+    },
+    send::Attempt,
+};
+use posthouse_store::{Flags, FolderUse, Uid};
 
 use super::{
-    compute, file_reference, flags, is_draft, parse_file_reference, read,
+    file_reference, flags, parse_file_reference,
     render::{METHOD_MESSAGE, conversation},
-    step_id,
-    transfer::{append, removal},
 };
 use crate::{
-    collection::MailFolder,
-    commands::send_mail::submission::{Attempt, origin},
+    collection::{MailFolder, MailIds},
+    commands::send_mail::submission,
     error::{Error, Result},
     options::BodyType,
     request_line::Version,
@@ -113,49 +120,30 @@ pub(super) async fn change(
     command: &Element,
     operation: u128,
 ) -> Result<Option<Uid>> {
-    let mut replacement = None;
     match folder.item(session, uid).await {
         Ok(item) if is_draft(folder, &item) => {
             let edit = DraftEdit::parse(command, &folder.server_id(uid))?;
             let draft =
                 edit.compose(session, read(session, folder, &item).await?, operation).await?;
-            if is_send(command) {
-                send(session, draft, operation).await?;
-            } else {
+            if !is_send(command) {
                 let flags = flags::apply(command, item.flags);
-                replacement = Some(store(session, folder, draft, flags, operation).await?);
+                return Ok(Some(replace(session, folder, uid, draft, flags, operation).await?));
             }
+            send(session, draft, operation).await?;
         }
         Ok(_) => return Err(Error::conversion("only the content of a draft can be changed")),
-        Err(Error::NoSuchItem) => {}
-        Err(error) => return Err(error),
+        // The removal tells whether an earlier attempt has sent the draft.
+        Err(ItemError::NoSuchItem) => {}
+        Err(error) => return Err(error.into()),
     }
-    // If the draft was gone already, the response tells whether an earlier attempt has removed it.
-    let id = step_id(session, operation, "remove");
-    match session.request_once(id, removal(folder, &[uid])).await? {
-        Response::Expunged { uids, .. } if uids.is_empty() => Err(Error::NoSuchItem),
-        _ => Ok(replacement),
-    }
-}
-
-async fn store(
-    session: &Session,
-    folder: &MailFolder,
-    draft: Bytes,
-    mut flags: Flags,
-    operation: u128,
-) -> Result<Uid> {
-    flags.system |= Flags::DRAFT;
-    let (message, received) = (posthouse_store::Message(draft), session.server.env.clock.now());
-    let (messages, id) =
-        (vec![NewItem { message, flags, received }], step_id(session, operation, "store"));
-    append(session, folder, messages, id).await
+    remove(session, folder, uid, operation).await?;
+    Ok(None)
 }
 
 async fn send(session: &Session, draft: Bytes, operation: u128) -> Result<()> {
     let sent = async {
         let attempt = Attempt::begin(session, &operation.to_be_bytes(), "", &draft).await?;
-        attempt.send(session, draft, true).await
+        submission::send(session, attempt, draft, true).await
     };
     // Sync has no item status for a refused message, and the other commands must still be answered.
     sent.await.map_err(|error| match error {
@@ -240,11 +228,6 @@ impl DraftEdit {
 
     /// Returns the draft that results from editing `stored`.
     async fn compose(self, session: &Session, stored: Bytes, operation: u128) -> Result<Bytes> {
-        let (draft, origin) = (self.mime.unwrap_or(stored), origin(session, operation));
-        let compose = move || {
-            let edited = self.patch.apply(&Message::parse(&draft));
-            complete_header(&Message::parse(&edited), &origin).into()
-        };
-        session.server.env.blocking(compose).await.map_err(Error::Unavailable)
+        Ok(compose(session, self.mime.unwrap_or(stored), self.patch, operation).await?)
     }
 }

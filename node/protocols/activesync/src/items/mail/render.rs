@@ -3,6 +3,7 @@
 use posthouse_exchange::message::{
     Attachment, BodyFormat, Importance, Mailbox, Message, conversation_index,
 };
+use posthouse_items::mail::state_of;
 use posthouse_store::Item;
 
 use super::{file_reference, flags};
@@ -39,7 +40,7 @@ pub(super) struct Context {
 impl Context {
     pub(super) fn render(self, bytes: &[u8]) -> Vec<Element> {
         let message = Message::parse(bytes);
-        let (state, received) = (flags::state(&self.item.flags), self.item.received.seconds());
+        let (state, received) = (state_of(&self.item.flags), self.item.received.seconds());
         let mut out = Vec::with_capacity(24);
         out.extend(addresses(email::To, &message.to));
         out.extend(addresses(email::Cc, &message.cc));

@@ -1,6 +1,6 @@
 use posthouse_cluster::Timestamp;
 use posthouse_exchange::message::BodyFormat;
-use posthouse_store::BodyHash;
+use posthouse_store::{BodyHash, Flags, FolderUse};
 
 use super::{draft::DraftEdit, render::Context, *};
 use crate::{

@@ -1,10 +1,11 @@
 //! Executes the commands that a device sends for a mail folder.
 
+use posthouse_items::mail;
 use posthouse_store::{Item, Uid, UidSet};
 
 use super::{Added, Upload, server_id, status_of};
 use crate::{
-    collection::MailFolder,
+    collection::{MailFolder, MailIds},
     error::Result,
     items,
     session::Session,
@@ -61,7 +62,7 @@ pub(super) async fn add_draft(
     let operation = session.operation_id(&[&name.to_be_bytes(), &wbxml::encode(add)]);
     let draft = items::mail::add(session, folder, add, operation).await?;
     if let Some(earlier) = last_version(target, name as u64).filter(|one| one.uid != draft.uid) {
-        items::mail::delete(session, folder, &[earlier.uid], false).await?;
+        mail::delete(session, folder, &[earlier.uid], false).await?;
     }
     note_version(
         target,
@@ -123,12 +124,12 @@ impl Upload {
         }
         let as_moves = request.flag_of(air_sync::DeletesAsMoves).unwrap_or(true);
         let deletes: Vec<_> = deletes.collect();
-        let Err(error) = items::mail::delete(session, folder, &uids, as_moves).await else {
+        let Err(error) = mail::delete(session, folder, &uids, as_moves).await else {
             let named = deletes.iter().filter_map(|one| folder.uid(server_id(one)).ok());
             self.expected.extend(named.map(|uid| (uid.into(), None)));
             return Ok(());
         };
-        let status = status_of(error)?;
+        let status = status_of(error.into())?;
         for delete in deletes {
             self.respond(delete, status, None);
             self.correct(session, target, Action::Add, server_id(delete)).await?;

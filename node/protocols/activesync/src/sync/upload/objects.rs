@@ -1,11 +1,12 @@
 //! Stores and removes the events, contacts, tasks and notes that a device sends.
 
 use posthouse_calendar::{CalendarService, NotifyScope, PutRequest, are_cheap};
+use posthouse_items::ItemError;
 use posthouse_store::{Object, ObjectId, ObjectSelector};
 
 use super::{Added, server_id};
 use crate::{
-    collection::{Class, ObjectFolder},
+    collection::{Class, ObjectFolder, ObjectIds},
     error::{Error, Result},
     items::{self, ObjectContext, ObjectEdit},
     request_line::Version,
@@ -96,7 +97,7 @@ pub(super) async fn modify(
 
 async fn remove(session: &Session, folder: &ObjectFolder, id: ObjectId) -> Result<()> {
     let object = match folder.object(session, id).await {
-        Err(Error::NoSuchItem) => return Ok(()),
+        Err(ItemError::NoSuchItem) => return Ok(()),
         found => found?,
     };
     folder.check_writable()?;

@@ -1,6 +1,6 @@
 //! Plans the synchronisation of a mail folder from a position alone.
 //!
-//! The device has exactly the messages whose UID is in `low..top` and that arrived on or after
+//! The client has exactly the messages whose UID is in `low..top` and that arrived on or after
 //! `first_day`, in their state at `modseq`. A plan sends, in this order: deletions and flag changes,
 //! new messages, the effects of a moved filter, and older messages from the newest down.
 
@@ -8,24 +8,43 @@ use posthouse_cluster::Timestamp;
 use posthouse_store::{Folder, Item, ModSeq, Query, Request, Response, Uid, UidSet};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    key::Position,
-    plan::{self, Action, DAY, Plan, Step},
-};
-use crate::{
-    collection::MailFolder,
-    error::{Error, Result},
-    session::Session,
-    state::CollectionState,
-};
+use crate::{ItemError, ItemSession, MailFolder, Result};
 
-/// Beyond this many deletions, the device starts again if the folder has fewer messages. The store
+const DAY_MILLIS: u64 = 24 * 3_600_000;
+/// Beyond this many deletions, the client starts again if the folder has fewer messages. The store
 /// keeps no more tombstones either, and then reports every UID that was ever removed.
 const MAX_DELETIONS: u64 = 20_000;
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    Add,
+    Change,
+    Delete,
+    /// The item still exists, but has left the filter.
+    SoftDelete,
+}
+
+/// One change for the client.
+#[derive(Clone, Copy, Debug)]
+pub struct Step {
+    pub action: Action,
+    pub uid: Uid,
+    /// The position after this step. A response can end after any step.
+    pub position: MailPosition,
+}
+
+#[derive(Debug)]
+pub struct Plan {
+    pub steps: Vec<Step>,
+    /// The position at which the client is up to date, or `None` if more steps follow.
+    pub end: Option<MailPosition>,
+}
+
+/// What a client has of a folder. Clients keep positions across updates, so the encoding must not
+/// change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct MailPosition {
-    pub(super) modseq: ModSeq,
+pub struct MailPosition {
+    pub modseq: ModSeq,
     low: Uid,
     top: Uid,
     first_day: u32,
@@ -44,8 +63,8 @@ enum Round {
 }
 
 impl MailPosition {
-    #[cfg(test)]
-    pub(super) const LONGEST: Self = Self {
+    /// The position with the longest encoding, for protocols that limit the length of their keys.
+    pub const LONGEST: Self = Self {
         modseq: 1 << 48,
         low: Uid::MAX,
         top: Uid::MAX,
@@ -54,22 +73,22 @@ impl MailPosition {
         round: Round::Changes { modseq: 1 << 48, after: Uid::MAX },
     };
 
-    pub(super) fn initial(folder: &Folder) -> Self {
+    pub fn initial(folder: &Folder) -> Self {
         let (modseq, next) = (folder.highest_modseq, folder.uid_next);
         Self { modseq, low: next, top: next, first_day: 0, is_complete: false, round: Round::None }
     }
 
-    pub(super) fn is_possible(&self, folder: &Folder) -> bool {
+    pub fn is_possible(&self, folder: &Folder) -> bool {
         self.low <= self.top && self.top <= folder.uid_next
     }
 
-    pub(super) fn has_passed(&self, uid: u64) -> bool {
+    pub fn has_passed(&self, uid: u64) -> bool {
         uid < u64::from(self.top)
     }
 }
 
 fn start_of(day: u32) -> Timestamp {
-    Timestamp(u64::from(day) * DAY as u64 * 1000)
+    Timestamp(u64::from(day) * DAY_MILLIS)
 }
 
 /// Returns the UIDs from `from` up to, but excluding, `to`.
@@ -77,17 +96,17 @@ fn between(from: Uid, to: Uid) -> UidSet {
     UidSet::from_ranges((from < to && to > 1).then(|| (from, to - 1)))
 }
 
-/// Plans more than `limit` steps if that many are pending.
-pub(super) async fn plan(
-    session: &Session,
+/// Plans at most `limit` steps. `first_day` is counted from the Unix epoch, and 0 selects all
+/// messages. `own` holds the messages that the client has stored in the folder itself.
+pub async fn plan(
+    session: &ItemSession,
     folder: &MailFolder,
     at: MailPosition,
-    state: &CollectionState,
+    first_day: u32,
+    own: UidSet,
     limit: usize,
 ) -> Result<Plan> {
-    let own = UidSet::from_uids(state.own_items.iter().filter_map(|uid| Uid::try_from(*uid).ok()));
     let mut planner = Planner { session, folder, at, own, steps: Vec::new(), limit };
-    let first_day = plan::first_day(state.options.filter, session.now());
     if at.low == at.top && at.first_day != first_day {
         planner.at = MailPosition { first_day, is_complete: false, ..at };
     }
@@ -98,14 +117,16 @@ pub(super) async fn plan(
     planner.new_messages().await?;
     planner.move_filter(first_day, 0).await?;
     planner.older_messages().await?;
-    Ok(Plan { steps: planner.steps, end: Some(Position::Mail(planner.at)) })
+    let end = (planner.steps.len() <= limit).then_some(planner.at);
+    planner.steps.truncate(limit);
+    Ok(Plan { steps: planner.steps, end })
 }
 
 struct Planner<'a> {
-    session: &'a Session,
+    session: &'a ItemSession,
     folder: &'a MailFolder,
     at: MailPosition,
-    /// The messages that the device has stored in the folder itself.
+    /// The messages that the client has stored in the folder itself.
     own: UidSet,
     steps: Vec<Step>,
     limit: usize,
@@ -115,11 +136,11 @@ impl Planner<'_> {
     /// Returns how many steps to add. The one beyond the limit shows that more are available, and
     /// nothing after it is used.
     fn room(&self) -> usize {
-        (self.limit + 1).saturating_sub(self.steps.len())
+        self.limit.saturating_add(1).saturating_sub(self.steps.len())
     }
 
     fn push(&mut self, action: Action, uid: Uid) {
-        self.steps.push(Step { action, item: uid.into(), position: Position::Mail(self.at) });
+        self.steps.push(Step { action, uid, position: self.at });
     }
 
     /// Returns the messages that arrived from `first_day` on, and before `end_day` unless that is 0.
@@ -137,7 +158,7 @@ impl Planner<'_> {
             .await?
         {
             Response::Found { uids, .. } => Ok(uids),
-            _ => Err(Error::unexpected_response()),
+            _ => Err(ItemError::unexpected_response()),
         }
     }
 
@@ -148,7 +169,7 @@ impl Planner<'_> {
             let Response::Changes { changed, vanished, modseq } =
                 self.session.request(request).await?
             else {
-                return Err(Error::unexpected_response());
+                return Err(ItemError::unexpected_response());
             };
             let (modseq, after) = match self.at.round {
                 Round::Changes { modseq, after } => (modseq, after),
@@ -167,7 +188,7 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Returns the next changes above the UID `after` that concern messages on the device.
+    /// Returns the next changes above the UID `after` that concern messages on the client.
     fn relevant_changes(
         &self,
         changed: &[Item],
@@ -185,7 +206,7 @@ impl Planner<'_> {
         let changed = changed.iter().filter(is_held).map(|item| (item.uid, Action::Change));
         let deleted = vanished.minus(&vanished.minus(&held));
         if deleted.count() > MAX_DELETIONS.max(self.folder.folder.exists.into()) {
-            return Err(Error::Status(super::INVALID_KEY));
+            return Err(ItemError::PositionExpired);
         }
         let deleted = deleted.iter().map(|uid| (uid, Action::Delete));
         let mut all: Vec<_> = changed.take(self.room()).chain(deleted.take(self.room())).collect();

@@ -1,9 +1,9 @@
-//! Parses the part of the Keyword Query Language (MS-KQL) that clients put into `FreeText`: words,
+//! Parses the part of the Keyword Query Language (MS-KQL) that clients send as a query: words,
 //! phrases, restrictions such as `from:anna`, `AND`, `OR`, `NOT` and parentheses.
 
 use posthouse_store::{EmailFilter, TextField};
 
-use crate::error::{Error, Result};
+use crate::{ItemError, Result};
 
 /// These limits also bound the depth of the recursion.
 const MAX_BYTES: usize = 2048;
@@ -20,10 +20,10 @@ const FIELDS: [(&str, TextField); 7] = [
 ];
 
 /// Converts a query. Users type these texts, so unbalanced quotes and parentheses are accepted.
-pub(super) fn parse(text: &str) -> Result<EmailFilter> {
+pub fn parse(text: &str) -> Result<EmailFilter> {
     let tokens = Some(text).filter(|text| text.len() <= MAX_BYTES).map(tokenise);
     let tokens = tokens.filter(|tokens| tokens.len() <= MAX_TOKENS);
-    let tokens = tokens.ok_or_else(|| Error::conversion("the query is too long"))?;
+    let tokens = tokens.ok_or_else(|| ItemError::conversion("the query is too long"))?;
     Ok(expression(&mut tokens.into_iter(), false))
 }
 

@@ -1,8 +1,9 @@
 //! Decides whether a request repeats an earlier submission.
 //!
-//! A ClientId alone cannot decide this: some clients reuse one for another message, and others
-//! choose a new one for each attempt. Submissions are therefore keyed by the device and the content,
-//! or by the device and the event for iMIP, and the note of each records how it was requested.
+//! The client's id for a request cannot decide this alone: some clients reuse one for another
+//! message, and others choose a new one for each attempt. Submissions are therefore keyed by the
+//! client and the content, or by the client and the event for iMIP, and the note of each records how
+//! it was requested.
 
 use posthouse_cluster::Timestamp;
 use posthouse_store::DeliveryId;
@@ -10,11 +11,11 @@ use serde::{Deserialize, Serialize};
 
 const HOUR_MILLIS: u64 = 3_600_000;
 const DAY_MILLIS: u64 = 24 * HOUR_MILLIS;
-/// The maximum number of messages in a day from one device about one event to the same recipients.
+/// The maximum number of messages in a day from one client about one event to the same recipients.
 const MAX_MEETING_MESSAGES: usize = 20;
 
 /// The hashes that are stored with a submission.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Note {
     pub(super) client_id: u64,
@@ -34,7 +35,7 @@ pub(super) struct Earlier {
 pub(super) enum Verdict {
     New,
     Repeats(DeliveryId),
-    /// The device has sent too many messages about this event.
+    /// The client has sent too many messages about this event.
     OverLimit,
 }
 
@@ -51,7 +52,7 @@ pub(super) fn classify(
         one.note.content == note.content
             && match one.note.message_id == note.message_id {
                 true => is_same_client_id || note.message_id.is_some(),
-                // The client has rebuilt the message for a retry, or reuses the ClientId much later.
+                // The client has rebuilt the message for a retry, or reuses its id much later.
                 false => is_same_client_id && age(one) < HOUR_MILLIS,
             }
     };

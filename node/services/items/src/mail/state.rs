@@ -1,0 +1,96 @@
+//! The read state, follow-up flag, categories and last verb of a message.
+
+use posthouse_exchange::message::{MessageState, ResponseKind, StatePatch};
+use posthouse_mailbox::activity_log::ActivityLogAction;
+use posthouse_store::{FlagChange, Flags, Request, Response, Uid, UidSet};
+
+use super::activity_log;
+use crate::{ItemSession, MailFolder, Result};
+
+pub fn state_of(flags: &Flags) -> MessageState {
+    let has = |bit: u8| flags.system & bit != 0;
+    MessageState {
+        is_read: has(Flags::SEEN),
+        is_flagged: has(Flags::FLAGGED),
+        is_answered: has(Flags::ANSWERED),
+        keywords: flags.keywords.clone(),
+    }
+}
+
+/// Converts a state to flags. A category whose keyword is too long for the store is left out, so
+/// that the rest of the change takes effect.
+pub fn to_flags(state: MessageState) -> Flags {
+    let MessageState { is_read, is_flagged, is_answered, mut keywords } = state;
+    keywords.retain(|keyword| keyword.len() <= Flags::MAX_KEYWORD_BYTES);
+    let bits =
+        [(is_read, Flags::SEEN), (is_flagged, Flags::FLAGGED), (is_answered, Flags::ANSWERED)];
+    Flags { system: bits.iter().filter(|(is_set, _)| *is_set).map(|(_, bit)| bit).sum(), keywords }
+}
+
+/// Returns the flags that a patch sets and those that it clears, on a message with `flags`.
+fn flag_changes(patch: &StatePatch, flags: &Flags) -> (Flags, Flags) {
+    let change = patch.change(&flags.keywords);
+    (to_flags(change.set), to_flags(change.clear))
+}
+
+/// Returns `flags` after a patch.
+pub fn patched_flags(patch: &StatePatch, mut flags: Flags) -> Flags {
+    let (set, clear) = flag_changes(patch, &flags);
+    flags.system = (flags.system | set.system) & !clear.system;
+    flags.keywords.retain(|keyword| !clear.keywords.contains(keyword));
+    flags.keywords.extend(set.keywords);
+    flags
+}
+
+/// Applies a patch to a stored message. A repeated call does not undo what another client has
+/// changed since the first attempt.
+pub async fn change_state(
+    session: &ItemSession,
+    folder: &MailFolder,
+    uid: Uid,
+    patch: &StatePatch,
+    operation: u128,
+) -> Result<()> {
+    folder.check_writable()?;
+    let (set, clear) = flag_changes(patch, &folder.item(session, uid).await?.flags);
+    for (step, change, flags) in
+        [("clear", FlagChange::Remove, clear), ("set", FlagChange::Add, set)]
+    {
+        if flags != Flags::default() {
+            let request = set_flags(folder, uid, change, flags);
+            session.request_once(session.step_id(operation, step), request).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Marks a message as answered or forwarded, unless the user may only read its folder.
+pub async fn mark_responded(
+    session: &ItemSession,
+    folder: &MailFolder,
+    uid: Uid,
+    kind: ResponseKind,
+) -> Result<()> {
+    if folder.check_writable().is_err() {
+        return Ok(());
+    }
+    let (action, system, keywords) = match kind {
+        ResponseKind::Reply => (ActivityLogAction::Answered, Flags::ANSWERED, Vec::new()),
+        ResponseKind::Forward => {
+            (ActivityLogAction::Forwarded, 0, vec![MessageState::FORWARDED.into()])
+        }
+    };
+    let entry = activity_log::prepare(session, folder, &[uid], action).await?;
+    let request = set_flags(folder, uid, FlagChange::Add, Flags { system, keywords });
+    if let Response::Flagged { changed, .. } = session.request(request).await?
+        && !changed.is_empty()
+    {
+        activity_log::record(session, folder, entry).await;
+    }
+    Ok(())
+}
+
+fn set_flags(folder: &MailFolder, uid: Uid, change: FlagChange, flags: Flags) -> Request {
+    let (mailbox, folder, uids) = (folder.mailbox(), folder.folder.id, UidSet::from_uids([uid]));
+    Request::SetFlags { mailbox, folder, uids, change, flags, unchanged_since: None }
+}

@@ -1,0 +1,171 @@
+//! Responds to an invitation in a mail folder, or to a meeting in a calendar.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use posthouse_calendar::{CalendarService, MAX_ATTEMPTS, PutRequest, are_cheap};
+use posthouse_exchange::{appointment::Appointment, meeting};
+use posthouse_groupware::{Calendar, calendar_text, itip::ParticipationStatus};
+use posthouse_store::{Object, ObjectId, ObjectSelector, Uid};
+
+use crate::{
+    Class, ItemError, ItemSession, MailFolder, ObjectFolder, Result, mail, objects::OwnerContext,
+};
+
+/// The item by which a client names a meeting.
+#[derive(Clone, Copy)]
+pub enum Meeting<'a> {
+    Invitation(&'a MailFolder, Uid),
+    Event(&'a ObjectFolder, ObjectId),
+}
+
+type FindStart = dyn Fn(&Appointment) -> Result<i64> + Send + Sync;
+
+/// Selects one occurrence of a series.
+#[derive(Clone)]
+pub struct Occurrence(Arc<FindStart>);
+
+impl Occurrence {
+    pub fn at(original_start: i64) -> Self {
+        Self::by(move |_| Ok(original_start))
+    }
+
+    /// `find` returns the original start, given the stored series.
+    pub fn by(find: impl Fn(&Appointment) -> Result<i64> + Send + Sync + 'static) -> Self {
+        Self(Arc::new(find))
+    }
+}
+
+/// A user's response to a meeting.
+#[derive(Clone)]
+pub struct Answer {
+    pub response: ParticipationStatus,
+    /// Limits the response to one occurrence, if the calendar has the meeting.
+    pub occurrence: Option<Occurrence>,
+    /// Whether the server sends the reply to the organizer.
+    pub sends_reply: bool,
+}
+
+impl Answer {
+    /// Returns the user's copy of the meeting with this response.
+    pub fn apply(
+        &self,
+        context: &OwnerContext,
+        stored: Option<&[u8]>,
+        invitation: Option<&str>,
+    ) -> Result<Vec<u8>> {
+        let context = context.model();
+        Ok(match (invitation, stored, &self.occurrence) {
+            (_, Some(stored), Some(Occurrence(find))) => {
+                let occurrence = find(&Appointment::read(stored, context)?)?;
+                meeting::respond(stored, self.response, Some(occurrence), context)?
+            }
+            (Some(text), _, _) => {
+                meeting::respond_to_invitation(text.as_bytes(), stored, self.response, context)?
+            }
+            (None, stored, _) => meeting::respond(
+                stored.ok_or(ItemError::NoSuchItem)?,
+                self.response,
+                None,
+                context,
+            )?,
+        })
+    }
+}
+
+/// The meeting that a request concerns.
+pub struct Target {
+    pub calendar: ObjectFolder,
+    /// The user's copy of the meeting, if the calendar has one.
+    pub stored: Option<Object>,
+    /// The iTIP message, if the request names a message.
+    pub invitation: Option<String>,
+}
+
+/// Records a response, and returns the calendar and the id of the meeting.
+pub async fn respond(
+    session: &ItemSession,
+    meeting: Meeting<'_>,
+    answer: &Answer,
+) -> Result<(ObjectFolder, ObjectId)> {
+    for _ in 0..MAX_ATTEMPTS {
+        let target = find(session, meeting).await?;
+        let calendar = target.calendar.clone();
+        match store(session, target, answer).await {
+            // Delivery or another client has changed the meeting in the meantime.
+            Err(ItemError::Conflict) => {}
+            stored => return Ok((calendar, stored?)),
+        }
+    }
+    Err(ItemError::Conflict)
+}
+
+/// Looks up a meeting. If no calendar has the meeting of an invitation, the target is the default one.
+pub async fn find(session: &ItemSession, meeting: Meeting<'_>) -> Result<Target> {
+    match meeting {
+        Meeting::Invitation(folder, uid) => find_by_invitation(session, folder, uid).await,
+        Meeting::Event(calendar, id) if calendar.class() == Class::Calendar => {
+            let stored = Some(calendar.object(session, id).await?);
+            Ok(Target { calendar: calendar.clone(), stored, invitation: None })
+        }
+        Meeting::Event(..) => Err(ItemError::NoSuchItem),
+    }
+}
+
+/// Finds the meeting in the calendars of the mailbox that received the invitation.
+async fn find_by_invitation(
+    session: &ItemSession,
+    folder: &MailFolder,
+    uid: Uid,
+) -> Result<Target> {
+    let message = mail::read(session, folder, &folder.item(session, uid).await?).await?;
+    let read = move |_: &_| {
+        let text = calendar_text(&message).ok_or(ItemError::NoSuchItem)?;
+        let uid = Calendar::parse(text.as_bytes()).ok().and_then(|calendar| calendar.uid());
+        Ok::<_, ItemError>((uid.ok_or(ItemError::NoSuchItem)?, Some(text)))
+    };
+    let (uid, invitation) = session.service.calendar.compute(false, read).await?;
+    let mut calendars = session.object_folders(&folder.view).await?;
+    calendars.retain(|one| one.class() == Class::Calendar);
+    for calendar in &calendars {
+        if let Some(stored) =
+            calendar.objects(session, ObjectSelector::Uid(uid.clone()), true).await?.pop()
+        {
+            return Ok(Target { calendar: calendar.clone(), stored: Some(stored), invitation });
+        }
+    }
+    let calendar =
+        calendars.into_iter().find(|one| one.view.is_default).ok_or(ItemError::NoSuchFolder)?;
+    Ok(Target { calendar, stored: None, invitation })
+}
+
+/// Stores the meeting with the response, and returns its id. A repeated request changes nothing, and
+/// so sends no second reply.
+async fn store(session: &ItemSession, target: Target, answer: &Answer) -> Result<ObjectId> {
+    let Target { calendar, stored, invitation } = target;
+    calendar.check_writable()?;
+    stored.as_ref().map_or(Ok(()), |object| calendar.view.check_modifiable(object))?;
+    let service = &session.service.calendar;
+    let mut context = OwnerContext::new(session, &calendar);
+    let content = stored.as_ref().and_then(|object| object.content.clone());
+    let (is_cheap, request) = (invitation.is_none() && are_cheap(&stored), answer.clone());
+    let owner = calendar.view.owner;
+    let change = move |service: &CalendarService| {
+        // The meeting may name the user by an alias or a subaddress.
+        let text = content.as_deref().or(invitation.as_deref().map(str::as_bytes));
+        let meeting =
+            Calendar::parse(text.unwrap_or_default()).map_err(|_| ItemError::NoSuchItem)?;
+        context.owner_addresses.extend(service.addresses_in(owner, &[&meeting]));
+        request.apply(&context, content.as_deref(), invitation.as_deref())
+    };
+    let text = Bytes::from(service.compute(is_cheap, change).await?);
+    let name = match &stored {
+        Some(object) if object.content.as_ref() == Some(&text) => {
+            return Ok(object.row.id);
+        }
+        Some(object) => object.row.name.clone(),
+        None => format!("{:032x}.ics", session.service.env.random.u128()),
+    };
+    let request = PutRequest { name, existing: stored, text, send_messages: answer.sends_reply };
+    Ok(service.put_object(session.account(), &calendar.view, request).await?.id)
+}

@@ -1,0 +1,91 @@
+//! Events, contacts, tasks and notes.
+
+use posthouse_calendar::CalendarService;
+use posthouse_directory::AccountId;
+use posthouse_exchange::appointment::Context;
+use posthouse_groupware::{Calendar, TimeZones};
+use posthouse_store::{Object, ObjectChange, ObjectId, ObjectMetadata, Precondition, Request};
+
+use crate::{ItemError, ItemSession, ObjectFolder, Result};
+
+/// What the item model must know about a folder and its owner.
+#[derive(Clone)]
+pub struct OwnerContext {
+    /// The time zones, with that of the folder as the default.
+    pub zones: TimeZones,
+    /// The current time in seconds since the Unix epoch.
+    pub now: i64,
+    /// The addresses of the folder's owner in lower case. The primary one comes first.
+    pub owner_addresses: Vec<String>,
+    pub owner_name: String,
+}
+
+impl OwnerContext {
+    pub fn new(session: &ItemSession, folder: &ObjectFolder) -> Self {
+        let (service, owner) = (&session.service.calendar, folder.view.owner);
+        let name =
+            service.directory.account(owner).map(|one| one.display_name_or_login().to_owned());
+        Self {
+            zones: service.time_zones(&folder.view),
+            now: session.now(),
+            owner_addresses: service.addresses(owner),
+            owner_name: name.unwrap_or_default(),
+        }
+    }
+
+    /// Adds the aliases and subaddresses by which a meeting names the owner of its calendar.
+    pub fn for_object(
+        mut self,
+        service: &CalendarService,
+        owner: AccountId,
+        object: &Object,
+    ) -> Self {
+        let content = object
+            .content
+            .as_ref()
+            .filter(|_| object.row.facts.flags & ObjectMetadata::MEETING != 0);
+        if let Some(meeting) = content.and_then(|content| Calendar::parse(content).ok()) {
+            self.owner_addresses.extend(service.addresses_in(owner, &[&meeting]));
+        }
+        self
+    }
+
+    pub fn model(&self) -> Context<'_> {
+        let Self { zones, now, owner_addresses, owner_name } = self;
+        Context { zones, now: *now, owner_addresses, owner_name }
+    }
+}
+
+/// Moves an object or a contact group to another folder of the same class and owner. It keeps its id.
+pub async fn move_to(
+    session: &ItemSession,
+    from: &ObjectFolder,
+    id: ObjectId,
+    to: &ObjectFolder,
+) -> Result<()> {
+    from.check_writable().and(to.check_writable())?;
+    // A booking must pass the resource's checks, and a meeting belongs to its calendar's owner.
+    if from.view.owner != to.view.owner || session.service.calendar.is_resource_calendar(&to.view) {
+        return Err(ItemError::Denied);
+    }
+    if from.class() != to.class() {
+        return Err(ItemError::Malformed);
+    }
+    let object = match from.object_or_group(session, id).await {
+        // A repeated request finds the object in the destination.
+        Err(ItemError::NoSuchItem) => return to.object_or_group(session, id).await.map(drop),
+        found => found?,
+    };
+    from.view.check_modifiable(&object)?;
+    let (folder, name, precondition) = (from.view.folder.id, object.row.name, Precondition::None);
+    let change = ObjectChange::Move {
+        folder,
+        new_name: name.clone(),
+        name,
+        to: to.view.folder.id,
+        replace: false,
+        precondition,
+    };
+    session.request(Request::ChangeObjects { mailbox: from.view.mailbox(), change }).await?;
+    Ok(())
+}

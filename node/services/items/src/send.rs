@@ -1,0 +1,244 @@
+//! Submits a message exactly once, and saves its copy exactly once.
+//!
+//! The two are separate writes. A failure between them is [`ItemError::Unavailable`], and the
+//! repeated request finds the submission and completes the rest.
+
+mod repetition;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use posthouse_cluster::GroupId;
+use posthouse_directory::MoveState;
+use posthouse_exchange::message::{Mailbox, Message, Origin, complete_header};
+use posthouse_store::{
+    DeliveryFolder, DeliveryId, Envelope, EnvelopeAddress, Flags, FolderDelivery, FolderUse,
+    LocalRecipient, MailboxId, Refusal, Request, Response, Submission, SubmissionOptions,
+    SubmissionQuery, SubmissionRequest,
+};
+
+use self::repetition::{Earlier, Note, Verdict, classify};
+use crate::{ItemError, ItemSession, MailFolder, Result, mail::compute};
+
+/// The time after a mailbox move during which nothing is sent while the former store is unavailable.
+const MOVE_WINDOW: Duration = Duration::from_secs(15 * 60);
+
+/// The folder that receives the sender's copy of a message.
+#[derive(Clone, Copy)]
+pub enum SentCopy<'a> {
+    None,
+    /// The user's own Sent folder.
+    Sent,
+    Folder(&'a MailFolder),
+}
+
+/// Sends a message unless the user has sent one with this key, and saves its copy.
+pub async fn send_once(
+    session: &ItemSession,
+    key: u128,
+    message: Bytes,
+    copy: SentCopy<'_>,
+) -> Result<()> {
+    let key = session.operation_id(&[b"keyed submission", &key.to_be_bytes()]);
+    let found = submissions(session, key).await?;
+    let verdict = found.first().map_or(Verdict::New, |first| Verdict::Repeats(first.id));
+    let attempt = Attempt { key, note: Note::default(), known: Vec::new(), verdict };
+    attempt.send(session, message, copy).await
+}
+
+/// A request to send a message, and what is known about earlier ones.
+pub struct Attempt {
+    key: u128,
+    note: Note,
+    /// The earlier submissions with the same key.
+    known: Vec<DeliveryId>,
+    verdict: Verdict,
+}
+
+impl Attempt {
+    /// Looks for earlier submissions of the client's own message. `context` identifies the original
+    /// of a reply or forward.
+    pub async fn begin(
+        session: &ItemSession,
+        client_id: &[u8],
+        context: &str,
+        own: &Bytes,
+    ) -> Result<Self> {
+        let identify = |bytes: &[u8]| {
+            let message = Message::parse(bytes);
+            (message.fingerprint(), message.message_id().map(str::to_owned))
+        };
+        let (fingerprint, message_id) = compute(session, own, identify).await?;
+        let hash = |bytes: &[u8]| session.operation_id(&[bytes]) as u64;
+        let note = Note {
+            client_id: hash(client_id),
+            message_id: message_id.map(|id| hash(id.as_bytes())),
+            content: hash(&fingerprint.content),
+        };
+        let topic = fingerprint.meeting.unwrap_or(fingerprint.content);
+        let key = session.operation_id(&[b"submission", context.as_bytes(), &topic]);
+        let found = submissions(session, key).await?;
+        let earlier = found.iter().filter_map(|one| {
+            Some(Earlier {
+                id: one.id,
+                sent: one.send_at,
+                note: serde_json::from_str(&one.note).ok()?,
+            })
+        });
+        let (earlier, now): (Vec<_>, _) = (earlier.collect(), session.service.env.clock.now());
+        let verdict = classify(note, fingerprint.meeting.is_some(), &earlier, now);
+        Ok(Self { key, note, known: found.iter().map(|one| one.id).collect(), verdict })
+    }
+
+    pub fn is_repetition(&self) -> bool {
+        matches!(self.verdict, Verdict::Repeats(_))
+    }
+
+    /// Sends the message unless it has been sent already, and saves its copy.
+    pub async fn send(
+        self,
+        session: &ItemSession,
+        message: Bytes,
+        copy: SentCopy<'_>,
+    ) -> Result<()> {
+        if let SentCopy::Folder(folder) = copy {
+            folder.check_writable()?;
+        }
+        let Note { client_id, content, .. } = self.note;
+        let origin =
+            origin(session, self.key ^ (u128::from(client_id) << 64 | u128::from(content)));
+        let complete = move |bytes: &[u8]| {
+            let message = Message::parse(bytes);
+            let from = message.from.as_ref().filter(|from| from.address.contains('@'));
+            let sender = from.unwrap_or(&origin.author).address.clone();
+            (Bytes::from(complete_header(&message, &origin)), sender, message.recipients())
+        };
+        let (message, sender, recipients) = compute(session, &message, complete).await?;
+        let submission = match self.verdict {
+            Verdict::Repeats(id) => id,
+            Verdict::New => {
+                self.submit(session, message.clone(), &sender, recipients, copy).await?
+            }
+            Verdict::OverLimit => return Err(ItemError::TooManyMeetingMessages),
+        };
+        save_copy(session, submission, sender, message, copy).await
+    }
+
+    /// The submission service checks the sender and removes Bcc. If another node accepts the same
+    /// request concurrently, the store returns that submission instead of adding a second one.
+    async fn submit(
+        self,
+        session: &ItemSession,
+        message: Bytes,
+        sender: &str,
+        recipients: Vec<String>,
+        copy: SentCopy<'_>,
+    ) -> Result<DeliveryId> {
+        if recipients.is_empty() {
+            return Err(ItemError::NoRecipients);
+        }
+        let address = |address| EnvelopeAddress { address, parameters: Vec::new() };
+        let request = SubmissionRequest {
+            options: SubmissionOptions {
+                owner: own_mailbox(session),
+                key: self.key,
+                known: self.known,
+                hold_until: None,
+                note: serde_json::to_string(&self.note).map_err(ItemError::conversion)?,
+            },
+            delegate: session.identity.proxy_user.as_ref().map(|user| MailboxId(user.id.0)),
+            client: session.client,
+            from: address(sender.to_owned()),
+            to: recipients.into_iter().map(address).collect(),
+            message,
+            sent_copy_mailbox: match copy {
+                SentCopy::Folder(one) if one.folder.purpose == FolderUse::Sent => {
+                    Some(one.mailbox())
+                }
+                _ => None,
+            },
+        };
+        Ok(session.service.submission.submit(request).await?.id)
+    }
+}
+
+/// Returns the user's submissions with this key, oldest first. Submissions do not move with a
+/// mailbox, so all stores are asked, and one that the mailbox has just left must respond.
+async fn submissions(session: &ItemSession, key: u128) -> Result<Vec<Submission>> {
+    let (service, owner) = (&session.service, own_mailbox(session));
+    let found = service.stores.submissions(owner, Some(key), true).await?;
+    let mut all: Vec<_> = found.all.into_iter().map(|(_, one)| one).collect();
+    let moves = if found.is_incomplete { service.directory.moves() } else { Vec::new() };
+    for moved in moves.iter().filter(|one| one.account == session.account().id) {
+        let store = GroupId(moved.from.0);
+        if moved.state != MoveState::Done
+            || moved.changed.after(MOVE_WINDOW) < service.env.clock.now()
+            || service.stores.is_lost(store)
+            || !service.stores.all().contains(&store)
+        {
+            continue;
+        }
+        let query = SubmissionQuery::ByOwner { owner, key: Some(key), notes: true };
+        match service.stores.request_in(store, Request::Submissions(query)).await? {
+            Response::Submissions(more) => all.extend(more),
+            _ => return Err(ItemError::unexpected_response()),
+        }
+    }
+    all.sort_by_key(|one| (one.send_at, one.created));
+    all.dedup_by_key(|one| one.id);
+    Ok(all)
+}
+
+/// Returns the header values for a message from the user. `id` makes its Message-ID unique.
+pub fn origin(session: &ItemSession, id: u128) -> Origin {
+    let (service, account) = (&session.service, session.account());
+    let address = service.directory.address_of(account).unwrap_or_default();
+    let domain = address.rsplit_once('@').map_or(service.host.as_str(), |(_, domain)| domain);
+    Origin {
+        message_id: format!("{id:032x}@{domain}"),
+        now: service.env.clock.now().seconds(),
+        author: Mailbox { name: account.display_name_or_login().to_owned(), address },
+    }
+}
+
+fn own_mailbox(session: &ItemSession) -> MailboxId {
+    MailboxId(session.account().id.0)
+}
+
+/// Delivers the copy. A mailbox remembers its delivery ids, also after it has moved.
+async fn save_copy(
+    session: &ItemSession,
+    submission: DeliveryId,
+    sender: String,
+    message: Bytes,
+    copy: SentCopy<'_>,
+) -> Result<()> {
+    let (mailbox, destination) = match copy {
+        SentCopy::None => return Ok(()),
+        SentCopy::Sent => (own_mailbox(session), DeliveryFolder::SpecialUse(FolderUse::Sent)),
+        SentCopy::Folder(one) => (one.mailbox(), DeliveryFolder::Folder(one.folder.id)),
+    };
+    let copy = FolderDelivery {
+        recipient: LocalRecipient { mailbox, address: sender.clone() },
+        destination,
+        flags: Flags { system: Flags::SEEN, keywords: Vec::new() },
+    };
+    let (eight_bit, utf8) = (!message.is_ascii(), !sender.is_ascii());
+    let request = Request::DeliverTo {
+        delivery: DeliveryId(session.operation_id(&[b"sent copy", &submission.0.to_be_bytes()])),
+        envelope: Envelope { sender, envelope_id: None, return_full: false, eight_bit, utf8 },
+        local: vec![copy],
+        relay: Vec::new(),
+        message: posthouse_store::Message(message),
+    };
+    match session.service.stores.without_archiving().request(request).await? {
+        Response::Refused(refusal @ (Refusal::OverQuota(_) | Refusal::Limit(_))) => {
+            // An error would make the user send the message again.
+            tracing::warn!(target: "warning", user = ?session.account().name, %refusal,
+                "a message was sent, but its copy cannot be saved in Sent");
+            Ok(())
+        }
+        Response::Refused(refusal) => Err(ItemError::Unavailable(refusal.to_string())),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,130 @@
+//! The context of one request, and the folders that its user may read.
+
+use std::{net::IpAddr, sync::Arc, time::Duration};
+
+use posthouse_auth::Identity;
+use posthouse_calendar::CollectionView;
+use posthouse_directory::{Account, MailboxAccess};
+use posthouse_mailbox::MailboxView;
+use posthouse_store::{Call, MailboxId, Request, RequestId, Response};
+use uuid::Uuid;
+
+use crate::{ItemError, ItemService, MailFolder, ObjectFolder, Result};
+
+/// Stored data contains ids that were derived with this text, so it must not change.
+const OPERATION_ID_CONTEXT: &str = "posthouse activesync operation";
+/// How long a request waits for another account's store that has just been unreachable.
+const UNREACHABLE_STORE_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Clone)]
+pub struct ItemSession {
+    pub service: Arc<ItemService>,
+    pub identity: Identity,
+    /// The client's IP address.
+    pub client: IpAddr,
+    /// Separates the operation ids of the user's clients. A client has the same salt on every node.
+    pub salt: Uuid,
+}
+
+impl ItemSession {
+    pub fn account(&self) -> &Arc<Account> {
+        &self.identity.account
+    }
+
+    /// Returns the current time in seconds since the Unix epoch.
+    pub fn now(&self) -> i64 {
+        self.service.calendar.now()
+    }
+
+    /// Derives an id from the user, the salt and `parts`. A request that the client repeats gets
+    /// the same id on every node.
+    pub fn operation_id(&self, parts: &[&[u8]]) -> u128 {
+        let mut hasher = blake3::Hasher::new_derive_key(OPERATION_ID_CONTEXT);
+        hasher.update(self.account().id.0.as_bytes()).update(self.salt.as_bytes());
+        for part in parts {
+            hasher.update(&(part.len() as u64).to_be_bytes()).update(part);
+        }
+        let mut id = [0; 16];
+        hasher.finalize_xof().fill(&mut id);
+        u128::from_be_bytes(id)
+    }
+
+    /// Derives the request id for one step of an operation that consists of several writes.
+    pub fn step_id(&self, operation: u128, step: &str) -> u128 {
+        self.operation_id(&[&operation.to_be_bytes(), step.as_bytes()])
+    }
+
+    /// Sends a request to a mailbox's store, and converts a refusal into an error.
+    pub async fn request(&self, request: Request) -> Result<Response> {
+        self.request_once(self.service.env.random.u128(), request).await
+    }
+
+    /// Like [`Self::request`], but a write with a known [id](Self::operation_id) returns its first
+    /// response and has no further effect.
+    pub async fn request_once(&self, id: u128, request: Request) -> Result<Response> {
+        let call = Call { id: RequestId(id), at: self.service.env.clock.now(), request };
+        match self.service.stores.call(call).await? {
+            Response::Refused(refusal) => Err(refusal.into()),
+            response => Ok(response),
+        }
+    }
+
+    /// Returns the visible mail folders of a mailbox, sorted by name.
+    pub async fn mail_folders(&self, view: &MailboxView) -> Result<Vec<MailFolder>> {
+        if !view.has_mail() {
+            return Ok(Vec::new());
+        }
+        let all = view.all_folders(&self.service.stores).await?.into_iter();
+        Ok(all.filter_map(|folder| MailFolder::new(view, folder)).collect())
+    }
+
+    pub async fn own_mail_folders(&self) -> Result<Vec<MailFolder>> {
+        self.mail_folders(&MailboxView::for_owner(self.account().clone())).await
+    }
+
+    pub async fn own_object_folders(&self) -> Result<Vec<ObjectFolder>> {
+        let (owner, mailbox) = (self.account().id, MailboxId(self.account().id.0));
+        let all = self.service.stores.object_folders(mailbox, Some(mailbox)).await??;
+        Ok(all
+            .iter()
+            .map(|one| ObjectFolder { view: CollectionView::for_owner(owner, one, &all) })
+            .collect())
+    }
+
+    /// Returns the visible calendars and other object folders of another account.
+    pub async fn shared_object_folders(&self, access: &MailboxAccess) -> Result<Vec<ObjectFolder>> {
+        let (service, viewer) = (&self.service.calendar, self.account());
+        let Some(owner) = self.service.directory.account(access.owner) else {
+            return Ok(Vec::new());
+        };
+        let all = service.shared_folders(&owner, viewer).await?;
+        let views =
+            all.iter().filter_map(|one| service.mount_view(viewer, (&owner, access), one, &all));
+        Ok(views.map(|view| ObjectFolder { view }).collect())
+    }
+
+    /// Returns the visible object folders of the user's own mailbox or of a shared one.
+    pub async fn object_folders(&self, view: &MailboxView) -> Result<Vec<ObjectFolder>> {
+        match &view.shared_access {
+            None => self.own_object_folders().await,
+            Some(access) => self.shared_object_folders(access).await,
+        }
+    }
+
+    /// Reads from another account's mailbox, without letting a store that is down delay the user's
+    /// own mail for long.
+    pub async fn in_shared_mailbox<T, E: From<ItemError>>(
+        &self,
+        view: &MailboxView,
+        read: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
+        let ItemService { stores, env, .. } = &*self.service;
+        let is_down = !stores.is_reachable(stores.store_of(view.mailbox()));
+        tokio::select! {
+            result = read => result,
+            () = env.clock.sleep(UNREACHABLE_STORE_TIMEOUT), if is_down => {
+                Err(ItemError::Unavailable("the store of a shared folder is unreachable".into()).into())
+            }
+        }
+    }
+}
