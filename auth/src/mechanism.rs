@@ -20,6 +20,8 @@ pub enum Service {
     Jmap,
     /// Exchange ActiveSync.
     ActiveSync,
+    /// Exchange Web Services.
+    Ews,
     /// NNTP, which supports only passwords.
     Nntp,
 }
@@ -36,6 +38,7 @@ impl Service {
             Self::Dav => "CalDAV",
             Self::Jmap => "JMAP",
             Self::ActiveSync => "ActiveSync",
+            Self::Ews => "EWS",
             Self::Nntp => "NNTP",
         }
     }
@@ -50,6 +53,7 @@ impl Service {
         Self::Dav,
         Self::Jmap,
         Self::ActiveSync,
+        Self::Ews,
         Self::Nntp,
     ];
 
@@ -64,6 +68,7 @@ impl Service {
             Self::Dav => "dav",
             Self::Jmap => "jmap",
             Self::ActiveSync => "activesync",
+            Self::Ews => "ews",
             Self::Nntp => "nntp",
         }
     }
@@ -72,6 +77,7 @@ impl Service {
     pub const fn level(self) -> u32 {
         match self {
             Self::Nntp => 24,
+            Self::Ews => 28,
             _ => 1,
         }
     }
@@ -87,7 +93,7 @@ impl Service {
             Self::Imap => "imap",
             Self::Submission => "smtp",
             Self::Ldap => "ldap",
-            Self::Http | Self::Dav | Self::Jmap | Self::ActiveSync => "HTTP",
+            Self::Http | Self::Dav | Self::Jmap | Self::ActiveSync | Self::Ews => "HTTP",
             Self::Pop3 => "pop",
             Self::Nntp => "nntp",
         }
@@ -103,7 +109,7 @@ impl Service {
             Self::Imap => &["imap"],
             Self::Submission => &["smtp", "SMTPSVC"],
             Self::Ldap => &["ldap"],
-            Self::Http | Self::Dav | Self::Jmap | Self::ActiveSync => &["HTTP"],
+            Self::Http | Self::Dav | Self::Jmap | Self::ActiveSync | Self::Ews => &["HTTP"],
             Self::Pop3 => &["pop"],
             Self::Nntp => &["nntp"],
         }
@@ -198,7 +204,8 @@ pub struct MechanismSpec {
 }
 
 const SASL: &[Service] = &[Service::Imap, Service::Pop3, Service::Submission, Service::Ldap];
-const HTTP: &[Service] = &[Service::Http, Service::Dav, Service::Jmap, Service::ActiveSync];
+const HTTP: &[Service] =
+    &[Service::Http, Service::Dav, Service::Jmap, Service::ActiveSync, Service::Ews];
 
 /// All mechanisms, strongest first.
 pub const MECHANISMS: &[MechanismSpec] = &[
@@ -292,6 +299,7 @@ pub const MECHANISMS: &[MechanismSpec] = &[
             Service::Dav,
             Service::Jmap,
             Service::ActiveSync,
+            Service::Ews,
         ],
         needs_tls: true,
         needs_keytab: false,

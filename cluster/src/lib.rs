@@ -42,7 +42,8 @@
 /// 25. Limits of a domain, and the HTTP proxy.
 /// 26. Push subscriptions.
 /// 27. Changes to the results of email queries.
-pub const LEVEL: u32 = 27;
+/// 28. Exchange Web Services: its switch and the data that clients store.
+pub const LEVEL: u32 = 28;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

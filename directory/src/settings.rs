@@ -718,6 +718,8 @@ settings! {
     /// Let ActiveSync clients synchronise even if they do not apply the required PIN or encryption
     /// (non-provisionable devices). Outlook for Windows is such a client.
     ACTIVESYNC_ALLOW_NON_PROVISIONABLE = "activesync.policy.allow_non_provisionable", SettingType::Bool, "false", since 17;
+    /// Let Macs and other clients connect with Exchange Web Services (EWS).
+    EWS_ENABLED = "ews.enabled", SettingType::Bool, "true", since 28;
     /// Serve public mail folders as newsgroups over NNTP. The nodes listen on the NNTP ports only
     /// while this is enabled.
     NNTP_ENABLED = "nntp.enabled", SettingType::Bool, "false", since 24;

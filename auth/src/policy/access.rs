@@ -148,7 +148,7 @@ impl AccessRules {
         address: IpAddr,
     ) -> Result<(), AuthError> {
         let by = |service| self.check_service(directory, account, service, address);
-        if !matches!(service, Service::Jmap | Service::ActiveSync) {
+        if !matches!(service, Service::Jmap | Service::ActiveSync | Service::Ews) {
             return by(service);
         }
         let has_own_rule = |groups: fn(&dyn DirectoryAccess, AccountId) -> Vec<AccountId>| {
@@ -163,7 +163,7 @@ impl AccessRules {
             by(service)?;
         }
         // Without a rule that names the service, the IMAP and DAV rules apply, so that existing
-        // restrictions on mail and calendars also cover JMAP and ActiveSync.
+        // restrictions on mail and calendars also cover JMAP, ActiveSync and EWS.
         if !has_own_rule(|directory, account| directory.groups(account)) {
             by(Service::Imap)?;
             by(Service::Dav)?;
@@ -278,7 +278,7 @@ mod tests {
             };
             fake.change(Actor::System("test".into()), change).await.unwrap();
         }
-        use Service::{ActiveSync, Http, Imap, Jmap, Ldap, Pop3};
+        use Service::{ActiveSync, Ews, Http, Imap, Jmap, Ldap, Pop3};
         let now = || AccessRules::load(&*fake, documents(&*fake));
         for (account, service, address, allowed) in [
             (clerk, Imap, "10.1.2.3", true),
@@ -295,6 +295,8 @@ mod tests {
             (clerk, ActiveSync, "10.1.2.3", true),
             (clerk, ActiveSync, "192.0.2.1", false),
             (traveller, ActiveSync, "192.0.2.1", true),
+            (clerk, Ews, "192.0.2.1", false),
+            (traveller, Ews, "192.0.2.1", true),
         ] {
             let got = now().check(&*fake, account, service, address.parse().unwrap());
             assert_eq!(got.is_ok(), allowed, "{service:?} {address}: {got:?}");

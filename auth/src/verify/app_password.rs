@@ -50,6 +50,7 @@ pub const APP_PASSWORD_SERVICES: &[Service] = &[
     Service::Dav,
     Service::Jmap,
     Service::ActiveSync,
+    Service::Ews,
     Service::Nntp,
 ];
 
@@ -215,7 +216,7 @@ impl AuthContext {
         if !services.iter().all(known) {
             return Err(invalid(
                 "the service of an app password must be imap, pop3, smtp, ldap, http, dav, jmap, \
-                 activesync or nntp",
+                 activesync, ews or nntp",
             ));
         }
         if self.app_documents(account).len() >= MAX_PER_ACCOUNT {

@@ -16,6 +16,7 @@ const TOPIC_MODULES: &[(&str, DebugTopic)] = &[
     ("posthouse_filter", DebugTopic::Smtp),
     ("posthouse_http", DebugTopic::Clients),
     ("posthouse_activesync", DebugTopic::Clients),
+    ("posthouse_ews", DebugTopic::Clients),
     ("posthouse_devices", DebugTopic::Clients),
     ("posthouse_ldap", DebugTopic::Clients),
     ("posthouse_pop3", DebugTopic::Clients),

@@ -6,6 +6,13 @@ use posthouse_auth::Service;
 
 use super::TlsChannel;
 
+/// An EWS request that succeeds for every user.
+const GET_FOLDER: &str = "<Envelope xmlns='http://schemas.xmlsoap.org/soap/envelope/'><Body>\
+    <GetFolder xmlns='http://schemas.microsoft.com/exchange/services/2006/messages' \
+    xmlns:t='http://schemas.microsoft.com/exchange/services/2006/types'>\
+    <FolderShape><t:BaseShape>IdOnly</t:BaseShape></FolderShape>\
+    <FolderIds><t:DistinguishedFolderId Id='inbox'/></FolderIds></GetFolder></Body></Envelope>";
+
 /// An HTTP response. The body is read only if the response has a `Content-Length`.
 #[derive(Debug)]
 pub struct HttpResponse {
@@ -76,11 +83,15 @@ pub(super) fn send_token(
         Service::Dav => "PROPFIND /dav/",
         Service::Jmap => "GET /jmap/session",
         Service::ActiveSync => "OPTIONS /Microsoft-Server-ActiveSync",
+        Service::Ews => "POST /EWS/Exchange.asmx",
         // In the API, Basic works on any request, while the other schemes have their own endpoint.
         _ if scheme == "Basic" => "GET /api/v1/session",
         _ => "GET /api/v1/session/negotiate",
     };
-    let response =
-        http_request(channel, request, &[&authorization(scheme, token), "Depth: 0"], "")?;
+    let (header, body) = match service {
+        Service::Ews => ("Content-Type: text/xml", GET_FOLDER),
+        _ => ("Depth: 0", ""),
+    };
+    let response = http_request(channel, request, &[&authorization(scheme, token), header], body)?;
     Ok((response.status, response.token(scheme)?))
 }

@@ -45,13 +45,15 @@ pub fn login(
         Service::Submission => "submissions",
         Service::Ldap => "ldaps",
         Service::Nntp => bail!("NNTP has no SASL mechanisms"),
-        Service::Http | Service::Dav | Service::Jmap | Service::ActiveSync => "https",
+        Service::Http | Service::Dav | Service::Jmap | Service::ActiveSync | Service::Ews => {
+            "https"
+        }
     };
     let mut channel = TlsChannel::open(node.port(port), tls)?;
     let mut client = make(&channel)?;
     let outcome = match service {
         Service::Ldap => authenticate_ldap(&mut channel, mechanism, &mut *client),
-        Service::Http | Service::Dav | Service::Jmap | Service::ActiveSync => {
+        Service::Http | Service::Dav | Service::Jmap | Service::ActiveSync | Service::Ews => {
             authenticate_http(&mut channel, service, mechanism, &mut *client)
         }
         _ => authenticate_line_based(&mut channel, service, mechanism, &mut *client),

@@ -58,8 +58,8 @@ pub enum AppPasswordCommand {
         user: String,
         /// A name for the app password.
         name: String,
-        /// Restrict it to this service: imap, pop3, smtp, ldap, dav, jmap, nntp or http. Access to
-        /// http must be granted explicitly. Can be repeated.
+        /// Restrict it to this service: imap, pop3, smtp, ldap, dav, jmap, activesync, ews, nntp
+        /// or http. Access to http must be granted explicitly. Can be repeated.
         #[arg(long = "service")]
         services: Vec<String>,
     },
@@ -103,8 +103,8 @@ pub enum AccessCommand {
     Add {
         /// A name for the rule.
         name: String,
-        /// imap, pop3, smtp, ldap, dav, jmap, nntp or http. Defaults to all services. Can be
-        /// repeated.
+        /// imap, pop3, smtp, ldap, dav, jmap, activesync, ews, nntp or http. Defaults to all
+        /// services. Can be repeated.
         #[arg(long = "service")]
         services: Vec<String>,
         /// Apply the rule only to members of this group.

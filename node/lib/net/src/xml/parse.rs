@@ -52,6 +52,15 @@ impl XmlError {
 impl Element {
     /// Parses a document and returns its root element.
     pub fn parse(body: &[u8]) -> Result<Self, XmlError> {
+        Self::parse_up_to(body, MAX_BODY_SIZE)
+    }
+
+    /// Works like [`Self::parse`] for a document of at most `max_bytes`. The other limits are the
+    /// same.
+    pub fn parse_up_to(body: &[u8], max_bytes: usize) -> Result<Self, XmlError> {
+        if body.len() > max_bytes {
+            return Err(XmlError::TooLarge("The request is too long."));
+        }
         TreeBuilder::default().build(&decode(body)?)
     }
 
@@ -167,9 +176,6 @@ impl TreeBuilder {
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark.
 fn decode(body: &[u8]) -> Result<Cow<'_, str>, XmlError> {
-    if body.len() > MAX_BODY_SIZE {
-        return Err(XmlError::TooLarge("The request is too long."));
-    }
     let units = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
         let (pairs, odd) = rest.as_chunks();
         let units: Vec<u16> = pairs.iter().map(|pair| unit(*pair)).collect();
@@ -330,6 +336,9 @@ mod tests {
         assert_eq!(reason(&repeated("<a xmlns='", "x", 300, "'/>")), "A name is too long.");
         assert_eq!(reason(&repeated("<", "x", 300, "/>")), "A name is too long.");
         assert_eq!(reason(&vec![b' '; MAX_BODY_SIZE + 1]), "The request is too long.");
+        let large = repeated("<a>", "x", MAX_BODY_SIZE, "</a>");
+        assert!(Element::parse_up_to(&large, large.len()).is_ok());
+        assert!(Element::parse_up_to(&large, large.len() - 1).is_err());
     }
 
     #[test]

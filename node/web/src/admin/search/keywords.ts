@@ -76,6 +76,7 @@ const KEYWORDS: Record<string, string> = {
   "auth.password.max_age_days": "password expiry, Passwortablauf, Kennwortalter",
   "auth.totp.app_passwords_only": "2FA, MFA, TOTP, Zwei-Faktor-Authentifizierung",
   "clients.host_name": "namespace, FQDN, server name, shared name, Autodiscover, Servername",
+  "ews.enabled": "Exchange Web Services, Outlook for Mac, Apple Mail, macOS",
   "filter.address_lists": "RBL, DNSBL, blacklist, blackhole list, Spamhaus, Sperrliste",
   "filter.junk_points": "spam score, SCL, Spambewertung, Schwellenwert",
   "filter.link_lists": "URIBL, SURBL",

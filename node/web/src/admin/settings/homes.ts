@@ -31,6 +31,9 @@ export const SECTIONS: Section[] = [
     "activesync.policy.encryption_required": [t("Require device encryption"), ""],
     "activesync.policy.allow_non_provisionable": [t("Allow non-provisionable devices"), t("Clients may synchronise even if they do not apply the required PIN or encryption. Outlook for Windows is such a client.")],
   } },
+  { at: "/devices", title: "Exchange Web Services", settings: {
+    "ews.enabled": [t("Enable EWS"), t("Macs, eM Client and Evolution use EWS for mail, calendars and contacts. Use access rules to restrict EWS to groups or networks.")],
+  } },
   { at: "/outlook", title: t("Free/busy publishing"), settings: {
     "calendar.publish_free_busy": [t("Publish free/busy times"), t("Anyone who knows the URL can read the busy times of users and rooms without signing in. Subjects and other details are not published.")],
   } },

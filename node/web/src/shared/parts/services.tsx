@@ -16,11 +16,12 @@ export const PROGRAMS: ServiceName[] = [
   { value: "dav", label: t("Calendars and contacts") },
   { value: "jmap", label: t("Webmail and JMAP") },
   { value: "activesync", label: "Exchange ActiveSync" },
+  { value: "ews", label: "Exchange Web Services" },
   { value: "nntp", label: t("Newsgroups (NNTP)") },
 ];
 
-/** Where a program can name whose mailbox it wants. Those of calendars, JMAP, ActiveSync and NNTP cannot. */
-export const FOR_OTHERS: ServiceName[] = PROGRAMS.filter((one) => !["dav", "jmap", "activesync", "nntp"].includes(one.value));
+/** Where a program can name whose mailbox it wants. Those of calendars, JMAP, ActiveSync, EWS and NNTP cannot. */
+export const FOR_OTHERS: ServiceName[] = PROGRAMS.filter((one) => !["dav", "jmap", "activesync", "ews", "nntp"].includes(one.value));
 
 /** What an access rule can be about. */
 export const SERVICES: ServiceName[] = [...PROGRAMS, { value: "http", label: t("Web and API (HTTP)") }];
