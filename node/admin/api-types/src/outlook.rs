@@ -18,6 +18,8 @@ pub struct FreeBusyView {
 pub struct ClientSetupView {
     /// The URL of Exchange ActiveSync; null while ActiveSync is disabled.
     pub activesync_url: Option<String>,
+    /// The URL of Exchange Web Services; null while EWS is disabled.
+    pub ews_url: Option<String>,
     /// The Internet free/busy URL for Outlook; null while publishing is off.
     pub free_busy_url: Option<String>,
 }

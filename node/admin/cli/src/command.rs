@@ -101,7 +101,7 @@ pub enum ApiCommand {
     /// List and disconnect the client connections and web sessions of all nodes.
     #[command(subcommand)]
     Connection(connections::ConnectionCommand),
-    /// Manage phones and other ActiveSync devices: access, remote wipe and protocol traces.
+    /// Manage access and remote wipe of ActiveSync devices, and trace ActiveSync and EWS requests.
     #[command(subcommand)]
     Device(devices::DeviceCommand),
     /// Track messages: show what happened to them, and why.

@@ -110,7 +110,7 @@ Examples:
         /// Name or address of the user.
         user: String,
     },
-    /// Record a user's requests, without their content.
+    /// Record a user's ActiveSync and EWS requests, without their content.
     #[command(subcommand)]
     Trace(TraceCommand),
 }

@@ -1,8 +1,9 @@
 //! Lets mail clients configure themselves from an address alone: autoconfig for Thunderbird and
-//! related clients, and Autodiscover for Outlook and phones. The response is the same for every
-//! address, so it does not reveal which users exist. No password is required.
+//! related clients, and Autodiscover for Outlook, Macs and phones. The response is the same for
+//! every address, so it does not reveal which users exist. No password is required.
 
 mod autoconfig;
+mod ews;
 mod mobilesync;
 mod settings;
 
@@ -12,9 +13,9 @@ use axum::{
     Json, Router,
     body::Bytes,
     extract::{DefaultBodyLimit, State},
-    http::{StatusCode, Uri, header},
+    http::{HeaderMap, StatusCode, Uri, header},
     response::{IntoResponse, Response},
-    routing::{any, get},
+    routing::{any, get, post},
 };
 use posthouse_mime::html::escape_html;
 use posthouse_net::xml::Element;
@@ -47,12 +48,14 @@ pub fn autodiscover_router(
         .route("/.well-known/autoconfig/mail/config-v1.1.xml", get(autoconfig::client_config));
     // Clients differ in how they capitalise the path.
     for path in [
-        "/autodiscover/autodiscover.xml",
-        "/Autodiscover/Autodiscover.xml",
-        "/AutoDiscover/AutoDiscover.xml",
-        "/autodiscover/Autodiscover.xml",
+        "/autodiscover/autodiscover",
+        "/Autodiscover/Autodiscover",
+        "/AutoDiscover/AutoDiscover",
+        "/autodiscover/Autodiscover",
     ] {
-        router = router.route(path, any(autodiscover));
+        router = router
+            .route(&format!("{path}.xml"), any(autodiscover))
+            .route(&format!("{path}.svc"), post(ews::get_user_settings));
     }
     router.layer(DefaultBodyLimit::max(MAX_REQUEST_BYTES)).with_state(settings)
 }
@@ -66,11 +69,12 @@ fn email_address(element: &Element) -> Option<String> {
 }
 
 /// Handles Autodiscover V2, which returns the URL of one protocol. It cannot describe IMAP, so the
-/// supported protocols are ActiveSync and the XML form of Autodiscover.
+/// supported protocols are ActiveSync, EWS and the XML form of Autodiscover.
 async fn autodiscover_v2(State(settings): State<SettingsSource>, uri: Uri) -> Response {
-    let ClientSettings { public_url, activesync_url, .. } = settings();
+    let ClientSettings { public_url, activesync_url, ews_url, .. } = settings();
     let mut urls = vec![("AutodiscoverV1", format!("{public_url}/autodiscover/autodiscover.xml"))];
     urls.extend(activesync_url.map(|url| ("ActiveSync", url)));
+    urls.extend(ews_url.map(|url| ("EWS", url)));
     let is_requested = |protocol: &str| {
         let wanted = format!("Protocol={protocol}");
         uri.query().unwrap_or_default().split('&').any(|given| given.eq_ignore_ascii_case(&wanted))
@@ -78,24 +82,40 @@ async fn autodiscover_v2(State(settings): State<SettingsSource>, uri: Uri) -> Re
     if let Some((protocol, url)) = urls.iter().find(|(protocol, _)| is_requested(protocol)) {
         return Json(json!({ "Protocol": protocol, "Url": url })).into_response();
     }
-    let message = match urls.len() {
-        1 => "This server supports only the protocol AutodiscoverV1.",
-        _ => "This server supports only the protocols ActiveSync and AutodiscoverV1.",
-    };
+    let supported: Vec<_> = urls.iter().map(|(protocol, _)| *protocol).collect();
+    let message = format!("This server supports only these protocols: {}.", supported.join(", "));
     let error = json!({ "ErrorCode": "InvalidProtocol", "ErrorMessage": message });
     (StatusCode::BAD_REQUEST, Json(error)).into_response()
 }
 
-async fn autodiscover(State(settings): State<SettingsSource>, request_body: Bytes) -> Response {
+async fn autodiscover(
+    State(settings): State<SettingsSource>,
+    headers: HeaderMap,
+    request_body: Bytes,
+) -> Response {
+    let ClientSettings { host, activesync_url, ews_url, .. } = settings();
     let request_body = String::from_utf8_lossy(&request_body);
     let address = Element::parse_lenient(&request_body).ok().as_ref().and_then(email_address);
     let address = address.filter(|address| !address.contains(['"', '>'])).unwrap_or_default();
     if request_body.contains("mobilesync") {
-        let text = mobilesync::response(&address, settings().activesync_url.as_deref());
-        return (XML, text).into_response();
+        return (XML, mobilesync::response(&address, activesync_url.as_deref())).into_response();
     }
-    let address = escape_html(&address);
-    let host = escape_html(&settings().host);
+    // Microsoft's EWS libraries use SOAP Autodiscover only if they find this header here.
+    let soap = ews_url.is_some().then_some([("x-soap-enabled", "True")]);
+    let (user, protocols) = match ews_url.filter(|_| ews::is_wanted(&headers)) {
+        Some(url) => (ews::user(&address), ews::protocols(&url)),
+        None => (String::new(), mail_protocols(&address, &host)),
+    };
+    let text = format!(
+        "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<Autodiscover xmlns=\"http://schemas.microsoft.com/exchange/autodiscover/responseschema/2006\">\
+         <Response xmlns=\"http://schemas.microsoft.com/exchange/autodiscover/outlook/responseschema/2006a\">{user}\
+         <Account><AccountType>email</AccountType><Action>settings</Action>{protocols}</Account></Response></Autodiscover>\n"
+    );
+    (XML, soap, text).into_response()
+}
+
+fn mail_protocols(address: &str, host: &str) -> String {
+    let (address, host) = (escape_html(address), escape_html(host));
     // Autodiscover cannot name Kerberos for these protocols. `SPA` would make Outlook use NTLM and
     // nothing else.
     let protocol = |kind: &str, port: u16| {
@@ -104,40 +124,46 @@ async fn autodiscover(State(settings): State<SettingsSource>, request_body: Byte
              <DomainRequired>off</DomainRequired><SPA>off</SPA><SSL>on</SSL><Encryption>SSL</Encryption><AuthRequired>on</AuthRequired></Protocol>"
         )
     };
-    let protocols =
-        [protocol("IMAP", IMAPS_PORT), protocol("POP3", 995), protocol("SMTP", SUBMISSIONS_PORT)]
-            .concat();
-    let text = format!(
-        "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<Autodiscover xmlns=\"http://schemas.microsoft.com/exchange/autodiscover/responseschema/2006\">\
-         <Response xmlns=\"http://schemas.microsoft.com/exchange/autodiscover/outlook/responseschema/2006a\">\
-         <Account><AccountType>email</AccountType><Action>settings</Action>{protocols}</Account></Response></Autodiscover>\n"
-    );
-    (XML, text).into_response()
+    [protocol("IMAP", IMAPS_PORT), protocol("POP3", 995), protocol("SMTP", SUBMISSIONS_PORT)]
+        .concat()
 }
 
 #[cfg(test)]
 mod tests {
-    use axum::{body::Body, http::Request};
+    use axum::{
+        body::Body,
+        http::{Request, request::Builder},
+    };
     use http_body_util::BodyExt;
     use tower::ServiceExt;
 
     use super::*;
 
     const ENDPOINT: &str = "https://mail.example.test/Microsoft-Server-ActiveSync";
+    const EWS: &str = "https://www.example.test:8443/EWS/Exchange.asmx";
 
     async fn send(method: &str, path: &str, body: &str) -> String {
         send_with(None, method, path, body).await
     }
 
     async fn send_with(url: Option<&'static str>, method: &str, path: &str, body: &str) -> String {
+        respond(url, None, Request::builder().method(method).uri(path), body).await
+    }
+
+    async fn respond(
+        activesync_url: Option<&'static str>,
+        ews_url: Option<&'static str>,
+        request: Builder,
+        body: &str,
+    ) -> String {
         let settings = move || ClientSettings {
-            activesync_url: url.map(str::to_owned),
+            activesync_url: activesync_url.map(str::to_owned),
+            ews_url: ews_url.map(str::to_owned),
             host: "mail.example.test".to_owned(),
             public_url: "https://mail.example.test".to_owned(),
             kerberos: Vec::new(),
             prefers_kerberos: true,
         };
-        let request = Request::builder().method(method).uri(path);
         let request = request.body(Body::from(body.to_owned())).unwrap();
         let response = autodiscover_router(settings).oneshot(request).await.unwrap();
         let status = response.status();
@@ -205,6 +231,65 @@ mod tests {
         }
         let path = "/autodiscover/autodiscover.json?Protocol=EWS";
         assert!(send_with(Some(ENDPOINT), "GET", path, "").await.starts_with("400"));
+    }
+
+    #[tokio::test]
+    async fn xml_names_ews_only_to_clients_that_want_it_and_only_while_it_is_enabled() {
+        let body = "<Autodiscover><EMailAddress>r&amp;d@example.test</EMailAddress></Autodiscover>";
+        let request = |agent: &str| {
+            Request::post("/autodiscover/autodiscover.xml").header("user-agent", agent)
+        };
+        for agent in ["macOS/15.1 AppleExchangeWebServices/836", "eM Client/10", "Evolution/3.46"] {
+            let text = respond(None, Some(EWS), request(agent), body).await;
+            let root = Element::parse(text.strip_prefix("200 OK ").unwrap().as_bytes()).unwrap();
+            let account = root.child_named("Response").unwrap().child_named("Account").unwrap();
+            let values = |name: &str| -> Vec<String> {
+                let protocols = account.children_named("Protocol");
+                protocols.map(|one| one.child_named(name).unwrap().text().into_owned()).collect()
+            };
+            assert_eq!(values("Type"), ["EXCH", "EXPR"]);
+            assert_eq!(values("Server"), ["www.example.test"; 2]);
+            assert_eq!(["EwsUrl", "ASUrl", "OOFUrl"].map(values), [[EWS; 2]; 3]);
+        }
+        for (url, request) in [
+            (None, request("MacOutlook/16.90")),
+            (Some(EWS), request("MacOutlook/16.90").header("x-mapihttpcapability", "1")),
+            (Some(EWS), request("Mozilla/5.0 Gecko/20100101 Thunderbird/140.0")),
+            (Some(EWS), request("Microsoft Office/16.0 (Microsoft Outlook 16.0)")),
+        ] {
+            let text = respond(None, url, request, body).await;
+            assert!(text.contains("<Type>IMAP</Type>") && !text.contains("EXCH"), "{text}");
+        }
+        let request = Request::get("/autodiscover/autodiscover.json?Protocol=Ews");
+        let expected = json!({ "Protocol": "EWS", "Url": EWS });
+        assert_eq!(respond(None, Some(EWS), request, "").await, format!("200 OK {expected}"));
+    }
+
+    #[tokio::test]
+    async fn soap_returns_the_requested_settings_and_names_the_missing_ones() {
+        let send = async |url, users: usize| {
+            let users = "<User><Mailbox>r&amp;d@example.test</Mailbox></User>".repeat(users);
+            let body = format!(
+                "<s:Envelope xmlns:s='s'><s:Body><GetUserSettingsRequestMessage xmlns='a'><Request>\
+                 <Users>{users}</Users><RequestedSettings><Setting>ExternalEwsUrl</Setting>\
+                 <Setting>UserDisplayName</Setting><Setting>&lt;UserDN</Setting></RequestedSettings>\
+                 </Request></GetUserSettingsRequestMessage></s:Body></s:Envelope>"
+            );
+            respond(None, url, Request::post("/autodiscover/autodiscover.svc"), &body).await
+        };
+        let text = send(Some(EWS), 2).await;
+        Element::parse(text.strip_prefix("200 OK ").unwrap().as_bytes()).unwrap();
+        for part in [
+            &format!("<Name>ExternalEwsUrl</Name><Value>{EWS}</Value>"),
+            "<Name>UserDisplayName</Name><Value>r&amp;d@example.test</Value>",
+            "<SettingName>&lt;UserDN</SettingName>",
+            "<SettingName>",
+        ] {
+            assert_eq!(text.matches(part).count(), 2, "{part}: {text}");
+        }
+        assert!(!text.contains("InternalEwsUrl"), "{text}");
+        assert!(send(Some(EWS), 21).await.starts_with("400"));
+        assert!(send(None, 1).await.starts_with("404"));
     }
 
     #[tokio::test]

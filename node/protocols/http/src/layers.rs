@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::{
     Router,
     extract::{DefaultBodyLimit, Request},
-    http::StatusCode,
+    http::{Extensions, HeaderMap, StatusCode, Version},
     middleware,
     response::Response,
 };
@@ -47,7 +47,12 @@ pub fn with_response_layers(router: Router) -> Router {
 pub(crate) fn with_compression(router: Router) -> Router {
     let compress =
         DefaultPredicate::new().and(NotForContentType::const_new("application/x-ndjson"));
-    router.layer(CompressionLayer::new().compress_when(compress))
+    router.layer(CompressionLayer::new().compress_when(compress.and(may_be_buffered)))
+}
+
+/// Excludes a stream whose parts must arrive at once. Its header also tells nginx not to buffer it.
+fn may_be_buffered(_: StatusCode, _: Version, headers: &HeaderMap, _: &Extensions) -> bool {
+    headers.get("x-accel-buffering").is_none_or(|value| value != "no")
 }
 
 async fn count_responses(request: Request, next: middleware::Next) -> Response {

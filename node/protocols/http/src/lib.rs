@@ -2,16 +2,16 @@
 //!
 //! [`serve()`] serves any router on a socket with TLS, and attaches a [`Peer`] to each request.
 //! [`WebUi`] serves the files that the binary embeds. Protocols that run over HTTP authenticate
-//! with [`login`] and [`negotiate`], and are mounted as in [`with_dav`] and [`with_activesync`].
+//! with [`login`] and [`negotiate`], and are mounted as in [`with_dav`] and [`with_ews`].
 //! Autodiscover, the MTA-STS policy, the KDC proxy, the Internet free/busy URL ([`free_busy`]), Apple
 //! configuration profiles ([`profile`]) and Outlook's set-up files ([`outlook`]) are implemented here.
 #![forbid(unsafe_code)]
 
-mod activesync;
 mod assets;
 mod autodiscover;
 mod dav;
 mod deferred;
+mod exchange;
 mod forwarded;
 pub mod free_busy;
 pub mod headers;
@@ -30,11 +30,11 @@ mod serve;
 mod ui_routing;
 mod unread_body;
 
-pub use activesync::with_activesync;
 pub use assets::{StaticFile, WebUi};
 pub use autodiscover::{ClientSettings, autodiscover_router};
 pub use dav::with_dav;
 pub use deferred::resolve_deferred;
+pub use exchange::{with_activesync, with_ews};
 #[doc(hidden)]
 pub use forwarded::fuzz_forwarded_for;
 pub use kdc_proxy::kdc_proxy_router;

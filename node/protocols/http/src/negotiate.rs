@@ -11,7 +11,10 @@ use axum::http::{HeaderMap, HeaderValue, Version, header};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_auth::{AuthError, Authenticator, Exchange, Identity, LoginOrigin, Service, Step};
 
-use crate::Peer;
+use crate::{
+    Peer,
+    exchange::{ACTIVESYNC_SEGMENT, EWS_SEGMENT},
+};
 
 pub use middleware::{ClientFilter, with_negotiate};
 
@@ -184,8 +187,8 @@ fn is_first_token(token: &[u8]) -> bool {
 pub(crate) fn may_have_large_token(path: &str, headers: &HeaderMap) -> bool {
     const PATHS: [&str; 5] =
         ["/", "/principals", "/principals/", "/.well-known/jmap", "/api/v1/session/negotiate"];
-    const FIRST_SEGMENTS: [&str; 4] =
-        ["dav", "jmap", "autodiscover", crate::activesync::PATH_SEGMENT];
+    const FIRST_SEGMENTS: [&str; 5] =
+        ["dav", "jmap", "autodiscover", ACTIVESYNC_SEGMENT, EWS_SEGMENT];
     let first_segment = path.split('/').nth(1).unwrap_or_default();
     encoded_token(headers).is_some()
         && (PATHS.contains(&path)

@@ -1,6 +1,7 @@
 //! Builds a configuration profile (`.mobileconfig`), which sets up mail, calendars, contacts and
 //! the organisation's address book on an iPhone, iPad or Mac.
 
+mod exchange;
 mod plist;
 mod sign;
 
@@ -20,7 +21,7 @@ pub const CONTENT_TYPE: &str = "application/x-apple-aspen-config";
 pub struct AppleProfile<'a> {
     /// The server's host name, as devices reach it.
     pub host: &'a str,
-    /// The host name of CalDAV, CardDAV and ActiveSync.
+    /// The host name of CalDAV, CardDAV, ActiveSync and EWS.
     pub dav_host: &'a str,
     /// The name of the organisation. If it is empty, the domain is shown instead.
     pub organization: &'a str,
@@ -48,7 +49,7 @@ pub struct AppleProfile<'a> {
 pub struct Ports {
     pub imap: u16,
     pub smtp: u16,
-    /// The port of CalDAV, CardDAV and ActiveSync.
+    /// The port of CalDAV, CardDAV, ActiveSync and EWS.
     pub https: u16,
 }
 
@@ -81,39 +82,6 @@ impl AppleProfile<'_> {
             .flag("PayloadRemovalDisallowed", false)
             .list("PayloadContent", payloads.into_iter().flatten())
             .document()
-    }
-
-    /// Returns the unsigned profile for an iPhone or iPad, with one ActiveSync account. It has the
-    /// identifier of [`Self::plist`] and replaces that profile, because a device with both would
-    /// show every item twice.
-    pub fn activesync_plist(&self) -> String {
-        let payloads = [self.ca.as_ref().map(|ca| self.root(ca)), Some(self.activesync())];
-        let organization = self.organization();
-        let description = format!(
-            "Configures mail, calendars, contacts, reminders and notes of {organization} for {} \
-             as an Exchange account. You will be asked for your password.",
-            self.address
-        );
-        self.payload("Configuration", "profile", organization, &description)
-            .flag("PayloadRemovalDisallowed", false)
-            .list("PayloadContent", payloads.into_iter().flatten())
-            .document()
-    }
-
-    /// Returns the Exchange account. Its payload has no key for the port, and the device shows its
-    /// display name as the name of the account.
-    fn activesync(&self) -> Dict {
-        let host = match self.ports.https {
-            443 => self.dav_host.to_owned(),
-            port => format!("{}:{port}", self.dav_host),
-        };
-        let description = "Sets up an Exchange ActiveSync account.";
-        self.payload("com.apple.eas.account", "activesync", self.address, description)
-            .text("EmailAddress", self.address)
-            .text("Host", &host)
-            .flag("SSL", true)
-            .text("UserName", self.login)
-            .number("MailNumberOfPastDaysToSync", 31)
     }
 
     fn root(&self, ca: &CertificateDer<'_>) -> Dict {
@@ -314,6 +282,18 @@ mod tests {
         assert!(all(&plist, "Password").is_empty());
         let standard = AppleProfile { ports: Ports::default(), ..PROFILE };
         assert_eq!(all(&standard.activesync_plist(), "Host"), ["mail.example.test"]);
+        let at = ("Configuration".to_owned(), "PayloadIdentifier".to_owned());
+        assert_eq!(read(&plist)[&at], read(&PROFILE.plist())[&at]);
+    }
+
+    #[test]
+    fn mac_profile_has_only_an_exchange_account_and_replaces_the_other_profile() {
+        let plist = PROFILE.ews_plist();
+        assert_eq!(all(&plist, "PayloadType"), ["Configuration", "com.apple.ews.account"]);
+        for side in ["", "External"] {
+            let values = ["Host", "Port", "Path"].map(|key| all(&plist, &format!("{side}{key}")));
+            assert_eq!(values.concat(), ["mail.example.test", "8443", "/EWS/Exchange.asmx"]);
+        }
         let at = ("Configuration".to_owned(), "PayloadIdentifier".to_owned());
         assert_eq!(read(&plist)[&at], read(&PROFILE.plist())[&at]);
     }

@@ -1,4 +1,4 @@
-//! Authenticates the requests of DAV and ActiveSync with Basic, Negotiate or NTLM. Cookies are
+//! Authenticates the requests of DAV, ActiveSync and EWS with Basic, Negotiate or NTLM. Cookies are
 //! ignored.
 
 use axum::{
@@ -40,9 +40,13 @@ impl ProtocolAuth {
             .layer(RequestBodyTimeoutLayer::new(UPLOAD_READ_TIMEOUT))
     }
 
+    fn is_exchange(&self) -> bool {
+        matches!(self.service, Service::ActiveSync | Service::Ews)
+    }
+
     async fn verify(&self, peer: &Peer, token: &str) -> Result<Identity, AuthError> {
         let mut credentials = login::decode_credentials(token);
-        if self.service == Service::ActiveSync {
+        if self.is_exchange() {
             let exists = |name: &str| self.directory.user_by_login(name).is_some();
             credentials = login::replace_name(credentials, |name| without_domain(name, exists));
         }
@@ -80,8 +84,8 @@ impl ProtocolAuth {
     }
 
     fn rejection(&self, reason: &AuthError) -> Response {
-        // After a 401, a phone stops synchronising and asks its user for the password.
-        if self.service == Service::ActiveSync && reason.is_temporary() {
+        // After a 401, a client stops synchronising and asks its user for the password.
+        if self.is_exchange() && reason.is_temporary() {
             return (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "30")])
                 .into_response();
         }

@@ -336,6 +336,41 @@ mod tests {
         }
     }
 
+    /// Responds with one byte a minute for half an hour.
+    async fn notifications() -> Response {
+        let (mut writer, reader) = tokio::io::duplex(1);
+        tokio::spawn(async move {
+            for _ in 0..30 {
+                sleep(Duration::from_secs(60)).await;
+                writer.write_all(b"x").await.unwrap();
+            }
+        });
+        let body = Body::from_stream(ReaderStream::new(reader));
+        ([("x-accel-buffering", "no")], body).into_response()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unbuffered_stream_is_not_compressed_and_outlasts_the_idle_timeout() {
+        for version in [Version::HTTP_11, Version::HTTP_2] {
+            let router = crate::with_response_layers(Router::new().fallback(notifications));
+            let stream = connect(router, false);
+            let request = Request::post("http://x/").header("accept-encoding", "gzip");
+            let request = request.body(Body::empty()).unwrap();
+            let response = if version == Version::HTTP_2 {
+                let (mut sender, client) =
+                    http2::handshake(TokioExecutor::new(), stream).await.unwrap();
+                tokio::spawn(client);
+                sender.send_request(request).await
+            } else {
+                let (mut sender, client) = http1::handshake(stream).await.unwrap();
+                tokio::spawn(client);
+                sender.send_request(request).await
+            };
+            let body = axum::body::to_bytes(Body::new(response.unwrap().into_body()), 100).await;
+            assert_eq!(body.unwrap(), "x".repeat(30), "{version:?}");
+        }
+    }
+
     /// Starts an HTTP/2 upload that the handler refuses without reading it. Writing to the returned
     /// stream fails once the server has reset the request.
     async fn refused_upload() -> DuplexStream {

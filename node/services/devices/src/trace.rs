@@ -1,4 +1,5 @@
-//! The protocol trace of one user. The protocol removes the user's text before it adds an entry.
+//! The trace of one user's ActiveSync and EWS requests. The protocol removes the user's text before
+//! it adds an entry.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -73,8 +74,8 @@ impl DeviceService {
         let (duration, user) = (duration.min(MAX_TRACE_DURATION), self.user_name(account));
         let trace_until = (!duration.is_zero()).then(|| self.env.clock.now().after(duration));
         let text = match duration.as_secs() / 60 {
-            0 => format!("stopped the ActiveSync trace of {user}"),
-            minutes => format!("started an ActiveSync trace of {user} for {minutes} min"),
+            0 => format!("stopped the protocol trace of {user}"),
+            minutes => format!("started a protocol trace of {user} for {minutes} min"),
         };
         let options = UserOptions { trace_until, ..self.user_options(account) };
         self.apply_audited(actor, vec![Change::put(account, &options)], text).await

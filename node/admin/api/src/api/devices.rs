@@ -44,6 +44,23 @@ async fn apple_activesync_profile(
     signed_profile(&context, &caller, &headers, |profile| profile.activesync_plist())
 }
 
+/// Returns a configuration profile for a Mac that sets up the caller's mailbox as an Exchange Web
+/// Services account. It contains no password, and replaces the profile with IMAP if that is
+/// installed. The status is 404 while EWS is disabled.
+#[operation(GET "/session/apple-profile/ews", Authenticated, tag = "session",
+    responses((status = 200, content_type = "application/x-apple-aspen-config", body = Vec<u8>)))]
+async fn apple_ews_profile(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    if context.client_settings().ews_url.is_none() {
+        return Err(Problem::not_found("EWS profile")
+            .remedy("Ask your administrator to enable Exchange Web Services."));
+    }
+    signed_profile(&context, &caller, &headers, |profile| profile.ews_plist())
+}
+
 /// Returns the caller's account and its primary address.
 pub(super) fn own_mailbox<'a>(
     context: &HttpContext,

@@ -120,7 +120,7 @@ pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
             "the device {} ({}) of {user} repeats {command} without progress and is throttled",
             device.client_id, device.device_type
         );
-        let remedy = "Record an ActiveSync trace of the user to find the cause. Removing the \
+        let remedy = "Record a protocol trace of the user to find the cause. Removing the \
             account from the device and adding it again usually ends the loop.";
         Finding::new(kind::DEVICE_LOOPING, &format!("{user} {}", device.client_id), message, remedy)
     };
@@ -218,7 +218,7 @@ async fn wipe_user_devices(
     Ok(Json(user_view(&context, user)))
 }
 
-/// Starts or stops the ActiveSync protocol trace of a user on all nodes.
+/// Starts or stops the ActiveSync and EWS trace of a user on all nodes.
 #[operation(PUT "/users/{id}/activesync/trace", ChangeAccounts, tag = "devices")]
 async fn set_device_trace(
     State(context): State<Arc<HttpContext>>,
@@ -235,7 +235,7 @@ async fn set_device_trace(
     Ok(Json(user_view(&context, user)))
 }
 
-/// Returns the ActiveSync protocol trace of a user from all nodes as a text file, oldest first.
+/// Returns the ActiveSync and EWS trace of a user from all nodes as a text file, oldest first.
 ///
 /// The trace contains neither the content of items nor credentials.
 #[operation(GET "/users/{id}/activesync/trace", SeeAccounts, tag = "devices",
@@ -247,11 +247,11 @@ async fn download_device_trace(
 ) -> Result<Response, Problem> {
     let user = accounts::find(&context, &caller, "user", id)?.id;
     let text = trace_text(&context.devices.user_name(user), context.devices.trace(user).await);
-    Ok(attachment(&context, ("activesync-trace", "txt"), "text/plain; charset=utf-8", text.into()))
+    Ok(attachment(&context, ("protocol-trace", "txt"), "text/plain; charset=utf-8", text.into()))
 }
 
 fn trace_text(user: &str, Trace { entries, silent }: Trace) -> String {
-    let mut text = format!("# ActiveSync trace of {user}, requests: {}\n", entries.len());
+    let mut text = format!("# Protocol trace of {user}, requests: {}\n", entries.len());
     for node in silent {
         let _ = writeln!(text, "# The requests to {node} are missing, because it did not respond.");
     }

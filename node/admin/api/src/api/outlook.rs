@@ -152,8 +152,10 @@ async fn client_setup(
     caller: Caller,
 ) -> Result<Json<ClientSetupView>, Problem> {
     let (account, _) = own_mailbox(&context, &caller)?;
+    let settings = context.client_settings();
     Ok(Json(ClientSetupView {
-        activesync_url: context.client_settings().activesync_url,
+        activesync_url: settings.activesync_url,
+        ews_url: settings.ews_url,
         free_busy_url: free_busy_url(&context, account.domain).await?,
     }))
 }

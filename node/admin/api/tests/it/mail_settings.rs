@@ -102,7 +102,7 @@ async fn protocol_paths_do_not_serve_the_web_ui() {
         ("/.well-known/autoconfig/mail/config-v1.1.xml", 200),
         ("/.well-known/other", 404),
         ("/autodiscover/autodiscover.json?Protocol=AutodiscoverV1", 200),
-        ("/autodiscover/autodiscover.svc", 404),
+        ("/autodiscover/other", 404),
         ("/Microsoft-Server-ActiveSync", 404),
         ("/admin/users", 200),
     ] {

@@ -3,6 +3,8 @@
 use posthouse_auth::{Authenticator, Service, membership::Membership};
 use posthouse_directory::{Directory, key};
 
+use crate::exchange::{ACTIVESYNC_SEGMENT, EWS_PATH};
+
 /// The services for which autoconfig can name Kerberos.
 const MAIL_SERVICES: [Service; 3] = [Service::Imap, Service::Pop3, Service::Submission];
 
@@ -19,6 +21,8 @@ pub struct ClientSettings {
     pub prefers_kerberos: bool,
     /// The URL of the ActiveSync endpoint, or `None` while ActiveSync is disabled.
     pub activesync_url: Option<String>,
+    /// The URL of the EWS endpoint, or `None` while EWS is disabled or some node lacks it.
+    pub ews_url: Option<String>,
 }
 
 impl ClientSettings {
@@ -42,7 +46,11 @@ impl ClientSettings {
         let public_url = directory.public_url(node_host, https_port);
         let activesync_url = directory
             .flag(key::ACTIVESYNC_ENABLED)
-            .then(|| format!("{public_url}/{}", crate::activesync::PATH_SEGMENT));
-        Self { host, public_url, kerberos, prefers_kerberos: position == "first", activesync_url }
+            .then(|| format!("{public_url}/{ACTIVESYNC_SEGMENT}"));
+        let has_ews =
+            directory.flag(key::EWS_ENABLED) && directory.supports_level(Service::Ews.level());
+        let ews_url = has_ews.then(|| format!("{public_url}{EWS_PATH}"));
+        let prefers_kerberos = position == "first";
+        Self { host, public_url, kerberos, prefers_kerberos, activesync_url, ews_url }
     }
 }

@@ -29,7 +29,7 @@ const SERVICES: Record<string, { title: string; access: (typeof ACCESS_RULES)[] 
   nntp: { title: "NNTP", access: [ACCESS_RULES, NEWSGROUPS] },
   nntps: { title: "NNTP", access: [ACCESS_RULES, NEWSGROUPS] },
   http: { title: t("Redirect to HTTPS"), access: [] },
-  https: { title: t("Webmail, DAV, JMAP and ActiveSync"), access: [ACCESS_RULES, ADMIN_ACCESS] },
+  https: { title: t("Webmail, DAV, JMAP, ActiveSync and EWS"), access: [ACCESS_RULES, ADMIN_ACCESS] },
   admin: { title: t("Admin console"), access: [ADMIN_ACCESS] },
   nodes: { title: t("Cluster traffic"), access: [{ to: "/cluster", label: t("Cluster") }] },
 };

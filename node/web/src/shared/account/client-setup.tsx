@@ -20,7 +20,7 @@ export function ClientSetup({ address }: { address: string }): ReactElement | nu
       <Stack gap="sm">
         <Title order={2} size="h4">{t("Set up phones and mail clients")}</Title>
         <Group>
-          <Devices hasActiveSync={Boolean(activeSyncUrl)} />
+          <Devices hasActiveSync={Boolean(activeSyncUrl)} hasEws={Boolean(setup.data?.ews_url)} />
           <Button component="a" href="/api/v1/session/outlook-profile" variant="default">{t("Download Outlook profile")}</Button>
         </Group>
         <Text size="sm">{t("The profiles contain no password. To import the Outlook profile into classic Outlook, run outlook.exe /importprf with the path of the file.")}</Text>

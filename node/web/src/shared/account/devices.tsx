@@ -7,7 +7,7 @@ import { Editor } from "../parts/editor";
 import { useSession } from "../session";
 
 /** The profile for Apple's devices, and the way to it for one that lies beside the computer. */
-export function Devices({ hasActiveSync }: { hasActiveSync: boolean }) {
+export function Devices({ hasActiveSync, hasEws }: { hasActiveSync: boolean; hasEws: boolean }) {
   const [shown, setShown] = useState(false);
   // administrators come by a port that phones outside do not reach
   const host = location.port === "4040" ? location.hostname : location.host;
@@ -17,6 +17,7 @@ export function Devices({ hasActiveSync }: { hasActiveSync: boolean }) {
     <>
       {hasActiveSync && <Button component="a" href="/api/v1/session/apple-profile/activesync" variant="default">{phoneLabel}</Button>}
       <Button component="a" href="/api/v1/session/apple-profile" variant="default">{hasActiveSync ? t("Set up Mac") : phoneLabel}</Button>
+      {hasEws && <Button component="a" href="/api/v1/session/apple-profile/ews" variant="default">{t("Set up Exchange on a Mac")}</Button>}
       <Button variant="default" onClick={() => setShown(true)}>{t("QR code")}</Button>
       <Editor title={t("Set up a phone")} opened={shown} onClose={() => setShown(false)}>
         <Center><Paper p="xs" bg="white"><QRCodeSVG value={`${origin}/account`} size={208} level="M" title={t("QR code with the address of this page")} /></Paper></Center>
