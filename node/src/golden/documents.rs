@@ -113,6 +113,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
             json::<activesync::PingState>("/ping"),
             json::<activesync::Snapshot>("/snapshot"),
         ],
+        DocumentSpace::ClientData => vec![],
         DocumentSpace::DomainLimits => vec![json::<directory::DomainLimits>("")],
         DocumentSpace::HttpProxy => vec![json::<directory::HttpProxyConfig>("")],
         DocumentSpace::MailingList => vec![json::<directory::MailingList>("")],

@@ -1,5 +1,5 @@
 //! Assembles the router of the HTTPS and admin ports: the admin API, the web UI, JMAP, DAV,
-//! ActiveSync and SCIM.
+//! ActiveSync, EWS and SCIM.
 
 use std::sync::Arc;
 
@@ -10,6 +10,7 @@ use posthouse_api_types::LocalToken;
 use posthouse_auth::ServerTls;
 use posthouse_calendar::{CalendarService, CalendarServiceState};
 use posthouse_dav::{DavContext, DavState};
+use posthouse_ews::Ews;
 use posthouse_http::Peer;
 use posthouse_items::ItemService;
 use posthouse_jmap::{JmapContext, JmapSharedState};
@@ -56,6 +57,7 @@ pub(super) fn router(
         watchers: Default::default(),
     }
     .start();
+    let ews = Ews::new(items.clone(), api.devices.clone());
     let activesync = ActiveSync { items, devices: api.devices.clone(), state: Default::default() };
     let free_busy = posthouse_http::free_busy::router(calendar.clone(), auth.clone());
     let push_client = Arc::new(HttpsPushClient::new(components.resolver.clone()));
@@ -76,6 +78,8 @@ pub(super) fn router(
     let router = posthouse_api::with_jmap(router, posthouse_jmap::router(jmap.clone()), api);
     let dav = posthouse_dav::router(Arc::new(dav));
     let router = posthouse_http::with_dav(router, dav, auth.clone(), directory.clone());
+    let ews = posthouse_ews::router(Arc::new(ews));
+    let router = posthouse_http::with_ews(router, ews, auth.clone(), directory.clone());
     let activesync = posthouse_activesync::router(Arc::new(activesync));
     (posthouse_http::with_activesync(router, activesync, auth, directory), jmap)
 }

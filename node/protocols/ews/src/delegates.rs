@@ -1,0 +1,26 @@
+//! STUB
+#![allow(unused_imports, unused_variables)]
+use crate::{
+    edit::Edit,
+    error::{Error, Result},
+    lookup::{Folder, Item, MessageItem, ObjectItem},
+    session::Session,
+    shape::Shape,
+    xml::{Element, Xml},
+};
+
+pub(crate) async fn get_delegate(session: &Session, request: &Element) -> Result<Xml> {
+    Err(Error::invalid_request("STUB"))
+}
+
+pub(crate) async fn add_delegate(session: &Session, request: &Element) -> Result<Xml> {
+    Err(Error::invalid_request("STUB"))
+}
+
+pub(crate) async fn update_delegate(session: &Session, request: &Element) -> Result<Xml> {
+    Err(Error::invalid_request("STUB"))
+}
+
+pub(crate) async fn remove_delegate(session: &Session, request: &Element) -> Result<Xml> {
+    Err(Error::invalid_request("STUB"))
+}

@@ -1,0 +1,225 @@
+//! GetItem, CreateItem and UpdateItem, which pass each item to the module of its class.
+
+mod transfer;
+
+use posthouse_calendar::PutRequest;
+use posthouse_directory::ShareAccess;
+use posthouse_items::{Class, ObjectFolder};
+use posthouse_store::ObjectKind;
+pub(crate) use transfer::{copy_item, delete_item, move_item};
+
+use crate::{
+    calendar,
+    edit::Edit,
+    error::{Error, Result},
+    extended::{self, Subject},
+    fields,
+    ids::{ChangeKey, Opaque},
+    lookup::{self, Folder, Item, ObjectItem},
+    messages, objects,
+    response::{Responses, batch},
+    session::Session,
+    shape::Shape,
+    xml::{Element, ElementExt, Xml, m, t},
+};
+
+pub(crate) async fn get_item(session: &Session, request: &Element) -> Result<Xml> {
+    let shape = Shape::parse(request.child_named("ItemShape"));
+    let ids = batch(request.list("ItemIds"))?;
+    let mut responses = Responses::new("GetItem");
+    let found = lookup::items(session, &ids).await.unwrap_or_else(|error| {
+        responses.stop_after(&error);
+        vec![None; ids.len()]
+    });
+    for (id, found) in ids.into_iter().zip(found) {
+        let get = async {
+            let item = match found {
+                Some(item) => item,
+                None => lookup::item(session, id).await?,
+            };
+            Ok(vec![m("Items").with(render(session, &item, &shape).await?)])
+        };
+        responses.add(get).await;
+    }
+    Ok(responses.finish())
+}
+
+/// Returns the element of an item with the properties of a shape.
+pub(crate) async fn render(session: &Session, item: &Item, shape: &Shape) -> Result<Xml> {
+    let sources = extended::with_sources(shape);
+    let mut element = match item {
+        Item::Message(message) => messages::render(session, message, &sources).await?,
+        Item::Object(event) if is_event(event) => {
+            calendar::render(session, event, &sources).await?
+        }
+        Item::Object(object) => objects::render(session, object, &sources).await?,
+    };
+    element.children.push(item.id("ItemId"));
+    if sources.wants_any(&["ParentFolderId", "EffectiveRights"]) {
+        let folder = item.folder();
+        element.children.extend([folder.id("ParentFolderId"), item_rights(&folder)]);
+    }
+    let extended = extended::render(session, Subject::Item(item), &element, shape);
+    Ok(fields::arrange(element.with_all(extended), shape))
+}
+
+pub(crate) fn is_event(item: &ObjectItem) -> bool {
+    item.object.row.facts.kind == ObjectKind::Event
+}
+
+fn item_rights(folder: &Folder) -> Xml {
+    let (may_write, sees_private) = match folder {
+        Folder::Objects(one) => (one.view.allows(ShareAccess::Write), one.view.sees_private),
+        Folder::Mail(one) => (one.check_writable().is_ok(), true),
+        Folder::Virtual(..) => (false, false),
+    };
+    let rights = [
+        ("CreateAssociated", false),
+        ("CreateContents", false),
+        ("CreateHierarchy", false),
+        ("Delete", may_write),
+        ("Modify", may_write),
+        ("Read", true),
+        ("ViewPrivateItems", sees_private),
+    ];
+    t("EffectiveRights").with_all(rights.map(|(name, is_granted)| t(name).text(is_granted)))
+}
+
+/// Returns `Items` with only the id of an item that has been written, if it still exists.
+pub(crate) async fn written(session: &Session, item: Option<&Item>) -> Result<Xml> {
+    let Some(item) = item else { return Ok(m("Items")) };
+    Ok(m("Items").with(render(session, item, &Shape::default()).await?))
+}
+
+pub(crate) async fn create_item(session: &Session, request: &Element) -> Result<Xml> {
+    let mut responses = Responses::new("CreateItem");
+    for item in batch(request.list("Items"))? {
+        responses.add(create(session, request, item)).await;
+    }
+    Ok(responses.finish())
+}
+
+async fn create(session: &Session, request: &Element, item: &Element) -> Result<Vec<Xml>> {
+    let folder = match request.list("SavedItemFolderId").next() {
+        Some(id) => Some(lookup::folder(session, id).await?),
+        None => None,
+    };
+    let edit = Edit::of_new(item)?;
+    let is_note = matches!(&folder, Some(Folder::Objects(one)) if one.class() == Class::Notes)
+        || edit.text("ItemClass").is_some_and(|class| class.starts_with("IPM.StickyNote"));
+    let class = match item.local_name() {
+        "CalendarItem" => Class::Calendar,
+        "Contact" | "DistributionList" => Class::Contacts,
+        "Task" => Class::Tasks,
+        "Item" | "Message" if is_note => Class::Notes,
+        _ => Class::Email,
+    };
+    let created = match (class, item.local_name()) {
+        (_, "AcceptItem" | "TentativelyAcceptItem" | "DeclineItem")
+        | (_, "CancelCalendarItem" | "RemoveItem") => {
+            calendar::respond(session, request, item).await?
+        }
+        (Class::Email, _) => {
+            messages::create(session, request, folder.as_ref(), item, &edit).await?
+        }
+        _ => {
+            let folder = object_folder(session, folder, class).await?;
+            Some(Item::Object(match class {
+                Class::Calendar => calendar::create(session, request, &folder, &edit).await?,
+                _ => objects::create(session, &folder, item, &edit).await?,
+            }))
+        }
+    };
+    if let Some(created) = &created {
+        extended::store(session, None, Subject::Item(created), &edit).await?;
+    }
+    Ok(vec![written(session, created.as_ref()).await?])
+}
+
+/// Returns the folder for a new object: the requested one, or else the default one of its class.
+async fn object_folder(
+    session: &Session,
+    requested: Option<Folder>,
+    class: Class,
+) -> Result<ObjectFolder> {
+    let name = match class {
+        Class::Calendar => "calendar",
+        Class::Contacts => "contacts",
+        Class::Tasks => "tasks",
+        Class::Notes | Class::Email => "notes",
+    };
+    let folder = match requested {
+        Some(folder) => folder,
+        None => lookup::distinguished(session, session.own_mailbox(), name).await?,
+    };
+    match folder {
+        Folder::Objects(folder) if folder.class() == class => Ok(folder),
+        _ => Err(Error::of(
+            "ErrorInvalidFolderTypeForOperation",
+            "The folder cannot hold items of this class.",
+        )),
+    }
+}
+
+pub(crate) async fn update_item(session: &Session, request: &Element) -> Result<Xml> {
+    let mut responses = Responses::new("UpdateItem");
+    for change in batch(request.list("ItemChanges"))? {
+        responses.add(update(session, request, change)).await;
+    }
+    Ok(responses.finish())
+}
+
+async fn update(session: &Session, request: &Element, change: &Element) -> Result<Vec<Xml>> {
+    let id = change.children().find(|child| child.local_name().ends_with("ItemId"));
+    let id = id.ok_or_else(|| change.invalid())?;
+    let (item, edit) = (lookup::item(session, id).await?, Edit::of_updates(change)?);
+    // `AutoResolve` needs no check, because only the named properties are merged into the item.
+    if request.attribute_named("ConflictResolution") == Some("NeverOverwrite")
+        && let Some(key) = id.attribute_named("ChangeKey")
+        && ChangeKey::decode(key) != Some(item.change_key())
+    {
+        return Err(Error::CONFLICT);
+    }
+    let updated = match &item {
+        Item::Message(message) => messages::update(session, request, message, &edit).await?,
+        Item::Object(object) => {
+            object.folder.check_writable()?;
+            object.folder.view.check_modifiable(&object.object)?;
+            Some(Item::Object(match is_event(object) {
+                true => calendar::update(session, request, object, &edit).await?,
+                false => objects::update(session, object, &edit).await?,
+            }))
+        }
+    };
+    if let Some(updated) = &updated {
+        extended::store(session, Some(Subject::Item(&item)), Subject::Item(updated), &edit).await?;
+    }
+    let conflicts = m("ConflictResults").with(t("Count").text(0));
+    Ok(vec![written(session, updated.as_ref()).await?, conflicts])
+}
+
+/// Stores the content of a new or changed object, and returns the object as it was stored.
+pub(crate) async fn put_object(
+    session: &Session,
+    folder: &ObjectFolder,
+    existing: Option<&ObjectItem>,
+    content: Vec<u8>,
+    send_messages: bool,
+) -> Result<ObjectItem> {
+    folder.check_writable()?;
+    if let Some(same) = existing.filter(|one| one.object.content.as_deref() == Some(&content)) {
+        return Ok(same.clone());
+    }
+    let extension = if folder.class() == Class::Contacts { "vcf" } else { "ics" };
+    let new_name = || format!("{:032x}.{extension}", session.new_operation());
+    let put = PutRequest {
+        name: existing.map_or_else(new_name, |one| one.object.row.name.clone()),
+        existing: existing.map(|one| one.object.clone()),
+        text: content.into(),
+        send_messages,
+    };
+    let id = session.service.calendar.put_object(session.account(), &folder.view, put).await?.id;
+    let object = folder.object_or_group(session, id).await?;
+    let occurrence = existing.and_then(|one| one.occurrence);
+    Ok(ObjectItem { folder: folder.clone(), object, occurrence })
+}

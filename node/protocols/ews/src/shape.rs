@@ -1,0 +1,137 @@
+//! The properties that a client requests, and the paths by which it names them.
+
+use std::collections::BTreeSet;
+
+use posthouse_exchange::message::BodyFormat;
+
+use crate::{
+    extended::ExtendedUri,
+    fields,
+    xml::{Element, ElementExt, parse_bool},
+};
+
+/// The maximum number of additional properties that are returned.
+const MAX_PROPERTIES: usize = 400;
+
+/// Names a property.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum PropertyPath {
+    Field {
+        /// The name of the element, such as `Subject` for `item:Subject`.
+        name: String,
+        /// The key of an entry, such as `EmailAddress1`, or the name of a header field.
+        index: Option<String>,
+        /// The part of an entry, such as `Street` for `contacts:PhysicalAddress:Street`.
+        part: Option<String>,
+    },
+    Extended(ExtendedUri),
+}
+
+impl PropertyPath {
+    /// Reads a `FieldURI`, `IndexedFieldURI` or `ExtendedFieldURI`.
+    pub(crate) fn parse(element: &Element) -> Option<Self> {
+        if element.local_name() == "ExtendedFieldURI" {
+            return ExtendedUri::parse(element).map(Self::Extended);
+        }
+        let mut segments = element.attribute_named("FieldURI")?.split(':').skip(1);
+        let name = match segments.next()? {
+            "EmailAddress" => "EmailAddresses",
+            "ImAddress" => "ImAddresses",
+            "InternetMessageHeader" => "InternetMessageHeaders",
+            "Member" => "Members",
+            "PhoneNumber" => "PhoneNumbers",
+            "PhysicalAddress" => "PhysicalAddresses",
+            name => name,
+        };
+        let index = element.attribute_named("FieldIndex").map(str::to_owned);
+        Some(Self::Field { name: name.to_owned(), index, part: segments.next().map(str::to_owned) })
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum BaseShape {
+    #[default]
+    IdOnly,
+    /// The properties that a list shows.
+    Summary,
+    /// `Default` and `AllProperties`. Clients tolerate more than the former promises.
+    All,
+}
+
+/// An `ItemShape`, `FolderShape` or `AttachmentShape`. The default has only the id.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Shape {
+    base: BaseShape,
+    /// The additional properties by element name. An indexed one is returned with all its entries.
+    fields: BTreeSet<String>,
+    pub(crate) extended: Vec<ExtendedUri>,
+    /// The format of the body, or `None` for the one in which it is stored.
+    pub(crate) body_format: Option<BodyFormat>,
+    /// The maximum size of the body in bytes.
+    pub(crate) max_body_size: Option<usize>,
+}
+
+impl Shape {
+    /// Reads a shape. Properties that the server does not have are left out and counted.
+    pub(crate) fn parse(element: Option<&Element>) -> Self {
+        let Some(element) = element else { return Self::all() };
+        let text = |name| element.text_of(name).unwrap_or_default();
+        let mut shape = if text("BaseShape") == "IdOnly" { Self::default() } else { Self::all() };
+        shape.body_format = match text("BodyType").as_str() {
+            "HTML" => Some(BodyFormat::Html),
+            "Text" => Some(BodyFormat::Text),
+            _ => None,
+        };
+        shape.max_body_size = text("MaximumBodySize").parse().ok().filter(|size| *size > 0);
+        if parse_bool(&text("IncludeMimeContent")) == Some(true) {
+            shape.add_field("MimeContent");
+        }
+        for path in element.list("AdditionalProperties").take(MAX_PROPERTIES) {
+            match PropertyPath::parse(path) {
+                Some(PropertyPath::Field { name, .. }) if !fields::is_supported(&name) => {
+                    fields::count_unsupported(&name);
+                }
+                Some(path) => shape.add(path),
+                None => fields::count_unsupported(path.local_name()),
+            }
+        }
+        shape
+    }
+
+    pub(crate) fn all() -> Self {
+        Self { base: BaseShape::All, ..Self::default() }
+    }
+
+    /// Returns the shape for FindItem and SyncFolderItems, whose base shapes have no large properties.
+    pub(crate) fn for_listing(self) -> Self {
+        let base = if self.base == BaseShape::All { BaseShape::Summary } else { self.base };
+        Self { base, ..self }
+    }
+
+    pub(crate) fn add(&mut self, path: PropertyPath) {
+        match path {
+            PropertyPath::Field { name, .. } => self.add_field(&name),
+            PropertyPath::Extended(uri) if self.extended.contains(&uri) => {}
+            PropertyPath::Extended(uri) => self.extended.push(uri),
+        }
+    }
+
+    pub(crate) fn add_field(&mut self, name: &str) {
+        self.fields.insert(name.to_owned());
+    }
+
+    /// Returns whether the response has the element with this name.
+    pub(crate) fn wants(&self, name: &str) -> bool {
+        let is_in_base = match self.base {
+            BaseShape::IdOnly => matches!(name, "ItemId" | "FolderId"),
+            _ if fields::ON_REQUEST.contains(&name) => false,
+            BaseShape::Summary => !fields::LARGE.contains(&name),
+            BaseShape::All => true,
+        };
+        is_in_base || self.fields.contains(name)
+    }
+
+    pub(crate) fn wants_any(&self, names: &[&str]) -> bool {
+        names.iter().any(|name| self.wants(name))
+    }
+}

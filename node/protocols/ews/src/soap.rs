@@ -1,0 +1,47 @@
+//! The SOAP 1.1 envelope of requests and responses.
+
+use crate::{
+    error::{Error, Result},
+    xml::{Element, ElementExt, Xml, t},
+};
+
+pub(crate) const CONTENT_TYPE: &str = "text/xml; charset=utf-8";
+const NAMESPACES: [(&str, &str); 3] = [
+    ("xmlns:s", "http://schemas.xmlsoap.org/soap/envelope/"),
+    ("xmlns:m", "http://schemas.microsoft.com/exchange/services/2006/messages"),
+    ("xmlns:t", "http://schemas.microsoft.com/exchange/services/2006/types"),
+];
+const ERRORS_NAMESPACE: &str = "http://schemas.microsoft.com/exchange/services/2006/errors";
+
+/// Returns the element of the operation.
+pub(crate) fn operation(envelope: &Element) -> Result<&Element> {
+    let operation = envelope.required("Body")?.children().next();
+    operation.ok_or_else(|| Error::invalid_request("The request names no operation."))
+}
+
+/// Serialises an envelope without an XML declaration, so that a stream can consist of several.
+pub(crate) fn envelope(body: Xml) -> Vec<u8> {
+    let version = t("ServerVersionInfo")
+        .attribute("MajorVersion", 15)
+        .attribute("MinorVersion", 1)
+        .attribute("MajorBuildNumber", 2507)
+        .attribute("MinorBuildNumber", 0)
+        .attribute("Version", "Exchange2016");
+    let mut out = Vec::with_capacity(body.size() + 1024);
+    let mut envelope = Xml::new("s:", "Envelope")
+        .with(Xml::new("s:", "Header").with(version))
+        .with(Xml::new("s:", "Body").with(body));
+    envelope.attributes = NAMESPACES.map(|(name, uri)| (name, uri.to_owned())).into();
+    envelope.write(&mut out);
+    out
+}
+
+/// Returns the body of the response to a request whose operation is not known.
+pub(crate) fn fault(error: &Error) -> Xml {
+    let detail = |name| Xml::new("e:", name).attribute("xmlns:e", ERRORS_NAMESPACE);
+    let details = [detail("ResponseCode").text(error.code), detail("Message").text(&error.text)];
+    Xml::new("s:", "Fault")
+        .with(Xml::new("", "faultcode").text(format!("t:{}", error.code)))
+        .with(Xml::new("", "faultstring").text(&error.text))
+        .with(Xml::new("", "detail").with_all(details))
+}

@@ -1,0 +1,15 @@
+//! In-process EWS tests against a real directory and store.
+#![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
+
+mod availability;
+mod calendar;
+mod client_data;
+mod contacts;
+mod find;
+mod folders;
+mod notifications;
+mod people;
+mod reading;
+mod requests;
+mod support;
+mod writing;
