@@ -18,6 +18,7 @@ mod extended;
 mod fields;
 mod find;
 mod folders;
+mod fuzz;
 mod ids;
 mod items;
 mod lookup;
@@ -40,6 +41,9 @@ mod xml;
 use std::sync::Arc;
 
 pub use endpoint::router;
+#[doc(hidden)]
+pub use fuzz::{FUZZ_SEEDS, fuzz};
+use posthouse_auth::Authenticator;
 use posthouse_devices::DeviceService;
 use posthouse_items::ItemService;
 
@@ -51,11 +55,12 @@ pub struct Ews {
     items: Arc<ItemService>,
     /// Records the protocol traces of users.
     devices: Arc<DeviceService>,
+    auth: Authenticator,
     subscriptions: notifications::Subscriptions,
 }
 
 impl Ews {
-    pub fn new(items: Arc<ItemService>, devices: Arc<DeviceService>) -> Self {
-        Self { items, devices, subscriptions: Default::default() }
+    pub fn new(items: Arc<ItemService>, devices: Arc<DeviceService>, auth: Authenticator) -> Self {
+        Self { items, devices, auth, subscriptions: Default::default() }
     }
 }

@@ -1,41 +1,51 @@
-//! STUB
-#![allow(unused_imports, unused_variables)]
+//! Small operations that clients call when they start. The response of each is itself a response
+//! message, without `ResponseMessages` around it, so they never return an error to the dispatcher.
+
+mod convert_id;
+mod mail_tips;
+
+pub(crate) use convert_id::convert_id;
+pub(crate) use mail_tips::{get_mail_tips, get_service_configuration};
+
 use crate::{
-    edit::Edit,
     error::{Error, Result},
-    lookup::{Folder, Item, MessageItem, ObjectItem},
+    response::message,
     session::Session,
-    shape::Shape,
-    xml::{Element, Xml},
+    xml::{Element, ElementExt, Xml, m},
 };
 
-pub(crate) async fn convert_id(session: &Session, request: &Element) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
+/// Reports that no Outlook add-ins are installed.
+pub(crate) async fn get_app_manifests(_: &Session, _: &Element) -> Result<Xml> {
+    Ok(message("GetAppManifestsResponse", Ok(vec![m("Apps")])))
 }
 
-pub(crate) async fn get_app_manifests(session: &Session, request: &Element) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
+pub(crate) async fn get_app_marketplace_url(_: &Session, _: &Element) -> Result<Xml> {
+    Ok(message("GetAppMarketplaceUrlResponse", Ok(vec![m("AppMarketplaceUrl")])))
 }
 
-pub(crate) async fn get_app_marketplace_url(session: &Session, request: &Element) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
-}
-
-pub(crate) async fn get_service_configuration(session: &Session, request: &Element) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
-}
-
-pub(crate) async fn get_mail_tips(session: &Session, request: &Element) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
-}
-
+/// Reports no rules. The user's mail rules are Sieve scripts, which EWS does not show.
 pub(crate) async fn get_inbox_rules(session: &Session, request: &Element) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
+    let content = vec![m("OutlookRuleBlobExists").text(false)];
+    Ok(message("GetInboxRulesResponse", check_own_mailbox(session, request).map(|()| content)))
 }
 
 pub(crate) async fn get_password_expiration_date(
     session: &Session,
     request: &Element,
 ) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
+    let allowed = check_own_mailbox(session, request);
+    let user = session.service.directory.account(session.account().id);
+    let expires = user.and_then(|user| session.server.auth.password_state(&user).expires);
+    let expires = expires.filter(|_| allowed.is_ok()).and_then(|at| at.seconds().try_into().ok());
+    // The schema requires a date even with an error. The latest one means that there is none.
+    let date = m("PasswordExpirationDate").time(expires.unwrap_or(i64::MAX));
+    Ok(message("GetPasswordExpirationDateResponse", allowed.map(|()| Vec::new())).with(date))
+}
+
+fn check_own_mailbox(session: &Session, request: &Element) -> Result<()> {
+    let address = request.text_of("MailboxSmtpAddress").filter(|address| !address.is_empty());
+    let Some(address) = address else { return Ok(()) };
+    let directory = &session.service.directory;
+    let owner = directory.address_owner(&address).or(directory.user_by_login(&address));
+    owner.filter(|owner| owner.id == session.account().id).map(drop).ok_or(Error::DENIED)
 }

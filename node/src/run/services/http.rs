@@ -57,7 +57,7 @@ pub(super) fn router(
         watchers: Default::default(),
     }
     .start();
-    let ews = Ews::new(items.clone(), api.devices.clone());
+    let ews = Ews::new(items.clone(), api.devices.clone(), auth.clone());
     let activesync = ActiveSync { items, devices: api.devices.clone(), state: Default::default() };
     let free_busy = posthouse_http::free_busy::router(calendar.clone(), auth.clone());
     let push_client = Arc::new(HttpsPushClient::new(components.resolver.clone()));

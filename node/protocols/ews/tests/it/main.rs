@@ -11,5 +11,6 @@ mod notifications;
 mod people;
 mod reading;
 mod requests;
+mod services;
 mod support;
 mod writing;

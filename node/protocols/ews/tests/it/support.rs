@@ -41,6 +41,7 @@ pub struct TestServer {
     pub stores: Stores,
     pub domain: DomainId,
     pub devices: Arc<DeviceService>,
+    pub auth: Authenticator,
     pub anna: TestUser,
     pub ben: TestUser,
     _node: Node,
@@ -134,7 +135,8 @@ impl TestServer {
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();
         let service = item_service(&directory, &stores, env);
         let devices = DeviceService::start(&node, directory.clone(), auth.clone());
-        let router = posthouse_ews::router(Arc::new(Ews::new(service.clone(), devices.clone())));
+        let ews = Ews::new(service.clone(), devices.clone(), auth.clone());
+        let router = posthouse_ews::router(Arc::new(ews));
 
         let (domain, name) = (DomainId(new_id()), "example.test".into());
         let (aliases, description) = Default::default();
@@ -162,7 +164,17 @@ impl TestServer {
             TestUser { id, session, router: router.clone() }
         };
         let (anna, ben) = (sign_in("anna").await, sign_in("ben").await);
-        Self { directory, stores, domain, devices, anna, ben, _node: node, _data_dir: data_dir }
+        Self {
+            directory,
+            stores,
+            domain,
+            devices,
+            auth,
+            anna,
+            ben,
+            _node: node,
+            _data_dir: data_dir,
+        }
     }
 
     pub async fn change(&self, change: Change) {
