@@ -2,6 +2,9 @@
 
 mod transfer;
 
+use std::panic::AssertUnwindSafe;
+
+use futures_util::{FutureExt, StreamExt, stream};
 use posthouse_calendar::PutRequest;
 use posthouse_directory::ShareAccess;
 use posthouse_items::{Class, ObjectFolder};
@@ -23,6 +26,10 @@ use crate::{
     xml::{Element, ElementExt, Xml, m, t},
 };
 
+/// The maximum number of items that one request renders at the same time, and their total size.
+const MAX_CONCURRENT_ITEMS: u32 = 16;
+const MAX_CONCURRENT_BYTES: u32 = 32 << 20;
+
 pub(crate) async fn get_item(session: &Session, request: &Element) -> Result<Xml> {
     let shape = Shape::parse(request.child_named("ItemShape"));
     let ids = batch(request.list("ItemIds"))?;
@@ -31,17 +38,52 @@ pub(crate) async fn get_item(session: &Session, request: &Element) -> Result<Xml
         responses.stop_after(&error);
         vec![None; ids.len()]
     });
-    for (id, found) in ids.into_iter().zip(found) {
-        let get = async {
-            let item = match found {
-                Some(item) => item,
-                None => lookup::item(session, id).await?,
-            };
-            Ok(vec![m("Items").with(render(session, &item, &shape).await?)])
-        };
-        responses.add(get).await;
+    let (count, concurrency) = (ids.len(), concurrency(found.iter().flatten()));
+    let all = ids.into_iter().zip(found).map(|(id, found)| get(session, id, found, &shape));
+    let mut results = stream::iter(all.collect::<Vec<_>>()).buffered(concurrency);
+    for _ in 0..count {
+        responses.add(async { results.next().await.unwrap_or(Err(Error::BUSY)) }).await;
     }
     Ok(responses.finish())
+}
+
+async fn get(
+    session: &Session,
+    id: &Element,
+    found: Option<Item>,
+    shape: &Shape,
+) -> Result<Vec<Xml>> {
+    let item = match found {
+        Some(item) => item,
+        None => Box::pin(lookup::item(session, id)).await?,
+    };
+    Ok(vec![m("Items").with(Box::pin(render(session, &item, shape)).await?)])
+}
+
+/// Returns how many of these items to render at the same time, so that their reads overlap.
+pub(crate) fn concurrency<'a>(items: impl Iterator<Item = &'a Item>) -> usize {
+    let sizes = items.map(|item| match item {
+        Item::Message(one) => one.item.size,
+        Item::Object(one) => one.object.size,
+    });
+    let fitting = sizes.max().and_then(|largest| MAX_CONCURRENT_BYTES.checked_div(largest));
+    fitting.unwrap_or(1).clamp(1, MAX_CONCURRENT_ITEMS) as usize
+}
+
+/// Returns `None` if `work` panics or fails permanently, so that the caller can use a substitute.
+pub(crate) async fn try_render<T>(
+    session: &Session,
+    work: impl Future<Output = Result<T>>,
+) -> Result<Option<T>> {
+    let reason = match AssertUnwindSafe(work).catch_unwind().await {
+        Ok(Ok(value)) => return Ok(Some(value)),
+        Ok(Err(error)) if error.is_temporary() => return Err(error),
+        Ok(Err(error)) => error.code,
+        Err(_) => "panic",
+    };
+    tracing::warn!(target: "warning", user = %session.account().name, reason,
+        "an item cannot be converted, so the EWS client receives only part of it");
+    Ok(None)
 }
 
 /// Returns the element of an item with the properties of a shape.

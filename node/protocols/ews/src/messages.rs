@@ -1,7 +1,9 @@
-//! STUB
+//! Reads, writes and sends messages.
 
+mod properties;
 mod render;
 mod write;
 
-pub(crate) use render::render;
+pub(crate) use properties::{Source, mailbox, mime_content};
+pub(crate) use render::{read, render};
 pub(crate) use write::{create, mark_all_items_as_read, mark_as_junk, send_item, update};

@@ -134,4 +134,9 @@ impl Shape {
     pub(crate) fn wants_any(&self, names: &[&str]) -> bool {
         names.iter().any(|name| self.wants(name))
     }
+
+    /// Returns whether `accepts` holds for every property other than the id.
+    pub(crate) fn wants_only(&self, accepts: impl Fn(&str) -> bool) -> bool {
+        self.base == BaseShape::IdOnly && self.fields.iter().all(|name| accepts(name))
+    }
 }

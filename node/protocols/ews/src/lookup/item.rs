@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use posthouse_items::{MailFolder, ObjectFolder};
-use posthouse_store::{Object, ObjectSelector, Uid, UidSet};
+use posthouse_items::{ItemError, MailFolder, ObjectFolder};
+use posthouse_store::{Object, ObjectKind, ObjectSelector, Request, Response, Uid, UidSet};
 
 use super::{Folder, folder_by_ref};
 use crate::{
@@ -101,14 +101,30 @@ pub(crate) async fn item_by_ref(session: &Session, id: &ItemRef) -> Result<Item>
             Some(Item::Message(MessageItem { folder, item }))
         }
         (Folder::Objects(folder), ItemRef::Object { name, occurrence, .. }) => {
-            let selector = ObjectSelector::Names(vec![name.clone()]);
-            let object = folder.objects_with_groups(session, selector, true).await?.pop();
+            let object = object_named(session, &folder, name).await?;
             object
                 .map(|object| Item::Object(ObjectItem { folder, object, occurrence: *occurrence }))
         }
         _ => None,
     };
     found.ok_or(Error::NO_SUCH_ITEM)
+}
+
+/// Asks the store directly, because the calendar service reports damaged content as a temporary
+/// failure, with which one object would block its whole folder.
+async fn object_named(
+    session: &Session,
+    from: &ObjectFolder,
+    name: &str,
+) -> Result<Option<Object>> {
+    let (mailbox, folder, _) = from.state();
+    let (selector, after) = (ObjectSelector::Names(vec![name.to_owned()]), String::new());
+    let request = Request::Objects { mailbox, folder, selector, after, content: true };
+    let Response::Objects { objects, .. } = session.request(request).await? else {
+        return Err(ItemError::unexpected_response().into());
+    };
+    let is_item = |kind| from.class().includes(kind) || kind == ObjectKind::Group;
+    Ok(objects.into_iter().find(|one| is_item(one.row.facts.kind) && from.view.is_visible(one)))
 }
 
 async fn parent(session: &Session, id: FolderRef) -> Result<Folder> {

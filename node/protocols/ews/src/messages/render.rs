@@ -1,16 +1,166 @@
-//! STUB
-#![allow(unused_imports, unused_variables)]
+//! Renders a stored message. The message is read and parsed only if the shape requires that.
+
+use bytes::Bytes;
+use posthouse_groupware::calendar_text;
+use posthouse_items::{
+    ItemError,
+    mail::{self, compute, is_draft, state_of},
+};
+use posthouse_mime::may_have_calendar;
+use posthouse_store::FolderUse;
+
+use super::{Source, mailbox, mime_content};
 use crate::{
-    edit::Edit,
-    error::{Error, Result},
-    lookup::{Folder, Item, MessageItem, ObjectItem},
+    calendar,
+    error::Result,
+    items::try_render,
+    lookup::MessageItem,
     session::Session,
     shape::Shape,
-    xml::{Element, Xml},
+    xml::{Xml, t},
 };
+
+/// The properties that do not depend on the content of a message. `ResponseObjects` is not among
+/// them, because a meeting message has others.
+const WITHOUT_CONTENT: &[&str] = &[
+    "ItemId",
+    "ParentFolderId",
+    "EffectiveRights",
+    "DateTimeReceived",
+    "DateTimeCreated",
+    "LastModifiedTime",
+    "Size",
+    "Categories",
+    "Flag",
+    "IconIndex",
+    "IsRead",
+    "IsDraft",
+    "IsUnmodified",
+    "IsSubmitted",
+    "IsResend",
+    "IsAssociated",
+    "ReceivedBy",
+    "ReceivedRepresenting",
+];
+/// Takes the place of a message that cannot be read, because Apple Mail crashes without content.
+const SUBSTITUTE: &[u8] = b"Subject: Damaged message\r\n\r\n\
+    This message is damaged and cannot be displayed. Contact your administrator.\r\n";
 
 /// Returns the item's element with at least the properties of the shape, in any order. The caller adds
 /// `ItemId`, `ParentFolderId`, `EffectiveRights` and the extended properties.
 pub(crate) async fn render(session: &Session, message: &MessageItem, shape: &Shape) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
+    let element = t("Message").with_all(state(message));
+    let element = element.with_all(received_by(session, message, shape).into_iter().flatten());
+    if shape.wants_only(|name| WITHOUT_CONTENT.contains(&name)) {
+        return Ok(element);
+    }
+    let bytes = read(session, message).await?;
+    let meeting = as_meeting(session, message, shape, &bytes, &element);
+    let mut element = match try_render(session, meeting).await?.flatten() {
+        Some(meeting) => meeting,
+        None => element
+            .with(t("ReminderIsSet").text(false))
+            .with_all(content(session, message, shape, &bytes, false).await?),
+    };
+    if shape.wants("MimeContent") {
+        element.children.push(compute(session, &bytes, mime_content).await?);
+    }
+    Ok(element)
+}
+
+/// Returns the bytes of a message, or a substitute if they are damaged.
+pub(crate) async fn read(session: &Session, message: &MessageItem) -> Result<Bytes> {
+    match mail::read(session, &message.folder, &message.item).await {
+        Ok(bytes) if !bytes.is_empty() => Ok(bytes),
+        Ok(_) => Ok(SUBSTITUTE.into()),
+        Err(ItemError::Conversion(reason)) => {
+            tracing::warn!(target: "warning", user = %session.account().name, reason,
+                "a message is damaged, so the EWS client receives a substitute");
+            Ok(SUBSTITUTE.into())
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn state(MessageItem { folder, item }: &MessageItem) -> impl Iterator<Item = Xml> {
+    let (state, is_draft) = (state_of(&item.flags), is_draft(folder, item));
+    // eM Client hides a draft without the time of receipt.
+    let times = ["DateTimeReceived", "DateTimeCreated", "LastModifiedTime"]
+        .map(|name| t(name).time(item.received.seconds().cast_signed()));
+    let flags = [
+        ("IsRead", state.is_read),
+        ("IsDraft", is_draft),
+        ("IsUnmodified", !is_draft),
+        ("IsSubmitted", false),
+        ("IsResend", false),
+        ("IsAssociated", false),
+    ];
+    let status = if state.is_flagged { "Flagged" } else { "NotFlagged" };
+    let icon = match state.is_answered {
+        true => Some("MailReplied"),
+        false => state.is_forwarded().then_some("MailForwarded"),
+    };
+    let responses: &[_] = match is_draft {
+        true => &["ForwardItem"],
+        false => &["ReplyToItem", "ReplyAllToItem", "ForwardItem"],
+    };
+    let others = [
+        Some(t("Size").text(item.size)),
+        Some(t("Flag").with(t("FlagStatus").text(status))),
+        t("Categories").list(state.categories().iter().map(|name| t("String").text(name))),
+        icon.map(|icon| t("IconIndex").text(icon)),
+        t("ResponseObjects").list(responses.iter().map(|name| t(*name))),
+    ];
+    let flags = flags.map(|(name, value)| t(name).text(value));
+    times.into_iter().chain(flags).chain(others.into_iter().flatten())
+}
+
+/// Names the mailbox's owner as the recipient, because the store does not keep the envelope.
+fn received_by(session: &Session, message: &MessageItem, shape: &Shape) -> Option<[Xml; 2]> {
+    let (names, MessageItem { folder, item }) = (["ReceivedBy", "ReceivedRepresenting"], message);
+    let is_outgoing = is_draft(folder, item) || folder.folder.purpose == FolderUse::Sent;
+    let owner = &folder.view.owner;
+    if is_outgoing || owner.is_public() || !shape.wants_any(&names) {
+        return None;
+    }
+    let address = session.service.directory.address_of(owner)?;
+    Some(names.map(|name| t(name).with(mailbox(owner.display_name_or_login(), &address))))
+}
+
+/// Returns the element of a meeting message, or `None` if the message is not one. The calendar part
+/// of a draft is a file that its author has attached.
+async fn as_meeting(
+    session: &Session,
+    message: &MessageItem,
+    shape: &Shape,
+    bytes: &Bytes,
+    element: &Xml,
+) -> Result<Option<Xml>> {
+    if is_draft(&message.folder, &message.item) {
+        return Ok(None);
+    }
+    let find = |bytes: &[u8]| may_have_calendar(bytes).then(|| calendar_text(bytes)).flatten();
+    let Some(itip) = compute(session, bytes, find).await? else { return Ok(None) };
+    let element = element.clone().with_all(content(session, message, shape, bytes, true).await?);
+    let meeting = calendar::describe_meeting(session, message, itip, shape, element);
+    Ok(Some(Box::pin(meeting).await?).filter(|element| element.name != "Message"))
+}
+
+/// Returns the properties for which the message must be parsed.
+async fn content(
+    session: &Session,
+    message: &MessageItem,
+    shape: &Shape,
+    bytes: &Bytes,
+    is_meeting: bool,
+) -> Result<Vec<Xml>> {
+    if shape.wants_only(|name| name == "MimeContent" || WITHOUT_CONTENT.contains(&name)) {
+        return Ok(Vec::new());
+    }
+    let source = || Source { is_meeting, ..Source::new(session, message, shape) };
+    let parse = async {
+        let source = source();
+        Ok(compute(session, bytes, move |bytes| source.properties(bytes)).await?)
+    };
+    Ok(try_render(session, parse).await?.unwrap_or_else(|| source().properties(SUBSTITUTE)))
 }

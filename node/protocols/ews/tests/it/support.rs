@@ -177,6 +177,10 @@ impl TestServer {
         }
     }
 
+    pub fn data_dir(&self) -> &std::path::Path {
+        self._data_dir.path()
+    }
+
     pub async fn change(&self, change: Change) {
         self.directory.change(Actor::System("test".into()), change).await.unwrap();
     }
