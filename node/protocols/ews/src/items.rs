@@ -1,6 +1,6 @@
 //! GetItem, CreateItem and UpdateItem, which pass each item to the module of its class.
 
-mod transfer;
+pub(crate) mod transfer;
 
 use std::panic::AssertUnwindSafe;
 

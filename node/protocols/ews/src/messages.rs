@@ -1,6 +1,8 @@
 //! Reads, writes and sends messages.
 
 mod properties;
+pub(crate) mod compose;
+pub(crate) mod draft;
 mod render;
 mod write;
 

@@ -3,6 +3,7 @@
 mod activity_log;
 pub mod conversation;
 pub mod draft;
+pub mod junk;
 mod state;
 mod transfer;
 
@@ -12,8 +13,8 @@ use posthouse_store::{
 };
 
 pub use activity_log::record as record_activity;
-pub use state::{change_state, mark_responded, patched_flags, state_of, to_flags};
-pub use transfer::{append, delete, move_one, move_to, removal};
+pub use state::{change_flags, change_state, mark_responded, patched_flags, state_of, to_flags};
+pub use transfer::{append, copy_to, delete, move_one, move_to, removal};
 
 use crate::{ItemError, ItemSession, MailFolder, Result};
 

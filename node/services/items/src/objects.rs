@@ -56,6 +56,28 @@ impl OwnerContext {
     }
 }
 
+/// Returns the content for a copy of an object, which needs a UID of its own.
+pub fn with_new_uid(content: &[u8]) -> Vec<u8> {
+    let uid = format!("UID:{}\r\n", posthouse_directory::new_id());
+    let (mut out, mut is_in_alarm, mut is_in_uid) = (Vec::new(), false, false);
+    for line in content.split_inclusive(|byte| *byte == b'\n') {
+        let starts = |text: &str| {
+            line.get(..text.len()).is_some_and(|start| start.eq_ignore_ascii_case(text.as_bytes()))
+        };
+        if !starts(" ") && !starts("\t") {
+            is_in_alarm = (is_in_alarm || starts("BEGIN:VALARM")) && !starts("END:VALARM");
+            is_in_uid = !is_in_alarm && (starts("UID:") || starts("UID;"));
+            if is_in_uid {
+                out.extend_from_slice(uid.as_bytes());
+            }
+        }
+        if !is_in_uid {
+            out.extend_from_slice(line);
+        }
+    }
+    out
+}
+
 /// Moves an object or a contact group to another folder of the same class and owner. It keeps its id.
 pub async fn move_to(
     session: &ItemSession,

@@ -8,7 +8,7 @@ mod repetition;
 use std::time::Duration;
 
 use bytes::Bytes;
-use posthouse_cluster::GroupId;
+use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::MoveState;
 use posthouse_exchange::message::{Mailbox, Message, Origin, complete_header};
 use posthouse_store::{
@@ -17,7 +17,7 @@ use posthouse_store::{
     SubmissionQuery, SubmissionRequest,
 };
 
-use self::repetition::{Earlier, Note, Verdict, classify};
+use self::repetition::{Earlier, Note, Verdict, classify, recent_client_id};
 use crate::{ItemError, ItemSession, MailFolder, Result, mail::compute};
 
 /// The time after a mailbox move during which nothing is sent while the former store is unavailable.
@@ -32,6 +32,15 @@ pub enum SentCopy<'a> {
     Folder(&'a MailFolder),
 }
 
+/// How a message is delivered.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SendOptions {
+    /// The time until which the message is held. Its copy is saved at once.
+    pub hold_until: Option<Timestamp>,
+    /// The sender also gets a DSN for each successful delivery.
+    pub notifies_success: bool,
+}
+
 /// Sends a message unless the user has sent one with this key, and saves its copy.
 pub async fn send_once(
     session: &ItemSession,
@@ -42,7 +51,8 @@ pub async fn send_once(
     let key = session.operation_id(&[b"keyed submission", &key.to_be_bytes()]);
     let found = submissions(session, key).await?;
     let verdict = found.first().map_or(Verdict::New, |first| Verdict::Repeats(first.id));
-    let attempt = Attempt { key, note: Note::default(), known: Vec::new(), verdict };
+    let (note, known, options) = Default::default();
+    let attempt = Attempt { key, note, known, verdict, options };
     attempt.send(session, message, copy).await
 }
 
@@ -53,11 +63,12 @@ pub struct Attempt {
     /// The earlier submissions with the same key.
     known: Vec<DeliveryId>,
     verdict: Verdict,
+    options: SendOptions,
 }
 
 impl Attempt {
     /// Looks for earlier submissions of the client's own message. `context` identifies the original
-    /// of a reply or forward.
+    /// of a reply or forward. `client_id` is empty if the request has no id.
     pub async fn begin(
         session: &ItemSession,
         client_id: &[u8],
@@ -70,7 +81,7 @@ impl Attempt {
         };
         let (fingerprint, message_id) = compute(session, own, identify).await?;
         let hash = |bytes: &[u8]| session.operation_id(&[bytes]) as u64;
-        let note = Note {
+        let mut note = Note {
             client_id: hash(client_id),
             message_id: message_id.map(|id| hash(id.as_bytes())),
             content: hash(&fingerprint.content),
@@ -86,8 +97,17 @@ impl Attempt {
             })
         });
         let (earlier, now): (Vec<_>, _) = (earlier.collect(), session.service.env.clock.now());
+        if client_id.is_empty() {
+            let new = || session.service.env.random.u128() as u64;
+            note.client_id = recent_client_id(note, &earlier, now).unwrap_or_else(new);
+        }
         let verdict = classify(note, fingerprint.meeting.is_some(), &earlier, now);
-        Ok(Self { key, note, known: found.iter().map(|one| one.id).collect(), verdict })
+        let known = found.iter().map(|one| one.id).collect();
+        Ok(Self { key, note, known, verdict, options: SendOptions::default() })
+    }
+
+    pub fn with_options(self, options: SendOptions) -> Self {
+        Self { options, ..self }
     }
 
     pub fn is_repetition(&self) -> bool {
@@ -137,19 +157,21 @@ impl Attempt {
         if recipients.is_empty() {
             return Err(ItemError::NoRecipients);
         }
-        let address = |address| EnvelopeAddress { address, parameters: Vec::new() };
+        let notify = || ("NOTIFY".to_owned(), Some("SUCCESS,FAILURE,DELAY".to_owned()));
+        let parameters = Vec::from_iter(self.options.notifies_success.then(notify));
+        let recipient = |address| EnvelopeAddress { address, parameters: parameters.clone() };
         let request = SubmissionRequest {
             options: SubmissionOptions {
                 owner: own_mailbox(session),
                 key: self.key,
                 known: self.known,
-                hold_until: None,
+                hold_until: self.options.hold_until,
                 note: serde_json::to_string(&self.note).map_err(ItemError::conversion)?,
             },
             delegate: session.identity.proxy_user.as_ref().map(|user| MailboxId(user.id.0)),
             client: session.client,
-            from: address(sender.to_owned()),
-            to: recipients.into_iter().map(address).collect(),
+            from: EnvelopeAddress { address: sender.to_owned(), parameters: Vec::new() },
+            to: recipients.into_iter().map(recipient).collect(),
             message,
             sent_copy_mailbox: match copy {
                 SentCopy::Folder(one) if one.folder.purpose == FolderUse::Sent => {

@@ -57,6 +57,7 @@ impl NewAttachment {
 /// A change of a draft. `None` leaves a property unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DraftPatch {
+    pub from: Option<Vec<Mailbox>>,
     pub to: Option<Vec<Mailbox>>,
     pub cc: Option<Vec<Mailbox>>,
     pub bcc: Option<Vec<Mailbox>>,
@@ -67,6 +68,8 @@ pub struct DraftPatch {
     pub added_attachments: Vec<NewAttachment>,
     /// The [numbers](super::Attachment::number) of the attachments to remove.
     pub removed_attachments: Vec<usize>,
+    /// Other header fields, each with a value in its own syntax. An empty value removes the field.
+    pub fields: Vec<(&'static str, String)>,
 }
 
 impl DraftPatch {
@@ -75,8 +78,14 @@ impl DraftPatch {
     pub fn apply(&self, draft: &Message<'_>) -> Vec<u8> {
         let mut edit = HeaderEdit::default();
         edit.set("Date", "");
-        let lists =
-            [("To", &self.to), ("Cc", &self.cc), ("Bcc", &self.bcc), ("Reply-To", &self.reply_to)];
+        self.fields.iter().for_each(|(name, value)| edit.set(name, value));
+        let lists = [
+            ("From", &self.from),
+            ("To", &self.to),
+            ("Cc", &self.cc),
+            ("Bcc", &self.bcc),
+            ("Reply-To", &self.reply_to),
+        ];
         for (name, list) in lists {
             if let Some(list) = list {
                 edit.set_addresses(name, list);

@@ -1,18 +1,172 @@
-//! STUB
-#![allow(unused_imports, unused_variables)]
+//! CreateAttachment and DeleteAttachment, for drafts and for the photo of a contact.
+
+use bytes::Bytes;
+use posthouse_exchange::message::{DraftPatch, Message, NewAttachment};
+use posthouse_items::mail;
+use posthouse_store::ObjectKind;
+
+use super::keys;
 use crate::{
     edit::Edit,
     error::{Error, Result},
-    lookup::{Folder, Item, MessageItem, ObjectItem},
+    extended::{self, Subject},
+    ids::{AttachmentRef, Opaque},
+    lookup::{self, Item, MessageItem},
+    messages::{
+        compose::{blocking, parse_attachment},
+        draft,
+    },
+    objects,
+    response::{Responses, batch},
     session::Session,
-    shape::Shape,
-    xml::{Element, Xml},
+    xml::{Element, ElementExt, Xml, m, parse_bool, t},
 };
 
+const PHOTO_KEY: u64 = 0;
+const NO_SUCH_ATTACHMENT: Error = Error::of("ErrorItemNotFound", "The attachment does not exist.");
+const UNSUPPORTED: Error = Error::of(
+    "ErrorInvalidOperation",
+    "Only the attachments of a draft and the photo of a contact can be changed.",
+);
+
+/// Adds all attachments in one new version of the item, or none.
 pub(crate) async fn create_attachment(session: &Session, request: &Element) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
+    let elements = batch(request.list("Attachments"))?;
+    let added = add(session, request.required("ParentItemId")?, &elements).await;
+    let mut responses = Responses::new("CreateAttachment");
+    for (index, element) in elements.iter().enumerate() {
+        responses.push(added.as_ref().map_err(Error::clone).and_then(|(item, keys)| {
+            let key = *keys.get(index).ok_or(NO_SUCH_ATTACHMENT)?;
+            let id = AttachmentRef { item: item.reference(), key }.encode();
+            let id = with_root(t("AttachmentId").attribute("Id", id), item);
+            Ok(vec![m("Attachments").with(t(element.local_name().to_owned()).with(id))])
+        }));
+    }
+    Ok(responses.finish())
 }
 
+/// Returns the changed item and the key of each new attachment.
+async fn add(session: &Session, id: &Element, elements: &[&Element]) -> Result<(Item, Vec<u64>)> {
+    let item = lookup::item(session, id).await?;
+    check_changeable(&item)?;
+    let owned: Vec<_> = elements.iter().copied().cloned().collect();
+    let parse = move || owned.iter().map(parse_attachment).collect::<Result<Vec<_>>>();
+    let mut added = blocking(session, parse).await?;
+    match (item, elements) {
+        (Item::Message(message), _) => {
+            let stored = mail::read(session, &message.folder, &message.item).await?;
+            let (content, keys) = blocking(session, move || attach(&stored, added)).await?;
+            Ok((replace(session, message, content).await?, keys))
+        }
+        (Item::Object(contact), [one]) if is_photo(one) => {
+            let photo = added.pop().map(|photo| photo.content);
+            Ok((Item::Object(objects::set_photo(session, &contact, photo).await?), vec![PHOTO_KEY]))
+        }
+        _ => Err(UNSUPPORTED),
+    }
+}
+
+/// Clients that predate `IsContactPhoto` mark the photo by its name.
+fn is_photo(attachment: &Element) -> bool {
+    let text = |name| attachment.text_of(name).unwrap_or_default();
+    parse_bool(&text("IsContactPhoto")).unwrap_or_else(|| text("Name") == "ContactPicture.jpg")
+}
+
+/// Inline parts precede the others in a message, so the new ones are found by their content.
+fn attach(stored: &[u8], added: Vec<NewAttachment>) -> Result<(Bytes, Vec<u64>)> {
+    let old = Message::parse(stored);
+    let patch = DraftPatch { added_attachments: added, ..DraftPatch::default() };
+    let (old_keys, content) = (keys(&old), Bytes::from(patch.apply(&old)));
+    let new = Message::parse(&content);
+    let mut candidates: Vec<_> = (keys(&new).into_iter().zip(new.attachments()))
+        .filter(|(key, _)| !old_keys.contains(key))
+        .map(|(key, one)| (key, one.name(), blake3::hash(&new.content_of(&one))))
+        .collect();
+    let find = |wanted: &NewAttachment| {
+        let hash = blake3::hash(&wanted.content);
+        let same = candidates.iter().enumerate().filter(|(_, (.., one))| *one == hash);
+        let (index, _) = same.min_by_key(|(_, (_, name, _))| *name != wanted.name)?;
+        Some(candidates.remove(index).0)
+    };
+    let found = patch.added_attachments.iter().map(find).collect::<Option<_>>();
+    let too_many = Error::of("ErrorInvalidOperation", "The message has too many parts.");
+    Ok((content.clone(), found.ok_or(too_many)?))
+}
+
+/// Removes consecutive attachments of the same item in one new version.
 pub(crate) async fn delete_attachment(session: &Session, request: &Element) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
+    let ids = batch(request.list("AttachmentIds").map(|id| AttachmentRef::of(id).ok()))?;
+    let is_same_item = |a: &Option<AttachmentRef>, b: &Option<AttachmentRef>| {
+        a.as_ref().map(|id| &id.item) == b.as_ref().map(|id| &id.item)
+    };
+    let (mut responses, mut is_busy) = (Responses::new("DeleteAttachment"), false);
+    for group in ids.chunk_by(is_same_item) {
+        let removed = if is_busy { Err(Error::BUSY) } else { remove(session, group).await };
+        is_busy = removed.as_ref().is_err_and(Error::is_temporary);
+        for id in group {
+            responses.push(removed.as_ref().map_err(Error::clone).and_then(|(item, existed)| {
+                id.as_ref().filter(|id| existed.contains(&id.key)).ok_or(NO_SUCH_ATTACHMENT)?;
+                Ok(vec![with_root(m("RootItemId"), item)])
+            }));
+        }
+    }
+    Ok(responses.finish())
+}
+
+/// Returns the changed item and the keys of the attachments that it had.
+async fn remove(session: &Session, ids: &[Option<AttachmentRef>]) -> Result<(Item, Vec<u64>)> {
+    let first = ids.iter().flatten().next().ok_or(Error::MALFORMED_ID)?;
+    let item = lookup::item_by_ref(session, &first.item).await?;
+    check_changeable(&item)?;
+    let unwanted: Vec<_> = ids.iter().flatten().map(|id| id.key).collect();
+    match item {
+        Item::Message(message) => {
+            let stored = mail::read(session, &message.folder, &message.item).await?;
+            let (content, keys) = blocking(session, move || detach(&stored, &unwanted)).await?;
+            Ok((replace(session, message, content).await?, keys))
+        }
+        Item::Object(contact) if unwanted.contains(&PHOTO_KEY) => {
+            Ok((Item::Object(objects::set_photo(session, &contact, None).await?), vec![PHOTO_KEY]))
+        }
+        Item::Object(_) => Err(NO_SUCH_ATTACHMENT),
+    }
+}
+
+fn detach(stored: &[u8], unwanted: &[u64]) -> Result<(Bytes, Vec<u64>)> {
+    let old = Message::parse(stored);
+    let old_keys = keys(&old);
+    let all = old_keys.iter().zip(old.attachments());
+    let removed_attachments: Vec<_> =
+        all.filter(|(key, _)| unwanted.contains(key)).map(|(_, one)| one.number).collect();
+    if removed_attachments.is_empty() {
+        return Err(NO_SUCH_ATTACHMENT);
+    }
+    Ok((DraftPatch { removed_attachments, ..DraftPatch::default() }.apply(&old).into(), old_keys))
+}
+
+fn check_changeable(item: &Item) -> Result<()> {
+    let is_supported = match item {
+        Item::Message(one) => {
+            one.folder.check_writable()?;
+            mail::is_draft(&one.folder, &one.item)
+        }
+        Item::Object(one) => {
+            one.folder.check_writable()?;
+            one.object.row.facts.kind == ObjectKind::Contact
+        }
+    };
+    is_supported.then_some(()).ok_or(UNSUPPORTED)
+}
+
+async fn replace(session: &Session, old: MessageItem, content: Bytes) -> Result<Item> {
+    let content = draft::complete(session, content).await?;
+    let new = Item::Message(draft::replace(session, &old, content).await?);
+    let (old, edit) = (Item::Message(old), Edit::default());
+    extended::store(session, Some(Subject::Item(&old)), Subject::Item(&new), &edit).await?;
+    Ok(new)
+}
+
+fn with_root(element: Xml, item: &Item) -> Xml {
+    let (id, change_key) = (item.reference().encode(), item.change_key().encode());
+    element.attribute("RootItemId", id).attribute("RootItemChangeKey", change_key)
 }

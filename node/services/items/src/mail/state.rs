@@ -57,9 +57,24 @@ pub async fn change_state(
         [("clear", FlagChange::Remove, clear), ("set", FlagChange::Add, set)]
     {
         if flags != Flags::default() {
-            let request = set_flags(folder, uid, change, flags);
+            let request = set_flags(folder, &[uid], change, flags);
             session.request_once(session.step_id(operation, step), request).await?;
         }
+    }
+    Ok(())
+}
+
+/// Changes the flags of any number of messages. UIDs that do not exist are ignored.
+pub async fn change_flags(
+    session: &ItemSession,
+    folder: &MailFolder,
+    uids: &[Uid],
+    change: FlagChange,
+    flags: Flags,
+) -> Result<()> {
+    folder.check_writable()?;
+    for batch in uids.chunks(Request::MAX_ITEMS_PER_WRITE) {
+        session.request(set_flags(folder, batch, change, flags.clone())).await?;
     }
     Ok(())
 }
@@ -81,7 +96,7 @@ pub async fn mark_responded(
         }
     };
     let entry = activity_log::prepare(session, folder, &[uid], action).await?;
-    let request = set_flags(folder, uid, FlagChange::Add, Flags { system, keywords });
+    let request = set_flags(folder, &[uid], FlagChange::Add, Flags { system, keywords });
     if let Response::Flagged { changed, .. } = session.request(request).await?
         && !changed.is_empty()
     {
@@ -90,7 +105,8 @@ pub async fn mark_responded(
     Ok(())
 }
 
-fn set_flags(folder: &MailFolder, uid: Uid, change: FlagChange, flags: Flags) -> Request {
-    let (mailbox, folder, uids) = (folder.mailbox(), folder.folder.id, UidSet::from_uids([uid]));
+fn set_flags(folder: &MailFolder, uids: &[Uid], change: FlagChange, flags: Flags) -> Request {
+    let uids = UidSet::from_uids(uids.iter().copied());
+    let (mailbox, folder) = (folder.mailbox(), folder.folder.id);
     Request::SetFlags { mailbox, folder, uids, change, flags, unchanged_since: None }
 }

@@ -1,4 +1,4 @@
-//! Moves and deletes messages.
+//! Moves, copies and deletes messages.
 
 use posthouse_mailbox::activity_log::ActivityLogAction;
 use posthouse_store::{Actor, FolderUse, Message, NewItem, Request, Response, Uid, UidSet};
@@ -120,6 +120,34 @@ async fn check_quota(session: &ItemSession, folder: &MailFolder, size: u32) -> R
     let fits = quota.bytes.is_none_or(|max| usage.bytes + u64::from(size) <= max)
         && quota.items.is_none_or(|max| usage.items < max);
     if fits { Ok(()) } else { Err(ItemError::OverQuota) }
+}
+
+/// Copies up to [`Request::MAX_ITEMS`] messages to a folder in any mailbox, and returns pairs of old
+/// and new UID. UIDs that do not exist are omitted.
+pub async fn copy_to(
+    session: &ItemSession,
+    from: &MailFolder,
+    uids: &[Uid],
+    to: &MailFolder,
+) -> Result<Vec<(Uid, Uid)>> {
+    to.check_writable()?;
+    let (mailbox, uids) = (from.mailbox(), UidSet::from_uids(uids.iter().copied()));
+    if mailbox == to.mailbox() {
+        let request =
+            Request::Copy { mailbox, folder: from.folder.id, uids, to: to.folder.name.clone() };
+        return match session.request(request).await? {
+            Response::Copied { uids, .. } => Ok(uids),
+            _ => Err(ItemError::unexpected_response()),
+        };
+    }
+    let mut pairs = Vec::new();
+    for item in from.items(session, uids).await? {
+        let message = Message(read(session, from, &item).await?);
+        let messages = vec![NewItem { message, flags: item.flags, received: item.received }];
+        let new = append(session, to, messages, session.service.env.random.u128()).await?;
+        pairs.push((item.uid, new));
+    }
+    Ok(pairs)
 }
 
 /// Appends messages once, and returns the UID of the first.

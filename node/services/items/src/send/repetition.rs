@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 
 const HOUR_MILLIS: u64 = 3_600_000;
 const DAY_MILLIS: u64 = 24 * HOUR_MILLIS;
+/// The time in which a client repeats a request after its timeout or a failover.
+const RETRY_MILLIS: u64 = 180_000;
 /// The maximum number of messages in a day from one client about one event to the same recipients.
 const MAX_MEETING_MESSAGES: usize = 20;
 
@@ -37,6 +39,16 @@ pub(super) enum Verdict {
     Repeats(DeliveryId),
     /// The client has sent too many messages about this event.
     OverLimit,
+}
+
+/// Returns the client id for a request that has none, if the same message has just been submitted.
+/// Without a Message-ID, only the time distinguishes a retry from a message that is sent again.
+pub(super) fn recent_client_id(note: Note, earlier: &[Earlier], now: Timestamp) -> Option<u64> {
+    let is_retried = |one: &&Earlier| {
+        (one.note.message_id, one.note.content) == (note.message_id, note.content)
+            && now.0.saturating_sub(one.sent.0) < RETRY_MILLIS
+    };
+    earlier.iter().rfind(is_retried).map(|one| one.note.client_id)
 }
 
 /// Classifies a request. `earlier` is ordered from oldest to newest.
@@ -105,6 +117,15 @@ mod tests {
                 "{first:?} {request:?}"
             );
         }
+    }
+
+    #[test]
+    fn a_request_without_an_id_is_a_retry_only_for_a_short_time() {
+        let earlier = [Earlier { id: DeliveryId(0), sent: Timestamp(0), note: note(7, 0, 1) }];
+        let id_for = |request, age| recent_client_id(request, &earlier, Timestamp(age));
+        assert_eq!(id_for(note(0, 0, 1), RETRY_MILLIS - 1), Some(7));
+        assert_eq!(id_for(note(0, 0, 1), RETRY_MILLIS), None);
+        assert_eq!(id_for(note(0, 2, 1), 0), None);
     }
 
     #[test]

@@ -1,0 +1,108 @@
+//! Stores new versions of drafts, and sends messages.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::key;
+use posthouse_exchange::message::DraftPatch;
+use posthouse_items::{
+    ItemError,
+    mail::{self, draft},
+    send::{Attempt, SendOptions, SentCopy},
+};
+use posthouse_mime::Date;
+use posthouse_store::SubmissionError;
+
+use super::compose::{ContentEdit, DEFERRED_DELIVERY, RETURN_RECEIPT_TO, header_field};
+use crate::{
+    client_data,
+    error::{Error, Result},
+    ids::{ItemRef, Opaque},
+    lookup::MessageItem,
+    session::Session,
+};
+
+const MAX_DEFERRAL: Duration = Duration::from_secs(366 * 24 * 3600);
+pub(super) const NOT_SENDABLE: Error =
+    Error::of("ErrorInvalidItemForOperationSendItem", "Only a draft can be sent.");
+
+pub(super) fn check_size(session: &Session, message: &[u8]) -> Result<()> {
+    let limit = session.service.directory.integer(key::MESSAGE_SIZE_LIMIT);
+    if message.len() as u64 > limit {
+        return Err(SubmissionError::TooLarge(limit).into());
+    }
+    Ok(())
+}
+
+/// Sets the date of a draft, and adds the author and the Message-ID if it lacks them.
+pub(crate) async fn complete(session: &Session, message: Bytes) -> Result<Bytes> {
+    Ok(draft::compose(session, message, DraftPatch::default(), session.new_operation()).await?)
+}
+
+/// Stores a new version of a draft, to which its earlier ids then refer.
+pub(crate) async fn replace(
+    session: &Session,
+    old: &MessageItem,
+    content: Bytes,
+) -> Result<MessageItem> {
+    check_size(session, &content)?;
+    let (MessageItem { folder, item }, operation) = (old, session.new_operation());
+    let uid =
+        draft::replace(session, folder, item.uid, content, item.flags.clone(), operation).await?;
+    client_data::record_replacement(session, folder, item.uid, uid).await?;
+    Ok(MessageItem { folder: folder.clone(), item: folder.item(session, uid).await? })
+}
+
+/// Sends a draft with its last changes, and removes it. The changes are not stored first, because
+/// a repeated request would then send a draft with another identity.
+pub(super) async fn send_stored(
+    session: &Session,
+    message: &MessageItem,
+    changes: ContentEdit,
+    copy: SentCopy<'_>,
+) -> Result<()> {
+    let MessageItem { folder, item } = message;
+    folder.check_writable()?;
+    if !mail::is_draft(folder, item) {
+        return Err(NOT_SENDABLE);
+    }
+    let identity = ItemRef::message(folder, item.uid).encode();
+    let operation = session.operation_id(&[identity.as_bytes()]);
+    let content = changes.build(session, mail::read(session, folder, item).await?).await?;
+    let content = draft::compose(session, content, DraftPatch::default(), operation).await?;
+    send(session, &identity, content, copy).await?;
+    match draft::remove(session, folder, item.uid, session.new_operation()).await {
+        // A concurrent attempt has removed the draft.
+        Err(ItemError::NoSuchItem) => Ok(()),
+        other => Ok(other?),
+    }
+}
+
+/// Sends a message unless the request is a repetition. `identity` is the id of its draft, or empty.
+pub(super) async fn send(
+    session: &Session,
+    identity: &str,
+    message: Bytes,
+    copy: SentCopy<'_>,
+) -> Result<()> {
+    let read =
+        |bytes: &[u8]| [DEFERRED_DELIVERY, RETURN_RECEIPT_TO].map(|f| header_field(bytes, f));
+    let [deferral, receipt] = mail::compute(session, &message, read).await?;
+    let release = deferral.and_then(|text| Date::parse(&text)).map_or(0, Date::seconds);
+    let (release, now) = (timestamp(release), session.service.env.clock.now());
+    if release > now.after(MAX_DEFERRAL) {
+        let text = "A message can be scheduled at most one year ahead.";
+        return Err(Error::of("ErrorInvalidOperation", text));
+    }
+    let hold_until = (release > now).then_some(release);
+    let options = SendOptions { hold_until, notifies_success: receipt.is_some() };
+    let context = format!("{identity} {}", release.0);
+    let attempt = Attempt::begin(session, identity.as_bytes(), &context, &message).await?;
+    Ok(attempt.with_options(options).send(session, message, copy).await?)
+}
+
+/// Converts seconds since the Unix epoch.
+pub(super) fn timestamp(seconds: i64) -> Timestamp {
+    Timestamp(u64::try_from(seconds).unwrap_or(0).saturating_mul(1000))
+}

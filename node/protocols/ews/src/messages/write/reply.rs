@@ -1,0 +1,125 @@
+//! `ReplyToItem`, `ReplyAllToItem` and `ForwardItem`, for which the server includes the original.
+
+use std::collections::HashSet;
+
+use bytes::Bytes;
+use posthouse_exchange::message::{
+    Attachment, BodyFormat, DraftPatch, Mailbox, Message, NewAttachment, Response, ResponseKind,
+};
+use posthouse_items::mail;
+
+use crate::{
+    error::{Error, Result},
+    lookup::{self, Item, MessageItem},
+    messages::compose::{ContentEdit, blocking},
+    session::Session,
+    xml::{Element, ElementExt},
+};
+
+pub(super) struct Reply {
+    original: MessageItem,
+    kind: ResponseKind,
+    is_to_all: bool,
+}
+
+/// Returns the message that `ReferenceItemId` names.
+pub(super) async fn referenced(session: &Session, item: &Element) -> Result<MessageItem> {
+    match lookup::item(session, item.required("ReferenceItemId")?).await? {
+        Item::Message(message) => Ok(message),
+        Item::Object(_) => Err(Error::of(
+            "ErrorInvalidReferenceItem",
+            "Only a message can be answered or forwarded in this way.",
+        )),
+    }
+}
+
+impl Reply {
+    /// Returns `None` for any other kind of item.
+    pub(super) async fn parse(session: &Session, item: &Element) -> Result<Option<Self>> {
+        let (kind, is_to_all) = match item.local_name() {
+            "ReplyToItem" => (ResponseKind::Reply, false),
+            "ReplyAllToItem" => (ResponseKind::Reply, true),
+            "ForwardItem" => (ResponseKind::Forward, false),
+            _ => return Ok(None),
+        };
+        Ok(Some(Self { original: referenced(session, item).await?, kind, is_to_all }))
+    }
+
+    /// `NewBodyContent` precedes the quoted original. `Body` and `MimeContent` are complete.
+    pub(super) async fn build(&self, session: &Session, content: ContentEdit) -> Result<Bytes> {
+        let bytes = mail::read(session, &self.original.folder, &self.original.item).await?;
+        let user = session.service.calendar.addresses(session.account().id);
+        let (kind, is_to_all) = (self.kind, self.is_to_all);
+        let build = move || {
+            let original = Message::parse(&bytes);
+            let header = match kind {
+                ResponseKind::Reply => reply_header(&original, is_to_all, user),
+                ResponseKind::Forward => with_subject("FW", &original),
+            };
+            let mut own = content.apply(&header.apply(&Message::parse(&[])))?;
+            let is_mime = content.has("MimeContent");
+            let has_body = content.has("Body") && !content.has("NewBodyContent");
+            if has_body && !is_mime {
+                own = with_attachments(&Message::parse(&own), &original, kind);
+            }
+            let response = Response { kind, own: &Message::parse(&own), original: &original };
+            Ok(if is_mime || has_body {
+                response.without_original()
+            } else {
+                response.with_original()
+            })
+        };
+        Ok(blocking(session, build).await?.into())
+    }
+
+    /// Flags the original. A failure is not reported, because the user would send the reply again.
+    pub(super) async fn mark_sent(&self, session: &Session) {
+        let MessageItem { folder, item } = &self.original;
+        let _ = mail::mark_responded(session, folder, item.uid, self.kind).await;
+    }
+}
+
+fn with_subject(prefix: &str, original: &Message<'_>) -> DraftPatch {
+    DraftPatch { subject: Some(format!("{prefix}: {}", original.topic())), ..DraftPatch::default() }
+}
+
+/// Returns the default subject and recipients. `user` has the user's addresses in lower case.
+fn reply_header(original: &Message<'_>, is_to_all: bool, user: Vec<String>) -> DraftPatch {
+    let is_own = original.from.iter().any(|one| user.contains(&one.address.to_lowercase()));
+    let mut to = match original.reply_to.as_slice() {
+        _ if is_own && !original.to.is_empty() => original.to.clone(),
+        [] => Vec::from_iter(original.from.clone()),
+        reply_to => reply_to.to_vec(),
+    };
+    let mut cc = Vec::new();
+    if is_to_all {
+        let mut seen: HashSet<_> = to.iter().map(|one| one.address.to_lowercase()).collect();
+        seen.extend(user);
+        let mut is_new = |one: &&Mailbox| seen.insert(one.address.to_lowercase());
+        to.extend(original.to.iter().filter(&mut is_new).cloned());
+        cc.extend(original.cc.iter().filter(&mut is_new).cloned());
+    }
+    DraftPatch { to: Some(to), cc: Some(cc), ..with_subject("RE", original) }
+}
+
+/// Adds the original's images to which the client's body refers, and to a forward also the other
+/// attachments, unless the client has included them.
+fn with_attachments(own: &Message<'_>, original: &Message<'_>, kind: ResponseKind) -> Vec<u8> {
+    let html = own.body(BodyFormat::Html);
+    let included: HashSet<_> = own.attachments().iter().map(|one| own.content_of(one)).collect();
+    let is_wanted = |one: &Attachment<'_>| match one.content_id() {
+        Some(id) if one.is_inline => html.contains(id),
+        _ => kind == ResponseKind::Forward,
+    };
+    let copy = |one: Attachment<'_>| NewAttachment {
+        name: one.name(),
+        media_type: one.media_type(),
+        content: original.content_of(&one).into_owned(),
+        content_id: one.content_id().map(str::to_owned),
+        content_location: one.content_location().map(str::to_owned),
+        is_inline: one.is_inline,
+    };
+    let wanted = original.attachments().into_iter().filter(is_wanted).map(copy);
+    let added_attachments = wanted.filter(|one| !included.contains(&one.content[..])).collect();
+    DraftPatch { added_attachments, ..DraftPatch::default() }.apply(own)
+}
