@@ -4,5 +4,5 @@
 mod folder;
 mod item;
 
-pub(crate) use folder::{Folder, distinguished, folder, folder_by_ref};
+pub(crate) use folder::{Folder, distinguished, folder, folder_by_ref, special_folders};
 pub(crate) use item::{Item, MessageItem, ObjectItem, item, item_by_ref, items};

@@ -1,4 +1,5 @@
-//! STUB
+//! SyncFolderHierarchy and SyncFolderItems. A sync state holds the client's whole position, so the
+//! server stores nothing, and the state is valid on every node and after a mailbox move.
 
 mod hierarchy;
 mod items;

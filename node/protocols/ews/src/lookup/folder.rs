@@ -46,7 +46,12 @@ impl Folder {
     /// Returns an element of the schema's `FolderIdType`.
     pub(crate) fn id(&self, name: &'static str) -> Xml {
         let modseq = match self {
-            Self::Mail(one) => one.folder.highest_modseq,
+            // A rename leaves the modseq unchanged.
+            Self::Mail(one) => {
+                let hash = blake3::hash(one.folder.name.as_bytes());
+                let name = hash.as_bytes().first_chunk().copied().map_or(0, u64::from_be_bytes);
+                one.folder.highest_modseq ^ name
+            }
             Self::Objects(one) => one.view.folder.modseq,
             Self::Virtual(..) => 0,
         };
@@ -120,6 +125,20 @@ pub(crate) async fn distinguished(
         }
     }
     with_use(session, &view, purpose).await?.ok_or(Error::NO_SUCH_FOLDER)
+}
+
+/// Returns the distinguished names and the keys of the existing folders that have a special use.
+/// Public folders have none.
+pub(crate) async fn special_folders(
+    session: &Session,
+    view: &MailboxView,
+) -> Result<Vec<(&'static str, FolderKey)>> {
+    let mut all = Vec::new();
+    for (name, purpose) in SPECIAL_USES.into_iter().filter(|_| !view.owner.is_public()) {
+        let found = with_use(session, view, purpose).await?;
+        all.extend(found.map(|folder| (name, folder.reference().key)));
+    }
+    Ok(all)
 }
 
 async fn with_use(
