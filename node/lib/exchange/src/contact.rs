@@ -3,6 +3,7 @@
 //! Exchange has a fixed number of slots for addresses and telephone numbers. Properties that fit no
 //! slot are not shown to the client, and no change affects them.
 
+mod group;
 mod slots;
 #[cfg(test)]
 mod tests;
@@ -10,12 +11,14 @@ mod tests;
 use std::collections::BTreeMap;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use jiff::civil::Date;
 use posthouse_groupware::{
     Card, escape_text,
     js::{card_to_json, new_card, update_card},
 };
 use serde_json::{Value, json};
 
+pub use self::group::{GroupMember, group_members, new_group, set_group_members};
 use self::slots::{Family, Slots};
 use crate::merge::{
     MergeError, categories, clean, is_same_text, replace_lines, set_categories, text,
@@ -36,6 +39,13 @@ pub enum PhoneKind {
     Assistant,
     CompanyMain,
     Mms,
+    Other,
+    OtherFax,
+    Primary,
+    Callback,
+    Isdn,
+    Telex,
+    Textphone,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,6 +100,8 @@ pub enum Field {
     AccountName,
     CustomerId,
     GovernmentId,
+    Initials,
+    Profession,
 }
 
 /// A birthday or an anniversary.
@@ -102,7 +114,7 @@ pub struct AnnualDate {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Contact {
-    /// Whether the card is a contact group, whose members this type does not represent.
+    /// Whether the card is a contact group, whose members [`group_members`] returns.
     pub is_group: bool,
     /// The fields that are not empty.
     pub fields: BTreeMap<Field, String>,
@@ -116,6 +128,8 @@ pub struct Contact {
 /// A change of a contact. Whatever it does not name is kept, and an empty value erases a field.
 #[derive(Clone, Debug, Default)]
 pub struct ContactPatch {
+    /// The display name as the user has chosen it. Unlike [`Field::FileAs`], it always applies.
+    pub display_name: Option<String>,
     pub fields: BTreeMap<Field, String>,
     pub birthday: Option<Option<AnnualDate>>,
     pub anniversary: Option<Option<AnnualDate>>,
@@ -144,7 +158,7 @@ const ADDRESSES: [(AddressKind, &str); 3] =
 
 /// The fields that vCard lacks, with the extension properties that Apple and Outlook write where
 /// they have one.
-const EXTENSIONS: [(Field, &str); 11] = [
+const EXTENSIONS: [(Field, &str); 13] = [
     (Field::PhoneticFirstName, "X-PHONETIC-FIRST-NAME"),
     (Field::PhoneticLastName, "X-PHONETIC-LAST-NAME"),
     (Field::PhoneticCompany, "X-PHONETIC-ORG"),
@@ -156,6 +170,8 @@ const EXTENSIONS: [(Field, &str); 11] = [
     (Field::AccountName, "X-POSTHOUSE-ACCOUNT-NAME"),
     (Field::CustomerId, "X-POSTHOUSE-CUSTOMER-ID"),
     (Field::GovernmentId, "X-POSTHOUSE-GOVERNMENT-ID"),
+    (Field::Initials, "X-POSTHOUSE-INITIALS"),
+    (Field::Profession, "X-POSTHOUSE-PROFESSION"),
 ];
 
 /// Lists the fields that are one member of one entry: the field, its slot and the member's name.
@@ -188,7 +204,22 @@ fn set_component(entry: &mut Value, kind: &str, value: &str) {
     entry["components"] = all.into();
 }
 
+impl From<Date> for AnnualDate {
+    fn from(date: Date) -> Self {
+        let year = Some(date.year()).filter(|year| *year != Self::UNKNOWN_YEAR && *year > 0);
+        Self { year, month: date.month(), day: date.day() }
+    }
+}
+
 impl AnnualDate {
+    /// The year that Apple's clients use for a date without a year.
+    const UNKNOWN_YEAR: i16 = 1604;
+
+    /// Returns `None` for a day that does not exist.
+    pub fn to_date(self) -> Option<Date> {
+        Date::new(self.year.unwrap_or(Self::UNKNOWN_YEAR), self.month, self.day).ok()
+    }
+
     fn read(entry: &Value) -> Option<Self> {
         let number = |name: &str| entry["date"][name].as_i64();
         Some(Self {
@@ -315,6 +346,7 @@ impl ContactPatch {
         let new = old.patched(self);
         let mut edit = CardEdit { old: &old, new: &new, record: stored.clone(), slots };
         edit.write_name();
+        self.display_name.iter().for_each(|name| edit.write_display_name(name));
         edit.write_entries();
         edit.write_addresses();
         edit.write_dates_and_picture();
@@ -366,6 +398,17 @@ impl CardEdit<'_> {
         } else if is_renamed || self.differs(Field::Company) {
             self.record["name"] = Value::Null;
         }
+    }
+
+    fn write_display_name(&mut self, name: &str) {
+        if name.trim().is_empty() || is_same_text(self.old.get(Field::FileAs), name) {
+            return;
+        }
+        // Apple's clients repeat the name of a group in N, where it would become stale.
+        if self.old.is_group {
+            self.record["name"] = Value::Null;
+        }
+        self.record["name"]["full"] = clean(name).into();
     }
 
     fn write_entries(&mut self) {

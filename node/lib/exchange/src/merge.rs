@@ -3,6 +3,8 @@
 use posthouse_groupware::{InvalidObjectError, fold_lines, js::PropertyError};
 use serde_json::{Map, Value};
 
+use crate::appointment::Sensitivity;
+
 /// The reason why a contact, a task or a note cannot be read or changed. It contains no user's text.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MergeError {
@@ -55,6 +57,24 @@ pub(crate) fn set_categories(record: &mut Value, new: &[String]) {
     };
     if to_set(new) != to_set(&categories(record)) {
         record["keywords"] = to_set(new).into();
+    }
+}
+
+pub(crate) fn sensitivity(record: &Value) -> Sensitivity {
+    match text(&record["privacy"]) {
+        "private" => Sensitivity::Private,
+        "secret" => Sensitivity::Confidential,
+        _ => Sensitivity::Normal,
+    }
+}
+
+pub(crate) fn set_sensitivity(record: &mut Value, new: Option<Sensitivity>) {
+    if let Some(new) = new.filter(|new| *new != sensitivity(record)) {
+        record["privacy"] = Value::from(match new {
+            Sensitivity::Normal => "public",
+            Sensitivity::Confidential => "secret",
+            Sensitivity::Private => "private",
+        });
     }
 }
 

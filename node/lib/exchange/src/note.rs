@@ -8,8 +8,10 @@ use posthouse_mime::{ObjectKind, html::escape_html};
 use serde_json::json;
 
 use crate::{
+    appointment::Sensitivity,
     merge::{
-        MergeError, categories, clean, is_same_text, replace_lines, set_categories, set_text, text,
+        MergeError, categories, clean, is_same_text, replace_lines, sensitivity, set_categories,
+        set_sensitivity, set_text, text,
     },
     message::html_to_text,
 };
@@ -24,6 +26,7 @@ pub struct Note {
     /// The formatted text, or else the plain text as HTML.
     pub html: String,
     pub categories: Vec<String>,
+    pub sensitivity: Sensitivity,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +41,7 @@ pub struct NotePatch {
     pub subject: Option<String>,
     pub body: Option<NoteBody>,
     pub categories: Option<Vec<String>>,
+    pub sensitivity: Option<Sensitivity>,
 }
 
 /// Converts plain text to HTML without adding any formatting.
@@ -62,6 +66,7 @@ impl Note {
             text: plain.to_owned(),
             html: html.map_or_else(|| text_to_html(plain), Into::into),
             categories: categories(&record),
+            sensitivity: sensitivity(&record),
         })
     }
 }
@@ -85,6 +90,7 @@ impl NotePatch {
         let (mut record, mut html_line) = (stored.clone(), None);
         set_text(&mut record, "title", self.subject.as_deref());
         self.categories.iter().for_each(|all| set_categories(&mut record, all));
+        set_sensitivity(&mut record, self.sensitivity);
         match &self.body {
             Some(NoteBody::Text(plain)) => set_text(&mut record, "description", Some(plain)),
             Some(NoteBody::Html(html)) if !is_same_text(html, &old.html) => {
@@ -130,6 +136,7 @@ mod tests {
                 subject: Some(note.subject.clone()),
                 body: Some(body),
                 categories: Some(vec!["A".into(), "Z".into()]),
+                sensitivity: Some(note.sensitivity),
             };
             assert_eq!(patch.apply(STORED.as_bytes(), &zones, 0).unwrap(), STORED.as_bytes());
         }

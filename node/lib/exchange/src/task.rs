@@ -1,5 +1,7 @@
 //! Tasks, mapped to VTODO.
 
+mod progress;
+mod regeneration;
 #[cfg(test)]
 mod tests;
 
@@ -11,9 +13,13 @@ use posthouse_groupware::{
 use posthouse_mime::{ObjectKind, utc};
 use serde_json::{Value, json};
 
+pub use self::{progress::TaskStatus, regeneration::Regeneration};
 use crate::{
     appointment::Sensitivity,
-    merge::{MergeError, categories, replace_lines, set_categories, set_text, text},
+    merge::{
+        MergeError, categories, replace_lines, sensitivity, set_categories, set_sensitivity,
+        set_text, text,
+    },
     message::Importance,
     recurrence::{DAY, Recurrence},
 };
@@ -37,7 +43,11 @@ pub struct Task {
     pub due: Option<TaskTime>,
     /// The recurrence, if the task has one that Exchange can express.
     pub recurrence: Option<Recurrence>,
+    /// If this is set, `recurrence` is only an approximation.
+    pub regeneration: Option<Regeneration>,
     pub is_complete: bool,
+    pub status: TaskStatus,
+    pub percent_complete: u8,
     /// The time of completion, if it is known.
     pub completed: Option<i64>,
     /// The time of the first alarm that is displayed.
@@ -56,7 +66,12 @@ pub struct TaskPatch {
     pub due: Option<Option<TaskTime>>,
     /// The removal of a recurrence does not affect a rule that Exchange cannot express.
     pub recurrence: Option<Option<Recurrence>>,
+    pub regeneration: Option<Option<Regeneration>>,
+    /// This applies only without a `status`.
     pub is_complete: Option<bool>,
+    pub status: Option<TaskStatus>,
+    /// The status follows a changed percentage, unless it is changed as well.
+    pub percent_complete: Option<u8>,
     /// The time of completion. It applies when the task becomes complete.
     pub completed: Option<i64>,
     pub reminder: Option<Option<i64>>,
@@ -70,13 +85,40 @@ fn is_midnight(local: i64) -> bool {
     local.rem_euclid(DAY) == 0
 }
 
+/// The property for a status that iCalendar lacks. It refines NEEDS-ACTION.
+const STATUS_PROPERTY: &str = "X-POSTHOUSE-STATUS";
+/// The property that marks a recurrence rule as a [`Regeneration`].
+const REGENERATION_PROPERTY: &str = "X-POSTHOUSE-REGENERATES";
+
 /// A JSCalendar task, with the time zones that its times depend on.
+#[derive(Clone)]
 struct Record<'z> {
     json: Value,
+    /// The value of [`STATUS_PROPERTY`].
+    refined_status: Option<TaskStatus>,
+    /// Whether the task has [`REGENERATION_PROPERTY`].
+    regenerates: bool,
     zones: &'z TimeZones,
 }
 
-impl Record<'_> {
+impl<'z> Record<'z> {
+    fn new(entry: &CalendarEntry<'_>, zones: &'z TimeZones) -> Self {
+        let task = entry.base_component();
+        let refined =
+            progress::REFINED.iter().find(|(_, name)| task.has_value(STATUS_PROPERTY, name));
+        let regenerates = task.has_value(REGENERATION_PROPERTY, "TRUE");
+        Self { json: entry.to_json(), refined_status: refined.map(|one| one.0), regenerates, zones }
+    }
+
+    /// Returns the properties that JSCalendar does not map, with their values.
+    fn extensions(&self) -> [(&'static str, Option<&'static str>); 2] {
+        let refined = progress::REFINED.iter().find(|one| Some(one.0) == self.refined_status);
+        [
+            (STATUS_PROPERTY, refined.map(|one| one.1)),
+            (REGENERATION_PROPERTY, self.regenerates.then_some("TRUE")),
+        ]
+    }
+
     fn time(&self, name: &str) -> Option<TaskTime> {
         let (local, user) = (local_time(&self.json[name])?, self.zones.default_zone());
         let Some(zone) = self.json["timeZone"].as_str() else {
@@ -100,14 +142,6 @@ impl Record<'_> {
             Some(1..=4) => Importance::High,
             Some(6..=9) => Importance::Low,
             _ => Importance::Normal,
-        }
-    }
-
-    fn sensitivity(&self) -> Sensitivity {
-        match text(&self.json["privacy"]) {
-            "private" => Sensitivity::Private,
-            "secret" => Sensitivity::Confidential,
-            _ => Sensitivity::Normal,
         }
     }
 
@@ -161,10 +195,15 @@ impl Record<'_> {
     }
 
     fn set_recurrence(&mut self, old: Option<Recurrence>, new: Option<Recurrence>) {
+        // The rule of a regeneration may have been removed already.
+        let old = old.filter(|_| !self.json["recurrenceRule"].is_null());
         match (old, new.zip(self.anchor())) {
             (None, None) => {}
             (Some(old), Some((new, start))) if old.is_equivalent(&new, start) => {}
-            (_, new) => self.json["recurrenceRule"] = json!(new.map(|(new, _)| new.to_rule())),
+            (_, new) => {
+                self.json["recurrenceRule"] = json!(new.map(|(new, _)| new.to_rule()));
+                self.regenerates = false;
+            }
         }
     }
 
@@ -201,7 +240,7 @@ impl Task {
     pub fn read(content: &[u8], zones: &TimeZones) -> Result<Self, MergeError> {
         let calendar = Calendar::parse(content)?;
         let entry = CalendarEntry::new(&calendar, zones).ok_or(MergeError::InvalidObject)?;
-        let record = Record { json: entry.to_json(), zones };
+        let record = Record::new(&entry, zones);
         let completed = entry.base_component().text("COMPLETED").filter(|_| record.is_complete());
         let completed = completed.and_then(|time| time.trim().trim_end_matches('Z').parse().ok());
         Ok(Self {
@@ -209,11 +248,14 @@ impl Task {
             notes: text(&record.json["description"]).to_owned(),
             categories: categories(&record.json),
             importance: record.importance(),
-            sensitivity: record.sensitivity(),
+            sensitivity: sensitivity(&record.json),
             start: record.time("start"),
             due: record.time("due"),
             recurrence: record.recurrence(),
+            regeneration: record.regeneration(),
             is_complete: record.is_complete(),
+            status: record.status(),
+            percent_complete: record.percent_complete(),
             completed: completed.map(|time: DateTime| utc::unix_seconds(time)),
             reminder: record.reminders().first().map(|(_, time)| *time),
         })
@@ -235,21 +277,26 @@ impl TaskPatch {
     ) -> Result<Vec<u8>, MergeError> {
         let calendar = Calendar::parse(content)?;
         let entry = CalendarEntry::new(&calendar, zones).ok_or(MergeError::InvalidObject)?;
-        let old = Record { json: entry.to_json(), zones };
-        let mut new = Record { json: old.json.clone(), zones };
+        let old = Record::new(&entry, zones);
+        let mut new = old.clone();
         self.write_details(&mut new);
         self.start.iter().for_each(|time| new.set_time("start", *time));
         self.due.iter().for_each(|time| new.set_time("due", *time));
+        self.regeneration.iter().for_each(|rule| new.set_regeneration(old.regeneration(), *rule));
         self.recurrence.iter().for_each(|rule| new.set_recurrence(old.recurrence(), *rule));
         if ["start", "due", "recurrenceRule"].iter().any(|name| old.json[name] != new.json[name]) {
             new.repair_times();
         }
         // A relative alarm has moved with the times, so the reminder is compared last.
         self.reminder.iter().for_each(|time| new.set_reminder(*time));
-        if new.json == old.json {
+        if new.json == old.json && new.extensions() == old.extensions() {
             return Ok(content.to_vec());
         }
-        let content = entry.update(&new.json, now)?;
+        let mut content = entry.update(&new.json, now)?;
+        for (name, value) in new.extensions().iter().filter(|one| !old.extensions().contains(one)) {
+            let line = value.map(|value| format!("{name}:{value}"));
+            content = replace_lines(&content, "VTODO", Some(name), line.as_slice());
+        }
         let completed = self.completed.filter(|_| new.is_complete() && !old.is_complete());
         Ok(match completed.and_then(|time| utc::format(time, "COMPLETED:%Y%m%dT%H%M%SZ")) {
             Some(line) => replace_lines(&content, "VTODO", Some("COMPLETED"), &[line]),
@@ -268,16 +315,7 @@ impl TaskPatch {
                 Importance::Low => json!(9),
             };
         }
-        if let Some(sensitivity) = self.sensitivity.filter(|new| *new != record.sensitivity()) {
-            record.json["privacy"] = json!(match sensitivity {
-                Sensitivity::Normal => "public",
-                Sensitivity::Confidential => "secret",
-                Sensitivity::Private => "private",
-            });
-        }
-        if let Some(is_complete) = self.is_complete.filter(|new| *new != record.is_complete()) {
-            record.json["progress"] = json!(if is_complete { "completed" } else { "needs-action" });
-            record.json["percentComplete"] = json!(is_complete.then_some(100));
-        }
+        set_sensitivity(&mut record.json, self.sensitivity);
+        record.set_progress(self);
     }
 }

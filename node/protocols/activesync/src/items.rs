@@ -9,14 +9,11 @@ pub(crate) mod recurrence;
 pub(crate) mod tasks;
 pub(crate) mod text_fields;
 
-use std::{
-    ops::Deref,
-    panic::{AssertUnwindSafe, catch_unwind},
-};
+use std::ops::Deref;
 
 use posthouse_calendar::{CalendarService, are_cheap};
 use posthouse_directory::AccountId;
-use posthouse_items::objects::OwnerContext;
+use posthouse_items::objects::{self, OwnerContext};
 use posthouse_store::Object;
 
 use crate::{
@@ -102,16 +99,14 @@ pub(crate) async fn render_object(
         let content = folder.view.visible_content(&object);
         let modified = i64::try_from(object.changed.0 / 1000).unwrap_or(0);
         let object = StoredObject { content: &content, modified };
-        let render = || match folder.class() {
+        match folder.class() {
             Class::Calendar => calendar::render(&context, &object),
             Class::Contacts => contacts::render(&context, &object),
             Class::Tasks => tasks::render(&context, &object),
             Class::Notes | Class::Email => notes::render(&context, &object),
-        };
-        // A panic would otherwise be a transient error, and the item would block its folder.
-        catch_unwind(AssertUnwindSafe(render)).unwrap_or_else(|_| Err(Error::conversion("panic")))
+        }
     };
-    session.server.calendar.compute(is_cheap, render).await
+    objects::convert(session, is_cheap, render).await
 }
 
 /// Returns the content of an object after an edit.

@@ -2,7 +2,7 @@
 
 use posthouse_calendar::CalendarError;
 use posthouse_directory::ChangeError;
-use posthouse_exchange::appointment::AppointmentError;
+use posthouse_exchange::{appointment::AppointmentError, merge::MergeError};
 use posthouse_groupware::itip::SchedulingError;
 use posthouse_mailbox::MailboxError;
 use posthouse_store::{EmailError, Refusal, StoreError, SubmissionError};
@@ -136,6 +136,12 @@ impl From<AppointmentError> for ItemError {
             AppointmentError::NoSuchOccurrence => Self::NoSuchOccurrence,
             _ => Self::conversion(error),
         }
+    }
+}
+
+impl From<MergeError> for ItemError {
+    fn from(error: MergeError) -> Self {
+        Self::conversion(error)
     }
 }
 

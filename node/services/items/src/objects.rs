@@ -1,6 +1,8 @@
 //! Events, contacts, tasks and notes.
 
-use posthouse_calendar::CalendarService;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use posthouse_calendar::{CalendarError, CalendarService};
 use posthouse_directory::AccountId;
 use posthouse_exchange::appointment::Context;
 use posthouse_groupware::{Calendar, TimeZones};
@@ -76,6 +78,24 @@ pub fn with_new_uid(content: &[u8]) -> Vec<u8> {
         }
     }
     out
+}
+
+/// Runs the conversion of an object, on a blocking thread unless it is cheap.
+pub async fn convert<T, E>(
+    session: &ItemSession,
+    is_cheap: bool,
+    work: impl FnOnce(&CalendarService) -> Result<T, E> + Send + 'static,
+) -> Result<T, E>
+where
+    T: Send + 'static,
+    E: From<ItemError> + From<CalendarError> + Send + 'static,
+{
+    // A panic would otherwise be a transient error, and the object would block its folder.
+    let guarded = move |service: &CalendarService| {
+        let result = catch_unwind(AssertUnwindSafe(|| work(service)));
+        result.unwrap_or_else(|_| Err(ItemError::conversion("panic").into()))
+    };
+    session.service.calendar.compute(is_cheap, guarded).await
 }
 
 /// Moves an object or a contact group to another folder of the same class and owner. It keeps its id.

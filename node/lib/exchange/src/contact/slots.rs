@@ -30,7 +30,7 @@ pub(super) enum Family {
 }
 
 /// The telephone slots, with the TYPE parameter of a new number.
-pub(super) const PHONES: [(PhoneKind, &str); 13] = [
+pub(super) const PHONES: [(PhoneKind, &str); 20] = [
     (PhoneKind::Business, "WORK,VOICE"),
     (PhoneKind::Business2, "WORK,VOICE"),
     (PhoneKind::Home, "HOME,VOICE"),
@@ -44,6 +44,14 @@ pub(super) const PHONES: [(PhoneKind, &str); 13] = [
     (PhoneKind::Assistant, "X-ASSISTANT"),
     (PhoneKind::CompanyMain, "MAIN"),
     (PhoneKind::Mms, "X-MMS"),
+    // ActiveSync lacks these slots, so numbers with a standard type must not be assigned to them.
+    (PhoneKind::Other, "X-OTHER"),
+    (PhoneKind::OtherFax, "FAX,X-OTHER"),
+    (PhoneKind::Primary, "X-PRIMARY"),
+    (PhoneKind::Callback, "X-CALLBACK"),
+    (PhoneKind::Isdn, "X-ISDN"),
+    (PhoneKind::Telex, "X-TELEX"),
+    (PhoneKind::Textphone, "X-TEXTPHONE"),
 ];
 
 /// The slots for an entry: those of its type, and those that it may take if they remain free.
@@ -157,6 +165,7 @@ fn phone_candidates(types: &[String]) -> Candidates {
     let (work, home) = (vec![Business, Business2], vec![Home, Home2]);
     let voice = if has("WORK") { work.clone() } else { [home.clone(), work.clone()].concat() };
     let kinds = match special {
+        Some((Other, _)) if has("FAX") => [vec![OtherFax], vec![]],
         Some((kind, _)) => [vec![*kind], vec![]],
         None if has("FAX") && has("HOME") => [vec![HomeFax], vec![]],
         None if has("FAX") => [vec![BusinessFax], vec![]],

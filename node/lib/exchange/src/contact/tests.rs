@@ -50,6 +50,7 @@ fn returned(contact: &Contact) -> ContactPatch {
         anniversary: Some(contact.anniversary),
         categories: Some(contact.categories.clone()),
         picture: Some(contact.picture.clone()),
+        display_name: Some(contact.get(Field::FileAs).to_owned()),
     }
 }
 

@@ -41,7 +41,10 @@ fn returned(task: Task) -> TaskPatch {
         start: Some(task.start),
         due: Some(task.due),
         recurrence: Some(task.recurrence),
+        regeneration: Some(task.regeneration),
         is_complete: Some(task.is_complete),
+        status: Some(task.status),
+        percent_complete: Some(task.percent_complete),
         completed: task.completed,
         reminder: Some(task.reminder),
     }

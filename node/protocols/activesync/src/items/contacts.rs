@@ -1,7 +1,6 @@
 //! The Contacts class (MS-ASCNTC).
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use jiff::civil::Date;
 use posthouse_exchange::{
     contact::{
         AddressKind::{Business, Home, Other},
@@ -27,8 +26,6 @@ use crate::{
 /// The size of the largest photo that is sent, in bytes. MS-ASCNTC allows only 36 KB, which few
 /// photos from phones or CardDAV clients fit.
 const MAX_PICTURE_SIZE: usize = 384 << 10;
-/// The year that Apple's clients use for a date without a year.
-const UNKNOWN_YEAR: i16 = 1604;
 
 const FIELDS: [(Tag, Field); 55] = [
     (tag::AssistantName, Field::Assistant),
@@ -90,16 +87,13 @@ const FIELDS: [(Tag, Field); 55] = [
 
 /// Formats a date as its midnight in UTC. Returns `None` for a day that does not exist.
 fn format_date(date: Option<AnnualDate>) -> Option<String> {
-    let AnnualDate { year, month, day } = date?;
-    Some(dates::extended(midnight(Date::new(year.unwrap_or(UNKNOWN_YEAR), month, day).ok()?)))
+    Some(dates::extended(midnight(date?.to_date()?)))
 }
 
 /// Parses a date. Clients send midnight or noon in UTC, or their local midnight, which in the east
 /// is the evening before.
 fn parse_date(text: &str) -> Result<AnnualDate> {
-    let date = date_of(dates::parse(text).ok_or(Error::Malformed)? + DAY / 2 - 1);
-    let year = Some(date.year()).filter(|year| *year != UNKNOWN_YEAR && *year > 0);
-    Ok(AnnualDate { year, month: date.month(), day: date.day() })
+    Ok(date_of(dates::parse(text).ok_or(Error::Malformed)? + DAY / 2 - 1).into())
 }
 
 fn picture_to_send(contact: &Contact) -> Option<&Vec<u8>> {
@@ -175,6 +169,7 @@ impl Upload<'_> {
                 .element(tag::Categories)
                 .map(|all| edited_list(&all, &stored.categories)),
             picture: self.picture()?,
+            display_name: None,
         })
     }
 

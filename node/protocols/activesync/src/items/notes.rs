@@ -49,6 +49,7 @@ pub(crate) fn apply(context: &ObjectContext, edit: &ObjectEdit<'_>) -> Result<Ve
         body: sent_body(data).map(body),
         // Clients without categories omit the element, so only an empty one erases them.
         categories: data.child(tag::Categories).map(|all| edited_list(all, &stored.categories)),
+        sensitivity: None,
     };
     let content = match edit.existing {
         Some(content) => patch.apply(content, zones, context.now),

@@ -107,6 +107,7 @@ fn parse(context: &ObjectContext, data: &Element, stored: Option<&Task>) -> Resu
             Some(false) => Some(None),
             _ => time(data, tag::ReminderTime)?.map(Some),
         },
+        ..TaskPatch::default()
     })
 }
 

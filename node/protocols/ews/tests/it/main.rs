@@ -4,10 +4,10 @@
 mod availability;
 mod calendar;
 mod client_data;
-mod contacts;
 mod find;
 mod folders;
 mod notifications;
+mod objects;
 mod people;
 mod reading;
 mod requests;

@@ -1,0 +1,184 @@
+//! The properties that contacts, tasks and notes have in common.
+
+use posthouse_exchange::{
+    appointment::Sensitivity,
+    message::{BodyFormat, html_to_text},
+    note::{NoteBody, is_rendering_of, text_to_html},
+};
+use posthouse_store::Object;
+
+use crate::{
+    edit::Edit,
+    error::{Error, Result},
+    shape::Shape,
+    xml::{Element, ElementExt, Xml, t},
+};
+
+pub(super) const NO_ATTACHMENTS: Error = Error::of(
+    "ErrorInvalidPropertySet",
+    "Contacts, tasks and notes cannot have attachments, except for the photo of a contact.",
+);
+/// The properties that every class stores or derives.
+pub(super) const FIELDS: &[&str] =
+    &["MimeContent", "ItemClass", "Subject", "Sensitivity", "Body", "Categories", "Attachments"];
+/// Evolution sends `Personal` for what it has read as `Confidential`.
+const SENSITIVITIES: [(&str, Sensitivity); 4] = [
+    ("Normal", Sensitivity::Normal),
+    ("Private", Sensitivity::Private),
+    ("Confidential", Sensitivity::Confidential),
+    ("Personal", Sensitivity::Confidential),
+];
+
+/// Returns the time at which this version was stored, in seconds since the Unix epoch.
+pub(super) fn modified(object: &Object) -> i64 {
+    i64::try_from(object.changed.0 / 1000).unwrap_or(0)
+}
+
+/// Returns the properties that do not depend on the content.
+pub(super) fn metadata(object: &Object) -> impl Iterator<Item = Xml> {
+    let times = ["DateTimeReceived", "DateTimeSent", "DateTimeCreated", "LastModifiedTime"];
+    let flags = ["IsSubmitted", "IsDraft", "IsFromMe", "IsResend", "IsUnmodified", "IsAssociated"];
+    let times = times.map(|name| t(name).time(modified(object)));
+    times
+        .into_iter()
+        .chain(flags.map(|name| t(name).text(false)))
+        .chain([t("Size").text(object.size)])
+}
+
+/// The values that an item of any class has.
+pub(super) struct Common<'a> {
+    pub(super) subject: &'a str,
+    pub(super) text: &'a str,
+    /// The body with its formatting, if it has any.
+    pub(super) html: Option<&'a str>,
+    pub(super) categories: &'a [String],
+    pub(super) sensitivity: Sensitivity,
+    pub(super) has_attachments: bool,
+}
+
+impl Common<'_> {
+    pub(super) fn render(&self, shape: &Shape) -> Vec<Xml> {
+        // Outlook for Mac repeats its request until it gets a body, even an empty one.
+        let best = || match (shape.body_format, self.html) {
+            (Some(BodyFormat::Text), _) | (None, None) => body("Body", "Text", self.text, shape),
+            (_, Some(html)) => body("Body", "HTML", html, shape),
+            (_, None) => body("Body", "HTML", &text_to_html(self.text), shape),
+        };
+        let fields = [
+            Some(t("Subject").text(self.subject)),
+            shape.wants("Body").then(best),
+            shape.wants("TextBody").then(|| body("TextBody", "Text", self.text, shape)),
+            strings("Categories", self.categories.iter().map(String::as_str)),
+            enumerated("Sensitivity", &SENSITIVITIES, self.sensitivity),
+            Some(t("HasAttachments").text(self.has_attachments)),
+        ];
+        fields.into_iter().flatten().collect()
+    }
+}
+
+fn body(name: &'static str, format: &str, content: &str, shape: &Shape) -> Xml {
+    let limit = content.floor_char_boundary(shape.max_body_size.unwrap_or(usize::MAX));
+    let (sent, withheld) = content.split_at(limit);
+    let body = t(name).attribute("BodyType", format).text(sent);
+    if withheld.is_empty() { body } else { body.attribute("IsTruncated", true) }
+}
+
+pub(super) fn mime_content(content: &[u8]) -> Xml {
+    t("MimeContent").attribute("CharacterSet", "UTF-8").base64(content)
+}
+
+/// Returns an element of the schema's `ArrayOfStringsType`, unless it would be empty.
+pub(super) fn strings<'a>(name: &'static str, all: impl Iterator<Item = &'a str>) -> Option<Xml> {
+    t(name).list(all.map(|one| t("String").text(one)))
+}
+
+pub(super) fn enumerated<T: PartialEq>(
+    name: &'static str,
+    table: &[(&str, T)],
+    value: T,
+) -> Option<Xml> {
+    table.iter().find(|(_, known)| *known == value).map(|(text, _)| t(name).text(text))
+}
+
+/// Refuses the changes that cannot be stored and that the user would miss.
+pub(super) fn check_supported(edit: &Edit<'_>, has_photo: bool) -> Result<()> {
+    if edit.fields.iter().any(|one| one.appends && !matches!(&*one.name, "Body" | "Members")) {
+        return Err(Error::of("ErrorInvalidPropertyAppend", "The property can only be replaced."));
+    }
+    let mut attachments = edit.value("Attachments").into_iter().flat_map(Element::children);
+    attachments.all(|one| has_photo && is_photo(one)).then_some(()).ok_or(NO_ATTACHMENTS)
+}
+
+fn is_photo(attachment: &Element) -> bool {
+    attachment.child_named("IsContactPhoto").is_some_and(|flag| flag.bool_value() == Ok(true))
+        || attachment.text_of("Name").as_deref() == Some(super::contact::PHOTO_NAME)
+}
+
+/// Returns `None` if the edit does not name a property, and `Some(None)` if it deletes it.
+pub(super) fn changed<T>(
+    edit: &Edit<'_>,
+    name: &str,
+    parse: impl FnOnce(&Element) -> Result<T>,
+) -> Result<Option<Option<T>>> {
+    edit.field(name).map(|change| change.value.map(parse).transpose()).transpose()
+}
+
+/// Reads an enumerated property. Its deletion selects the first value of the table.
+pub(super) fn parse_enumerated<T: Copy>(
+    edit: &Edit<'_>,
+    name: &str,
+    table: &[(&str, T)],
+) -> Result<Option<T>> {
+    let found = changed(edit, name, |value| {
+        let text = value.text();
+        table.iter().find(|(known, _)| *known == text.trim()).ok_or_else(|| value.invalid())
+    })?;
+    Ok(found.and_then(|found| found.or(table.first())).map(|(_, value)| *value))
+}
+
+pub(super) fn parse_sensitivity(edit: &Edit<'_>) -> Result<Option<Sensitivity>> {
+    parse_enumerated(edit, "Sensitivity", &SENSITIVITIES)
+}
+
+pub(super) fn parse_strings(edit: &Edit<'_>, name: &str) -> Option<Vec<String>> {
+    let all = edit.field(name)?.value.into_iter().flat_map(Element::children);
+    Some(all.map(|one| one.text().into_owned()).collect())
+}
+
+pub(super) fn parse_mime_content(edit: &Edit<'_>) -> Result<Option<Vec<u8>>> {
+    edit.value("MimeContent").map(Element::base64_value).transpose()
+}
+
+/// The body that a client has sent.
+pub(super) struct BodyChange {
+    content: String,
+    is_html: bool,
+    appends: bool,
+}
+
+impl BodyChange {
+    pub(super) fn parse(edit: &Edit<'_>) -> Option<Self> {
+        let (change, content) = edit.field("Body").zip(edit.text("Body"))?;
+        let format = change.value.and_then(|body| body.attribute_named("BodyType"));
+        Some(Self { content, is_html: format == Some("HTML"), appends: change.appends })
+    }
+
+    /// Returns the new body of an item that has only plain text.
+    pub(super) fn into_text(self, stored: &str) -> String {
+        if self.is_html && !self.appends && is_rendering_of(&self.content, stored) {
+            return stored.to_owned();
+        }
+        let text = if self.is_html { html_to_text(&self.content) } else { self.content };
+        if self.appends { [stored, &text].concat() } else { text }
+    }
+
+    /// Returns the new body of an item that has formatted text.
+    pub(super) fn into_formatted(self, stored_html: &str) -> NoteBody {
+        match (self.appends, self.is_html) {
+            (false, false) => NoteBody::Text(self.content),
+            (false, true) => NoteBody::Html(self.content),
+            (true, false) => NoteBody::Html([stored_html, &text_to_html(&self.content)].concat()),
+            (true, true) => NoteBody::Html([stored_html, &self.content].concat()),
+        }
+    }
+}

@@ -1,0 +1,223 @@
+//! The properties of tasks. As in Exchange, the start and the due date have no time of day.
+
+use jiff::{Unit, civil::Date};
+use posthouse_exchange::{
+    message::Importance,
+    recurrence::{RecurrenceEnd, date_of, midnight},
+    task::{Regeneration, Task, TaskPatch, TaskStatus, TaskTime},
+};
+use posthouse_items::ObjectFolder;
+
+use super::{
+    Change, Context, Target,
+    common::{self, BodyChange, Common, changed, enumerated, parse_enumerated},
+};
+use crate::{
+    calendar::recurrence,
+    edit::Edit,
+    error::{Error, Result},
+    lookup::ObjectItem,
+    shape::Shape,
+    xml::{Element, ElementExt, Xml, t},
+};
+
+#[rustfmt::skip]
+const FIELDS: &[&str] = &[
+    "Importance", "ReminderIsSet", "ReminderDueBy", "StartDate", "DueDate", "Recurrence", "Status",
+    "PercentComplete", "IsComplete", "CompleteDate",
+];
+const IMPORTANCES: [(&str, Importance); 3] =
+    [("Normal", Importance::Normal), ("Low", Importance::Low), ("High", Importance::High)];
+const STATUSES: [(&str, TaskStatus); 5] = [
+    ("NotStarted", TaskStatus::NotStarted),
+    ("InProgress", TaskStatus::InProgress),
+    ("Completed", TaskStatus::Completed),
+    ("WaitingOnOthers", TaskStatus::WaitingOnOthers),
+    ("Deferred", TaskStatus::Deferred),
+];
+const REGENERATIONS: [(&str, Unit); 4] = [
+    ("DailyRegeneration", Unit::Day),
+    ("WeeklyRegeneration", Unit::Week),
+    ("MonthlyRegeneration", Unit::Month),
+    ("YearlyRegeneration", Unit::Year),
+];
+const NO_REMINDER_TIME: Error =
+    Error::of("ErrorInvalidPropertySet", "A reminder needs a time or a task with a date.");
+
+pub(super) fn render(
+    context: &Context,
+    item: &ObjectItem,
+    content: &[u8],
+    shape: &Shape,
+) -> Result<Vec<Xml>> {
+    let task = Task::read(content, &context.zones)?;
+    let common = Common {
+        subject: &task.subject,
+        text: &task.notes,
+        html: None,
+        categories: &task.categories,
+        sensitivity: task.sensitivity,
+        has_attachments: false,
+    };
+    let date = |name: &'static str, time: Option<TaskTime>| {
+        Some(t(name).time(context.client.task_time(date_of(time?.local))))
+    };
+    let completed = task.completed.unwrap_or_else(|| common::modified(&item.object));
+    let recurrence = render_recurrence(&task);
+    let always = [
+        t("ReminderIsSet").text(task.reminder.is_some()),
+        t("ReminderMinutesBeforeStart").text(0),
+        t("IsComplete").text(task.is_complete),
+        t("IsRecurring").text(recurrence.is_some()),
+        t("PercentComplete").text(task.percent_complete),
+    ];
+    let optional = [
+        shape.wants("MimeContent").then(|| common::mime_content(content)),
+        enumerated("Importance", &IMPORTANCES, task.importance),
+        enumerated("Status", &STATUSES, task.status),
+        task.reminder.map(|time| t("ReminderDueBy").time(time)),
+        task.is_complete.then(|| t("CompleteDate").time(completed)),
+        date("StartDate", task.start),
+        date("DueDate", task.due),
+        recurrence,
+    ];
+    Ok(optional.into_iter().flatten().chain(always).chain(common.render(shape)).collect())
+}
+
+fn render_recurrence(task: &Task) -> Option<Xml> {
+    let first = date_of(task.start.or(task.due)?.local);
+    let Some(rule) = task.regeneration else {
+        return Some(recurrence::render(&task.recurrence?, first));
+    };
+    // A regenerating pattern has the same content as the daily one.
+    let mut element = recurrence::render(&rule.as_daily(), first);
+    let (name, _) = REGENERATIONS.into_iter().find(|(_, unit)| *unit == rule.unit)?;
+    element.children.first_mut()?.name = name.into();
+    Some(element)
+}
+
+/// Reads a `Recurrence` into one of its two kinds, and returns its first date.
+fn parse_recurrence(element: &Element, patch: &mut TaskPatch) -> Result<Date> {
+    let regenerating = |(name, unit)| Some((element.child_named(name)?, unit));
+    let Some((pattern, unit)) = REGENERATIONS.into_iter().find_map(regenerating) else {
+        let (rule, first) = recurrence::parse(element)?;
+        (patch.recurrence, patch.regeneration) = (Some(Some(rule)), Some(None));
+        return Ok(first);
+    };
+    let range = element.children().find(|child| child.child_named("StartDate").is_some());
+    let range = range.ok_or_else(|| element.invalid())?;
+    let date = |date: &Element| {
+        // An `xs:date` may end with an offset.
+        date.text()
+            .trim()
+            .get(..10)
+            .and_then(|text| text.parse().ok())
+            .ok_or_else(|| date.invalid())
+    };
+    let end = match (range.child_named("EndDate"), range.child_named("NumberOfOccurrences")) {
+        (Some(last), _) => RecurrenceEnd::Until(date(last)?),
+        (_, Some(count)) => RecurrenceEnd::Count(count.value()?),
+        _ => RecurrenceEnd::Never,
+    };
+    let rule = Regeneration { unit, interval: pattern.required("Interval")?.value()?, end };
+    if !rule.as_daily().is_valid() {
+        return Err(element.invalid());
+    }
+    patch.regeneration = Some(Some(rule));
+    date(range.required("StartDate")?)
+}
+
+fn task_time(context: &Context, date: Date) -> TaskTime {
+    let local = midnight(date);
+    TaskTime { local, utc: context.zones.default_zone().to_utc(local) }
+}
+
+fn parse_percent(element: &Element) -> Result<u8> {
+    let percent = Some(element.value::<f64>()?).filter(|one| (0.0..=100.0).contains(one));
+    percent.map(|percent| percent as u8).ok_or_else(|| element.invalid())
+}
+
+/// A change of a task, with the parts that depend on the stored one.
+struct TaskChange {
+    patch: TaskPatch,
+    body: Option<BodyChange>,
+    /// The iCalendar object that replaces the stored one.
+    replacement: Option<Vec<u8>>,
+    /// The first date of a recurrence, which becomes the start of a task without dates.
+    first: Option<Date>,
+    needs_reminder: bool,
+}
+
+pub(super) fn parse(context: &Context, folder: &ObjectFolder, edit: &Edit<'_>) -> Result<Change> {
+    edit.count_unsupported(&[common::FIELDS, FIELDS].concat());
+    let time = |name| changed(edit, name, |value| context.client.parse_time(value));
+    let date = |name| {
+        changed(edit, name, |value| Ok(task_time(context, context.client.parse_date(value)?)))
+    };
+    let flag = |name| {
+        changed(edit, name, Element::bool_value).map(|flag| flag.map(Option::unwrap_or_default))
+    };
+    let (completed, reminder_is_set) = (time("CompleteDate")?, flag("ReminderIsSet")?);
+    // Other users do not see the owner's reminders, so what they send back must not remove them.
+    let is_owner = folder.view.access.is_none();
+    let reminder = if reminder_is_set == Some(false) { Some(None) } else { time("ReminderDueBy")? };
+    let mut patch = TaskPatch {
+        subject: edit.text("Subject"),
+        categories: common::parse_strings(edit, "Categories"),
+        importance: parse_enumerated(edit, "Importance", &IMPORTANCES)?,
+        sensitivity: common::parse_sensitivity(edit)?,
+        start: date("StartDate")?,
+        due: date("DueDate")?,
+        status: parse_enumerated(edit, "Status", &STATUSES)?,
+        percent_complete: changed(edit, "PercentComplete", parse_percent)?
+            .map(Option::unwrap_or_default),
+        is_complete: flag("IsComplete")?.or(completed.map(|time| time.is_some())),
+        completed: completed.flatten(),
+        reminder: reminder.filter(|_| is_owner),
+        ..TaskPatch::default()
+    };
+    let first = changed(edit, "Recurrence", |value| parse_recurrence(value, &mut patch))?;
+    if first == Some(None) {
+        (patch.recurrence, patch.regeneration) = (Some(None), Some(None));
+    }
+    let change = TaskChange {
+        patch,
+        body: BodyChange::parse(edit),
+        replacement: common::parse_mime_content(edit)?,
+        first: first.flatten(),
+        needs_reminder: is_owner && reminder_is_set == Some(true),
+    };
+    Ok(Box::new(|context, target| change.apply(context, target)))
+}
+
+impl TaskChange {
+    fn apply(self, context: &Context, target: Target) -> Result<Vec<u8>> {
+        let (mut patch, Context { zones, now, .. }) = (self.patch, context);
+        let empty = || TaskPatch::default().create(&target.new_uid, zones, *now);
+        let content = self.replacement.or(target.content).map_or_else(empty, Ok)?;
+        let old = Task::read(&content, zones)?;
+        patch.notes = self.body.map(|body| body.into_text(&old.notes));
+        let date = patch.due.unwrap_or(old.due).or(patch.start.unwrap_or(old.start));
+        if let (None, Some(first)) = (date, self.first) {
+            patch.start = Some(Some(task_time(context, first)));
+        }
+        // The schema approximates some patterns, and their return is not a change.
+        let sent = patch.recurrence.flatten().zip(self.first);
+        if sent.is_some_and(|(rule, first)| {
+            render_recurrence(&old) == Some(recurrence::render(&rule, first))
+        }) {
+            patch.recurrence = None;
+        }
+        if self.needs_reminder && patch.reminder.unwrap_or(old.reminder).is_none() {
+            patch.reminder = Some(Some(date.ok_or(NO_REMINDER_TIME)?.utc));
+        }
+        let content = patch.apply(&content, zones, *now)?;
+        // EWS clients leave it to the server to move a recurring task to its next occurrence.
+        let new = Task::read(&content, zones)?;
+        let is_completed_now = new.is_complete && !old.is_complete;
+        match is_completed_now.then(|| new.next_occurrence(zones.default_zone())).flatten() {
+            Some(next) => Ok(next.apply(&content, zones, *now)?),
+            None => Ok(content),
+        }
+    }
+}
