@@ -1,18 +1,191 @@
-//! STUB
-#![allow(unused_imports, unused_variables)]
-use crate::{
-    edit::Edit,
-    error::{Error, Result},
-    lookup::{Folder, Item, MessageItem, ObjectItem},
-    session::Session,
-    shape::Shape,
-    xml::{Element, Xml},
+//! GetUserOofSettings and SetUserOofSettings, over the out-of-office reply of the web UI and of JMAP.
+
+use posthouse_directory::{AccountId, Actor, ChangeError};
+use posthouse_exchange::{merge::is_same_text, note::text_to_html, recurrence::DAY};
+use posthouse_filter::rules::{
+    MAX_SCRIPTS, OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office,
+};
+use posthouse_items::out_of_office::{
+    closed_period, external_text, plain_text, schedule, set_texts,
 };
 
+use crate::{
+    error::{Error, Result},
+    response,
+    session::Session,
+    xml::{Element, ElementExt, Xml, m, t},
+};
+
+const INVALID_PERIOD: Error =
+    Error::of("ErrorInvalidScheduledOofDuration", "The period must end after it starts.");
+
 pub(crate) async fn get_user_oof_settings(session: &Session, request: &Element) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
+    let (result, content) = match owner(session, request) {
+        Ok(owner) => {
+            let settings = render(&out_of_office(&session.service.directory, owner), session.now());
+            (Ok(Vec::new()), vec![settings, m("AllowExternalOof").text("All")])
+        }
+        Err(error) => (Err(error), Vec::new()),
+    };
+    let message = response::message("ResponseMessage", result);
+    Ok(m("GetUserOofSettingsResponse").with(message).with_all(content))
 }
 
 pub(crate) async fn set_user_oof_settings(session: &Session, request: &Element) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
+    let result = set(session, request).await.map(|()| Vec::new());
+    Ok(m("SetUserOofSettingsResponse").with(response::message("ResponseMessage", result)))
+}
+
+/// Returns the account that the request names, if the user has full access to its mail.
+fn owner(session: &Session, request: &Element) -> Result<AccountId> {
+    let address = request.required("Mailbox")?.text_of("Address").unwrap_or_default();
+    let directory = &session.service.directory;
+    let owner = directory.address_owner(&address).or(directory.user_by_login(&address));
+    let view = owner.and_then(|owner| session.mailbox(owner.id));
+    let view = view.filter(|view| view.has_full_access() && view.owner.user().is_some());
+    view.map(|view| view.owner.id).ok_or(Error::DENIED)
+}
+
+fn render(reply: &OutOfOffice, now: i64) -> Xml {
+    let period = closed_period(reply);
+    let state = match (reply.enabled, period.is_some()) {
+        (false, _) => "Disabled",
+        (true, false) => "Enabled",
+        (true, true) => "Scheduled",
+    };
+    // Some versions of Outlook crash without a period. Clients propose this one to their user.
+    let today = now - now.rem_euclid(DAY);
+    let (start, end) = period.unwrap_or((today, today + DAY));
+    t("OofSettings").with_all([
+        t("OofState").text(state),
+        t("ExternalAudience").text(if reply.colleagues_only { "None" } else { "All" }),
+        t("Duration").with(t("StartTime").time(start)).with(t("EndTime").time(end)),
+        t("InternalReply").with(t("Message").text(internal_html(reply))),
+        t("ExternalReply").with(t("Message").text(external_html(reply))),
+    ])
+}
+
+fn internal_html(reply: &OutOfOffice) -> String {
+    document(reply.html.clone().unwrap_or_else(|| html_of(&reply.text)))
+}
+
+fn external_html(reply: &OutOfOffice) -> String {
+    match reply.outside.trim().is_empty() {
+        true => internal_html(reply),
+        false => document(html_of(&reply.outside)),
+    }
+}
+
+/// Evolution displays a message by removing its tags, so each `<br>` needs a line break too.
+fn html_of(text: &str) -> String {
+    text_to_html(text).replace("<br>", "<br>\n")
+}
+
+/// Completes an HTML fragment, because Evolution recognises HTML by its `body` element.
+fn document(html: String) -> String {
+    match html.is_empty() || html.contains("<body") {
+        true => html,
+        false => format!("<html><body>{html}</body></html>"),
+    }
+}
+
+async fn set(session: &Session, request: &Element) -> Result<()> {
+    let (directory, owner) = (&session.service.directory, owner(session, request)?);
+    let stored = out_of_office(directory, owner);
+    let reply = merge(&stored, request.required("UserOofSettings")?)?;
+    if reply == stored {
+        return Ok(());
+    }
+    let change = set_out_of_office(directory, owner, reply).map_err(|error| match error {
+        OutOfOfficeError::Forbidden(reason) | OutOfOfficeError::InvalidText(reason) => {
+            refusal(reason)
+        }
+        OutOfOfficeError::TooManyScripts => {
+            refusal(format!("the limit of {MAX_SCRIPTS} Sieve scripts has been reached"))
+        }
+        OutOfOfficeError::InvalidPeriod => INVALID_PERIOD,
+    })?;
+    match directory.change(Actor::Account(session.account().id), change).await {
+        Err(ChangeError::Refused(reason)) => Err(refusal(reason)),
+        result => Ok(result?),
+    }
+}
+
+fn refusal(reason: impl std::fmt::Display) -> Error {
+    let text = format!("The automatic reply cannot be saved: {reason}.");
+    Error::new("ErrorInvalidUserOofSettings", text)
+}
+
+/// Returns the stored reply with the values of a `UserOofSettings` element.
+fn merge(stored: &OutOfOffice, settings: &Element) -> Result<OutOfOffice> {
+    let (mut reply, state) = (stored.clone(), settings.required("OofState")?);
+    match state.text().trim() {
+        "Disabled" => reply.enabled = false,
+        "Enabled" => {
+            reply.enabled = true;
+            reply.set_period(None, None);
+        }
+        "Scheduled" => {
+            let time = |name| settings.required("Duration")?.required(name)?.time_value();
+            let (start, end) = (time("StartTime")?, time("EndTime")?);
+            schedule(&mut reply, start, end).map_err(|_| INVALID_PERIOD)?;
+        }
+        _ => return Err(state.invalid()),
+    }
+    match settings.text_of("ExternalAudience").as_deref() {
+        Some("Known") if reply.enabled => {
+            return Err(refusal(
+                "it can go to all external senders or to none, not to contacts only",
+            ));
+        }
+        Some(audience) => reply.colleagues_only = audience != "All",
+        None => {}
+    }
+    merge_messages(&mut reply, stored, settings);
+    Ok(reply)
+}
+
+fn merge_messages(reply: &mut OutOfOffice, stored: &OutOfOffice, settings: &Element) {
+    let is_enabled = reply.enabled;
+    let read = |name, sent: &str, stored: &str| {
+        let message = Message::read(&settings.child_named(name)?.text_of("Message")?, sent, stored);
+        // Clients send blank messages when they turn the reply off, which is not the user's choice.
+        Some(message).filter(|message| is_enabled || !message.text.is_empty())
+    };
+    let internal = read("InternalReply", &internal_html(stored), &stored.text);
+    let external = read("ExternalReply", &external_html(stored), external_text(stored));
+    if let Some(html) = internal.as_ref().and_then(|message| message.new_html.clone()) {
+        reply.html = Some(html);
+        // Word can add more markup than a script can hold. An empty string removes the HTML version.
+        if reply.check_html_size().is_err() {
+            reply.html = Some(String::new());
+        }
+    }
+    let is_external_blank = external.as_ref().is_some_and(|message| message.text.is_empty());
+    set_texts(reply, internal.map(|one| one.text), external.map(|one| one.text));
+    // External senders would otherwise receive the internal message.
+    reply.colleagues_only |= is_external_blank && !reply.text.is_empty();
+}
+
+/// A client's message.
+struct Message {
+    text: String,
+    /// `None` if the message is unchanged, and empty if it is plain text.
+    new_html: Option<String>,
+}
+
+impl Message {
+    /// Reads a message, which does not state its format. `sent` is the HTML that the client has
+    /// received for the `stored` text.
+    fn read(message: &str, sent: &str, stored: &str) -> Self {
+        let after_tags = sent.split('<').map(|part| part.split_once('>').map_or(part, |cut| cut.1));
+        if is_same_text(message, sent) || is_same_text(message, &after_tags.collect::<String>()) {
+            return Self { text: stored.to_owned(), new_html: None };
+        }
+        let lower = message.to_ascii_lowercase();
+        let is_html = ["</", "<br>", "<br/", "<br "].iter().any(|markup| lower.contains(markup));
+        let text = plain_text(message, is_html, stored).unwrap_or_default();
+        let html = if is_html && !text.is_empty() { message } else { "" };
+        Self { text, new_html: Some(html.to_owned()) }
+    }
 }

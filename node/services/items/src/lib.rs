@@ -6,6 +6,7 @@
 //! takes effect once, even if the client repeats its request on another node.
 #![forbid(unsafe_code)]
 
+pub mod availability;
 mod error;
 pub mod folders;
 mod item_folder;

@@ -72,6 +72,11 @@ pub fn visible_entry(session: &ItemSession, account: AccountId) -> Option<Accoun
     service.directory.entry(account).filter(|_| is_visible)
 }
 
+/// Returns the [visible](visible_entry) entry of the account that has an address.
+pub fn entry_with_address(session: &ItemSession, address: &str) -> Option<AccountEntry> {
+    visible_entry(session, session.service.directory.address_owner(address)?.id)
+}
+
 /// Resolves a name or the start of an address in the global address list and the user's contacts.
 pub async fn resolve(
     session: &ItemSession,
@@ -81,8 +86,7 @@ pub async fn resolve(
     if query.is_empty() {
         return Ok(Vec::new());
     }
-    let owner = session.service.directory.address_owner(query);
-    if let Some(entry) = owner.and_then(|owner| visible_entry(session, owner.id)) {
+    if let Some(entry) = entry_with_address(session, query) {
         return Ok(vec![entry.into()]);
     }
     let entries = matching_entries(session, query).await?;
@@ -98,19 +102,31 @@ pub async fn resolve(
     Ok(narrow(found, query))
 }
 
+/// Returns the contacts and contact groups whose name or address contains the words of the query,
+/// sorted by name.
+pub async fn matching_contacts(
+    session: &ItemSession,
+    view: &CollectionView,
+    query: &str,
+) -> Result<Vec<ObjectId>> {
+    let (index, terms) =
+        (session.service.calendar.card_index(view).await?, SearchTerms::new(query));
+    let matching = index.iter().filter(|(_, card)| {
+        [CardField::Name, CardField::Email].iter().any(|one| card.matches(Some(*one), &terms))
+    });
+    Ok(matching.map(|(id, _)| *id).collect())
+}
+
 /// Returns the matching addresses among the first [`MAX_CONTACTS`] matching contacts.
-async fn contacts(
+pub async fn contacts(
     session: &ItemSession,
     view: &CollectionView,
     query: &str,
     wants_photos: bool,
 ) -> Result<Vec<Recipient>> {
     let (calendar, terms) = (&session.service.calendar, SearchTerms::new(query));
-    let index = calendar.card_index(view).await?;
-    let matching = index.iter().filter(|(_, card)| {
-        [CardField::Name, CardField::Email].iter().any(|one| card.matches(Some(*one), &terms))
-    });
-    let ids: Vec<_> = matching.map(|(id, _)| *id).take(MAX_CONTACTS).collect();
+    let mut ids = matching_contacts(session, view, query).await?;
+    ids.truncate(MAX_CONTACTS);
     if ids.is_empty() {
         return Ok(Vec::new());
     }
@@ -131,7 +147,7 @@ async fn contacts(
 }
 
 /// Removes repeated addresses. A recipient that has exactly the requested address is the only one.
-fn narrow(mut found: Vec<Recipient>, query: &str) -> Vec<Recipient> {
+pub fn narrow(mut found: Vec<Recipient>, query: &str) -> Vec<Recipient> {
     let (mut seen, query) = (HashSet::new(), fold_case(query));
     found.retain(|one| !one.address.is_empty() && seen.insert(fold_case(&one.address)));
     if seen.contains(&query) {
