@@ -6,9 +6,12 @@
 mod approximation;
 mod details;
 mod event;
+mod export;
+mod occurrences;
 mod patch;
 
-pub(crate) use event::Event;
+pub use event::Event;
+pub use occurrences::Occurrence;
 pub use patch::{AppointmentPatch, DetailsPatch, ExceptionPatch};
 use posthouse_groupware::{Calendar, InvalidObjectError, TimeZones, js::PropertyError};
 

@@ -7,8 +7,9 @@ use posthouse_groupware::{
     itip::{self, CalendarOwner, ParticipationStatus, ReceiveResult},
 };
 
-use crate::appointment::{
-    Appointment, AppointmentError, BusyStatus, Context, Event, Response, Role,
+use crate::{
+    appointment::{Appointment, AppointmentError, BusyStatus, Context, Event, Response, Role},
+    merge::{clean, text},
 };
 
 /// The first bytes of every GlobalObjectId (MS-OXOCAL §2.2.1.27).
@@ -192,6 +193,47 @@ pub fn respond_to_invitation(
     ids.into_iter().try_fold(stored.to_vec(), |content, id| {
         respond(&content, response, Some(event.original_start(event.entry.to_key(id))), context)
     })
+}
+
+/// Returns the owner's copy of a meeting with a note for the organizer, which the calendar service
+/// moves into the reply.
+pub fn with_comment(
+    stored: &[u8],
+    comment: &str,
+    occurrence: Option<i64>,
+    context: Context<'_>,
+) -> Result<Vec<u8>, AppointmentError> {
+    let calendar = Calendar::parse(stored)?;
+    let event = Event::new(&calendar, context)?;
+    let entry = &event.entry;
+    let instance = occurrence.and_then(|start| entry.instance(event.key(start)));
+    let mut record = instance.map_or_else(|| entry.to_json(), |one| entry.instance_to_json(one));
+    for one in record["participants"].as_object_mut().into_iter().flat_map(|all| all.values_mut()) {
+        if context.is_owner(text(&one["calendarAddress"]).trim_start_matches("mailto:")) {
+            one["participationComment"] = clean(comment).into();
+        }
+    }
+    Ok(match instance {
+        Some(instance) => entry.update_instance(instance, &record, context.now)?,
+        None => entry.update(&record, context.now)?,
+    })
+}
+
+/// Returns a meeting for which the calendar service invites all attendees, even if nothing has
+/// changed for them (RFC 6638 §7.2).
+pub fn with_forced_invitations(stored: &[u8]) -> Vec<u8> {
+    let (mut changed, mut is_in_alarm) = (Vec::new(), false);
+    for line in stored.split_inclusive(|byte| *byte == b'\n') {
+        is_in_alarm =
+            line.starts_with(b"BEGIN:VALARM") || is_in_alarm && !line.starts_with(b"END:VALARM");
+        match line.strip_prefix(b"ATTENDEE").filter(|_| !is_in_alarm) {
+            Some(rest) => {
+                changed.extend(b"ATTENDEE;SCHEDULE-FORCE-SEND=REQUEST".iter().chain(rest))
+            }
+            None => changed.extend(line),
+        }
+    }
+    changed
 }
 
 #[cfg(test)]

@@ -247,7 +247,7 @@ impl YearlyTransition {
 }
 
 /// Returns the pairs of a Windows name and an IANA name.
-fn windows_zones<'a>() -> impl Iterator<Item = (&'a str, &'a str)> + Clone {
+pub fn windows_zones<'a>() -> impl Iterator<Item = (&'a str, &'a str)> + Clone {
     WINDOWS_ZONES.lines().filter_map(|line| line.split_once('='))
 }
 

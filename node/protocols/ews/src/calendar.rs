@@ -1,79 +1,120 @@
-//! STUB
-#![allow(unused_imports, unused_variables)]
+//! Calendar items and meeting messages.
+
+mod meetings;
+mod parse;
+pub(crate) mod recurrence;
+mod render;
+mod time_zones;
+mod times;
+mod write;
+
+pub(crate) use meetings::{describe_meeting, respond};
+use posthouse_calendar::{CalendarService, are_cheap};
+use posthouse_exchange::appointment::{AppointmentError, Event};
+use posthouse_groupware::{Calendar, filter::TimeRange};
+use posthouse_items::{ObjectFolder, objects::OwnerContext};
+use posthouse_store::{Object, ObjectSelector};
+pub(crate) use render::render;
+use time_zones::Zone;
+pub(crate) use time_zones::get_server_time_zones;
+pub(crate) use write::{create, delete, update};
+
 use crate::{
-    edit::Edit,
     error::{Error, Result},
-    lookup::{Folder, Item, MessageItem, ObjectItem},
+    lookup::ObjectItem,
     session::Session,
-    shape::Shape,
-    xml::{Element, Xml},
 };
 
-/// Returns the item's element with at least the properties of the shape, in any order. The caller adds
-/// `ItemId`, `ParentFolderId`, `EffectiveRights` and the extended properties.
-pub(crate) async fn render(session: &Session, event: &ObjectItem, shape: &Shape) -> Result<Xml> {
-    Err(Error::invalid_request("STUB"))
+/// The greatest distance between the midnights of two zones.
+const MAX_ZONE_DISTANCE: i64 = 26 * 3600;
+
+/// Parses an event and passes it to `work`.
+fn parsed<T>(
+    content: &[u8],
+    context: &OwnerContext,
+    work: impl FnOnce(&Event<'_>) -> Result<T>,
+) -> Result<T> {
+    let calendar = Calendar::parse(content).map_err(AppointmentError::from)?;
+    let event = Event::new(&calendar, context.model())?;
+    if event.has_start() { work(&event) } else { Err(AppointmentError::InvalidTimes.into()) }
 }
 
-pub(crate) async fn create(
+/// Runs `work` on what the user may see of an event, on a blocking thread unless that is cheap.
+async fn read<T: Send + 'static>(
     session: &Session,
-    request: &Element,
-    folder: &posthouse_items::ObjectFolder,
-    edit: &Edit<'_>,
-) -> Result<ObjectItem> {
-    Err(Error::invalid_request("STUB"))
+    item: &ObjectItem,
+    work: impl FnOnce(&ObjectItem, &Event<'_>) -> Result<T> + Send + 'static,
+) -> Result<T> {
+    let (context, item) = (OwnerContext::new(session, &item.folder), item.clone());
+    let is_cheap = are_cheap([&item.object]);
+    let work = move |service: &CalendarService| {
+        let context = context.for_object(service, item.folder.view.owner, &item.object);
+        let content = item.folder.view.visible_content(&item.object);
+        parsed(&content, &context, |event| work(&item, event))
+    };
+    session.service.calendar.compute(is_cheap, work).await
 }
 
-pub(crate) async fn update(
-    session: &Session,
-    request: &Element,
-    event: &ObjectItem,
-    edit: &Edit<'_>,
-) -> Result<ObjectItem> {
-    Err(Error::invalid_request("STUB"))
-}
-
-/// Deletes an event or one occurrence.
-pub(crate) async fn delete(session: &Session, request: &Element, event: &ObjectItem) -> Result<()> {
-    Err(Error::invalid_request("STUB"))
-}
-
-/// Executes `AcceptItem`, `TentativelyAcceptItem`, `DeclineItem`, `CancelCalendarItem` or `RemoveItem`.
-pub(crate) async fn respond(
-    session: &Session,
-    request: &Element,
-    item: &Element,
-) -> Result<Option<Item>> {
-    Err(Error::invalid_request("STUB"))
-}
-
-/// Returns the original start of an occurrence. The first one has the index 1.
+/// Returns the original start of an occurrence. The first one has the index 1, and deleted ones
+/// count. Evolution also names a series by the id of one of its exceptions.
 pub(crate) async fn occurrence_at(
     session: &Session,
     series: &ObjectItem,
     index: usize,
 ) -> Result<i64> {
-    Err(Error::invalid_request("STUB"))
+    let find = move |_: &_, event: &Event<'_>| {
+        let series = event.appointment();
+        if series.recurrence.is_none() {
+            let code = "ErrorCalendarCannotUseIdForRecurringMasterId";
+            return Err(Error::of(code, "The item is not a series."));
+        }
+        index.checked_sub(1).and_then(|n| event.original_starts(&series).nth(n)).ok_or(Error::of(
+            "ErrorCalendarOccurrenceIndexIsOutOfRecurrenceRange",
+            "The series has no occurrence with this index.",
+        ))
+    };
+    read(session, series, find).await
 }
+
+/// An entry of a calendar view, with its start and its original start.
+type ViewEntry = (i64, Object, Option<i64>);
 
 /// Returns the first `limit` single events and occurrences that overlap a range, sorted by start.
 pub(crate) async fn view(
     session: &Session,
-    folder: &posthouse_items::ObjectFolder,
-    range: (i64, i64),
+    folder: &ObjectFolder,
+    (from, to): (i64, i64),
     limit: usize,
 ) -> Result<Vec<ObjectItem>> {
-    Err(Error::invalid_request("STUB"))
-}
-
-/// Turns the element of a message that carries an iTIP message into a `MeetingRequest`,
-/// `MeetingResponse` or `MeetingCancellation`, with its `ItemClass`. Any other is returned unchanged.
-pub(crate) async fn describe_meeting(
-    session: &Session,
-    message: &MessageItem,
-    itip: String,
-    shape: &Shape,
-    element: Xml,
-) -> Result<Xml> {
-    Ok(element)
+    let (context, zone) = (OwnerContext::new(session, folder), Zone::of_viewer(session, folder));
+    let keep_first = move |all: &mut Vec<ViewEntry>| {
+        all.sort_by_key(|(start, ..)| *start);
+        all.truncate(limit);
+    };
+    // The viewer's days may begin earlier or later than those of the calendar.
+    let wider = TimeRange {
+        from: from.saturating_sub(MAX_ZONE_DISTANCE),
+        to: to.saturating_add(MAX_ZONE_DISTANCE),
+    };
+    let visit = move |_: &CalendarService, all: &mut Vec<ViewEntry>, object: Object| {
+        let content = object.content.as_deref().unwrap_or_default();
+        let found = parsed(content, &context, |event| Ok(event.within(wider).collect::<Vec<_>>()));
+        // A damaged event must not hide the others.
+        for (times, occurrence) in found.unwrap_or_default() {
+            let (start, end) = zone.instants(times);
+            if start < to && (end > from || start >= from) {
+                all.push((start, object.clone(), occurrence));
+            }
+        }
+        if all.len() / 2 > limit {
+            keep_first(all);
+        }
+        Ok::<_, Error>(())
+    };
+    let which = (ObjectSelector::TimeRange { from: wider.from, to: wider.to }, true);
+    let service = &session.service.calendar;
+    let mut all = service.fold_objects(&folder.view, which, Vec::new(), visit).await?;
+    keep_first(&mut all);
+    let item = |(_, object, occurrence)| ObjectItem { folder: folder.clone(), object, occurrence };
+    Ok(all.into_iter().map(item).collect())
 }

@@ -78,6 +78,7 @@ pub(crate) const ON_REQUEST: &[&str] = &[
     "Preview",
     "PermissionSet",
     "Photo",
+    "MeetingTimeZone",
 ];
 /// The properties that the base shapes of FindItem and SyncFolderItems leave out.
 pub(crate) const LARGE: &[&str] = &["Body", "Attachments", "InternetMessageHeaders"];

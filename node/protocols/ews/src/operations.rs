@@ -3,7 +3,7 @@
 use axum::body::Body;
 
 use crate::{
-    attachments, availability, delegates,
+    attachments, availability, calendar, delegates,
     error::Error,
     find, folders, items, messages, notifications, out_of_office, people, response, services,
     session::Session,
@@ -93,7 +93,7 @@ operations! {
     "GetUserOofSettingsRequest" => out_of_office::get_user_oof_settings,
     "SetUserOofSettingsRequest" => out_of_office::set_user_oof_settings,
     "GetUserAvailabilityRequest" => availability::get_user_availability,
-    "GetServerTimeZones" => availability::get_server_time_zones,
+    "GetServerTimeZones" => calendar::get_server_time_zones,
     "GetDelegate" => delegates::get_delegate,
     "AddDelegate" => delegates::add_delegate,
     "UpdateDelegate" => delegates::update_delegate,

@@ -131,6 +131,10 @@ impl Shape {
         is_in_base || self.fields.contains(name)
     }
 
+    pub(crate) fn is_id_only(&self) -> bool {
+        self.base == BaseShape::IdOnly && self.fields.is_empty()
+    }
+
     pub(crate) fn wants_any(&self, names: &[&str]) -> bool {
         names.iter().any(|name| self.wants(name))
     }

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use posthouse_calendar::{CalendarService, MAX_ATTEMPTS, PutRequest, are_cheap};
-use posthouse_exchange::{appointment::Appointment, meeting};
+use posthouse_exchange::{
+    appointment::Appointment,
+    meeting::{self, MeetingMessage},
+};
 use posthouse_groupware::{Calendar, calendar_text, itip::ParticipationStatus};
 use posthouse_store::{Object, ObjectId, ObjectSelector, Uid};
 
@@ -44,6 +47,8 @@ pub struct Answer {
     pub occurrence: Option<Occurrence>,
     /// Whether the server sends the reply to the organizer.
     pub sends_reply: bool,
+    /// The user's note in that reply.
+    pub comment: Option<String>,
 }
 
 impl Answer {
@@ -55,20 +60,23 @@ impl Answer {
         invitation: Option<&str>,
     ) -> Result<Vec<u8>> {
         let context = context.model();
-        Ok(match (invitation, stored, &self.occurrence) {
+        let (content, occurrence) = match (invitation, stored, &self.occurrence) {
             (_, Some(stored), Some(Occurrence(find))) => {
-                let occurrence = find(&Appointment::read(stored, context)?)?;
-                meeting::respond(stored, self.response, Some(occurrence), context)?
+                let occurrence = Some(find(&Appointment::read(stored, context)?)?);
+                (meeting::respond(stored, self.response, occurrence, context)?, occurrence)
             }
-            (Some(text), _, _) => {
-                meeting::respond_to_invitation(text.as_bytes(), stored, self.response, context)?
+            (Some(text), _, _) => (
+                meeting::respond_to_invitation(text.as_bytes(), stored, self.response, context)?,
+                MeetingMessage::read(text.as_bytes(), context).and_then(|one| one.occurrence),
+            ),
+            (None, stored, _) => {
+                let stored = stored.ok_or(ItemError::NoSuchItem)?;
+                (meeting::respond(stored, self.response, None, context)?, None)
             }
-            (None, stored, _) => meeting::respond(
-                stored.ok_or(ItemError::NoSuchItem)?,
-                self.response,
-                None,
-                context,
-            )?,
+        };
+        Ok(match self.comment.as_deref().filter(|_| self.sends_reply) {
+            Some(comment) => meeting::with_comment(&content, comment, occurrence, context)?,
+            None => content,
         })
     }
 }

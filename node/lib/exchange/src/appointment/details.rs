@@ -47,19 +47,19 @@ fn entries(map: &Value) -> impl Iterator<Item = (&String, &Value)> {
     map.as_object().into_iter().flat_map(Map::iter)
 }
 
-pub(super) fn read(record: &Value, instance: &Instance<'_>, context: Context<'_>) -> Details {
+pub(super) fn times(instance: &Instance<'_>, context: Context<'_>) -> Times {
     let time = |instant: i64| match instance.all_day {
         true => midnight(date_of(context.zones.default_zone().to_local(instant))),
         false => instant,
     };
+    Times { start: time(instance.start), end: time(instance.end), is_all_day: instance.all_day }
+}
+
+pub(super) fn read(record: &Value, instance: &Instance<'_>, context: Context<'_>) -> Details {
     let attendees: Vec<Attendee> = attendees(record).map(|(_, attendee)| attendee).collect();
     let own = attendees.iter().find(|one| context.is_owner(&one.person.address));
     Details {
-        times: Times {
-            start: time(instance.start),
-            end: time(instance.end),
-            is_all_day: instance.all_day,
-        },
+        times: times(instance, context),
         subject: text(&record["title"]).to_owned(),
         location: text(&record["locations"]["1"]["name"]).to_owned(),
         body: text(&record["description"]).to_owned(),

@@ -10,7 +10,7 @@ use posthouse_mime::ObjectKind;
 use serde_json::{Map, Value};
 
 use super::{
-    Appointment, AppointmentError, Context, Details, Exception, MAX_EXCEPTIONS, Role,
+    Appointment, AppointmentError, Context, Details, Exception, MAX_EXCEPTIONS, Response, Role,
     approximation, details,
 };
 use crate::{
@@ -24,7 +24,7 @@ pub(super) const OVERRIDES: &str = "recurrenceOverrides";
 const MAX_INHERITED_BYTES: usize = 32 << 20;
 
 /// A parsed event with its record.
-pub(crate) struct Event<'c> {
+pub struct Event<'c> {
     pub(crate) entry: CalendarEntry<'c>,
     pub(super) calendar: &'c Calendar<'c>,
     pub(super) record: Value,
@@ -40,10 +40,7 @@ pub(super) fn zone_reference(start: i64, is_recurring: bool, now: i64) -> i64 {
 }
 
 impl<'c> Event<'c> {
-    pub(crate) fn new(
-        calendar: &'c Calendar<'c>,
-        context: Context<'c>,
-    ) -> Result<Self, AppointmentError> {
+    pub fn new(calendar: &'c Calendar<'c>, context: Context<'c>) -> Result<Self, AppointmentError> {
         let entry = CalendarEntry::new(calendar, context.zones)
             .filter(|entry| entry.kind() == ObjectKind::Event)
             .ok_or(AppointmentError::InvalidObject)?;
@@ -53,11 +50,20 @@ impl<'c> Event<'c> {
         Ok(Self { entry, calendar, record, context, zone })
     }
 
-    pub(crate) fn has_start(&self) -> bool {
+    pub fn has_start(&self) -> bool {
         !self.record["start"].is_null()
     }
 
-    pub(super) fn is_all_day(&self) -> bool {
+    pub fn sequence(&self) -> i64 {
+        self.record["sequence"].as_i64().unwrap_or(0)
+    }
+
+    /// Returns the time of creation, if the event states it.
+    pub fn created(&self) -> Option<i64> {
+        parse_local_time(text(&self.record["created"]).trim_end_matches('Z'))
+    }
+
+    pub fn is_all_day(&self) -> bool {
         self.record["showWithoutTime"] == true
     }
 
@@ -72,7 +78,7 @@ impl<'c> Event<'c> {
     }
 
     /// Converts an original start to the wall-clock time of the series.
-    pub(super) fn to_local(&self, original_start: i64) -> i64 {
+    pub fn to_local(&self, original_start: i64) -> i64 {
         if self.is_all_day() { original_start } else { self.zone().to_local(original_start) }
     }
 
@@ -120,12 +126,25 @@ impl<'c> Event<'c> {
     /// Returns the details of an occurrence, or `None` if it is cancelled. Several clients delete
     /// an occurrence by cancelling it.
     pub(super) fn details_of(&self, one: EntryInstance<'_>) -> Option<Details> {
-        let is_deleted = one.instance.is_cancelled() && self.record["status"] != "cancelled";
         let read = || details::read(&self.entry.instance_to_json(one), &one.instance, self.context);
-        (!is_deleted).then(read)
+        (!self.is_deleted(one)).then(read)
     }
 
-    pub(crate) fn role(&self) -> Role {
+    pub(super) fn is_deleted(&self, one: EntryInstance<'_>) -> bool {
+        one.instance.is_cancelled() && self.record["status"] != "cancelled"
+    }
+
+    /// Returns whether the owner organises this meeting, and nobody has been invited to it yet.
+    pub fn is_unsent(&self) -> bool {
+        let mut lines = self.calendar.items().flat_map(|item| item.properties_named("ATTENDEE"));
+        let marks = ["SCHEDULE-STATUS", "SCHEDULE-AGENT"];
+        self.role() == Role::Organizer
+            && !lines.any(|line| marks.iter().any(|name| line.parameter(name).is_some()))
+            && details::attendees(&self.record)
+                .all(|(_, one)| one.response == Response::NotResponded)
+    }
+
+    pub fn role(&self) -> Role {
         let organizer = details::organizer(&self.record);
         match organizer.filter(|one| !self.context.is_owner(&one.address)) {
             _ if self.calendar.items().all(|item| item.property("ATTENDEE").is_none()) => {
@@ -137,12 +156,24 @@ impl<'c> Event<'c> {
         }
     }
 
-    pub(crate) fn appointment(&self) -> Appointment {
-        let (details, role) = (self.details(), self.role());
+    pub fn appointment(&self) -> Appointment {
+        let mut appointment = self.single(self.details());
+        appointment.recurrence = self.exact_recurrence(appointment.details.times.start);
+        if appointment.recurrence.is_some() {
+            appointment.exceptions = self.exceptions();
+        } else if self.entry.is_recurring() {
+            approximation::approximate(self, &mut appointment);
+        }
+        appointment
+    }
+
+    /// Returns the appointment with these details and without a recurrence.
+    pub(super) fn single(&self, details: Details) -> Appointment {
+        let role = self.role();
         let organizer = details::organizer(&self.record).filter(|_| role != Role::Personal);
         let mut attendees = self.entry.base_component().properties_named("ATTENDEE");
         let url = self.record["virtualLocations"]["1"]["uri"].as_str();
-        let mut appointment = Appointment {
+        Appointment {
             uid: text(&self.record["uid"]).to_owned(),
             updated: parse_local_time(text(&self.record["updated"]).trim_end_matches('Z')),
             role,
@@ -150,16 +181,9 @@ impl<'c> Event<'c> {
             is_response_requested: attendees.any(|line| !line.has_parameter("RSVP", "FALSE")),
             online_meeting_url: url.map(str::to_owned),
             time_zone: self.time_zone(details.times.start),
-            recurrence: self.exact_recurrence(details.times.start),
             details,
             ..Appointment::default()
-        };
-        if appointment.recurrence.is_some() {
-            appointment.exceptions = self.exceptions();
-        } else if self.entry.is_recurring() {
-            approximation::approximate(self, &mut appointment);
         }
-        appointment
     }
 
     fn time_zone(&self, start: i64) -> TimeZoneRule {

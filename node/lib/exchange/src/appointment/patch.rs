@@ -370,7 +370,7 @@ fn local_start(record: &Value) -> i64 {
 }
 
 /// Returns the name of the zone that follows `rule`, or else of the calendar's zone.
-fn zone_name(rule: Option<&TimeZoneRule>, from: i64, context: Context<'_>) -> String {
+pub(super) fn zone_name(rule: Option<&TimeZoneRule>, from: i64, context: Context<'_>) -> String {
     let found =
         rule.and_then(|rule| rule.to_zone(context.zones, from)).map(|zone| zone.display_name());
     let name = found.or_else(|| context.zones.default_iana_name());

@@ -39,7 +39,7 @@ fn parse(request: &Element, version: Version) -> Result<Answer> {
         Occurrence::by(move |series| original_start(series, &id).map_err(|_| ItemError::Malformed))
     });
     let sends_reply = version == Version::V16_1 && request.has(tags::SendResponse);
-    Ok(Answer { response, occurrence, sends_reply })
+    Ok(Answer { response, occurrence, sends_reply, comment: None })
 }
 
 pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Element> {

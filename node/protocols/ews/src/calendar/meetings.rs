@@ -1,0 +1,297 @@
+//! Meeting messages, and the responses to them and to meetings in a calendar.
+
+use posthouse_calendar::{CalendarService, is_cheap_data};
+use posthouse_exchange::{
+    appointment::{Context, Event, Response, Role},
+    meeting::{MeetingMessage, MessageKind},
+};
+use posthouse_groupware::{Calendar, calendar_text, itip::ParticipationStatus};
+use posthouse_items::{
+    Class, mail,
+    meetings::{self, Answer, Meeting, Occurrence},
+};
+use posthouse_store::ObjectSelector;
+
+use super::{
+    Zone,
+    parse::{NOT_ORGANIZER, body_text},
+    render::{BUSY_STATUSES, REPLIES, RESPONSES, Writer, name_of},
+    write::remove,
+};
+use crate::{
+    error::{Error, Result},
+    fields, items,
+    lookup::{self, Item, MessageItem, ObjectItem},
+    session::Session,
+    shape::Shape,
+    xml::{Element, ElementExt, Xml, t},
+};
+
+const INVALID_REFERENCE: Error =
+    Error::of("ErrorInvalidReferenceItem", "This action does not apply to the item.");
+/// The properties of its event that a response or a cancellation has. A request has all.
+#[rustfmt::skip]
+const BRIEF: &[&str] = &[
+    "UID", "RecurrenceId", "IsOrganizer", "Start", "End", "Location", "Recurrence",
+    "CalendarItemType", "EnhancedLocation",
+];
+/// The properties that depend on the calendar's copy of the meeting.
+#[rustfmt::skip]
+const FROM_CALENDAR: &[&str] = &[
+    "AssociatedCalendarItemId", "IsOutOfDate", "HasBeenProcessed", "ResponseType", "MyResponseType",
+    "MeetingRequestType", "ResponseObjects",
+];
+const MAX_COMMENT_CHARS: usize = 10_000;
+
+/// An iTIP message with the properties of its event.
+struct Described {
+    message: MeetingMessage,
+    sequence: i64,
+    fields: Vec<Xml>,
+}
+
+/// The calendar's copy of the meeting or occurrence that a message concerns.
+struct Linked {
+    item: ObjectItem,
+    sequence: i64,
+    response: Response,
+}
+
+/// Returns `None` if the text is not a request, a response or a cancellation.
+async fn describe(
+    session: &Session,
+    item: &MessageItem,
+    itip: String,
+) -> Result<Option<Described>> {
+    let (header, owner) = (Zone::of_header(session).ok().flatten(), item.folder.view.owner.id);
+    let is_cheap = is_cheap_data(itip.as_bytes());
+    let read = move |service: &CalendarService| {
+        let calendar = Calendar::parse(itip.as_bytes()).ok()?;
+        let (zones, now) = (&service.zones, service.now());
+        let owner_addresses = &service.addresses_in(owner, &[&calendar]);
+        let context = Context { zones, now, owner_addresses, owner_name: "" };
+        let event = Event::new(&calendar, context).ok()?;
+        let mut message = MeetingMessage::read(itip.as_bytes(), context)?;
+        let (appointment, occurrence) = (&mut message.appointment, message.occurrence);
+        appointment.role = event.role();
+        let kind = match occurrence {
+            Some(_) => "Exception",
+            None if appointment.recurrence.is_some() => "RecurringMaster",
+            None => "Single",
+        };
+        // The message has no exceptions, without which an approximation would be wrong.
+        appointment.recurrence.take_if(|_| appointment.is_approximated);
+        let zone = &header.unwrap_or_else(|| Zone::Known(zones.clone()));
+        let writer = Writer { event: &event, appointment, occurrence, zone };
+        let mut fields = writer.meeting();
+        fields.extend(message.has_times.then(|| writer.times()).into_iter().flatten());
+        fields.extend([t("CalendarItemType").text(kind), t("IsRecurring").text(kind != "Single")]);
+        Some(Described { sequence: event.sequence(), message, fields })
+    };
+    session.service.calendar.compute(is_cheap, move |service| Ok(read(service))).await
+}
+
+/// Looks for a meeting in the calendars of the mailbox that has its message.
+async fn link(
+    session: &Session,
+    item: &MessageItem,
+    message: &MeetingMessage,
+) -> Result<Option<Linked>> {
+    let folders = session.object_folders(&item.folder.view).await?;
+    for folder in folders.iter().filter(|one| one.class() == Class::Calendar) {
+        let selector = ObjectSelector::Uid(message.appointment.uid.clone());
+        let Some(object) = folder.objects(session, selector, true).await?.pop() else { continue };
+        let item = ObjectItem { folder: folder.clone(), object, occurrence: message.occurrence };
+        let organizer = message.appointment.organizer.address.clone();
+        let read = move |item: &ObjectItem, event: &Event<'_>| {
+            let whole = event.appointment();
+            // A user who is invited to one occurrence has it as a single event.
+            let occurrence = item.occurrence.filter(|_| whole.recurrence.is_some());
+            let own = match occurrence {
+                Some(start) => event.occurrence(start).map(|one| one.appointment),
+                None => Some(whole),
+            };
+            // Anybody can send a message with the UID of another person's meeting.
+            let own = own.filter(|own| own.organizer.address.eq_ignore_ascii_case(&organizer));
+            let item = ObjectItem { occurrence, ..item.clone() };
+            Ok(own.map(|own| Linked {
+                item,
+                sequence: event.sequence(),
+                response: own.details.response,
+            }))
+        };
+        let linked = super::read(session, &item, read).await;
+        return linked.or_else(|error| if error.is_temporary() { Err(error) } else { Ok(None) });
+    }
+    Ok(None)
+}
+
+/// Turns the element of a message that carries an iTIP message into a `MeetingRequest`,
+/// `MeetingResponse` or `MeetingCancellation`, with its `ItemClass`. Any other is returned unchanged.
+pub(crate) async fn describe_meeting(
+    session: &Session,
+    item: &MessageItem,
+    itip: String,
+    shape: &Shape,
+    mut element: Xml,
+) -> Result<Xml> {
+    let Some(Described { message, sequence, mut fields }) = describe(session, item, itip).await?
+    else {
+        return Ok(element);
+    };
+    let linked =
+        if shape.wants_any(FROM_CALENDAR) { link(session, item, &message).await? } else { None };
+    let is_outdated = linked.as_ref().is_some_and(|one| one.sequence > sequence);
+    let own = linked.as_ref().map(|one| one.response).unwrap_or_default();
+    let (name, class, response, actions) = classify(message.kind, own);
+    let (response, appointment) = (name_of(&RESPONSES, response), &message.appointment);
+    if name == "MeetingRequest" {
+        // Without this property, the buttons of Outlook for Mac do nothing.
+        let kind = match message.kind {
+            _ if is_outdated => "Outdated",
+            MessageKind::Update => "FullUpdate",
+            _ => "NewMeetingRequest",
+        };
+        let status = name_of(&BUSY_STATUSES, appointment.details.busy_status);
+        fields
+            .extend([t("MeetingRequestType").text(kind), t("IntendedFreeBusyStatus").text(status)]);
+        if appointment.role == Role::Attendee {
+            fields.retain(|one| one.name != "MyResponseType");
+            fields.push(t("MyResponseType").text(response));
+        }
+    } else {
+        fields.retain(|one| BRIEF.contains(&&*one.name));
+    }
+    let actions =
+        actions.iter().filter(|_| appointment.role != Role::Organizer).map(|name| t(*name));
+    let of_mail = element.child("ResponseObjects").into_iter().flat_map(|all| all.children.clone());
+    fields.extend(t("ResponseObjects").list(actions.chain(of_mail)));
+    fields.extend([
+        t("ItemClass").text(format!("IPM.Schedule.Meeting.{class}")),
+        t("IsDelegated").text(false),
+        t("IsOutOfDate").text(is_outdated),
+        t("HasBeenProcessed").text(linked.is_some()),
+        t("ResponseType").text(response),
+    ]);
+    fields.extend(appointment.updated.map(|time| t("DateTimeStamp").time(time)));
+    fields.extend(linked.map(|one| Item::Object(one.item).id("AssociatedCalendarItemId")));
+    element.children.retain(|old| fields.iter().all(|new| new.name != old.name));
+    element.name = name.into();
+    Ok(element.with_all(fields))
+}
+
+/// Returns the element, the end of the class, the `ResponseType` and the actions of a message.
+/// `own` is the user's response.
+fn classify(
+    kind: MessageKind,
+    own: Response,
+) -> (&'static str, &'static str, Response, &'static [&'static str]) {
+    use ParticipationStatus::{Accepted, Declined, Tentative};
+    match kind {
+        MessageKind::Invitation | MessageKind::Update => {
+            ("MeetingRequest", "Request", own, REPLIES)
+        }
+        MessageKind::Cancellation => ("MeetingCancellation", "Canceled", own, &["RemoveItem"]),
+        MessageKind::Response(Accepted) => ("MeetingResponse", "Resp.Pos", Response::Accepted, &[]),
+        MessageKind::Response(Tentative) => {
+            ("MeetingResponse", "Resp.Tent", Response::Tentative, &[])
+        }
+        MessageKind::Response(Declined) => ("MeetingResponse", "Resp.Neg", Response::Declined, &[]),
+    }
+}
+
+/// Executes `AcceptItem`, `TentativelyAcceptItem`, `DeclineItem`, `CancelCalendarItem` or
+/// `RemoveItem`. Returns the calendar item of a meeting that the user attends.
+pub(crate) async fn respond(
+    session: &Session,
+    request: &Element,
+    action: &Element,
+) -> Result<Option<Item>> {
+    let target = lookup::item(session, action.required("ReferenceItemId")?).await?;
+    let sends_reply = request.attribute_named("MessageDisposition") != Some("SaveOnly");
+    let response = match action.local_name() {
+        "AcceptItem" => ParticipationStatus::Accepted,
+        "TentativelyAcceptItem" => ParticipationStatus::Tentative,
+        "DeclineItem" => ParticipationStatus::Declined,
+        "RemoveItem" => return remove_cancelled(session, &target).await.map(|()| None),
+        _ => return cancel(session, action, &target, sends_reply).await.map(|()| None),
+    };
+    if action.child_named("ProposedStart").is_some() {
+        return Err(Error::of("ErrorInvalidOperation", "A response cannot propose a new time."));
+    }
+    let (meeting, occurrence) = match &target {
+        Item::Message(one) => (Meeting::Invitation(&one.folder, one.item.uid), None),
+        Item::Object(one) => (Meeting::Event(&one.folder, one.object.row.id), one.occurrence),
+    };
+    let comment = comment(session, action).await?;
+    let answer =
+        Answer { response, occurrence: occurrence.map(Occurrence::at), sends_reply, comment };
+    let (folder, id) = meetings::respond(session, meeting, &answer).await?;
+    if response == ParticipationStatus::Declined {
+        return Ok(None);
+    }
+    let object = folder.object(session, id).await?;
+    Ok(Some(Item::Object(ObjectItem { folder, object, occurrence })))
+}
+
+/// Returns the user's note in a response.
+async fn comment(session: &Session, action: &Element) -> Result<Option<String>> {
+    let Some(body) = action.child_named("Body").cloned() else { return Ok(None) };
+    let read = move |_: &CalendarService| {
+        let text: String = body_text(&body, "").trim().chars().take(MAX_COMMENT_CHARS).collect();
+        Ok((!text.is_empty()).then_some(text))
+    };
+    session.service.calendar.compute(false, read).await
+}
+
+/// Returns an event with the role that the calendar's owner has in it.
+async fn with_role<'a>(session: &Session, target: &'a Item) -> Result<(&'a ObjectItem, Role)> {
+    match target {
+        Item::Object(item) if items::is_event(item) => {
+            Ok((item, super::read(session, item, |_, event| Ok(event.role())).await?))
+        }
+        _ => Err(INVALID_REFERENCE),
+    }
+}
+
+async fn cancel(session: &Session, action: &Element, target: &Item, sends: bool) -> Result<()> {
+    let (item, role) = with_role(session, target).await?;
+    if role == Role::Attendee {
+        return Err(NOT_ORGANIZER);
+    }
+    if !sends {
+        let text = "A cancellation cannot be saved as a draft.";
+        return Err(Error::of("ErrorInvalidOperation", text));
+    }
+    if action.child_named("NewBodyContent").is_some() {
+        fields::count_unsupported("NewBodyContent");
+    }
+    remove(session, item, true).await
+}
+
+/// Removes an attendee's copy of a meeting, which the client may name by its cancellation.
+async fn remove_cancelled(session: &Session, target: &Item) -> Result<()> {
+    let linked = match target {
+        Item::Object(_) => Some(target.clone()),
+        Item::Message(item) => {
+            let bytes = mail::read(session, &item.folder, &item.item).await?;
+            let itip = mail::compute(session, &bytes, calendar_text).await?;
+            let described = describe(session, item, itip.ok_or(INVALID_REFERENCE)?).await?;
+            let described = described.filter(|one| one.message.kind == MessageKind::Cancellation);
+            let Described { message, sequence, .. } = described.ok_or(INVALID_REFERENCE)?;
+            match link(session, item, &message).await? {
+                Some(one) if one.sequence > sequence => {
+                    let text = "The organizer has sent the meeting again since this cancellation.";
+                    return Err(Error::of("ErrorCalendarMeetingRequestIsOutOfDate", text));
+                }
+                linked => linked.map(|one| Item::Object(one.item)),
+            }
+        }
+    };
+    // Delivery may have removed the meeting already.
+    let Some(linked) = linked else { return Ok(()) };
+    match with_role(session, &linked).await? {
+        (item, Role::Attendee) => remove(session, item, false).await,
+        _ => Err(Error::of("ErrorCalendarIsOrganizerForRemove", "You organise this meeting.")),
+    }
+}

@@ -1,0 +1,277 @@
+//! Writes an event or one occurrence as a `CalendarItem`.
+
+use jiff::SignedDuration;
+use posthouse_calendar::modified;
+use posthouse_exchange::{
+    appointment::{
+        Appointment, AttendeeKind, BusyStatus, Event, Person, Response, Role, Sensitivity, Times,
+    },
+    message::BodyFormat,
+    note::text_to_html,
+    recurrence::{RecurrenceEnd, date_of},
+};
+
+use super::{Zone, recurrence, time_zones};
+use crate::{
+    error::{Error, Result},
+    ids::{ChangeKey, ItemRef, Opaque},
+    lookup::ObjectItem,
+    session::Session,
+    shape::Shape,
+    xml::{Xml, t},
+};
+
+/// The minutes of a reminder for which the client states none.
+pub(super) const DEFAULT_REMINDER: u32 = 15;
+pub(super) const ATTENDEE_LISTS: [(AttendeeKind, &str); 3] = [
+    (AttendeeKind::Required, "RequiredAttendees"),
+    (AttendeeKind::Optional, "OptionalAttendees"),
+    (AttendeeKind::Resource, "Resources"),
+];
+pub(super) const BUSY_STATUSES: [(BusyStatus, &str); 4] = [
+    (BusyStatus::Free, "Free"),
+    (BusyStatus::Tentative, "Tentative"),
+    (BusyStatus::Busy, "Busy"),
+    (BusyStatus::OutOfOffice, "OOF"),
+];
+pub(super) const SENSITIVITIES: [(Sensitivity, &str); 3] = [
+    (Sensitivity::Normal, "Normal"),
+    (Sensitivity::Private, "Private"),
+    (Sensitivity::Confidential, "Confidential"),
+];
+pub(super) const RESPONSES: [(Response, &str); 4] = [
+    (Response::NotResponded, "NoResponseReceived"),
+    (Response::Tentative, "Tentative"),
+    (Response::Accepted, "Accept"),
+    (Response::Declined, "Decline"),
+];
+pub(super) const REPLIES: &[&str] = &["AcceptItem", "TentativelyAcceptItem", "DeclineItem"];
+/// The bits of `AppointmentState`.
+const IS_MEETING: u8 = 1;
+const IS_RECEIVED: u8 = 2;
+const IS_CANCELLED: u8 = 4;
+
+pub(super) fn name_of<T: PartialEq>(names: &[(T, &'static str)], value: T) -> &'static str {
+    names.iter().find(|(own, _)| *own == value).map_or("", |(_, name)| name)
+}
+
+/// Returns the item's element with at least the properties of the shape, in any order.
+pub(crate) async fn render(session: &Session, item: &ObjectItem, shape: &Shape) -> Result<Xml> {
+    // Only the content tells whether an occurrence exists.
+    if shape.is_id_only() && item.occurrence.is_none() {
+        return Ok(t("CalendarItem"));
+    }
+    let (zone, shape) = (Zone::of_viewer(session, &item.folder), shape.clone());
+    super::read(session, item, move |item, event| element(item, event, &zone, &shape)).await
+}
+
+fn element(item: &ObjectItem, event: &Event<'_>, zone: &Zone, shape: &Shape) -> Result<Xml> {
+    let occurrence =
+        item.occurrence.map(|start| event.occurrence(start).ok_or(Error::NO_SUCH_ITEM));
+    let (appointment, kind) = match occurrence.transpose()? {
+        Some(one) => (one.appointment, if one.is_exception { "Exception" } else { "Occurrence" }),
+        None => match event.appointment() {
+            series if series.recurrence.is_some() => (series, "RecurringMaster"),
+            single => (single, "Single"),
+        },
+    };
+    let writer = Writer { event, appointment: &appointment, occurrence: item.occurrence, zone };
+    let mut element = t("CalendarItem").with(t("CalendarItemType").text(kind)).with_all(
+        [writer.general(item, shape), writer.times(), writer.meeting(), writer.series(item, shape)]
+            .into_iter()
+            .flatten(),
+    );
+    if shape.wants("MimeContent") {
+        let text = event.export(&appointment, item.occurrence)?;
+        element = element
+            .with(t("MimeContent").attribute("CharacterSet", "UTF-8").base64(text.as_bytes()));
+    }
+    Ok(element)
+}
+
+/// Writes the properties of a calendar item, or of the event in a meeting message.
+pub(super) struct Writer<'a> {
+    pub(super) event: &'a Event<'a>,
+    pub(super) appointment: &'a Appointment,
+    /// The original start, if the appointment is one occurrence.
+    pub(super) occurrence: Option<i64>,
+    /// The zone in which days begin for the client.
+    pub(super) zone: &'a Zone,
+}
+
+impl Writer<'_> {
+    /// Returns the properties that a meeting message takes from its mail instead.
+    fn general(&self, item: &ObjectItem, shape: &Shape) -> Vec<Xml> {
+        let Appointment { details, role, online_meeting_url, .. } = self.appointment;
+        let changed = modified(&item.object);
+        let created = self.event.created().unwrap_or(changed);
+        let names = |kind| {
+            let listed = details.attendees.iter().filter(|one| one.kind == Some(kind));
+            listed.map(|one| display_name(&one.person)).collect::<Vec<_>>().join("; ")
+        };
+        let actions = match role {
+            _ if item.folder.check_writable().is_err() => &[][..],
+            Role::Personal => &[],
+            Role::Organizer => &["CancelCalendarItem"],
+            Role::Attendee if details.is_cancelled => &["RemoveItem"],
+            Role::Attendee => REPLIES,
+        };
+        let mut all = vec![
+            t("ItemClass").text("IPM.Appointment"),
+            t("Subject").text(&details.subject),
+            t("Sensitivity").text(name_of(&SENSITIVITIES, details.sensitivity)),
+            t("Size").text(item.object.size),
+            t("Importance").text("Normal"),
+            t("ReminderDueBy").time(self.zone.instants(details.times).0),
+            t("ReminderIsSet").text(details.reminder.is_some()),
+            t("ReminderMinutesBeforeStart").text(details.reminder.unwrap_or(DEFAULT_REMINDER)),
+            t("DisplayTo").text(names(AttendeeKind::Required)),
+            t("DisplayCc").text(names(AttendeeKind::Optional)),
+            t("LastModifiedTime").time(changed),
+            t("DateTimeStamp").time(self.appointment.updated.unwrap_or(changed)),
+            t("MeetingRequestWasSent").text(*role != Role::Personal && !self.event.is_unsent()),
+            // In Exchange, the master itself does not count as recurring.
+            t("IsRecurring").text(self.occurrence.is_some()),
+        ];
+        all.extend(
+            ["DateTimeCreated", "DateTimeReceived", "DateTimeSent"]
+                .map(|name| t(name).time(created)),
+        );
+        all.extend(["IsDraft", "IsAssociated", "HasAttachments"].map(|name| t(name).text(false)));
+        let bodies = [("Body", shape.body_format), ("TextBody", None)].into_iter();
+        let bodies = bodies.filter(|(name, _)| shape.wants(name));
+        all.extend(bodies.map(|(name, format)| body(t(name), &details.body, format, shape)));
+        all.extend(
+            t("Categories").list(details.categories.iter().map(|one| t("String").text(one))),
+        );
+        all.extend(t("ResponseObjects").list(actions.iter().map(|name| t(*name))));
+        all.extend(online_meeting_url.as_ref().map(|url| t("JoinOnlineMeetingUrl").text(url)));
+        all
+    }
+
+    pub(super) fn times(&self) -> Vec<Xml> {
+        let times = self.appointment.details.times;
+        let (start, end) = self.zone.instants(times);
+        let rule = match times.is_all_day {
+            true => self.zone.rule(start),
+            false => self.appointment.time_zone.clone(),
+        };
+        let mut all = vec![
+            t("Start").time(start),
+            t("End").time(end),
+            t("IsAllDayEvent").text(times.is_all_day),
+            t("Duration").text(SignedDuration::from_secs(end - start)),
+            time_zones::meeting_time_zone(&rule),
+            time_zones::definition("StartTimeZone", &rule),
+            time_zones::definition("EndTimeZone", &rule),
+        ];
+        all.extend(
+            ["TimeZone", "StartTimeZoneId", "EndTimeZoneId"].map(|name| t(name).text(&rule.name)),
+        );
+        all.extend(self.occurrence.map(|start| self.original_start("OriginalStart", start)));
+        let first = date_of(self.event.to_local(times.start));
+        all.extend(self.appointment.recurrence.map(|one| recurrence::render(&one, first)));
+        all
+    }
+
+    fn original_start(&self, name: &'static str, start: i64) -> Xml {
+        t(name).time(self.zone.instant(start, self.event.is_all_day()))
+    }
+
+    /// Returns the identity, the place and the participants. Without the role and the state, Outlook
+    /// for Mac takes the user's own event for that of another person.
+    pub(super) fn meeting(&self) -> Vec<Xml> {
+        let Appointment { details, role, organizer, .. } = self.appointment;
+        let (state, response) = match role {
+            Role::Personal => (0, "Organizer"),
+            Role::Organizer => (IS_MEETING, "Organizer"),
+            Role::Attendee => (IS_MEETING | IS_RECEIVED, name_of(&RESPONSES, details.response)),
+        };
+        let mut all = vec![
+            t("UID").text(&self.appointment.uid),
+            t("LegacyFreeBusyStatus").text(name_of(&BUSY_STATUSES, details.busy_status)),
+            t("IsMeeting").text(*role != Role::Personal),
+            t("IsOrganizer").text(*role != Role::Attendee),
+            t("IsCancelled").text(details.is_cancelled),
+            t("IsResponseRequested").text(self.appointment.is_response_requested),
+            t("MyResponseType").text(response),
+            t("Organizer").with(mailbox(organizer)),
+            t("AppointmentState").text(if details.is_cancelled {
+                state | IS_CANCELLED
+            } else {
+                state
+            }),
+            t("AppointmentSequenceNumber").text(self.event.sequence().min(i32::MAX.into())),
+            t("AllowNewTimeProposal").text(false),
+        ];
+        all.extend(self.occurrence.map(|start| self.original_start("RecurrenceId", start)));
+        all.extend(t("Location").non_empty(&details.location));
+        all.extend(t("EnhancedLocation").list(t("DisplayName").non_empty(&details.location)));
+        all.extend(ATTENDEE_LISTS.into_iter().filter_map(|(kind, name)| {
+            let listed = details.attendees.iter().filter(|one| one.kind == Some(kind));
+            t(name).list(listed.map(|one| {
+                let response = t("ResponseType").text(name_of(&RESPONSES, one.response));
+                t("Attendee").with(mailbox(&one.person)).with(response)
+            }))
+        }));
+        all
+    }
+
+    /// Returns the lists of a master's occurrences.
+    fn series(&self, item: &ObjectItem, shape: &Shape) -> Vec<Xml> {
+        let series = self.appointment;
+        let Some(recurrence) = series.recurrence else { return Vec::new() };
+        let change_key = ChangeKey(item.object.row.modseq).encode();
+        let info = |name: &'static str, original_start: i64, times: Times| {
+            let id = ItemRef::object(&item.folder, &item.object.row.name, Some(original_start));
+            let (start, end) = self.zone.instants(times);
+            t(name)
+                .with(t("ItemId").attribute("Id", id.encode()).attribute("ChangeKey", &change_key))
+                .with_all([t("Start").time(start), t("End").time(end)])
+                .with(self.original_start("OriginalStart", original_start))
+        };
+        let modified = series.exceptions.iter().filter_map(|one| {
+            Some(info("Occurrence", one.original_start, one.details.as_ref()?.times))
+        });
+        let deleted = series.exceptions.iter().filter(|one| one.details.is_none());
+        let deleted: Vec<i64> = deleted.map(|one| one.original_start).collect();
+        let remaining =
+            || self.event.original_starts(series).filter(|at| deleted.binary_search(at).is_err());
+        let has_last = recurrence.end != RecurrenceEnd::Never && shape.wants("LastOccurrence");
+        let bound =
+            |name, start: Option<i64>| start.map(|at| info(name, at, series.occurrence(at).times));
+        let deleted_entry =
+            |at: &i64| t("DeletedOccurrence").with(self.original_start("Start", *at));
+        let all = [
+            bound("FirstOccurrence", remaining().next()),
+            bound("LastOccurrence", has_last.then(|| remaining().last()).flatten()),
+            t("ModifiedOccurrences").list(modified),
+            t("DeletedOccurrences").list(deleted.iter().map(deleted_entry)),
+        ];
+        all.into_iter().flatten().collect()
+    }
+}
+
+fn body(element: Xml, text: &str, format: Option<BodyFormat>, shape: &Shape) -> Xml {
+    let (kind, mut text) = match format {
+        Some(BodyFormat::Html) => ("HTML", text_to_html(text)),
+        _ => ("Text", text.to_owned()),
+    };
+    let element = element.attribute("BodyType", kind);
+    let Some(limit) = shape.max_body_size.filter(|limit| text.len() > *limit) else {
+        return element.text(text);
+    };
+    text.truncate(text.floor_char_boundary(limit));
+    element.attribute("IsTruncated", true).text(text)
+}
+
+fn display_name(person: &Person) -> &str {
+    if person.name.is_empty() { &person.address } else { &person.name }
+}
+
+fn mailbox(person: &Person) -> Xml {
+    t("Mailbox")
+        .with(t("Name").text(display_name(person)))
+        .with_all(t("EmailAddress").non_empty(&person.address))
+        .with(t("RoutingType").text("SMTP"))
+}
