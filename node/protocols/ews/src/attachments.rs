@@ -1,7 +1,12 @@
 //! The attachments of messages, and the photos of contacts.
 
+pub(crate) mod photo;
 mod read;
 mod write;
 
 pub(crate) use read::{describe, get_attachment, keys, nested_key};
 pub(crate) use write::{create_attachment, delete_attachment};
+
+use crate::error::Error;
+
+const NO_SUCH_ATTACHMENT: Error = Error::of("ErrorItemNotFound", "The attachment does not exist.");

@@ -15,8 +15,7 @@ use posthouse_groupware::{Calendar, filter::TimeRange};
 use posthouse_items::{ObjectFolder, objects::OwnerContext};
 use posthouse_store::{Object, ObjectSelector};
 pub(crate) use render::render;
-use time_zones::Zone;
-pub(crate) use time_zones::get_server_time_zones;
+pub(crate) use time_zones::{Zone, get_server_time_zones};
 pub(crate) use write::{create, delete, update};
 
 use crate::{

@@ -142,8 +142,7 @@ impl<'a> Mailbox<'a> {
     async fn open(session: &'a Session, request: &Element) -> Result<Self> {
         let (directory, owner) = (&session.service.directory, session.account().id);
         let address = request.required("Mailbox")?.text_of("EmailAddress").unwrap_or_default();
-        let named = directory.address_owner(&address).or(directory.user_by_login(&address));
-        if named.is_none_or(|named| named.id != owner) {
+        if session.account_named(&address) != Some(owner) {
             return Err(Error::DENIED);
         }
         let (shares, mut folders) = (|id| shares_by_id(directory, owner, id), Vec::new());

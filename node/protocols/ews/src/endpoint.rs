@@ -110,11 +110,8 @@ fn check_impersonation(session: &Session) -> Result<()> {
     let Some(target) = header.and_then(|header| header.child_named("ExchangeImpersonation")) else {
         return Ok(());
     };
-    let directory = &session.service.directory;
     let name = target.list("ConnectingSID").next().map(|id| id.text().trim().to_owned());
-    let user =
-        name.and_then(|name| directory.address_owner(&name).or(directory.user_by_login(&name)));
-    match user.is_some_and(|user| user.id == session.account().id) {
+    match name.and_then(|name| session.account_named(&name)) == Some(session.account().id) {
         true => Ok(()),
         false => Err(Error::of("ErrorImpersonateUserDenied", "Impersonation is not supported.")),
     }

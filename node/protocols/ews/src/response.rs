@@ -46,9 +46,20 @@ pub(crate) fn wrap(operation: &str, messages: impl IntoIterator<Item = Xml>) -> 
     m(format!("{operation}Response")).with(m("ResponseMessages").with_all(messages))
 }
 
+/// Returns a response message of an operation. The schema requires some lists even after an error.
+fn message_of(operation: &str, result: Result<Vec<Xml>>) -> Xml {
+    let required = match operation {
+        _ if result.is_ok() => None,
+        "GetItem" | "CreateItem" | "UpdateItem" | "MoveItem" | "CopyItem" => Some(m("Items")),
+        "GetAttachment" | "CreateAttachment" => Some(m("Attachments")),
+        _ => None,
+    };
+    message(format!("{operation}ResponseMessage"), result).with_all(required)
+}
+
 /// Returns a response that has one response message.
 pub(crate) fn single(operation: &str, result: Result<Vec<Xml>>) -> Xml {
-    wrap(operation, [message(format!("{operation}ResponseMessage"), result)])
+    wrap(operation, [message_of(operation, result)])
 }
 
 /// The response to a batch, which has exactly one message for each entry, in their order.
@@ -81,7 +92,7 @@ impl Responses {
         if let Err(error) = &result {
             self.stop_after(error);
         }
-        let message = message(format!("{}ResponseMessage", self.operation), result);
+        let message = message_of(self.operation, result);
         self.size += message.size();
         self.messages.push(message);
     }

@@ -43,6 +43,12 @@ impl Session {
         self.service.env.random.u128()
     }
 
+    /// Returns the account that has this address. Clients also give a login name in its place.
+    pub(crate) fn account_named(&self, name: &str) -> Option<AccountId> {
+        let directory = &self.service.directory;
+        directory.address_owner(name).or_else(|| directory.user_by_login(name)).map(|one| one.id)
+    }
+
     pub(crate) fn own_mailbox(&self) -> MailboxView {
         MailboxView::for_owner(self.account().clone())
     }

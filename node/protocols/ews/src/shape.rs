@@ -7,7 +7,7 @@ use posthouse_exchange::message::BodyFormat;
 use crate::{
     extended::ExtendedUri,
     fields,
-    xml::{Element, ElementExt, parse_bool},
+    xml::{Element, ElementExt, Xml, parse_bool, t},
 };
 
 /// The maximum number of additional properties that are returned.
@@ -68,7 +68,7 @@ pub(crate) struct Shape {
     /// The format of the body, or `None` for the one in which it is stored.
     pub(crate) body_format: Option<BodyFormat>,
     /// The maximum size of the body in bytes.
-    pub(crate) max_body_size: Option<usize>,
+    max_body_size: Option<usize>,
 }
 
 impl Shape {
@@ -131,8 +131,16 @@ impl Shape {
         is_in_base || self.fields.contains(name)
     }
 
-    pub(crate) fn is_id_only(&self) -> bool {
-        self.base == BaseShape::IdOnly && self.fields.is_empty()
+    /// Returns a body element, truncated to the requested size.
+    pub(crate) fn body(&self, name: &'static str, format: BodyFormat, mut text: String) -> Xml {
+        let body_type = if format == BodyFormat::Html { "HTML" } else { "Text" };
+        let mut element = t(name).attribute("BodyType", body_type);
+        if let Some(max) = self.max_body_size {
+            element = element.attribute("IsTruncated", text.len() > max);
+            text.truncate(text.floor_char_boundary(max));
+        }
+        element.text = text;
+        element
     }
 
     pub(crate) fn wants_any(&self, names: &[&str]) -> bool {

@@ -1,5 +1,7 @@
 //! The folders that a user may read, and the classes of their items.
 
+use std::sync::Arc;
+
 use posthouse_calendar::CollectionView;
 use posthouse_directory::ShareAccess;
 use posthouse_mailbox::MailboxView;
@@ -45,14 +47,15 @@ impl Class {
 /// A mail folder that the user may read.
 #[derive(Clone)]
 pub struct MailFolder {
-    pub view: MailboxView,
+    /// The folders of a mailbox share their view, because it lists the shares of all of them.
+    pub view: Arc<MailboxView>,
     pub folder: Folder,
     pub access: ShareAccess,
 }
 
 impl MailFolder {
     /// Returns `None` if the folder is hidden from the user.
-    pub fn new(view: &MailboxView, folder: Folder) -> Option<Self> {
+    pub fn new(view: &Arc<MailboxView>, folder: Folder) -> Option<Self> {
         Some(Self { access: view.folder_access(&folder)?, view: view.clone(), folder })
     }
 

@@ -41,21 +41,6 @@ pub struct SendOptions {
     pub notifies_success: bool,
 }
 
-/// Sends a message unless the user has sent one with this key, and saves its copy.
-pub async fn send_once(
-    session: &ItemSession,
-    key: u128,
-    message: Bytes,
-    copy: SentCopy<'_>,
-) -> Result<()> {
-    let key = session.operation_id(&[b"keyed submission", &key.to_be_bytes()]);
-    let found = submissions(session, key).await?;
-    let verdict = found.first().map_or(Verdict::New, |first| Verdict::Repeats(first.id));
-    let (note, known, options) = Default::default();
-    let attempt = Attempt { key, note, known, verdict, options };
-    attempt.send(session, message, copy).await
-}
-
 /// A request to send a message, and what is known about earlier ones.
 pub struct Attempt {
     key: u128,

@@ -75,7 +75,8 @@ impl ItemSession {
             return Ok(Vec::new());
         }
         let all = view.all_folders(&self.service.stores).await?.into_iter();
-        Ok(all.filter_map(|folder| MailFolder::new(view, folder)).collect())
+        let view = Arc::new(view.clone());
+        Ok(all.filter_map(|folder| MailFolder::new(&view, folder)).collect())
     }
 
     pub async fn own_mail_folders(&self) -> Result<Vec<MailFolder>> {

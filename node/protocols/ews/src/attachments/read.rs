@@ -5,8 +5,8 @@ use std::collections::{HashMap, HashSet};
 use bytes::Bytes;
 use posthouse_exchange::message::{Attachment, Message};
 use posthouse_items::mail::compute;
-use posthouse_store::ObjectKind;
 
+use super::{NO_SUCH_ATTACHMENT, photo};
 use crate::{
     error::{Error, Result},
     fields,
@@ -20,7 +20,6 @@ use crate::{
     xml::{Element, ElementExt, Xml, m, t},
 };
 
-const NO_SUCH_ATTACHMENT: Error = Error::of("ErrorItemNotFound", "The attachment does not exist.");
 /// Attachments are found within at most this many levels of attached messages.
 const MAX_NESTING: usize = 8;
 
@@ -97,7 +96,7 @@ struct Opened {
 async fn open(session: &Session, id: &ItemRef, run: &[Result<AttachmentRef>]) -> Result<Opened> {
     let item = lookup::item_by_ref(session, id).await?;
     let parts = match &item {
-        Item::Object(contact) => photo(session, id, contact).await?,
+        Item::Object(contact) => contact_photo(session, id, contact).await?,
         Item::Message(message) => {
             let missing = run.iter().flatten().map(|id| id.key).collect();
             let mut search = Search { item: id.clone(), missing, found: Parts::new() };
@@ -165,21 +164,8 @@ impl Search {
     }
 }
 
-/// Returns the photo of a contact under the key 0. Other objects have no attachments.
-async fn photo(session: &Session, id: &ItemRef, contact: &ObjectItem) -> Result<Parts> {
-    if contact.object.row.facts.kind != ObjectKind::Contact {
-        return Ok(Parts::new());
-    }
-    let Some(photo) = objects::photo(session, contact).await? else { return Ok(Parts::new()) };
-    let media_type = if photo.starts_with(b"\x89PNG") { "image/png" } else { "image/jpeg" };
-    let id = AttachmentRef { item: id.clone(), key: 0 };
-    let element = t("FileAttachment")
-        .with(t("AttachmentId").attribute("Id", id.encode()))
-        // Clients recognise the photo by this name, whatever its format.
-        .with(t("Name").text("ContactPicture.jpg"))
-        .with(t("ContentType").text(media_type))
-        .with(t("Size").text(photo.len()))
-        .with(t("IsInline").text(false))
-        .with(t("IsContactPhoto").text(true));
-    Ok(Parts::from([(id.key, (element, photo.into()))]))
+/// Returns the photo of a contact. Other objects have no attachments.
+async fn contact_photo(session: &Session, id: &ItemRef, contact: &ObjectItem) -> Result<Parts> {
+    let part = |bytes: Vec<u8>| (photo::KEY, (photo::describe(id.clone(), &bytes), bytes.into()));
+    Ok(objects::photo(session, contact).await?.map(part).into_iter().collect())
 }

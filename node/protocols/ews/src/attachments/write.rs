@@ -5,7 +5,10 @@ use posthouse_exchange::message::{DraftPatch, Message, NewAttachment};
 use posthouse_items::mail;
 use posthouse_store::ObjectKind;
 
-use super::keys;
+use super::{
+    NO_SUCH_ATTACHMENT, keys,
+    photo::{KEY as PHOTO_KEY, is_photo},
+};
 use crate::{
     edit::Edit,
     error::{Error, Result},
@@ -19,11 +22,9 @@ use crate::{
     objects,
     response::{Responses, batch},
     session::Session,
-    xml::{Element, ElementExt, Xml, m, parse_bool, t},
+    xml::{Element, ElementExt, Xml, m, t},
 };
 
-const PHOTO_KEY: u64 = 0;
-const NO_SUCH_ATTACHMENT: Error = Error::of("ErrorItemNotFound", "The attachment does not exist.");
 const UNSUPPORTED: Error = Error::of(
     "ErrorInvalidOperation",
     "Only the attachments of a draft and the photo of a contact can be changed.",
@@ -64,12 +65,6 @@ async fn add(session: &Session, id: &Element, elements: &[&Element]) -> Result<(
         }
         _ => Err(UNSUPPORTED),
     }
-}
-
-/// Clients that predate `IsContactPhoto` mark the photo by its name.
-fn is_photo(attachment: &Element) -> bool {
-    let text = |name| attachment.text_of(name).unwrap_or_default();
-    parse_bool(&text("IsContactPhoto")).unwrap_or_else(|| text("Name") == "ContactPicture.jpg")
 }
 
 /// Inline parts precede the others in a message, so the new ones are found by their content.

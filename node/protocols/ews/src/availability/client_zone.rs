@@ -1,62 +1,43 @@
 //! The time zone in which GetUserAvailability reads and writes times.
 
-use std::sync::Arc;
-
 use jiff::{
     Timestamp,
-    civil::{Date, Time, Weekday},
+    civil::{Date, Time},
 };
 use posthouse_exchange::{
     recurrence::LAST_WEEK,
     time_zone::{DaylightSaving, TimeZoneRule, YearlyTransition},
 };
-use posthouse_groupware::TimeZone;
 
 use crate::{
+    calendar::{Zone, recurrence::parse_weekday},
     error::{Error, Result},
     session::Session,
     xml::{Element, ElementExt, format_time},
 };
 
 const INVALID: Error = Error::of("ErrorTimeZone", "The time zone is not valid.");
-const WEEKDAYS: [&str; 7] =
-    ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 
-pub(super) enum ClientZone {
-    Rule(TimeZoneRule),
-    Named(Arc<TimeZone>),
-}
+pub(super) struct ClientZone(Zone);
 
 impl ClientZone {
     /// Reads the request's `TimeZone`, or else the header's `TimeZoneContext`. The default is UTC.
     pub(super) fn parse(session: &Session, request: &Element) -> Result<Self> {
-        if let Some(zone) = request.child_named("TimeZone") {
-            return parse_rule(zone).map(Self::Rule).ok_or(INVALID);
-        }
-        let definition = session.header.as_ref().and_then(|all| all.list("TimeZoneContext").next());
-        match definition.and_then(|definition| definition.attribute_named("Id")) {
-            Some(id) => session.service.calendar.zones.by_name(id).map(Self::Named).ok_or(INVALID),
-            None => Ok(Self::Rule(TimeZoneRule::utc())),
-        }
+        Ok(Self(match request.child_named("TimeZone") {
+            Some(zone) => Zone::Custom(parse_rule(zone).ok_or(INVALID)?),
+            None => Zone::of_header(session)?.unwrap_or(Zone::Custom(TimeZoneRule::utc())),
+        }))
     }
 
     /// Reads a time, which is local unless it has an offset.
     pub(super) fn time(&self, element: &Element) -> Result<i64> {
         let time = element.time_value()?;
-        Ok(match self {
-            _ if element.value::<Timestamp>().is_ok() => time,
-            Self::Rule(rule) => rule.to_utc(time),
-            Self::Named(zone) => zone.to_utc(time),
-        })
+        Ok(if element.value::<Timestamp>().is_ok() { time } else { self.0.to_utc(time) })
     }
 
     /// Formats an instant as a local time without an offset, which the EWS Managed API requires.
     pub(super) fn format(&self, instant: i64) -> String {
-        let local = match self {
-            Self::Rule(rule) => rule.to_local(instant),
-            Self::Named(zone) => zone.to_local(instant),
-        };
-        format_time(local).replace('Z', "")
+        format_time(self.0.to_local(instant)).replace('Z', "")
     }
 }
 
@@ -91,9 +72,7 @@ fn parse_transition(half: &Element) -> Option<YearlyTransition> {
         let weekday = Date::new(year, month, day).ok()?.weekday();
         return Some(YearlyTransition { month, week: (day + 6) / 7, weekday, time });
     }
-    let name = half.text_of("DayOfWeek")?;
-    let (_, weekday) =
-        WEEKDAYS.iter().zip(Weekday::Sunday.cycle_forward()).find(|(known, _)| **known == name)?;
+    let weekday = parse_weekday(&half.text_of("DayOfWeek")?)?;
     let is_valid = (1..=12).contains(&month) && (1..=LAST_WEEK).contains(&day);
     is_valid.then_some(YearlyTransition { month, week: day, weekday, time })
 }

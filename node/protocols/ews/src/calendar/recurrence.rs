@@ -37,7 +37,7 @@ pub(super) fn weekday(element: &'static str, day: Weekday) -> Xml {
     numbered(element, &DAYS, day.to_sunday_one_offset())
 }
 
-pub(super) fn parse_weekday(name: &str) -> Option<Weekday> {
+pub(crate) fn parse_weekday(name: &str) -> Option<Weekday> {
     Weekday::from_sunday_one_offset(number_of(&DAYS, name)?).ok()
 }
 

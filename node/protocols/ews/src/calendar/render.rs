@@ -16,6 +16,7 @@ use crate::{
     error::{Error, Result},
     ids::{ChangeKey, ItemRef, Opaque},
     lookup::ObjectItem,
+    messages,
     session::Session,
     shape::Shape,
     xml::{Xml, t},
@@ -58,7 +59,7 @@ pub(super) fn name_of<T: PartialEq>(names: &[(T, &'static str)], value: T) -> &'
 /// Returns the item's element with at least the properties of the shape, in any order.
 pub(crate) async fn render(session: &Session, item: &ObjectItem, shape: &Shape) -> Result<Xml> {
     // Only the content tells whether an occurrence exists.
-    if shape.is_id_only() && item.occurrence.is_none() {
+    if shape.wants_only(|name| name == "ItemId") && item.occurrence.is_none() {
         return Ok(t("CalendarItem"));
     }
     let (zone, shape) = (Zone::of_viewer(session, &item.folder), shape.clone());
@@ -83,8 +84,7 @@ fn element(item: &ObjectItem, event: &Event<'_>, zone: &Zone, shape: &Shape) -> 
     );
     if shape.wants("MimeContent") {
         let text = event.export(&appointment, item.occurrence)?;
-        element = element
-            .with(t("MimeContent").attribute("CharacterSet", "UTF-8").base64(text.as_bytes()));
+        element = element.with(messages::mime_content(text.as_bytes()));
     }
     Ok(element)
 }
@@ -140,7 +140,10 @@ impl Writer<'_> {
         all.extend(["IsDraft", "IsAssociated", "HasAttachments"].map(|name| t(name).text(false)));
         let bodies = [("Body", shape.body_format), ("TextBody", None)].into_iter();
         let bodies = bodies.filter(|(name, _)| shape.wants(name));
-        all.extend(bodies.map(|(name, format)| body(t(name), &details.body, format, shape)));
+        all.extend(bodies.map(|(name, format)| match format {
+            Some(BodyFormat::Html) => shape.body(name, BodyFormat::Html, text_to_html(&details.body)),
+            _ => shape.body(name, BodyFormat::Text, details.body.clone()),
+        }));
         all.extend(
             t("Categories").list(details.categories.iter().map(|one| t("String").text(one))),
         );
@@ -252,26 +255,10 @@ impl Writer<'_> {
     }
 }
 
-fn body(element: Xml, text: &str, format: Option<BodyFormat>, shape: &Shape) -> Xml {
-    let (kind, mut text) = match format {
-        Some(BodyFormat::Html) => ("HTML", text_to_html(text)),
-        _ => ("Text", text.to_owned()),
-    };
-    let element = element.attribute("BodyType", kind);
-    let Some(limit) = shape.max_body_size.filter(|limit| text.len() > *limit) else {
-        return element.text(text);
-    };
-    text.truncate(text.floor_char_boundary(limit));
-    element.attribute("IsTruncated", true).text(text)
-}
-
 fn display_name(person: &Person) -> &str {
     if person.name.is_empty() { &person.address } else { &person.name }
 }
 
 fn mailbox(person: &Person) -> Xml {
-    t("Mailbox")
-        .with(t("Name").text(display_name(person)))
-        .with_all(t("EmailAddress").non_empty(&person.address))
-        .with(t("RoutingType").text("SMTP"))
+    messages::mailbox(&person.name, &person.address)
 }

@@ -24,7 +24,7 @@ const UNKNOWN: Error = Error::of("ErrorTimeZone", "The time zone is unknown or n
 
 /// A time zone that a client names or defines.
 #[derive(Clone)]
-pub(super) enum Zone {
+pub(crate) enum Zone {
     /// The default zone of this resolver.
     Known(TimeZones),
     Custom(TimeZoneRule),
@@ -48,7 +48,7 @@ impl Zone {
     }
 
     /// Reads the `TimeZoneContext` of the request.
-    pub(super) fn of_header(session: &Session) -> Result<Option<Self>> {
+    pub(crate) fn of_header(session: &Session) -> Result<Option<Self>> {
         let definition = session.header.as_ref().and_then(|all| all.list("TimeZoneContext").next());
         definition.map(|one| Self::parse(one, &session.service.calendar.zones)).transpose()
     }
@@ -59,14 +59,14 @@ impl Zone {
         Self::of_header(session).ok().flatten().unwrap_or_else(own)
     }
 
-    pub(super) fn to_utc(&self, local: i64) -> i64 {
+    pub(crate) fn to_utc(&self, local: i64) -> i64 {
         match self {
             Self::Known(zones) => zones.default_zone().to_utc(local),
             Self::Custom(rule) => rule.to_utc(local),
         }
     }
 
-    pub(super) fn to_local(&self, instant: i64) -> i64 {
+    pub(crate) fn to_local(&self, instant: i64) -> i64 {
         match self {
             Self::Known(zones) => zones.default_zone().to_local(instant),
             Self::Custom(rule) => rule.to_local(instant),

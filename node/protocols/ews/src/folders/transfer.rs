@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 use posthouse_calendar::NotifyScope;
 use posthouse_directory::ShareAccess;
 use posthouse_items::{Class, ItemError, MailFolder, ObjectFolder, folders, mail};
+use posthouse_mailbox::MailboxView;
 use posthouse_store::{ObjectSelector, Request};
 
 use super::{
@@ -86,7 +87,7 @@ async fn delete(session: &Session, folder: &Folder, to_trash: bool) -> Result<()
 /// is already there, or if the user cannot create folders in the mailbox's Trash.
 async fn move_to_trash(session: &Session, folder: &MailFolder) -> Result<()> {
     let view = &folder.view;
-    let trash = match lookup::distinguished(session, view.clone(), "deleteditems").await {
+    let trash = match lookup::distinguished(session, MailboxView::clone(view), "deleteditems").await {
         Ok(Folder::Mail(trash)) => Some(trash),
         Err(error) if error.is_temporary() => return Err(error),
         _ => None,

@@ -159,7 +159,7 @@ impl Transfer<'_> {
         let (session, name) = (self.session, if is_junk { "junkemail" } else { "inbox" });
         from.check_writable()?;
         let to = match moves {
-            true => lookup::distinguished(session, from.view.clone(), name).await?,
+            true => lookup::distinguished(session, (*from.view).clone(), name).await?,
             false => Folder::Mail(from.clone()),
         };
         let Folder::Mail(to) = to else { return Err(WRONG_FOLDER) };

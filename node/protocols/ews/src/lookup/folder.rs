@@ -75,12 +75,7 @@ pub(crate) async fn folder(session: &Session, id: &Element) -> Result<Folder> {
     let address = id.child_named("Mailbox").and_then(|mailbox| mailbox.text_of("EmailAddress"));
     let view = match address.filter(|address| !address.is_empty()) {
         None => Some(session.own_mailbox()),
-        Some(address) => {
-            let directory = &session.service.directory;
-            // Clients also put the login name here.
-            let owner = directory.address_owner(&address).or(directory.user_by_login(&address));
-            owner.and_then(|owner| session.mailbox(owner.id))
-        }
+        Some(address) => session.account_named(&address).and_then(|owner| session.mailbox(owner)),
     };
     distinguished(session, view.ok_or(Error::NO_SUCH_FOLDER)?, name).await
 }

@@ -148,8 +148,10 @@ impl Source {
     /// its request. `UniqueBody` includes the quoted text.
     fn bodies(&self, message: &Message<'_>) -> [Option<Xml>; 5] {
         let body = |name, format: Option<BodyFormat>| {
-            let format = || format.unwrap_or_else(|| message.native_format());
-            self.wanted(name, |xml| Some(self.body(xml, message, format())))
+            self.shape.wants(name).then(|| {
+                let format = format.unwrap_or_else(|| message.native_format());
+                self.shape.body(name, format, message.body(format))
+            })
         };
         let requested = self.shape.body_format;
         [
@@ -159,16 +161,6 @@ impl Source {
             body("TextBody", Some(BodyFormat::Text)),
             self.wanted("Preview", |xml| xml.non_empty(&message.preview(MAX_PREVIEW_CHARS))),
         ]
-    }
-
-    fn body(&self, xml: Xml, message: &Message<'_>, format: BodyFormat) -> Xml {
-        let body_type = if format == BodyFormat::Html { "HTML" } else { "Text" };
-        let mut xml = xml.attribute("BodyType", body_type);
-        xml.text = message.body(format);
-        let Some(max) = self.shape.max_body_size else { return xml };
-        let is_truncated = xml.text.len() > max;
-        xml.text.truncate(xml.text.floor_char_boundary(max));
-        xml.attribute("IsTruncated", is_truncated)
     }
 
     fn attachments(&self, message: &Message<'_>) -> [Option<Xml>; 2] {

@@ -8,6 +8,7 @@ use posthouse_exchange::{
 use posthouse_store::Object;
 
 use crate::{
+    attachments::photo::is_photo,
     edit::Edit,
     error::{Error, Result},
     shape::Shape,
@@ -58,33 +59,23 @@ pub(super) struct Common<'a> {
 
 impl Common<'_> {
     pub(super) fn render(&self, shape: &Shape) -> Vec<Xml> {
+        use BodyFormat::{Html, Text};
         // Outlook for Mac repeats its request until it gets a body, even an empty one.
         let best = || match (shape.body_format, self.html) {
-            (Some(BodyFormat::Text), _) | (None, None) => body("Body", "Text", self.text, shape),
-            (_, Some(html)) => body("Body", "HTML", html, shape),
-            (_, None) => body("Body", "HTML", &text_to_html(self.text), shape),
+            (Some(Text), _) | (None, None) => shape.body("Body", Text, self.text.to_owned()),
+            (_, Some(html)) => shape.body("Body", Html, html.to_owned()),
+            (_, None) => shape.body("Body", Html, text_to_html(self.text)),
         };
         let fields = [
             Some(t("Subject").text(self.subject)),
             shape.wants("Body").then(best),
-            shape.wants("TextBody").then(|| body("TextBody", "Text", self.text, shape)),
+            shape.wants("TextBody").then(|| shape.body("TextBody", Text, self.text.to_owned())),
             strings("Categories", self.categories.iter().map(String::as_str)),
             enumerated("Sensitivity", &SENSITIVITIES, self.sensitivity),
             Some(t("HasAttachments").text(self.has_attachments)),
         ];
         fields.into_iter().flatten().collect()
     }
-}
-
-fn body(name: &'static str, format: &str, content: &str, shape: &Shape) -> Xml {
-    let limit = content.floor_char_boundary(shape.max_body_size.unwrap_or(usize::MAX));
-    let (sent, withheld) = content.split_at(limit);
-    let body = t(name).attribute("BodyType", format).text(sent);
-    if withheld.is_empty() { body } else { body.attribute("IsTruncated", true) }
-}
-
-pub(super) fn mime_content(content: &[u8]) -> Xml {
-    t("MimeContent").attribute("CharacterSet", "UTF-8").base64(content)
 }
 
 /// Returns an element of the schema's `ArrayOfStringsType`, unless it would be empty.
@@ -107,11 +98,6 @@ pub(super) fn check_supported(edit: &Edit<'_>, has_photo: bool) -> Result<()> {
     }
     let mut attachments = edit.value("Attachments").into_iter().flat_map(Element::children);
     attachments.all(|one| has_photo && is_photo(one)).then_some(()).ok_or(NO_ATTACHMENTS)
-}
-
-fn is_photo(attachment: &Element) -> bool {
-    attachment.child_named("IsContactPhoto").is_some_and(|flag| flag.bool_value() == Ok(true))
-        || attachment.text_of("Name").as_deref() == Some(super::contact::PHOTO_NAME)
 }
 
 /// Returns `None` if the edit does not name a property, and `Some(None)` if it deletes it.

@@ -14,15 +14,15 @@ use super::{
     dates::ClientZone,
 };
 use crate::{
+    attachments,
     edit::{Edit, FieldChange},
     error::{Error, Result},
-    ids::{AttachmentRef, ItemRef, Opaque},
+    ids::ItemRef,
     lookup::ObjectItem,
+    messages::mime_content,
     shape::Shape,
     xml::{Element, ElementExt, Xml, t},
 };
-
-pub(super) const PHOTO_NAME: &str = "ContactPicture.jpg";
 
 /// Names fields by their elements or keys.
 type Table<T = Field> = &'static [(&'static str, T)];
@@ -166,25 +166,11 @@ pub(super) fn render(
     all.retain(|one| !contact.is_group || matches!(&*one.name, "DisplayName" | "FileAs"));
     all.extend(common.render(shape));
     all.push(t("ContactSource").text("Store"));
-    all.extend(shape.wants("MimeContent").then(|| common::mime_content(content)));
+    all.extend(shape.wants("MimeContent").then(|| mime_content(content)));
     all.extend(photo.filter(|_| shape.wants("Photo")).map(|photo| t("Photo").base64(photo)));
-    all.extend(photo.map(|photo| t("Attachments").with(photo_attachment(item, photo))));
+    let id = ItemRef::object(&item.folder, &item.object.row.name, None);
+    all.extend(photo.map(|photo| t("Attachments").with(attachments::photo::describe(id, photo))));
     Ok(all)
-}
-
-fn photo_attachment(item: &ObjectItem, photo: &[u8]) -> Xml {
-    let id =
-        AttachmentRef { item: ItemRef::object(&item.folder, &item.object.row.name, None), key: 0 };
-    let subtype = if photo.starts_with(b"\x89PNG") { "png" } else { "jpeg" };
-    t("FileAttachment").with_all([
-        t("AttachmentId").attribute("Id", id.encode()),
-        t("Name").text(PHOTO_NAME),
-        t("ContentType").text(format!("image/{subtype}")),
-        t("Size").text(photo.len()),
-        t("LastModifiedTime").time(common::modified(&item.object)),
-        t("IsInline").text(false),
-        t("IsContactPhoto").text(true),
-    ])
 }
 
 /// A change of a card that may depend on its stored notes.

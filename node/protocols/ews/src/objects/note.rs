@@ -12,6 +12,7 @@ use super::{
 use crate::{
     edit::Edit,
     error::Result,
+    messages::mime_content,
     shape::Shape,
     xml::{Xml, t},
 };
@@ -36,7 +37,7 @@ pub(super) fn render(context: &Context, content: &[u8], shape: &Shape) -> Result
         };
         let message =
             DraftPatch { subject: Some(note.subject), body: Some(body), ..Default::default() };
-        all.push(common::mime_content(&message.apply(&Message::parse(b""))));
+        all.push(mime_content(&message.apply(&Message::parse(b""))));
     }
     Ok(all)
 }

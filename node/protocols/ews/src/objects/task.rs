@@ -17,6 +17,7 @@ use crate::{
     edit::Edit,
     error::{Error, Result},
     lookup::ObjectItem,
+    messages::mime_content,
     shape::Shape,
     xml::{Element, ElementExt, Xml, t},
 };
@@ -72,7 +73,7 @@ pub(super) fn render(
         t("PercentComplete").text(task.percent_complete),
     ];
     let optional = [
-        shape.wants("MimeContent").then(|| common::mime_content(content)),
+        shape.wants("MimeContent").then(|| mime_content(content)),
         enumerated("Importance", &IMPORTANCES, task.importance),
         enumerated("Status", &STATUSES, task.status),
         task.reminder.map(|time| t("ReminderDueBy").time(time)),

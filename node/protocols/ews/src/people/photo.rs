@@ -9,6 +9,7 @@ use posthouse_items::people::{self, Source};
 
 use super::{query, with_address};
 use crate::{
+    attachments::photo::media_type,
     error::{Error, Result},
     response,
     session::Session,
@@ -32,9 +33,8 @@ pub(crate) async fn photo_by_url(session: &Session, query: &str) -> Response {
     };
     match photo(session, &percent_decode_str(address).decode_utf8_lossy()).await {
         Ok(photo) => {
-            let media_type = if photo.starts_with(b"\x89PNG") { "image/png" } else { "image/jpeg" };
             let headers = [
-                (header::CONTENT_TYPE, media_type),
+                (header::CONTENT_TYPE, media_type(&photo)),
                 (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
                 (header::CACHE_CONTROL, "private, max-age=3600"),
             ];
