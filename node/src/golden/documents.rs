@@ -113,7 +113,11 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
             json::<activesync::PingState>("/ping"),
             json::<activesync::Snapshot>("/snapshot"),
         ],
-        DocumentSpace::ClientData => vec![],
+        DocumentSpace::ClientData => vec![
+            json::<posthouse_ews::stored::Properties>("/properties"),
+            json::<posthouse_ews::stored::Replacement>("/replacement"),
+            json::<posthouse_ews::stored::UserConfiguration>("/user configuration"),
+        ],
         DocumentSpace::DomainLimits => vec![json::<directory::DomainLimits>("")],
         DocumentSpace::HttpProxy => vec![json::<directory::HttpProxyConfig>("")],
         DocumentSpace::MailingList => vec![json::<directory::MailingList>("")],

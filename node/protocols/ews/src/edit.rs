@@ -2,7 +2,7 @@
 
 use crate::{
     error::{Error, Result},
-    extended::ExtendedUri,
+    extended::{self, ExtendedUri},
     fields,
     shape::PropertyPath,
     xml::{Element, ElementExt},
@@ -40,7 +40,7 @@ impl<'a> Edit<'a> {
             };
             edit.push(path, Some(property), false);
         }
-        Ok(edit)
+        extended::validate(&edit).map(|()| edit)
     }
 
     /// Reads the `Updates` of an `ItemChange` or a `FolderChange`.
@@ -56,7 +56,7 @@ impl<'a> Edit<'a> {
             }
             edit.push(path, value, update.local_name().starts_with("AppendTo"));
         }
-        Ok(edit)
+        extended::validate(&edit).map(|()| edit)
     }
 
     fn push(&mut self, path: PropertyPath, value: Option<&'a Element>, appends: bool) {

@@ -1,23 +1,49 @@
-//! STUB
-#![allow(unused_imports, unused_variables)]
+//! Extended properties: the common ones are derived from the item model, and all others are stored.
+
+mod derived;
+mod uri;
+
+use std::{borrow::Cow, collections::BTreeMap};
+
+pub(crate) use derived::{IMPORTANCES, SENSITIVITIES, Source};
+use posthouse_directory::{Change, Document, DocumentSpace, ShareAccess};
+use serde::{Deserialize, Serialize};
+pub(crate) use uri::{ExtendedUri, parse_number};
+
 use crate::{
+    client_data::{self, Key, Pool, stored_size},
     edit::Edit,
     error::{Error, Result},
-    lookup::{Folder, Item, MessageItem, ObjectItem},
+    fields,
+    ids::FolderRef,
+    lookup::{Folder, Item},
     session::Session,
     shape::Shape,
     xml::{Element, Xml},
 };
 
-/// Identifies a MAPI property.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ExtendedUri {}
+const MAX_BYTES: usize = 32 << 10;
+const TOO_LARGE: Error = Error::of(
+    "ErrorDataSizeLimitExceeded",
+    "The extended properties of an item or a folder are limited to 32 KB.",
+);
+/// PidTagAttributeHidden, which is false until a client sets it.
+const HIDDEN: &str = "0x10F4 Boolean";
 
-impl ExtendedUri {
-    /// Reads an `ExtendedFieldURI`.
-    pub(crate) fn parse(element: &Element) -> Option<Self> {
-        Some(Self {})
-    }
+/// The values of properties by the keys of their [`ExtendedUri`].
+type Values = BTreeMap<String, Vec<String>>;
+
+/// The stored properties of one item or folder.
+#[derive(Serialize, Deserialize)]
+pub struct Properties {
+    /// The time in milliseconds since the Unix epoch.
+    written: u64,
+    values: Values,
+}
+
+impl Document for Properties {
+    const SPACE: DocumentSpace = DocumentSpace::ClientData;
+    type Key = Vec<u8>;
 }
 
 /// What has extended properties.
@@ -27,9 +53,62 @@ pub(crate) enum Subject<'a> {
     Folder(&'a Folder),
 }
 
+/// What identifies an item in its mailbox, also after it has moved. New variants go last.
+#[derive(Serialize)]
+enum ItemName {
+    /// The hash of a message.
+    Message([u8; 32]),
+    /// The hash of an object's UID, and the original start of an occurrence.
+    Object([u8; 32], Option<i64>),
+}
+
+impl Subject<'_> {
+    /// Returns the key of the subject's document, and for an occurrence that of its series.
+    fn keys(self) -> (Key, Option<Key>) {
+        let key = |owner, name: ItemName| Key::new(owner, Pool::ItemProperties, &name);
+        match self {
+            Self::Folder(folder) => {
+                let FolderRef { owner, key } = folder.reference();
+                (Key::new(owner, Pool::FolderProperties, &key), None)
+            }
+            Self::Item(Item::Message(one)) => {
+                (key(one.folder.view.owner.id, ItemName::Message(one.item.body.0)), None)
+            }
+            Self::Item(Item::Object(one)) => {
+                let uid = blake3::hash(one.object.row.facts.ident.as_bytes()).into();
+                let key = |start| key(one.folder.view.owner, ItemName::Object(uid, start));
+                (key(one.occurrence), one.occurrence.map(|_| key(None)))
+            }
+        }
+    }
+
+    fn check_access(self, needed: ShareAccess) -> Result<()> {
+        match self {
+            Self::Folder(folder) => client_data::check_access(folder, needed),
+            Self::Item(Item::Object(one)) if one.folder.view.is_redacted(&one.object) => {
+                Err(Error::DENIED)
+            }
+            Self::Item(item) => client_data::check_access(&item.folder(), needed),
+        }
+    }
+
+    /// Returns the stored values that the user may read. An occurrence has those of its series until
+    /// it is given its own.
+    fn stored(self, session: &Session) -> Values {
+        let (own, series) = self.keys();
+        let found = own.get::<Properties>(session).or_else(|| series?.get(session));
+        let found = found.filter(|_| self.check_access(ShareAccess::Read).is_ok());
+        found.map(|properties| properties.values).unwrap_or_default()
+    }
+}
+
 /// Adds the fields from which the requested extended properties are derived.
-pub(crate) fn with_sources(shape: &Shape) -> std::borrow::Cow<'_, Shape> {
-    std::borrow::Cow::Borrowed(shape)
+pub(crate) fn with_sources(shape: &Shape) -> Cow<'_, Shape> {
+    let mut sources = Cow::Borrowed(shape);
+    for name in shape.extended.iter().flat_map(derived::fields_for) {
+        sources.to_mut().add_field(name);
+    }
+    sources
 }
 
 /// Returns the requested `ExtendedProperty` elements that have a value. `fields` is the subject's
@@ -40,7 +119,37 @@ pub(crate) fn render(
     fields: &Xml,
     shape: &Shape,
 ) -> Vec<Xml> {
-    Vec::new()
+    let mut stored = None;
+    let property = |uri: &ExtendedUri| {
+        if let Some(source) = Source::of(subject, uri) {
+            return uri.property(&source.values(subject, fields));
+        }
+        match stored.get_or_insert_with(|| subject.stored(session)).get(&uri.key) {
+            Some(values) => uri.property(values),
+            None if uri.key == HIDDEN => uri.property(&[false.to_string()]),
+            None => None,
+        }
+    };
+    shape.extended.iter().filter_map(property).collect()
+}
+
+/// Checks the values of an edit, so that it is refused before any part of it takes effect.
+pub(crate) fn validate(edit: &Edit<'_>) -> Result<()> {
+    let mut values = Values::new();
+    edit.extended.iter().try_for_each(|change| apply(&mut values, change))?;
+    check_size(&values)
+}
+
+fn check_size(values: &Values) -> Result<()> {
+    (stored_size(values) <= MAX_BYTES).then_some(()).ok_or(TOO_LARGE)
+}
+
+fn apply(all: &mut Values, (uri, property): &(ExtendedUri, Option<&Element>)) -> Result<()> {
+    match property.map(|property| uri.values(property)).transpose()? {
+        Some(values) if !values.is_empty() => all.insert(uri.key.clone(), values),
+        _ => all.remove(&uri.key),
+    };
+    Ok(())
 }
 
 /// Stores the extended properties of an edit that are not derived from fields. `previous` is the
@@ -51,5 +160,47 @@ pub(crate) async fn store(
     subject: Subject<'_>,
     edit: &Edit<'_>,
 ) -> Result<()> {
-    Ok(())
+    let (key, series) = subject.keys();
+    let previous = previous.filter(|previous| previous.keys().0.bytes != key.bytes);
+    let edits: Vec<_> = edit.extended.iter().filter(|(uri, _)| is_stored(subject, uri)).collect();
+    if edits.is_empty() && previous.is_none() {
+        return Ok(());
+    }
+    if !edits.is_empty() {
+        subject.check_access(ShareAccess::Write)?;
+    }
+    // Another node may have just written the properties.
+    session.service.directory.catch_up().await?;
+    let old = subject.stored(session);
+    let mut values = old.clone();
+    values.extend(previous.map(|previous| previous.stored(session)).unwrap_or_default());
+    edits.into_iter().try_for_each(|change| apply(&mut values, change))?;
+    if values == old {
+        return Ok(());
+    }
+    subject.check_access(ShareAccess::Write).and(check_size(&values))?;
+    let written = session.service.env.clock.now().0;
+    let mut changes = match values.is_empty() && series.is_none() {
+        true => vec![Change::remove::<Properties>(key.bytes)],
+        false => key.put_evicting(session, &Properties { written, values }),
+    };
+    // The versions of a draft would otherwise displace the properties of other items.
+    if let (Some(old @ Subject::Item(Item::Message(from))), Subject::Item(Item::Message(to))) =
+        (previous, subject)
+        && from.item.body != to.item.body
+        && old.check_access(ShareAccess::Write).is_ok()
+    {
+        changes.push(Change::remove::<Properties>(old.keys().0.bytes));
+    }
+    client_data::write(session, changes).await
+}
+
+/// Returns whether a written property is stored. Only `messages` applies derived ones, so those of
+/// other subjects are counted.
+fn is_stored(subject: Subject<'_>, uri: &ExtendedUri) -> bool {
+    let is_derived = Source::of(subject, uri).is_some();
+    if is_derived && !matches!(subject, Subject::Item(Item::Message(_))) {
+        fields::count_unsupported(&uri.key);
+    }
+    !is_derived
 }

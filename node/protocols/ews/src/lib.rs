@@ -48,7 +48,11 @@ use posthouse_devices::DeviceService;
 use posthouse_items::ItemService;
 
 /// The documents that the directory stores for EWS.
-pub mod stored {}
+pub mod stored {
+    pub use crate::{
+        client_data::Replacement, extended::Properties, user_configuration::UserConfiguration,
+    };
+}
 
 /// The node services that the EWS server depends on.
 pub struct Ews {

@@ -81,6 +81,16 @@ impl Xml {
         self.children.iter().find(|child| child.name == name)
     }
 
+    pub(crate) fn attribute_value(&self, name: &str) -> Option<&str> {
+        self.attributes.iter().find(|(one, _)| *one == name).map(|(_, value)| value.as_str())
+    }
+
+    /// Returns the texts of the children, or the element's own text if it has none.
+    pub(crate) fn texts(&self) -> Vec<&str> {
+        let own = self.children.is_empty().then_some(self);
+        own.into_iter().chain(&self.children).map(|one| one.text.as_str()).collect()
+    }
+
     /// Returns the approximate size of the serialised element.
     pub(crate) fn size(&self) -> usize {
         2 * self.name.len() + self.text.len() + self.children.iter().map(Self::size).sum::<usize>()
