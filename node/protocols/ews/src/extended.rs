@@ -7,6 +7,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 
 pub(crate) use derived::{IMPORTANCES, SENSITIVITIES, Source};
 use posthouse_directory::{Change, Document, DocumentSpace, ShareAccess};
+use posthouse_store::FolderId;
 use serde::{Deserialize, Serialize};
 pub(crate) use uri::{ExtendedUri, parse_number};
 
@@ -53,13 +54,14 @@ pub(crate) enum Subject<'a> {
     Folder(&'a Folder),
 }
 
-/// What identifies an item in its mailbox, also after it has moved. New variants go last.
+/// What identifies an item in its mailbox. New variants go last.
 #[derive(Serialize)]
 enum ItemName {
-    /// The hash of a message.
+    /// The hash of a message, which a move by any protocol keeps.
     Message([u8; 32]),
-    /// The hash of an object's UID, and the original start of an occurrence.
-    Object([u8; 32], Option<i64>),
+    /// The folder, the hash of an object's UID, and the original start of an occurrence. Without the
+    /// folder, a delegate could read the properties of a private event through one with its UID.
+    Object(FolderId, [u8; 32], Option<i64>),
 }
 
 impl Subject<'_> {
@@ -76,7 +78,8 @@ impl Subject<'_> {
             }
             Self::Item(Item::Object(one)) => {
                 let uid = blake3::hash(one.object.row.facts.ident.as_bytes()).into();
-                let key = |start| key(one.folder.view.owner, ItemName::Object(uid, start));
+                let view = &one.folder.view;
+                let key = |start| key(view.owner, ItemName::Object(view.folder.id, uid, start));
                 (key(one.occurrence), one.occurrence.map(|_| key(None)))
             }
         }

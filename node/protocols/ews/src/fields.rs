@@ -8,66 +8,43 @@ const ITEM: &str = "MimeContent ItemId ParentFolderId ItemClass Subject Sensitiv
     Attachments DateTimeReceived Size Categories Importance InReplyTo IsSubmitted IsDraft \
     IsFromMe IsResend IsUnmodified InternetMessageHeaders DateTimeSent DateTimeCreated \
     ResponseObjects ReminderDueBy ReminderIsSet ReminderNextTime ReminderMinutesBeforeStart \
-    DisplayCc DisplayTo DisplayBcc HasAttachments ExtendedProperty Culture EffectiveRights \
-    LastModifiedName LastModifiedTime IsAssociated WebClientReadFormQueryString \
-    WebClientEditFormQueryString ConversationId UniqueBody Flag StoreEntryId InstanceKey \
-    NormalizedBody EntityExtractionResult PolicyTag ArchiveTag RetentionDate Preview \
-    RightsManagementLicenseData PredictedActionReasons IsClutter BlockStatus HasBlockedImages \
-    TextBody IconIndex SearchKey SortKey Hashtags Mentions MentionedMe MentionsPreview \
-    MentionsEx AppliedHashtags AppliedHashtagsPreview Likes LikesPreview \
-    PendingSocialActivityTagIds AtAllMention CanDelete InferenceClassification";
+    DisplayCc DisplayTo DisplayBcc HasAttachments ExtendedProperty EffectiveRights \
+    LastModifiedTime IsAssociated ConversationId UniqueBody Flag InstanceKey NormalizedBody \
+    Preview TextBody IconIndex SortKey";
 const MESSAGE: &str = "Sender ToRecipients CcRecipients BccRecipients IsReadReceiptRequested \
     IsDeliveryReceiptRequested ConversationIndex ConversationTopic From InternetMessageId IsRead \
-    IsResponseRequested References ReplyTo ReceivedBy ReceivedRepresenting ApprovalRequestData \
-    VotingInformation ReminderMessageData SenderSMTPAddress MailboxGuids MailboxGuid";
-const MEETING_MESSAGE: &str = "AssociatedCalendarItemId IsDelegated IsOutOfDate \
-    HasBeenProcessed ResponseType UID RecurrenceId DateTimeStamp IsOrganizer";
-const MEETING_REQUEST: &str = "MeetingRequestType IntendedFreeBusyStatus Start End \
-    OriginalStart IsAllDayEvent LegacyFreeBusyStatus Location When IsMeeting IsCancelled \
-    IsRecurring MeetingRequestWasSent CalendarItemType MyResponseType Organizer \
-    RequiredAttendees OptionalAttendees Resources ConflictingMeetingCount AdjacentMeetingCount \
-    ConflictingMeetings AdjacentMeetings Duration TimeZone AppointmentReplyTime \
-    AppointmentSequenceNumber AppointmentState Recurrence FirstOccurrence LastOccurrence \
-    ModifiedOccurrences DeletedOccurrences MeetingTimeZone StartTimeZone EndTimeZone \
-    ConferenceType AllowNewTimeProposal IsOnlineMeeting MeetingWorkspaceUrl NetShowUrl \
-    EnhancedLocation ChangeHighlights StartWallClock EndWallClock StartTimeZoneId EndTimeZoneId";
+    IsResponseRequested References ReplyTo ReceivedBy ReceivedRepresenting";
+const MEETING_MESSAGE: &str = "AssociatedCalendarItemId IsDelegated IsOutOfDate HasBeenProcessed \
+    ResponseType UID RecurrenceId DateTimeStamp IsOrganizer";
+const MEETING_REQUEST: &str = "MeetingRequestType IntendedFreeBusyStatus Start End OriginalStart \
+    IsAllDayEvent LegacyFreeBusyStatus Location IsMeeting IsCancelled IsRecurring \
+    MeetingRequestWasSent CalendarItemType MyResponseType Organizer RequiredAttendees \
+    OptionalAttendees Resources Duration TimeZone AppointmentReplyTime AppointmentSequenceNumber \
+    AppointmentState Recurrence FirstOccurrence LastOccurrence ModifiedOccurrences \
+    DeletedOccurrences MeetingTimeZone StartTimeZone EndTimeZone AllowNewTimeProposal \
+    EnhancedLocation StartWallClock EndWallClock StartTimeZoneId EndTimeZoneId";
 const MEETING_RESPONSE: &str = "Start End Location Recurrence CalendarItemType ProposedStart \
     ProposedEnd EnhancedLocation";
 const MEETING_CANCELLATION: &str = "Start End Location Recurrence CalendarItemType \
     EnhancedLocation";
-const CALENDAR_ITEM: &str = "UID RecurrenceId DateTimeStamp Start End OriginalStart \
-    IsAllDayEvent LegacyFreeBusyStatus Location When IsMeeting IsCancelled IsRecurring \
-    MeetingRequestWasSent IsResponseRequested CalendarItemType MyResponseType Organizer \
-    RequiredAttendees OptionalAttendees Resources InboxReminders ConflictingMeetingCount \
-    AdjacentMeetingCount ConflictingMeetings AdjacentMeetings Duration TimeZone \
-    AppointmentReplyTime AppointmentSequenceNumber AppointmentState Recurrence FirstOccurrence \
-    LastOccurrence ModifiedOccurrences DeletedOccurrences MeetingTimeZone StartTimeZone \
-    EndTimeZone ConferenceType AllowNewTimeProposal IsOnlineMeeting MeetingWorkspaceUrl \
-    NetShowUrl EnhancedLocation StartWallClock EndWallClock StartTimeZoneId EndTimeZoneId \
-    IntendedFreeBusyStatus JoinOnlineMeetingUrl OnlineMeetingSettings IsOrganizer \
-    CalendarActivityData";
-const CONTACT: &str = "FileAs FileAsMapping DisplayName GivenName Initials MiddleName Nickname \
-    CompleteName CompanyName EmailAddresses AbchEmailAddresses PhysicalAddresses PhoneNumbers \
-    AssistantName Birthday BusinessHomePage Children Companies ContactSource Department \
-    Generation ImAddresses JobTitle Manager Mileage OfficeLocation PostalAddressIndex Profession \
-    SpouseName Surname WeddingAnniversary HasPicture PhoneticFullName PhoneticFirstName \
-    PhoneticLastName Alias Notes Photo UserSMIMECertificate MSExchangeCertificate DirectoryId \
-    ManagerMailbox DirectReports AccountName IsAutoUpdateDisabled IsMessengerEnabled Comment \
-    ContactShortId ContactType Gender IsHidden ObjectId PassportId IsPrivate SourceId TrustLevel \
-    CreatedBy Urls Cid SkypeAuthCertificate SkypeContext SkypeId SkypeRelationship YomiNickname \
-    XboxLiveTag InviteFree HidePresenceAndProfile IsPendingOutbound SupportGroupFeeds \
-    UserTileHash UnifiedInbox Mris Wlid AbchContactId NotInBirthdayCalendar ShellContactType \
-    ImMri PresenceTrustLevel OtherMri ProfileLastChanged MobileIMEnabled \
-    PartnerNetworkProfilePhotoUrl PartnerNetworkThumbnailPhotoUrl PersonId ConversationGuid";
+const CALENDAR_ITEM: &str = "UID RecurrenceId DateTimeStamp Start End OriginalStart IsAllDayEvent \
+    LegacyFreeBusyStatus Location IsMeeting IsCancelled IsRecurring MeetingRequestWasSent \
+    IsResponseRequested CalendarItemType MyResponseType Organizer RequiredAttendees \
+    OptionalAttendees Resources Duration TimeZone AppointmentReplyTime AppointmentSequenceNumber \
+    AppointmentState Recurrence FirstOccurrence LastOccurrence ModifiedOccurrences \
+    DeletedOccurrences MeetingTimeZone StartTimeZone EndTimeZone AllowNewTimeProposal \
+    EnhancedLocation StartWallClock EndWallClock StartTimeZoneId EndTimeZoneId \
+    IntendedFreeBusyStatus JoinOnlineMeetingUrl IsOrganizer";
+const CONTACT: &str = "FileAs DisplayName GivenName Initials MiddleName Nickname CompleteName \
+    CompanyName EmailAddresses PhysicalAddresses PhoneNumbers AssistantName Birthday \
+    BusinessHomePage Children ContactSource Department Generation ImAddresses JobTitle Manager \
+    OfficeLocation Profession SpouseName Surname WeddingAnniversary HasPicture PhoneticFirstName \
+    PhoneticLastName Alias Notes Photo ObjectId IsPrivate SourceId";
 const DISTRIBUTION_LIST: &str = "DisplayName FileAs ContactSource Members";
-const TASK: &str = "ActualWork AssignedTime BillingInformation ChangeCount Companies \
-    CompleteDate Contacts DelegationState Delegator DueDate IsAssignmentEditable IsComplete \
-    IsRecurring IsTeamTask Mileage Owner PercentComplete Recurrence StartDate Status \
-    StatusDescription TotalWork";
-const FOLDER: &str = "FolderId ParentFolderId FolderClass DisplayName TotalCount \
-    ChildFolderCount ExtendedProperty ManagedFolderInformation EffectiveRights \
-    DistinguishedFolderId PolicyTag ArchiveTag ReplicaList SharingEffectiveRights PermissionSet \
-    UnreadCount";
+const TASK: &str = "ActualWork AssignedTime ChangeCount CompleteDate Contacts DueDate IsComplete \
+    IsRecurring Owner PercentComplete Recurrence StartDate Status TotalWork";
+const FOLDER: &str = "FolderId ParentFolderId FolderClass DisplayName TotalCount ChildFolderCount \
+    ExtendedProperty EffectiveRights DistinguishedFolderId PermissionSet UnreadCount";
 
 /// The properties that no base shape includes.
 pub(crate) const ON_REQUEST: &[&str] = &[

@@ -1,8 +1,8 @@
 //! Reads, writes and sends messages.
 
-mod properties;
 pub(crate) mod compose;
 pub(crate) mod draft;
+mod properties;
 mod render;
 mod write;
 

@@ -45,5 +45,9 @@ pub(crate) async fn get_password_expiration_date(
 fn check_own_mailbox(session: &Session, request: &Element) -> Result<()> {
     let address = request.text_of("MailboxSmtpAddress").filter(|address| !address.is_empty());
     let Some(address) = address else { return Ok(()) };
-    session.account_named(&address).filter(|owner| *owner == session.account().id).map(drop).ok_or(Error::DENIED)
+    session
+        .account_named(&address)
+        .filter(|owner| *owner == session.account().id)
+        .map(drop)
+        .ok_or(Error::DENIED)
 }

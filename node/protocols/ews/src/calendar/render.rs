@@ -141,7 +141,9 @@ impl Writer<'_> {
         let bodies = [("Body", shape.body_format), ("TextBody", None)].into_iter();
         let bodies = bodies.filter(|(name, _)| shape.wants(name));
         all.extend(bodies.map(|(name, format)| match format {
-            Some(BodyFormat::Html) => shape.body(name, BodyFormat::Html, text_to_html(&details.body)),
+            Some(BodyFormat::Html) => {
+                shape.body(name, BodyFormat::Html, text_to_html(&details.body))
+            }
             _ => shape.body(name, BodyFormat::Text, details.body.clone()),
         }));
         all.extend(

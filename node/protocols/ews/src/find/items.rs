@@ -28,6 +28,8 @@ const MAX_PAGE_BYTES: usize = 64 << 20;
 /// The limits of one request for rendering items in order to test or to sort them.
 const MAX_EXAMINED: usize = 10_000;
 const TIME_LIMIT: Duration = Duration::from_secs(60);
+/// Two years keep a daily series below the number of occurrences that are expanded.
+const MAX_VIEW_SECONDS: i64 = 2 * 366 * 86_400;
 /// The number of items that are in memory together.
 const CHUNK: usize = 100;
 
@@ -35,6 +37,8 @@ const PAGE_TOO_LARGE: Error =
     Error::of("ErrorDataSizeLimitExceeded", "The page is larger than 64 MB. Request fewer items.");
 const NOT_A_CALENDAR: Error =
     Error::of("ErrorCalendarFolderIsInvalidForCalendarView", "The folder is not a calendar.");
+const VIEW_TOO_LONG: Error =
+    Error::of("ErrorCalendarViewRangeTooBig", "A calendar view is limited to two years.");
 const ENDS_BEFORE_START: Error =
     Error::of("ErrorCalendarEndDateIsEarlierThanStartDate", "The view ends before it starts.");
 
@@ -262,6 +266,9 @@ impl<'a> Search<'a> {
 fn calendar_range(view: &Element) -> Result<(i64, i64)> {
     let time = |name| view.attribute_named(name).and_then(parse_time).ok_or_else(|| view.invalid());
     let (start, end) = (time("StartDate")?, time("EndDate")?);
+    if end.saturating_sub(start) > MAX_VIEW_SECONDS {
+        return Err(VIEW_TOO_LONG);
+    }
     (start <= end).then_some((start, end)).ok_or(ENDS_BEFORE_START)
 }
 

@@ -87,7 +87,8 @@ async fn delete(session: &Session, folder: &Folder, to_trash: bool) -> Result<()
 /// is already there, or if the user cannot create folders in the mailbox's Trash.
 async fn move_to_trash(session: &Session, folder: &MailFolder) -> Result<()> {
     let view = &folder.view;
-    let trash = match lookup::distinguished(session, MailboxView::clone(view), "deleteditems").await {
+    let trash = match lookup::distinguished(session, MailboxView::clone(view), "deleteditems").await
+    {
         Ok(Folder::Mail(trash)) => Some(trash),
         Err(error) if error.is_temporary() => return Err(error),
         _ => None,

@@ -34,6 +34,7 @@ pub(crate) struct ObjectItem {
 
 /// An item that the user may read.
 #[derive(Clone)]
+#[allow(clippy::large_enum_variant)] // A request holds at most one batch of items.
 pub(crate) enum Item {
     Message(MessageItem),
     Object(ObjectItem),

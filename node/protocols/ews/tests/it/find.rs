@@ -276,6 +276,7 @@ async fn each_folder_has_a_response_and_invalid_requests_name_their_fault() {
         (restriction("<t:Near/>"), "InvalidRestriction"),
         (restriction(&compare("IsEqualTo", "item:Colour", "red")), "UnsupportedPathForQuery"),
         (restriction(&compare("IsEqualTo", "item:Size", "big")), "InvalidValueForProperty"),
+        (view(2030), "CalendarViewRangeTooBig"),
         ("<GroupBy Order='Ascending'/>".into(), "UnsupportedPathForSortGroup"),
         ("<IndexedPageItemView Offset='-1'/>".into(), "InvalidIndexedPagingParameters"),
         ("<IndexedPageItemView MaxEntriesReturned='0'/>".into(), "InvalidPagingMaxRows"),
