@@ -147,6 +147,10 @@ async fn create(session: &Session, request: &Element, item: &Element) -> Result<
         None => None,
     };
     let edit = Edit::of_new(item)?;
+    if !edit.extended.is_empty() {
+        // They are stored last. If that failed for lack of a quorum, each retry would add an item.
+        session.service.directory.catch_up().await?;
+    }
     let is_note = matches!(&folder, Some(Folder::Objects(one)) if one.class() == Class::Notes)
         || edit.text("ItemClass").is_some_and(|class| class.starts_with("IPM.StickyNote"));
     let class = match item.local_name() {

@@ -50,7 +50,10 @@ pub(crate) async fn replace(
     let (MessageItem { folder, item }, operation) = (old, session.new_operation());
     let uid =
         draft::replace(session, folder, item.uid, content, item.flags.clone(), operation).await?;
-    client_data::record_replacement(session, folder, item.uid, uid).await?;
+    // The old version is gone, so the client must learn the new id even if the old one stops working.
+    if client_data::record_replacement(session, folder, item.uid, uid).await.is_err() {
+        tracing::warn!("the earlier id of an EWS draft could not be recorded");
+    }
     Ok(MessageItem { folder: folder.clone(), item: folder.item(session, uid).await? })
 }
 
