@@ -99,14 +99,19 @@ pub(crate) fn resolve_user(
     }
 }
 
-/// Returns the `PermissionSet`. A user who does not manage the folder sees only their own access.
+/// Returns the shares of a folder. A user who does not manage it sees only their own access.
+pub(super) fn visible(session: &Session, folder: &Folder) -> Shares {
+    match access(folder) {
+        Own => shares(session, folder),
+        access => Shares::from([(session.account().id, access)]),
+    }
+}
+
+/// Returns the `PermissionSet`.
 pub(super) fn render(session: &Session, folder: &Folder) -> Xml {
     let (directory, is_calendar) =
         (&session.service.directory, class_of(folder) == Class::Calendar);
-    let mut shares = match access(folder) {
-        Own => shares(session, folder),
-        access => Shares::from([(session.account().id, access)]),
-    };
+    let mut shares = visible(session, folder);
     let default = take_default(&mut shares, domain_of(directory, folder.reference().owner));
     let distinguished = |name| t("UserId").with(t("DistinguishedUser").text(name));
     let entries = [

@@ -102,7 +102,7 @@ async fn create(session: &Session, parent: &Element, element: &Element) -> Resul
     folders::check_name(&name, class).map_err(|_| INVALID_NAME)?;
     let target = (parent.reference().owner, class);
     let parse =
-        |set| permissions::parse(session, set, target, permissions::shares(session, &parent));
+        |set| permissions::parse(session, set, target, permissions::visible(session, &parent));
     let shares = edit.value("PermissionSet").map(parse).transpose()?;
     let folder = match class {
         Class::Email => create_mail(session, &parent, &name).await?,

@@ -467,3 +467,22 @@ async fn delegates_are_added_changed_and_removed_with_their_shares() {
     let removed = anna.call(&delegate("Get", ben, "", "")).await;
     assert_eq!(removed.codes(), ["NoError", "ErrorNotDelegate"]);
 }
+
+#[tokio::test]
+async fn reader_cannot_probe_for_the_hidden_grantees_of_a_folder() {
+    let server = TestServer::new().await;
+    let mut carla = account(server.domain, "carla", AccountKind::User(User::default()));
+    let grantee = carla.id;
+    carla.published = false;
+    server.change(Change::PutAccount(Box::new(carla))).await;
+    share(&server, "INBOX", Some(Read)).await;
+    let entries = permissions(&[("carla@example.test", "Reviewer")]);
+    let set = format!("<t:PermissionSet>{entries}</t:PermissionSet>");
+    let request = create(&of_anna("inbox"), "Folder", "x", &set);
+    let before = server.ben.call(&request).await;
+    let all = server.anna.session.own_mail_folders().await.unwrap();
+    let inbox = all.iter().find(|one| one.folder.name == "INBOX").unwrap().folder.id;
+    server.change(Share::set(server.anna.id, inbox.0, grantee, Some(Read))).await;
+    assert_eq!(server.ben.call(&request).await, before);
+    server.anna.ok(&request).await;
+}

@@ -11,6 +11,7 @@ mod objects;
 mod people;
 mod reading;
 mod requests;
+mod rights;
 mod services;
 mod support;
 mod writing;

@@ -58,3 +58,33 @@ async fn request_in_the_name_of_another_user_is_refused() {
         assert_eq!(server.anna.post(envelope(&header, "<GetItem/>")).await.0, status, "{user}");
     }
 }
+
+#[tokio::test]
+async fn first_request_of_thunderbird_succeeds_despite_an_unknown_field() {
+    let server = TestServer::new().await;
+    let names = "msgfolderroot inbox deleteditems drafts outbox sentitems junkemail archive";
+    let id = |name| format!("<t:DistinguishedFolderId Id='{name}'/>");
+    let request = format!(
+        "<GetFolder><FolderShape><t:BaseShape>IdOnly</t:BaseShape><t:AdditionalProperties>\
+         <t:FieldURI FieldURI='folder:Unknown'/></t:AdditionalProperties></FolderShape>\
+         <FolderIds>{}</FolderIds></GetFolder>",
+        String::from_iter(names.split(' ').map(id))
+    );
+    let version = "<t:RequestServerVersion Version='Exchange2007_SP1'/>";
+    let (_, response) = server.anna.post(envelope(version, &request)).await;
+    assert_eq!(response.codes(), ["NoError"; 8]);
+    // eM Client refuses a success that has the elements of an error.
+    for message in response.all("GetFolderResponseMessage") {
+        let names: Vec<_> = message.children().map(|child| child.name.parts().1).collect();
+        assert_eq!(names, ["ResponseCode", "Folders"]);
+    }
+}
+
+#[tokio::test]
+async fn unreachable_store_is_a_temporary_error() {
+    let server = TestServer::new().await;
+    let anna = server.stop_store().await;
+    let ids = "<t:DistinguishedFolderId Id='inbox'/>".repeat(2);
+    let request = format!("<GetFolder><FolderIds>{ids}</FolderIds></GetFolder>");
+    assert_eq!(anna.call(&request).await.codes(), ["ErrorServerBusy"; 2]);
+}

@@ -181,6 +181,15 @@ impl TestServer {
         self._data_dir.path()
     }
 
+    /// Stops the store, and returns Anna with a router that does not wait for it.
+    pub async fn stop_store(&self) -> TestUser {
+        self._node.stop_group(GroupId(1)).await.unwrap();
+        let stores = self.stores.with_timeout(std::time::Duration::ZERO);
+        let service = item_service(&self.directory, &stores, Environment::real());
+        let ews = Ews::new(service, self.devices.clone(), self.auth.clone());
+        TestUser { router: posthouse_ews::router(Arc::new(ews)), ..self.anna.clone() }
+    }
+
     pub async fn change(&self, change: Change) {
         self.directory.change(Actor::System("test".into()), change).await.unwrap();
     }

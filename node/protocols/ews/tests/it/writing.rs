@@ -378,3 +378,20 @@ async fn photo_is_the_only_attachment_of_a_contact() {
     anna.ok(&delete_attachment(&photo)).await;
     assert!(!anna.objects(Class::Contacts).await[0].contains("PHOTO"));
 }
+
+#[tokio::test]
+async fn stale_change_key_is_a_conflict() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let id = anna.get_item(&add(anna, "INBOX", MESSAGE).await, "").await.id("ItemId");
+    let request = update(SAVE, &id, &set("IsRead", "true")).replace("Always", "Never");
+    anna.ok(&request).await;
+    assert_eq!(anna.call(&request).await.codes(), ["ErrorIrresolvableConflict"]);
+}
+
+/// Outlook for Mac crashes on an error whose text is not escaped.
+#[tokio::test]
+async fn text_of_an_error_is_escaped() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let request = create(SEND, "", "Message", &recipient("To", "nobody@a&amp;b.test"));
+    assert_eq!(anna.call(&request).await.get("MessageText"), "nobody@a&b.test: unknown");
+}
