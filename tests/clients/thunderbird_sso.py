@@ -1,25 +1,20 @@
 """Drives Thunderbird's account setup through Marionette, on the lab's host `mail`. tests/tools/thunderbird-sso runs it.
 
-The lab's shutdown ends the node and Thunderbird. Thunderbird is never given a password.
+The lab's shutdown ends the node.
 """
 
 import json
-import os
 import smtplib
-import socket
 import subprocess
 import sys
-import time
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+
+from thunderbird import ADDRESS, Thunderbird, prepare_computer, print_logs, wait_for
 
 BINARY, LAB = sys.argv[1], Path(sys.argv[2])
 INFO = json.loads((LAB / "lab.json").read_text())
 HOST: str = INFO["mail_host"]
-DATA, PROFILE = LAB / "node", LAB / "thunderbird"
-ADDRESS = "alice@example.test"
-MARIONETTE_PORT = 2828
+DATA = LAB / "node"
 
 EVENT = (
     "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:-//example.test//test//EN\r\nBEGIN:VEVENT\r\nUID:{0}\r\n"
@@ -27,9 +22,7 @@ EVENT = (
 )
 CARD = "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:{0}\r\nFN:{0}\r\nN:{0};;;;\r\nEND:VCARD\r\n"
 
-# The declarations that every script in Thunderbird can use.
 PRELUDE = """
-const { MailServices } = ChromeUtils.importESModule("resource:///modules/MailServices.sys.mjs");
 const { cal } = ChromeUtils.importESModule("resource:///modules/calendar/calUtils.sys.mjs");
 const hub = document.querySelector("account-hub-container")?.shadowRoot;
 const step = [...(hub?.querySelectorAll("account-hub-email [id$=Subview]") ?? [])].find((view) => !view.hidden);
@@ -39,67 +32,9 @@ const book = (name) => MailServices.ab.directories.find((one) => one.dirName == 
 """
 
 
-def wait_for(what: str, probe: Callable[[], Any]) -> Any:
-    deadline = time.monotonic() + 120
-    while not (found := probe()):
-        if time.monotonic() > deadline:
-            raise TimeoutError(what)
-        time.sleep(0.3)
-    print("ok:", what, flush=True)
-    return found
-
-
 def posthouse(*arguments: str) -> str:
     """Returns the output of a command, which is empty if the command fails."""
     return subprocess.run([BINARY, *arguments, "--data", DATA], capture_output=True, text=True, check=False).stdout
-
-
-def connect(port: int) -> socket.socket | None:
-    try:
-        return socket.create_connection(("127.0.0.1", port), timeout=120)
-    except ConnectionRefusedError:
-        return None
-
-
-class Thunderbird:
-    """A running Thunderbird and its Marionette session."""
-
-    def __init__(self) -> None:
-        command = ["thunderbird", "--headless", "--marionette", "--remote-allow-system-access", "--no-remote", "--profile", str(PROFILE)]
-        with (LAB / "thunderbird.log").open("a") as log:
-            self.process = subprocess.Popen(command, env={**os.environ, "HOME": str(PROFILE)}, stdout=log, stderr=log)
-        self.stream = wait_for("Thunderbird starts", lambda: connect(MARIONETTE_PORT)).makefile("rwb")
-        self.receive()
-        self.call("WebDriver:NewSession", {})
-        self.call("Marionette:SetContext", {"value": "chrome"})
-
-    def receive(self) -> Any:
-        length = b""
-        while (byte := self.stream.read(1)) not in (b":", b""):
-            length += byte
-        return json.loads(self.stream.read(int(length)))
-
-    def call(self, command: str, parameters: dict[str, Any]) -> Any:
-        message = json.dumps([0, 1, command, parameters]).encode()
-        self.stream.write(b"%d:%s" % (len(message), message))
-        self.stream.flush()
-        _, _, error, result = self.receive()
-        if error:
-            raise RuntimeError(error)
-        return result
-
-    def run(self, script: str, *arguments: str) -> Any:
-        """Runs the body of an asynchronous function in the main window."""
-        source = f"{PRELUDE} return (async (...args) => {{ {script} }})(...arguments);"
-        return self.call("WebDriver:ExecuteScript", {"script": source, "args": arguments})["value"]
-
-    def wait_for(self, what: str, condition: str) -> None:
-        wait_for(what, lambda: self.run(f"return Boolean({condition});"))
-
-    def restart(self) -> "Thunderbird":
-        self.call("Marionette:Quit", {})
-        self.process.wait(timeout=120)
-        return Thunderbird()
 
 
 def start_node() -> None:
@@ -118,19 +53,6 @@ def start_node() -> None:
         wait_for(f"the node imports into {folder}", lambda folder=folder, file=file: posthouse("calendar", "import", "alice", folder, str(file)))
     with smtplib.SMTP(HOST) as smtp:
         smtp.sendmail("bob@example.test", ADDRESS, "From: bob@example.test\r\nSubject: from-server\r\n\r\nHello\r\n")
-
-
-def prepare_computer() -> None:
-    """Provides what a computer in the domain has: a ticket, a DNS name for autoconfig, and policies. The lab's host has its own /etc."""
-    subprocess.run(["kinit", "alice"], input=INFO["accounts"]["alice"]["password"], text=True, check=True, stdout=subprocess.DEVNULL)
-    with Path("/etc/hosts").open("a") as hosts:
-        hosts.write(f"{INFO['mail_ip']} autoconfig.example.test\n")
-    policies = {"Authentication": {"SPNEGO": [f"https://{HOST}"]}, "Certificates": {"Install": [str(DATA / "tls/ca.pem")]}}
-    Path("/etc/thunderbird/policies").mkdir(exist_ok=True)
-    Path("/etc/thunderbird/policies/policies.json").write_text(json.dumps({"policies": policies}))
-    PROFILE.mkdir()
-    # The lab has no default route, so Thunderbird would go offline.
-    (PROFILE / "user.js").write_text('user_pref("network.manage-offline-status", false);\n')
 
 
 def set_up_account(client: Thunderbird) -> None:
@@ -159,8 +81,7 @@ def set_up_account(client: Thunderbird) -> None:
 
 
 def check_reading(client: Thunderbird) -> None:
-    inbox = "MailServices.accounts.defaultAccount.incomingServer.rootFolder.getFolderWithFlags(Ci.nsMsgFolderFlags.Inbox)"
-    client.wait_for("the message arrives", f"[...({inbox}?.messages ?? [])].some((one) => one.subject == 'from-server')")
+    client.wait_for("the message arrives", "[...(specialFolder('Inbox')?.messages ?? [])].some((one) => one.subject == 'from-server')")
     client.wait_for("the event arrives", "await calendar()?.getItem('from-server')")
     client.wait_for("the contact arrives", "book('Contacts')?.childCards.some((one) => one.displayName == 'from-server')")
     client.wait_for("the global address list arrives", "book('Company')?.cardForEmailAddress('carol@example.test')")
@@ -172,12 +93,7 @@ def check_writing(client: Thunderbird) -> None:
            const { VCardUtils } = ChromeUtils.importESModule("resource:///modules/VCardUtils.sys.mjs");
            await calendar().addItem(new CalEvent(args[0]));
            book("Contacts").addCard(VCardUtils.vCardToAbCard(args[1]));
-           const fields = Cc["@mozilla.org/messengercompose/composefields;1"].createInstance(Ci.nsIMsgCompFields);
-           Object.assign(fields, { to: "bob@example.test", subject: "from-client", body: "Hello" });
-           const parameters = Cc["@mozilla.org/messengercompose/composeparams;1"].createInstance(Ci.nsIMsgComposeParams);
-           parameters.composeFields = fields;
-           const account = MailServices.accounts.defaultAccount;
-           await MailServices.compose.initCompose(parameters).sendMsg(Ci.nsIMsgCompDeliverMode.Now, account.defaultIdentity, account.key, null, null);""",
+           await compose("Now", { to: "bob@example.test", subject: "from-client", body: "Hello" });""",
         EVENT.format("from-client"),
         CARD.format("from-client"),
     )
@@ -192,8 +108,10 @@ def logins() -> list[str]:
 
 def main() -> None:
     start_node()
-    prepare_computer()
-    client = Thunderbird()
+    prepare_computer(LAB, DATA / "tls/ca.pem")
+    with Path("/etc/hosts").open("a") as hosts:
+        hosts.write(f"{INFO['mail_ip']} autoconfig.example.test\n")
+    client = Thunderbird(LAB, PRELUDE)
     set_up_account(client)
     # The new process has no authenticated connection left from the setup, and synchronises the address books.
     client = client.restart()
@@ -207,7 +125,5 @@ def main() -> None:
 try:
     main()
 except Exception:
-    for log_file in LAB.glob("*.log"):
-        lines = [line for line in log_file.read_text().splitlines() if line and "gtk_" not in line]
-        print(f"--- {log_file.name}", *lines[-40:], sep="\n")
+    print_logs(LAB)
     raise
