@@ -16,7 +16,7 @@ from thunderbird import ADDRESS, Thunderbird, prepare_computer, print_logs, wait
 LAB, CA, PASSWORD = Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3]
 INFO = json.loads((LAB / "lab.json").read_text())
 HOST: str = INFO["mail_host"]
-BOB = '"Bob Baker" <bob@example.test>'
+ALICE, BOB = f'"Alice" <{ADDRESS}>', '"Bob" <bob@example.test>'
 BODY = "Grüße & <figures>"
 
 PRELUDE = """
@@ -51,7 +51,7 @@ class Mailbox:
 
 def deliver(subject: str) -> None:
     message = EmailMessage()
-    message["From"], message["To"], message["Subject"] = BOB, ADDRESS, subject
+    message["From"], message["To"], message["Subject"] = BOB, ALICE, subject
     message.set_content(BODY)
     message.add_attachment(bytes(range(256)), maintype="application", subtype="octet-stream", filename="figures.bin")
     with smtplib.SMTP(HOST, timeout=120) as smtp:
@@ -92,9 +92,9 @@ def check_reading(client: Thunderbird, alice: Mailbox) -> None:
            const header = message(inbox(), "report");
            const parsed = await new Promise((resolve) => MsgHdrToMimeMessage(header, null, (_, one) => resolve(one), true));
            const files = parsed.allUserAttachments.map((one) => [one.name, one.size]);
-           return [header.author, header.isRead, parsed.coerceBodyToPlaintext(inbox()).trim(), files];"""
+           return [header.author, header.recipients, header.isRead, parsed.coerceBodyToPlaintext(inbox()).trim(), files];"""
     )
-    assert content == [BOB, False, BODY, [["figures.bin", 256]]], content
+    assert content == [BOB, ALICE, False, BODY, [["figures.bin", 256]]], content
 
 
 def check_flags(client: Thunderbird, alice: Mailbox) -> None:

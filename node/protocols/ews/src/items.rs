@@ -102,7 +102,7 @@ pub(crate) async fn render(session: &Session, item: &Item, shape: &Shape) -> Res
         element.children.extend([folder.id("ParentFolderId"), item_rights(&folder)]);
     }
     let extended = extended::render(session, Subject::Item(item), &element, shape);
-    Ok(fields::arrange(element.with_all(extended), shape))
+    Ok(messages::without_repeated_recipients(fields::arrange(element.with_all(extended), shape)))
 }
 
 pub(crate) fn is_event(item: &ObjectItem) -> bool {

@@ -6,6 +6,6 @@ mod properties;
 mod render;
 mod write;
 
-pub(crate) use properties::{Source, mailbox, mime_content};
+pub(crate) use properties::{Source, mailbox, mime_content, without_repeated_recipients};
 pub(crate) use render::{read, render};
 pub(crate) use write::{create, mark_all_items_as_read, mark_as_junk, send_item, update};

@@ -180,6 +180,22 @@ impl Source {
     }
 }
 
+/// Removes the header fields whose recipients an item also has as a property, because Thunderbird
+/// would show them twice. PidTagTransportMessageHeaders keeps them.
+pub(crate) fn without_repeated_recipients(mut item: Xml) -> Xml {
+    let repeated = [("To", "ToRecipients"), ("Cc", "CcRecipients"), ("Bcc", "BccRecipients")]
+        .map(|(field, property)| item.child(property).map(|_| field));
+    let is_repeated = |name: &str| repeated.iter().flatten().any(|f| f.eq_ignore_ascii_case(name));
+    item.children.retain_mut(|list| {
+        if list.name != "InternetMessageHeaders" {
+            return true;
+        }
+        list.children.retain(|field| !field.attribute_value("HeaderName").is_some_and(is_repeated));
+        !list.children.is_empty()
+    });
+    item
+}
+
 /// Returns whether a text is still visible without the characters that XML cannot represent.
 fn has_text(text: &str) -> bool {
     text.chars().any(|ch| !ch.is_whitespace() && !ch.is_control())

@@ -195,6 +195,18 @@ async fn sparse_draft_has_nothing_that_clients_refuse() {
     assert_eq!(draft.texts("Body"), [""]);
 }
 
+/// Thunderbird joins the header fields with the properties.
+#[tokio::test]
+async fn recipients_are_not_repeated_as_header_fields() {
+    let server = TestServer::new().await;
+    let message = "TO: b@example.org\r\nCc: c@example.org\r\nSubject: a\r\n\r\n";
+    let id = server.anna.message_id("INBOX", server.anna.append("INBOX", message).await).await;
+    let whole_header = "<t:ExtendedFieldURI PropertyTag='0x7D' PropertyType='String'/>";
+    let item = server.anna.get_item(&id, whole_header).await;
+    assert_eq!(item.texts("InternetMessageHeader"), ["a"]);
+    assert!(item.get("Value").starts_with("TO: b@example.org"));
+}
+
 /// Apple Mail crashes unless each id has one answer, whose `MimeContent` has a `CharacterSet`.
 #[tokio::test]
 async fn each_id_has_one_answer_and_a_damaged_message_a_substitute() {
