@@ -136,11 +136,11 @@ fn search_in_cached_result_equals_evaluation_of_each_email() {
     let mut bench = TestBench::with_ada();
     let mut user = random_user::RandomUser::new(3, &mut bench);
     let word = EmailFilter::FullText(crate::TextField::Text, "word".into());
-    let bodies = vec![(word.clone(), (1..2000).step_by(2).collect())];
+    let bodies = vec![(word.clone(), (1..2000).filter(|body| body % 3 != 0).collect())];
     let text_matches = TextMatches { bodies, ..TextMatches::default() };
     let mut most = 0;
     for _ in 0..8 {
-        (0..8).for_each(|_| user.step(&mut bench));
+        (0..40).for_each(|_| user.step(&mut bench));
         bench.assign_email_ids();
         let lists = filters_and_sorts(bench.folder(ADA, "INBOX").id);
         let view = MailboxView::load(&bench.reader, ADA, &FolderScope::All).unwrap();
