@@ -5,7 +5,7 @@ mod read;
 mod write;
 
 pub(crate) use read::{describe, get_attachment, keys, nested_key};
-pub(crate) use write::{create_attachment, delete_attachment};
+pub(crate) use write::{create_attachment, created_ids, delete_attachment};
 
 use crate::error::Error;
 

@@ -12,7 +12,7 @@ use posthouse_store::ObjectKind;
 pub(crate) use transfer::{copy_item, delete_item, move_item};
 
 use crate::{
-    calendar,
+    attachments, calendar,
     edit::Edit,
     error::{Error, Result},
     extended::{self, Subject},
@@ -163,7 +163,7 @@ async fn create(session: &Session, request: &Element, item: &Element) -> Result<
     let created = match (class, item.local_name()) {
         (_, "AcceptItem" | "TentativelyAcceptItem" | "DeclineItem")
         | (_, "CancelCalendarItem" | "RemoveItem") => {
-            calendar::respond(session, request, item).await?
+            return Ok(vec![m("Items").with_all(calendar::respond(session, request, item).await?)]);
         }
         (Class::Email, _) => {
             messages::create(session, request, folder.as_ref(), item, &edit).await?
@@ -176,10 +176,18 @@ async fn create(session: &Session, request: &Element, item: &Element) -> Result<
             }))
         }
     };
-    if let Some(created) = &created {
-        extended::store(session, None, Subject::Item(created), &edit).await?;
+    let Some(created) = created else { return Ok(vec![m("Items")]) };
+    extended::store(session, None, Subject::Item(&created), &edit).await?;
+    let mut element = render(session, &created, &Shape::default()).await?;
+    if item.local_name() == "PostItem" {
+        // The EWS Managed API requires the element that it has sent.
+        element.name = "PostItem".into();
     }
-    Ok(vec![written(session, created.as_ref()).await?])
+    if let Some(list) = edit.value("Attachments").filter(|list| list.children().next().is_some()) {
+        // After an error, the client would create the item again.
+        element.children.extend(attachments::created_ids(session, &created, list).await.ok());
+    }
+    Ok(vec![m("Items").with(element)])
 }
 
 /// Returns the folder for a new object: the requested one, or else the default one of its class.

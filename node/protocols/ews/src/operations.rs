@@ -36,10 +36,22 @@ fn count(operation: &'static str) {
     metrics::counter!("posthouse_ews_requests_total", "operation" => operation).increment(1);
 }
 
-fn unsupported(name: &str) -> Error {
+/// The unsupported operations whose response has a list of response messages. The response of any
+/// other is itself a response message, in which clients would overlook a nested error.
+const UNSUPPORTED_BATCHES: &str = "ApplyConversationAction ArchiveItem CreateFolderPath \
+    CreateManagedFolder CreateOrUpdateFocusedOtherOverride DeleteFocusedOtherOverride ExportItems \
+    FindMailboxStatisticsByKeywords GetClientAccessToken GetConversationItems \
+    GetFocusedOtherOverrides GetSpecificUserConfiguration ReportMessage SearchMailboxes \
+    SetUserPhoto UpdateItemInRecoverableItems UploadItems";
+
+fn unsupported(name: &str) -> Result<Xml, Error> {
     tracing::debug!(name, "an EWS operation is not supported");
     metrics::counter!("posthouse_ews_unsupported_total", "kind" => "operation").increment(1);
-    Error::new("ErrorInvalidOperation", format!("The server does not support {name}."))
+    let error = Error::new("ErrorInvalidOperation", format!("The server does not support {name}."));
+    if UNSUPPORTED_BATCHES.split(' ').any(|one| one == name) {
+        return Err(error);
+    }
+    Ok(response::message(format!("{name}Response"), Err(error)))
 }
 
 macro_rules! operations {
@@ -50,7 +62,7 @@ macro_rules! operations {
                     count($name);
                     Box::pin($handler(session, request)).await
                 })*
-                name => Err(unsupported(name)),
+                name => unsupported(name),
             }
         }
     };

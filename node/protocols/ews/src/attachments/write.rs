@@ -67,13 +67,17 @@ async fn add(session: &Session, id: &Element, elements: &[&Element]) -> Result<(
     }
 }
 
-/// Inline parts precede the others in a message, so the new ones are found by their content.
 fn attach(stored: &[u8], added: Vec<NewAttachment>) -> Result<(Bytes, Vec<u64>)> {
     let old = Message::parse(stored);
     let patch = DraftPatch { added_attachments: added, ..DraftPatch::default() };
-    let (old_keys, content) = (keys(&old), Bytes::from(patch.apply(&old)));
-    let new = Message::parse(&content);
-    let mut candidates: Vec<_> = (keys(&new).into_iter().zip(new.attachments()))
+    let content = Bytes::from(patch.apply(&old));
+    let found = find_keys(&Message::parse(&content), &patch.added_attachments, &keys(&old))?;
+    Ok((content, found))
+}
+
+/// Inline parts precede the others in a message, so the new ones are found by their content.
+fn find_keys(new: &Message<'_>, added: &[NewAttachment], old_keys: &[u64]) -> Result<Vec<u64>> {
+    let mut candidates: Vec<_> = (keys(new).into_iter().zip(new.attachments()))
         .filter(|(key, _)| !old_keys.contains(key))
         .map(|(key, one)| (key, one.name(), blake3::hash(&new.content_of(&one))))
         .collect();
@@ -83,9 +87,30 @@ fn attach(stored: &[u8], added: Vec<NewAttachment>) -> Result<(Bytes, Vec<u64>)>
         let (index, _) = same.min_by_key(|(_, (_, name, _))| *name != wanted.name)?;
         Some(candidates.remove(index).0)
     };
-    let found = patch.added_attachments.iter().map(find).collect::<Option<_>>();
     let too_many = Error::of("ErrorInvalidOperation", "The message has too many parts.");
-    Ok((content.clone(), found.ok_or(too_many)?))
+    added.iter().map(find).collect::<Option<_>>().ok_or(too_many)
+}
+
+/// Returns `Attachments` with the ids of those that came with a new item, in the order of the
+/// request. Without them, the EWS Managed API adds each attachment a second time.
+pub(crate) async fn created_ids(session: &Session, item: &Item, list: &Element) -> Result<Xml> {
+    let keys = match item {
+        Item::Message(message) => {
+            let stored = mail::read(session, &message.folder, &message.item).await?;
+            let list = list.clone();
+            let find = move || {
+                let added = list.children().map(parse_attachment).collect::<Result<Vec<_>>>()?;
+                find_keys(&Message::parse(&stored), &added, &[])
+            };
+            blocking(session, find).await?
+        }
+        Item::Object(_) => list.children().map(|_| PHOTO_KEY).collect(),
+    };
+    let entry = |(element, key): (&Element, u64)| {
+        let id = AttachmentRef { item: item.reference(), key }.encode();
+        t(element.local_name().to_owned()).with(t("AttachmentId").attribute("Id", id))
+    };
+    Ok(t("Attachments").with_all(list.children().zip(keys).map(entry)))
 }
 
 /// Removes consecutive attachments of the same item in one new version.

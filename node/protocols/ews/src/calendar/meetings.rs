@@ -201,20 +201,27 @@ fn classify(
 }
 
 /// Executes `AcceptItem`, `TentativelyAcceptItem`, `DeclineItem`, `CancelCalendarItem` or
-/// `RemoveItem`. Returns the calendar item of a meeting that the user attends.
+/// `RemoveItem`. Returns the id of the calendar item of a meeting that the user attends.
+///
+/// Exchange returns the id of a declined or cancelled item in Deleted Items, and ews-javascript-api
+/// fails without one. No such copy exists here, so the id of the referenced item takes its place.
 pub(crate) async fn respond(
     session: &Session,
     request: &Element,
     action: &Element,
-) -> Result<Option<Item>> {
+) -> Result<Option<Xml>> {
     let target = lookup::item(session, action.required("ReferenceItemId")?).await?;
+    let id_of = |item: &Item| {
+        let name = if matches!(item, Item::Object(_)) { "CalendarItem" } else { "MeetingRequest" };
+        Some(t(name).with(item.id("ItemId")))
+    };
     let sends_reply = request.attribute_named("MessageDisposition") != Some("SaveOnly");
     let response = match action.local_name() {
         "AcceptItem" => ParticipationStatus::Accepted,
         "TentativelyAcceptItem" => ParticipationStatus::Tentative,
         "DeclineItem" => ParticipationStatus::Declined,
         "RemoveItem" => return remove_cancelled(session, &target).await.map(|()| None),
-        _ => return cancel(session, action, &target, sends_reply).await.map(|()| None),
+        _ => return cancel(session, action, &target, sends_reply).await.map(|()| id_of(&target)),
     };
     if action.child_named("ProposedStart").is_some() {
         return Err(Error::of("ErrorInvalidOperation", "A response cannot propose a new time."));
@@ -228,10 +235,10 @@ pub(crate) async fn respond(
         Answer { response, occurrence: occurrence.map(Occurrence::at), sends_reply, comment };
     let (folder, id) = meetings::respond(session, meeting, &answer).await?;
     if response == ParticipationStatus::Declined {
-        return Ok(None);
+        return Ok(id_of(&target));
     }
     let object = folder.object(session, id).await?;
-    Ok(Some(Item::Object(ObjectItem { folder, object, occurrence })))
+    Ok(id_of(&Item::Object(ObjectItem { folder, object, occurrence })))
 }
 
 /// Returns the user's note in a response.

@@ -28,8 +28,8 @@ const NOT_CREATABLE: Error = Error::of(
     "The server cannot create this kind of item.",
 );
 
-/// Saves or sends a `Message`, `ReplyToItem`, `ReplyAllToItem` or `ForwardItem`. `folder` is the
-/// `SavedItemFolderId`. A sent message has no item.
+/// Saves or sends a `Message`, `PostItem`, `ReplyToItem`, `ReplyAllToItem` or `ForwardItem`.
+/// `folder` is the `SavedItemFolderId`. A sent message has no item.
 pub(crate) async fn create(
     session: &Session,
     request: &Element,
@@ -43,14 +43,17 @@ pub(crate) async fn create(
     let nested = with_nested_message(item)?;
     let edit = nested.as_ref().unwrap_or(edit);
     let reply = Reply::parse(session, item).await?;
-    let is_message = reply.is_some() || ["Message", "Item"].contains(&item.local_name());
+    // A post is stored as a message that is complete without being sent.
+    let is_post = item.local_name() == "PostItem";
+    let is_message = reply.is_some() || is_post || ["Message", "Item"].contains(&item.local_name());
     // An associated item is meant to be hidden, and would appear as a message.
     if !is_message || edit.text("IsAssociated").and_then(|text| parse_bool(&text)) == Some(true) {
         return Err(NOT_CREATABLE);
     }
     count_unsupported(edit);
     let (mut content, state) = (ContentEdit::new(session, edit), StateEdit::parse(edit)?);
-    let (copy, is_draft) = (disposition(request, folder)?, state.is_draft != Some(false));
+    let (copy, is_draft) =
+        (disposition(request, folder)?, !is_post && state.is_draft != Some(false));
     let is_mime = content.has("MimeContent");
     if is_mime && !is_draft && copy.is_none() {
         // Evolution expresses its flag as importance, which must not rewrite an uploaded message.

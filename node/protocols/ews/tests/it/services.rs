@@ -57,7 +57,7 @@ async fn trace_shows_protocol_values_but_no_text_address_or_credential() {
         ">   DistinguishedFolderId Id=\"inbox\"\n>   ItemId Id=#",
         ">   FieldURI FieldURI=\"item:Subject\"\n>   Constant Value=(6 bytes)\n>   Subject (6 bytes)",
         ">   Password (omitted)",
-        "<       ResponseCode \"ErrorInvalidOperation\"",
+        "<   ResponseCode \"ErrorInvalidOperation\"",
         " ReplyBody\n",
         "> (truncated)\n< UnknownResponse",
         "ConnectionStatus \"Closed\"",

@@ -150,6 +150,16 @@ async fn uploaded_message_keeps_its_bytes_state_and_time() {
 }
 
 #[tokio::test]
+async fn post_is_stored_as_a_message_that_is_not_a_draft() {
+    let server = TestServer::new().await;
+    let request = create(SAVE, &folder("inbox"), "PostItem", "<t:Subject>Party</t:Subject>");
+    assert_eq!(server.anna.ok(&request).await.all("PostItem").len(), 1);
+    let (item, text) = stored(&server.anna, "INBOX").await.remove(0);
+    assert_eq!(item.flags.system, Flags::SEEN);
+    assert!(text.contains("Subject: Party") && text.contains("<anna@example.test>"), "{text}");
+}
+
+#[tokio::test]
 async fn fields_beside_mime_are_merged_and_a_retry_sends_nothing() {
     let server = TestServer::new().await;
     let own = MESSAGE.replace("Cleo <cleo@remote.test>", "Anna <anna@example.test>");
@@ -350,6 +360,20 @@ async fn attachments_are_added_to_drafts_and_removed() {
     assert_eq!(response.codes(), ["NoError", "NoError", "ErrorInvalidIdMalformed"]);
     assert!(response.find("RootItemId").attribute("RootItemChangeKey").is_some());
     assert_eq!(attachment_names(&stored(anna, "Drafts").await[0].1), ["b.txt", "plan.pdf"]);
+}
+
+#[tokio::test]
+async fn new_item_returns_its_attachment_ids_in_the_order_of_the_request() {
+    let server = TestServer::new().await;
+    let files = file("a.txt", "a", "") + &file("b.txt", "b", "<t:IsInline>true</t:IsInline>");
+    let item = "<t:Name>c</t:Name><t:Message><t:Subject>c</t:Subject></t:Message>";
+    let fields = format!(
+        "<t:Attachments><t:ItemAttachment>{item}</t:ItemAttachment>{files}</t:Attachments>"
+    );
+    let created = server.anna.ok(&create(SAVE, "", "Message", &fields)).await;
+    let ids: String = created.all("AttachmentId").iter().map(|id| id.to_xml()).collect();
+    let request = format!("<GetAttachment><AttachmentIds>{ids}</AttachmentIds></GetAttachment>");
+    assert_eq!(server.anna.ok(&request).await.texts("Name"), ["c", "a.txt", "b.txt"]);
 }
 
 /// The EWS Managed API keeps the first id of a draft, and updates only its change key.

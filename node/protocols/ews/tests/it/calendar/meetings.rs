@@ -57,7 +57,8 @@ async fn organizer_sends_messages_only_on_request() {
     assert!(!stored(anna).await.contains("FORCE"));
     let draft = anna.call(&act("SaveOnly", "CancelCalendarItem", &id, "")).await;
     assert_eq!(draft.codes(), ["ErrorInvalidOperation"]);
-    anna.ok(&act("SendAndSaveCopy", "CancelCalendarItem", &id, "")).await;
+    let cancelled = anna.ok(&act("SendAndSaveCopy", "CancelCalendarItem", &id, "")).await;
+    assert_eq!(cancelled.all("ItemId").len(), 1);
     assert_eq!(stored(anna).await, "");
     // Evolution gives `SaveOnly` with each new meeting. With eM Client, the pair marks a draft mail.
     let both = "MessageDisposition='SaveOnly' SendMeetingInvitations='SendToAllAndSaveCopy'";
@@ -84,7 +85,8 @@ async fn attendee_responds_to_an_invitation_and_to_one_occurrence() {
     let note = |text| format!("<t:Body BodyType='Text'>{text}</t:Body>");
     anna.ok(&act("SendAndSaveCopy", "AcceptItem", &invitation, &note("With \"cake\""))).await;
     let last = item.find("LastOccurrence").id("ItemId");
-    anna.ok(&act("SendOnly", "DeclineItem", &last, &note("Away"))).await;
+    let response = anna.ok(&act("SendOnly", "DeclineItem", &last, &note("Away"))).await;
+    assert_eq!(response.all("ItemId").len(), 1);
     let [accepted, declined] = &sent(&server).await[..] else { panic!() };
     assert_contains(
         accepted,
