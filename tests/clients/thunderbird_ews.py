@@ -78,9 +78,8 @@ def set_up_account(client: Thunderbird) -> None:
         ADDRESS,
         HOST,
     )
-    client.wait_for("the folders arrive", "['Inbox', 'Drafts', 'SentMail', 'Trash', 'Junk'].every(specialFolder)")
-    names = client.run("return root().descendants.map((one) => one.name).sort();")
-    assert names == ["Archive", "Drafts", "Inbox", "Junk", "Outbox", "Sent", "Trash"], names
+    client.wait_for("the folders arrive", "root().descendants.map((one) => one.name).sort().join() == 'Archive,Drafts,Inbox,Junk,Outbox,Sent,Trash'")
+    assert client.run("return ['Archive', 'Drafts', 'Inbox', 'Junk', 'SentMail', 'Trash'].every(specialFolder);")
 
 
 def check_reading(client: Thunderbird, alice: Mailbox) -> None:
