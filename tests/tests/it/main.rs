@@ -31,6 +31,7 @@ mod diagnostics;
 mod directory_server;
 mod disclaimers;
 mod domain_user;
+mod ews;
 mod ews_library;
 mod ews_thunderbird;
 mod exchange;
