@@ -23,7 +23,6 @@ use crate::{
 };
 
 const CHALLENGE: &str = "Basic realm=\"Posthouse\", charset=\"UTF-8\"";
-const DECLARATION: &[u8] = b"<?xml version=\"1.0\" encoding=\"utf-8\"?>";
 /// The size limit of a request, in addition to the message that it may carry.
 const MAX_BODY: usize = 2 << 20;
 /// A larger request is parsed on a blocking thread.
@@ -123,5 +122,5 @@ fn fault(error: &Error) -> Response {
 }
 
 fn encode(body: Xml) -> impl IntoResponse {
-    ([(header::CONTENT_TYPE, soap::CONTENT_TYPE)], [DECLARATION, &soap::envelope(body)].concat())
+    ([(header::CONTENT_TYPE, soap::CONTENT_TYPE)], soap::document(body))
 }

@@ -1,6 +1,6 @@
 //! The properties that a client requests, and the paths by which it names them.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use posthouse_exchange::message::BodyFormat;
 
@@ -63,7 +63,8 @@ enum BaseShape {
 pub(crate) struct Shape {
     base: BaseShape,
     /// The additional properties by element name. An indexed one is returned with all its entries.
-    fields: BTreeSet<String>,
+    /// The set is shared, because the shape is cloned for each item.
+    fields: Arc<BTreeSet<String>>,
     pub(crate) extended: Vec<ExtendedUri>,
     /// The format of the body, or `None` for the one in which it is stored.
     pub(crate) body_format: Option<BodyFormat>,
@@ -117,7 +118,7 @@ impl Shape {
     }
 
     pub(crate) fn add_field(&mut self, name: &str) {
-        self.fields.insert(name.to_owned());
+        Arc::make_mut(&mut self.fields).insert(name.to_owned());
     }
 
     /// Returns whether the response has the element with this name.

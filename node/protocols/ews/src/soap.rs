@@ -6,6 +6,7 @@ use crate::{
 };
 
 pub(crate) const CONTENT_TYPE: &str = "text/xml; charset=utf-8";
+const DECLARATION: &[u8] = b"<?xml version=\"1.0\" encoding=\"utf-8\"?>";
 const SOAP_NAMESPACE: &str = "http://schemas.xmlsoap.org/soap/envelope/";
 const NAMESPACES: [(&str, &str); 3] = [
     ("xmlns:s", SOAP_NAMESPACE),
@@ -20,18 +21,18 @@ pub(crate) fn operation(envelope: &Element) -> Result<&Element> {
     operation.ok_or_else(|| Error::invalid_request("The request names no operation."))
 }
 
-/// Serialises an envelope without an XML declaration.
-pub(crate) fn envelope(body: Xml) -> Vec<u8> {
-    serialise(Xml::new("s:", "Envelope"), body)
+/// Serialises an envelope with an XML declaration.
+pub(crate) fn document(body: Xml) -> Vec<u8> {
+    serialise(DECLARATION, Xml::new("s:", "Envelope"), body)
 }
 
 /// Serialises one envelope of a stream. Its root has no prefix, because Evolution and
 /// ews-javascript-api split the stream by searching for `</Envelope>`.
 pub(crate) fn stream_envelope(body: Xml) -> Vec<u8> {
-    serialise(Xml::new("", "Envelope").attribute("xmlns", SOAP_NAMESPACE), body)
+    serialise(b"", Xml::new("", "Envelope").attribute("xmlns", SOAP_NAMESPACE), body)
 }
 
-fn serialise(root: Xml, body: Xml) -> Vec<u8> {
+fn serialise(declaration: &[u8], root: Xml, body: Xml) -> Vec<u8> {
     let version = t("ServerVersionInfo")
         .attribute("MajorVersion", 15)
         .attribute("MinorVersion", 1)
@@ -39,6 +40,7 @@ fn serialise(root: Xml, body: Xml) -> Vec<u8> {
         .attribute("MinorBuildNumber", 0)
         .attribute("Version", "Exchange2016");
     let mut out = Vec::with_capacity(body.size() + 1024);
+    out.extend_from_slice(declaration);
     let mut envelope =
         root.with(Xml::new("s:", "Header").with(version)).with(Xml::new("s:", "Body").with(body));
     envelope.attributes.extend(NAMESPACES.map(|(name, uri)| (name, uri.to_owned())));

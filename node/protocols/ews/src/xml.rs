@@ -93,7 +93,10 @@ impl Xml {
 
     /// Returns the approximate size of the serialised element.
     pub(crate) fn size(&self) -> usize {
-        2 * self.name.len() + self.text.len() + self.children.iter().map(Self::size).sum::<usize>()
+        let tags = 2 * (self.prefix.len() + self.name.len()) + "<></>".len();
+        let attributes = self.attributes.iter().map(|(name, value)| name.len() + value.len() + 4);
+        tags + self.text.len()
+            + attributes.chain(self.children.iter().map(Self::size)).sum::<usize>()
     }
 
     pub(crate) fn write(&self, out: &mut Vec<u8>) {
@@ -105,12 +108,23 @@ impl Xml {
             return out.extend_from_slice(b"/>");
         }
         out.push(b'>');
-        write_text(out, &self.text);
+        match is_plain(&self.text) {
+            true => out.extend_from_slice(self.text.as_bytes()),
+            false => write_text(out, &self.text),
+        }
         self.children.iter().for_each(|child| child.write(out));
         out.extend_from_slice(b"</");
         name.iter().for_each(|part| out.extend_from_slice(part.as_bytes()));
         out.push(b'>');
     }
+}
+
+/// Returns whether a text is printable ASCII without markup, as base64 is. The loop has no early
+/// exit, so that the compiler vectorises it.
+fn is_plain(text: &str) -> bool {
+    text.bytes().fold(true, |all, byte| {
+        all & (b' '..=b'~').contains(&byte) & (byte != b'&') & (byte != b'<') & (byte != b'>')
+    })
 }
 
 /// Formats a time as `2026-03-29T01:30:00Z`. Clients accept only the years 1 to 9999.
@@ -199,5 +213,23 @@ impl ElementExt for Element {
 
     fn invalid(&self) -> Error {
         Error::invalid_request(format!("The value of {} is not valid.", self.local_name()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn plain_text_needs_no_escaping_and_its_size_is_exact() {
+        for text in ('\0'..='\u{ff}').chain(['\u{fffe}']).map(String::from) {
+            let (mut written, mut expected) = (Vec::new(), b"<t:a b=\"c\">".to_vec());
+            let element = t("a").attribute("b", "c").text(&text);
+            element.write(&mut written);
+            write_text(&mut expected, &text);
+            expected.extend_from_slice(b"</t:a>");
+            assert_eq!(written, expected);
+            assert!(!is_plain(&text) || element.size() == written.len());
+        }
     }
 }

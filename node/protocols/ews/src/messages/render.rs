@@ -17,7 +17,7 @@ use crate::{
     lookup::MessageItem,
     session::Session,
     shape::Shape,
-    xml::{Xml, t},
+    xml::{Xml, format_time, t},
 };
 
 /// The properties that do not depend on the content of a message. `ResponseObjects` is not among
@@ -49,6 +49,9 @@ const SUBSTITUTE: &[u8] = b"Subject: Damaged message\r\n\r\n\
 /// Returns the item's element with at least the properties of the shape, in any order. The caller adds
 /// `ItemId`, `ParentFolderId`, `EffectiveRights` and the extended properties.
 pub(crate) async fn render(session: &Session, message: &MessageItem, shape: &Shape) -> Result<Xml> {
+    if shape.wants_only(|name| name == "ItemId") && shape.extended.is_empty() {
+        return Ok(t("Message"));
+    }
     let element = t("Message").with_all(state(message));
     let element = element.with_all(received_by(session, message, shape).into_iter().flatten());
     if shape.wants_only(|name| WITHOUT_CONTENT.contains(&name)) {
@@ -85,8 +88,9 @@ pub(crate) async fn read(session: &Session, message: &MessageItem) -> Result<Byt
 fn state(MessageItem { folder, item }: &MessageItem) -> impl Iterator<Item = Xml> {
     let (state, is_draft) = (state_of(&item.flags), is_draft(folder, item));
     // eM Client hides a draft without the time of receipt.
+    let received = format_time(item.received.seconds().cast_signed());
     let times = ["DateTimeReceived", "DateTimeCreated", "LastModifiedTime"]
-        .map(|name| t(name).time(item.received.seconds().cast_signed()));
+        .map(|name| t(name).text(&received));
     let flags = [
         ("IsRead", state.is_read),
         ("IsDraft", is_draft),
