@@ -32,6 +32,7 @@ mod directory_server;
 mod disclaimers;
 mod domain_user;
 mod ews;
+mod ews_evolution;
 mod ews_library;
 mod ews_thunderbird;
 mod exchange;
