@@ -3928,6 +3928,27 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/session/apple-profile/ews": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a configuration profile for a Mac that sets up the caller's mailbox as an Exchange Web
+         *     Services account. It contains no password, and replaces the profile with IMAP if that is
+         *     installed. The status is 404 while EWS is disabled.
+         */
+        get: operations["apple_ews_profile"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/session/bin": {
         parameters: {
             query?: never;
@@ -5683,11 +5704,11 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Returns the ActiveSync protocol trace of a user from all nodes as a text file, oldest first.
+         * Returns the ActiveSync and EWS trace of a user from all nodes as a text file, oldest first.
          * @description The trace contains neither the content of items nor credentials.
          */
         get: operations["download_device_trace"];
-        /** Starts or stops the ActiveSync protocol trace of a user on all nodes. */
+        /** Starts or stops the ActiveSync and EWS trace of a user on all nodes. */
         put: operations["set_device_trace"];
         post?: never;
         delete?: never;
@@ -7882,6 +7903,8 @@ export interface components {
         ClientSetupView: {
             /** @description The URL of Exchange ActiveSync; null while ActiveSync is disabled. */
             activesync_url?: string | null;
+            /** @description The URL of Exchange Web Services; null while EWS is disabled. */
+            ews_url?: string | null;
             /** @description The Internet free/busy URL for Outlook; null while publishing is off. */
             free_busy_url?: string | null;
         };
@@ -23314,6 +23337,34 @@ export interface operations {
         };
     };
     apple_activesync_profile: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/x-apple-aspen-config": number[];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    apple_ews_profile: {
         parameters: {
             query?: never;
             header?: never;
