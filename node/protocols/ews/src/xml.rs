@@ -122,9 +122,11 @@ impl Xml {
 /// Returns whether a text is printable ASCII without markup, as base64 is. The loop has no early
 /// exit, so that the compiler vectorises it.
 fn is_plain(text: &str) -> bool {
-    text.bytes().fold(true, |all, byte| {
-        all & (b' '..=b'~').contains(&byte) & (byte != b'&') & (byte != b'<') & (byte != b'>')
-    })
+    let mut all = true;
+    for &byte in text.as_bytes() {
+        all &= matches!(byte, b' '..=b'~') & (byte != b'&') & (byte != b'<') & (byte != b'>');
+    }
+    all
 }
 
 /// Formats a time as `2026-03-29T01:30:00Z`. Clients accept only the years 1 to 9999.
