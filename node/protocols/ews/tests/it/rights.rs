@@ -150,7 +150,9 @@ const FIXTURES: &[(&str, &str, &str)] = &[
     ("file", "AttachmentId", "<CreateAttachment><ParentItemId Id='[draft]'/><Attachments>FILE</Attachments></CreateAttachment>"),
     ("attached_message", "AttachmentId", "<CreateAttachment><ParentItemId Id='[draft]'/><Attachments><t:ItemAttachment><t:Message>SUBJECT</t:Message></t:ItemAttachment></Attachments></CreateAttachment>"),
     ("photo", "AttachmentId", "<CreateAttachment><ParentItemId Id='[contact]'/><Attachments>FILE</Attachments></CreateAttachment>"),
-    ("persona", "PersonaId", "<GetPersona><EmailAddress><t:EmailAddress>cleo@remote.test</t:EmailAddress></EmailAddress></GetPersona>"),
+    // The persona needs a contact with a unique address, because other requests delete theirs.
+    ("person", "ItemId", "<CreateItem><Items><t:Contact>NAME<t:EmailAddresses><t:Entry Key='EmailAddress1'>person#@remote.test</t:Entry></t:EmailAddresses></t:Contact></Items></CreateItem>"),
+    ("persona", "PersonaId", "<GetPersona><!--[person]--><EmailAddress><t:EmailAddress>person#@remote.test</t:EmailAddress></EmailAddress></GetPersona>"),
     ("hierarchy_state", "SyncState", "<SyncFolderHierarchy/>"),
     ("item_state", "SyncState", "<SyncFolderItems><SyncFolderId><t:DistinguishedFolderId Id='inbox'/></SyncFolderId></SyncFolderItems>"),
     ("pull", "SubscriptionId", "<Subscribe><PullSubscriptionRequest>EVENTS</PullSubscriptionRequest></Subscribe>"),
