@@ -49,11 +49,14 @@ const SUBSTITUTE: &[u8] = b"Subject: Damaged message\r\n\r\n\
 /// Returns the item's element with at least the properties of the shape, in any order. The caller adds
 /// `ItemId`, `ParentFolderId`, `EffectiveRights` and the extended properties.
 pub(crate) async fn render(session: &Session, message: &MessageItem, shape: &Shape) -> Result<Xml> {
-    if shape.wants_only(|name| name == "ItemId") && shape.extended.is_empty() {
-        return Ok(t("Message"));
-    }
-    let element = t("Message").with_all(state(message));
-    let element = element.with_all(received_by(session, message, shape).into_iter().flatten());
+    // A first sync requests only ids and content.
+    let is_bare = shape.wants_only(|name| matches!(name, "ItemId" | "MimeContent"));
+    let element = match is_bare && shape.extended.is_empty() {
+        true => t("Message"),
+        false => t("Message")
+            .with_all(state(message))
+            .with_all(received_by(session, message, shape).into_iter().flatten()),
+    };
     if shape.wants_only(|name| WITHOUT_CONTENT.contains(&name)) {
         return Ok(element);
     }
