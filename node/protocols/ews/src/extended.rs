@@ -143,6 +143,15 @@ pub(crate) fn validate(edit: &Edit<'_>) -> Result<()> {
     check_size(&values)
 }
 
+/// Refuses an edit whose properties could not be stored. They are written after their item, so a
+/// later failure would leave a new item or a new version of a draft whose id the client never learns.
+pub(crate) async fn check_quorum(session: &Session, edit: &Edit<'_>) -> Result<()> {
+    if edit.extended.iter().any(|(uri, _)| Source::of_message(uri).is_none()) {
+        session.service.directory.catch_up().await?;
+    }
+    Ok(())
+}
+
 fn check_size(values: &Values) -> Result<()> {
     (stored_size(values) <= MAX_BYTES).then_some(()).ok_or(TOO_LARGE)
 }
@@ -172,8 +181,12 @@ pub(crate) async fn store(
     if !edits.is_empty() {
         subject.check_access(ShareAccess::Write)?;
     }
-    // Another node may have just written the properties.
-    session.service.directory.catch_up().await?;
+    // Another node may have just written the properties. Most items have none to carry over, so this
+    // node's replica is enough to decide that while the directory has no quorum.
+    let caught_up = session.service.directory.catch_up().await;
+    if !edits.is_empty() {
+        caught_up?;
+    }
     let old = subject.stored(session);
     let mut values = old.clone();
     values.extend(previous.map(|previous| previous.stored(session)).unwrap_or_default());

@@ -147,10 +147,7 @@ async fn create(session: &Session, request: &Element, item: &Element) -> Result<
         None => None,
     };
     let edit = Edit::of_new(item)?;
-    if !edit.extended.is_empty() {
-        // They are stored last. If that failed for lack of a quorum, each retry would add an item.
-        session.service.directory.catch_up().await?;
-    }
+    extended::check_quorum(session, &edit).await?;
     let is_note = matches!(&folder, Some(Folder::Objects(one)) if one.class() == Class::Notes)
         || edit.text("ItemClass").is_some_and(|class| class.starts_with("IPM.StickyNote"));
     let class = match item.local_name() {
@@ -234,6 +231,7 @@ async fn update(session: &Session, request: &Element, change: &Element) -> Resul
     {
         return Err(Error::CONFLICT);
     }
+    extended::check_quorum(session, &edit).await?;
     let updated = match &item {
         Item::Message(message) => messages::update(session, request, message, &edit).await?,
         Item::Object(object) => {

@@ -163,34 +163,3 @@ impl ObjectFolder {
         found.pop().ok_or(ItemError::NoSuchItem)
     }
 }
-
-/// A folder of any class that the user may read.
-#[derive(Clone)]
-pub enum ItemFolder {
-    Mail(MailFolder),
-    Objects(ObjectFolder),
-}
-
-impl ItemFolder {
-    pub fn class(&self) -> Class {
-        match self {
-            Self::Mail(_) => Class::Email,
-            Self::Objects(folder) => folder.class(),
-        }
-    }
-
-    /// Returns the mailbox, the folder and the modseq of its last change.
-    pub fn state(&self) -> (MailboxId, FolderId, ModSeq) {
-        match self {
-            Self::Mail(folder) => folder.state(),
-            Self::Objects(folder) => folder.state(),
-        }
-    }
-
-    pub fn check_writable(&self) -> Result<()> {
-        match self {
-            Self::Mail(folder) => folder.check_writable(),
-            Self::Objects(folder) => folder.check_writable(),
-        }
-    }
-}

@@ -24,7 +24,7 @@ pub mod wait;
 use std::sync::Arc;
 
 pub use error::{CalendarDenial, ItemError, Result};
-pub use item_folder::{Class, ItemFolder, MailFolder, ObjectFolder};
+pub use item_folder::{Class, MailFolder, ObjectFolder};
 use posthouse_calendar::CalendarService;
 use posthouse_cluster::Environment;
 use posthouse_directory::Directory;

@@ -5,7 +5,6 @@ use std::{
     ops::Range,
 };
 
-use posthouse_cluster::Timestamp;
 use posthouse_exchange::message::MessageState;
 use posthouse_items::{ItemError, MailFolder, search::run_query};
 use posthouse_store::{
@@ -21,6 +20,7 @@ use super::{
 use crate::{
     error::{Error, Result},
     extended::Source,
+    messages::draft::timestamp,
     session::Session,
     shape::PropertyPath,
 };
@@ -102,12 +102,14 @@ impl Superset {
                 Self::exact(by_bound(relation, *size, smaller_than))
             }
             ("DateTimeReceived", Test::Compare(relation, Value::Integer(time))) => {
-                Self::exact(by_bound(relation, *time, |time| Query::ReceivedBefore(at(time))))
+                Self::exact(by_bound(relation, *time, |time| {
+                    Query::ReceivedBefore(timestamp(time))
+                }))
             }
             ("DateTimeSent", Test::Compare(relation, Value::Integer(time))) => {
                 Self::inexact(match relation.contains(&Less) {
-                    true => Query::SentBefore(at(time + ZONE_MARGIN_SECONDS)),
-                    false => not(Query::SentBefore(at(time - ZONE_MARGIN_SECONDS))),
+                    true => Query::SentBefore(timestamp(time + ZONE_MARGIN_SECONDS)),
+                    false => not(Query::SentBefore(timestamp(time - ZONE_MARGIN_SECONDS))),
                 })
             }
             (field, Test::Compare([Equal], Value::Text(text))) => by_text(field, text)?,
@@ -133,10 +135,6 @@ fn field_of(property: &Property) -> Option<&str> {
 
 fn not(query: Query) -> Query {
     Query::Not(Box::new(query))
-}
-
-fn at(seconds: i64) -> Timestamp {
-    Timestamp(u64::try_from(seconds).unwrap_or(0).saturating_mul(1000))
 }
 
 fn smaller_than(size: i64) -> Query {

@@ -106,6 +106,6 @@ pub(super) async fn send(
 }
 
 /// Converts seconds since the Unix epoch.
-pub(super) fn timestamp(seconds: i64) -> Timestamp {
+pub(crate) fn timestamp(seconds: i64) -> Timestamp {
     Timestamp(u64::try_from(seconds).unwrap_or(0).saturating_mul(1000))
 }
