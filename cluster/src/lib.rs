@@ -43,7 +43,8 @@
 /// 26. Push subscriptions.
 /// 27. Changes to the results of email queries.
 /// 28. Exchange Web Services: its switch and the data that clients store.
-pub const LEVEL: u32 = 28;
+/// 29. Compressed message bodies and backups.
+pub const LEVEL: u32 = 29;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
