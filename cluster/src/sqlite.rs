@@ -72,6 +72,10 @@ impl Database {
     /// Opens or creates the database file at `path` and brings its schema up to date.
     pub fn open(path: &Path, migrations: &[Migration]) -> Result<Self, MachineError> {
         let mut connection = Connection::open(path)?;
+        // The file shrinks when rows are deleted. This can only be chosen for a new database.
+        if schema_version(&connection)? == 0 {
+            connection.pragma_update(None, "auto_vacuum", "FULL")?;
+        }
         let mode: String = connection.query_row("PRAGMA journal_mode=WAL", [], |row| row.get(0))?;
         if mode != "wal" {
             return Err(MachineError::Storage(format!("journal mode is {mode}, not wal")));
