@@ -1,5 +1,5 @@
 //! Scrubs stored message bodies in the background, so that corruption is found before a body is
-//! needed, and garbage-collects unreferenced bodies.
+//! needed.
 
 use std::time::Duration;
 
@@ -13,17 +13,20 @@ const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// The rate limit of a scrub, which leaves disk bandwidth for other work.
 const SCRUB_BYTES_PER_SECOND: u64 = 8 << 20;
 
-/// Scrubs and garbage-collects bodies until the future is dropped.
+/// Scrubs bodies until the future is dropped.
 pub(super) async fn run(parts: NodeState) {
     let mut job = Job::every(SCRUB_INTERVAL, &parts.env).start_after(INITIAL_DELAY);
     while job.next_run().await {
         for store in parts.stores.local() {
-            scrub_and_collect(&store).await;
+            // A replica with a corrupt database is about to be replaced.
+            if store.damage().is_none() {
+                scrub(&store).await;
+            }
         }
     }
 }
 
-async fn scrub_and_collect(store: &Store) {
+async fn scrub(store: &Store) {
     match store.scrub(Some(SCRUB_BYTES_PER_SECOND)).await {
         Ok(scrub) => {
             let store = store.id().0.to_string();
@@ -46,12 +49,5 @@ async fn scrub_and_collect(store: &Store) {
         Err(error) => {
             tracing::warn!(target: "warning", %error, "cannot verify the message bodies")
         }
-    }
-    match store.collect_garbage().await {
-        Ok(collection) => {
-            tracing::info!(target: "operation", bodies = collection.bodies, bytes = collection.bytes,
-                "disk space reclaimed");
-        }
-        Err(error) => tracing::warn!(target: "warning", %error, "cannot reclaim disk space"),
     }
 }

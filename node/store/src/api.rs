@@ -350,6 +350,8 @@ pub struct Message(pub Bytes);
 
 impl Message {
     pub(crate) const MAX_INLINE_SIZE: usize = 16 * 1024;
+    /// The size above which [`crate::Request::Header`] avoids reading the whole message.
+    pub const SEPARATE_HEADER_SIZE: usize = 64 * 1024;
     pub(crate) const MAX_SIZE: usize = 256 << 20;
 }
 

@@ -1,13 +1,16 @@
 //! The body log, which stores bodies larger than [`crate::Store::INLINE_BODY`] bytes in append-only
 //! files outside the Raft log.
 //!
-//! A single writer thread appends the pending bodies and syncs once for the whole batch. An
+//! A writer thread compresses and appends the pending bodies and syncs once for the whole batch. An
 //! in-memory index maps hashes to locations and is rebuilt from the record headers when the log is
 //! opened. The state machine never depends on the body log, so a body that is missing here is
 //! missing on this node only.
 
+mod compaction;
 pub(crate) mod fuzz;
 mod garbage_collection;
+mod header_file;
+mod load;
 mod record;
 mod scan;
 #[cfg(test)]
@@ -26,24 +29,21 @@ use std::{
 };
 
 use bytes::Bytes;
-use parking_lot::RwLock;
-use posthouse_cluster::{
-    DirSecret, Environment, MachineError, Timestamp,
-    env::{File, OpenMode},
-};
+use parking_lot::{Mutex, RwLock};
+use posthouse_cluster::{DirSecret, Environment, MachineError, Timestamp, env::File};
 use tokio::sync::oneshot;
 
-use crate::BodyHash;
-use record::{HEADER_LEN, LEGACY_MARKER, Marker, RecordHeader};
-use writer::{WriteJob, WriteQueue};
+use crate::{
+    BodyHash,
+    compression::{self, EncodingPolicy},
+};
+pub(crate) use compaction::{Compaction, Effort, Step};
+use load::FileFormat;
+use record::{HEADER_LEN, Marker};
+use writer::{NewRecord, WriteQueue};
 
 /// The size in bytes at which the log rolls over to a new file.
 const MAX_FILE_SIZE: u64 = 256 << 20;
-/// The file name suffix.
-const SUFFIX: &str = ".v2.bodies";
-/// The file name suffix of older releases, whose records have no secret marker. These files are
-/// read but never appended to.
-const LEGACY_SUFFIX: &str = ".bodies";
 /// The name of the body log's directory within the store's directory.
 const DIRECTORY: &str = "bodies";
 
@@ -81,6 +81,7 @@ impl From<BodyLogError> for MachineError {
 struct Location {
     file: u32,
     offset: u64,
+    /// The number of stored bytes.
     length: u32,
     /// The body was found to be corrupt, so the next write of the same body stores a new copy.
     damaged: bool,
@@ -90,9 +91,24 @@ struct Location {
 #[derive(Clone)]
 struct LogFile {
     handle: Arc<dyn File>,
-    path: PathBuf,
+    path: Arc<Path>,
+    format: FileFormat,
     marker: Marker,
     length: u64,
+}
+
+impl LogFile {
+    fn name(&self) -> String {
+        self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+    }
+
+    /// Reads up to `max` of the stored bytes of a body.
+    fn read(&self, location: Location, max: usize) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; max.min(location.length as usize)];
+        let read = self.handle.read_at(&mut bytes, location.offset + HEADER_LEN as u64)?;
+        bytes.truncate(read);
+        Ok(bytes)
+    }
 }
 
 #[derive(Default)]
@@ -109,6 +125,9 @@ struct Shared {
     folder: PathBuf,
     secret: DirSecret,
     index: RwLock<Index>,
+    /// Serialises the appends of the writer thread and of compaction.
+    append_lock: Mutex<()>,
+    policy: EncodingPolicy,
     /// A sync has failed, so no later write can be trusted to be durable.
     failed: AtomicBool,
     opened: Duration,
@@ -129,19 +148,26 @@ impl BodyLog {
     pub(crate) fn open(env: Environment, folder: &Path) -> Result<Self, BodyLogError> {
         let folder = folder.join(DIRECTORY);
         env.disk.create_dir_all(&folder)?;
-        let (secret, index) = load(&env, &folder)?;
+        let (secret, index) = load::load(&env, &folder)?;
         let opened = env.clock.monotonic();
         let shared = Arc::new(Shared {
             env,
             folder,
             secret,
             index: RwLock::new(index),
+            append_lock: Mutex::default(),
+            policy: EncodingPolicy::default(),
             failed: AtomicBool::new(false),
             opened,
             file_size: AtomicU64::new(MAX_FILE_SIZE),
         });
         let queue = writer::start(shared.clone())?;
         Ok(Self { shared, queue })
+    }
+
+    /// Returns the policy that decides whether new bodies are compressed.
+    pub(crate) fn policy(&self) -> &EncodingPolicy {
+        &self.shared.policy
     }
 
     /// Stores a body and returns when it is durable.
@@ -155,8 +181,8 @@ impl BodyLog {
             return Ok(());
         }
         let (done, result) = oneshot::channel();
-        let job = WriteJob { hash, body, staged, done: Some(done) };
-        self.queue.send(job).map_err(|_| writer_stopped())?;
+        let record = NewRecord { hash, body, staged, moved_from: None };
+        self.queue.send((record, done)).map_err(|_| writer_stopped())?;
         result.await.map_err(|_| writer_stopped())?
     }
 
@@ -165,14 +191,34 @@ impl BodyLog {
         self.shared.get(hash)
     }
 
-    /// Reads up to `max` bytes from the start of a body without verifying its hash. This function
-    /// blocks.
+    /// Reads the verified header of a message, or the whole message if the header is not stored
+    /// separately. This function blocks.
+    pub(crate) fn header(&self, hash: BodyHash) -> Result<Bytes, BodyLogError> {
+        let (file, location) = self.shared.locate(hash)?;
+        if file.format == FileFormat::Compressed {
+            let start = file.read(location, compression::MAX_HEADER_FRAME)?;
+            if let Some(header) = compression::separate_header(&start, location.length as usize) {
+                return Ok(header);
+            }
+        }
+        self.get(hash)
+    }
+
+    /// Reads the start of a message, which may be unverified. The result includes the header unless
+    /// that is longer than `max` bytes. This function blocks.
     pub(crate) fn read_prefix(&self, hash: BodyHash, max: usize) -> Result<Bytes, BodyLogError> {
         let (file, location) = self.shared.locate(hash)?;
-        let mut bytes = vec![0; max.min(location.length as usize)];
-        let read = file.handle.read_at(&mut bytes, location.offset + HEADER_LEN as u64)?;
-        bytes.truncate(read);
-        Ok(bytes.into())
+        match file.format {
+            FileFormat::Compressed => {
+                self.header(hash).map(|start| start.slice(..max.min(start.len())))
+            }
+            _ => Ok(file.read(location, max)?.into()),
+        }
+    }
+
+    /// Returns the number of bytes that a body occupies.
+    pub(crate) fn stored_len(&self, hash: &BodyHash) -> Option<u32> {
+        self.shared.index.read().bodies.get(hash).map(|location| location.length)
     }
 
     /// Returns the hashes of all bodies.
@@ -189,21 +235,16 @@ impl BodyLog {
     #[cfg(test)]
     pub(crate) fn stage(&self, hash: BodyHash, body: Bytes) -> Result<(), BodyLogError> {
         self.shared.touch(&hash);
-        self.put_blocking(WriteJob { hash, body, staged: Timestamp(1), done: None })
+        writer::write(
+            &self.shared,
+            vec![NewRecord { hash, body, staged: Timestamp(1), moved_from: None }],
+        )
     }
 
     /// Makes every subsequent write start a new file.
     #[cfg(test)]
     fn force_rollover(&self) {
         self.shared.file_size.store(0, Ordering::Relaxed);
-    }
-
-    /// The blocking variant of [`BodyLog::put`].
-    fn put_blocking(&self, mut job: WriteJob) -> Result<(), BodyLogError> {
-        let (done, result) = oneshot::channel();
-        job.done = Some(done);
-        self.queue.send(job).map_err(|_| writer_stopped())?;
-        result.blocking_recv().map_err(|_| writer_stopped())?
     }
 }
 
@@ -255,71 +296,16 @@ fn writer_stopped() -> BodyLogError {
     BodyLogError::Storage("the writer has stopped".into())
 }
 
-/// Returns the path of the file with this number.
-fn file_path(folder: &Path, number: u32) -> PathBuf {
-    folder.join(format!("{number:08}{SUFFIX}"))
-}
-
-/// Returns the number of a file and whether it has the legacy format.
-fn parse_file_name(path: &Path) -> Option<(u32, bool)> {
-    let name = path.file_name()?.to_str()?;
-    let (number, old) = match name.strip_suffix(SUFFIX) {
-        Some(number) => (number, false),
-        None => (name.strip_suffix(LEGACY_SUFFIX)?, true),
-    };
-    Some((number.parse().ok()?, old))
-}
-
-fn open_secret(env: &Environment, folder: &Path, used: bool) -> Result<DirSecret, BodyLogError> {
-    DirSecret::open(env, folder, used).map_err(|error| match error.kind() {
-        io::ErrorKind::InvalidData => BodyLogError::Damaged(error.to_string()),
-        _ => error.into(),
-    })
-}
-
-/// Builds the index from the record headers of all files. Every indexed body is durable on return,
-/// even if a killed process wrote it without syncing.
-fn load(env: &Environment, folder: &Path) -> Result<(DirSecret, Index), BodyLogError> {
-    let mut index = Index::default();
-    let with_number =
-        |path: PathBuf| parse_file_name(&path).map(|(number, old)| (number, old, path));
-    let mut files: Vec<_> = env.disk.list(folder)?.into_iter().filter_map(with_number).collect();
-    files.sort_unstable();
-    let secret = open_secret(env, folder, files.iter().any(|(_, old, _)| !old))?;
-    let count = files.len();
-    for (position, (number, old, path)) in files.into_iter().enumerate() {
-        let marker = if old { LEGACY_MARKER } else { secret.tag(u64::from(number)) };
-        let last = position + 1 == count;
-        let handle = env.disk.open(&path, OpenMode::Write)?;
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let scan = scan::scan(&*handle, &marker, &name, last)?;
-        if scan.end < handle.len()? {
-            tracing::warn!(target: "warning", file = %name, at = scan.end,
-                "truncated an incomplete record at the end of the body log");
-            handle.set_len(scan.end)?;
-        }
-        if last {
-            handle.sync_data()?;
-        }
-        for (offset, header) in scan.records {
-            let RecordHeader { hash, length, .. } = header;
-            index.bodies.insert(hash, Location { file: number, offset, length, damaged: false });
-        }
-        index.files.insert(number, LogFile { handle, path, marker, length: scan.end });
-    }
-    env.disk.sync_dir(folder)?;
-    Ok((secret, index))
-}
-
 fn read_from(file: &LogFile, hash: BodyHash, location: Location) -> Result<Bytes, BodyLogError> {
-    let mut body = vec![0; location.length as usize];
-    let read = file.handle.read_at(&mut body, location.offset + HEADER_LEN as u64)?;
-    if read < body.len() || blake3::hash(&body).as_bytes() != &hash.0 {
-        let name = file.path.file_name().unwrap_or_default().to_string_lossy();
-        return Err(BodyLogError::Damaged(format!(
-            "body {hash:?} in {name} at {} does not match its hash",
-            location.offset
-        )));
-    }
-    Ok(body.into())
+    let stored = file.read(location, usize::MAX)?;
+    let body = match file.format {
+        FileFormat::Compressed => compression::decompress(&stored),
+        _ => Some(stored.into()),
+    };
+    body.filter(|body| blake3::hash(body).as_bytes() == &hash.0).ok_or_else(|| {
+        let (name, offset) = (file.name(), location.offset);
+        BodyLogError::Damaged(format!(
+            "body {hash:?} in {name} at {offset} does not match its hash"
+        ))
+    })
 }

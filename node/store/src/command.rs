@@ -29,7 +29,8 @@ pub struct NewBody {
     pub sent: Option<i64>,
     /// The postcard-encoded [`crate::MessageStructure`].
     pub structure: Bytes,
-    /// The message itself, unless it is in the body log.
+    /// The message itself, unless it is in the body log. It is compressed if it is shorter than
+    /// `size`.
     pub inline: Option<Bytes>,
 }
 

@@ -10,6 +10,7 @@ mod archive;
 mod audit_log;
 mod bodylog;
 mod command;
+mod compression;
 mod default_folders;
 mod emails;
 mod error;
@@ -69,7 +70,7 @@ pub use shared_mailbox_audit::SharedMailboxAuditEntry;
 pub use sort::*;
 pub use spam_feedback::{FeedbackAction, SpamFeedback};
 pub use status::{ReplicaState, StoreTotals};
-pub use store::{GcReport, ScrubReport, Store, StoreOptions};
+pub use store::{ScrubReport, Store, StoreOptions};
 pub use stores::{RecoverableItemsError, StoreLocator, Stores};
 pub use submissions::*;
 

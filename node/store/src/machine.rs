@@ -286,6 +286,7 @@ impl ApplyContext<'_> {
             | Items { .. }
             | Changes { .. }
             | Body { .. }
+            | Header { .. }
             | Search { .. }
             | Keywords { .. }
             | Request::Quota { .. }

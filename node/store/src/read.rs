@@ -293,18 +293,14 @@ pub(crate) fn spool_body(db: &Connection, id: SpoolId) -> Result<StoredBody, Ope
 
 /// Returns a body by its row id.
 pub(crate) fn stored_body(db: &Connection, body: i64) -> Result<StoredBody, OperationError> {
-    let (hash, bytes): (_, Option<Vec<u8>>) = cached(
+    let stored = cached(
         db,
-        "SELECT b.hash, s.bytes FROM bodies b LEFT JOIN small_bodies s ON s.body = b.id
+        "SELECT b.hash, b.size, s.bytes FROM bodies b LEFT JOIN small_bodies s ON s.body = b.id
          WHERE b.id = ?",
     )?
-    .query_row([body], |row| Ok((BodyHash(row.get(0)?), row.get(1)?)))
-    .optional()?
-    .ok_or_else(|| MachineError::Corrupt(format!("bodies: no row {body}")))?;
-    Ok(match bytes {
-        Some(bytes) => StoredBody::Inline(hash, bytes.into()),
-        None => StoredBody::Logged(hash),
-    })
+    .query_row([body], |row| StoredBody::from_row(row, 0))
+    .optional()?;
+    Ok(stored.ok_or_else(|| MachineError::Corrupt(format!("bodies: no row {body}")))?)
 }
 
 /// Lists spool entries.
@@ -367,10 +363,10 @@ pub(crate) fn is_body_referenced(db: &Connection, hash: BodyHash) -> Result<bool
 
 /// Returns an inline body without verifying it.
 pub(crate) fn inline_body(db: &Connection, hash: BodyHash) -> Result<Option<Bytes>, MachineError> {
-    let sql = "SELECT s.bytes FROM small_bodies s JOIN bodies b ON b.id = s.body WHERE b.hash = ?";
-    let bytes: Option<Vec<u8>> =
-        cached(db, sql)?.query_row([&hash.0], |row| row.get(0)).optional()?;
-    Ok(bytes.map(Bytes::from))
+    let sql = "SELECT b.hash, b.size, s.bytes FROM small_bodies s JOIN bodies b ON b.id = s.body
+               WHERE b.hash = ?";
+    let stored = cached(db, sql)?.query_row([&hash.0], |row| StoredBody::from_row(row, 0));
+    Ok(stored.optional()?.and_then(StoredBody::into_inline))
 }
 
 /// Returns a page of inline bodies in ascending row order, for scrubbing.
@@ -380,13 +376,11 @@ pub(crate) fn inline_bodies(
     limit: i64,
 ) -> Result<Vec<(i64, StoredBody)>, MachineError> {
     let mut statement = db.prepare_cached(
-        "SELECT b.id, b.hash, s.bytes FROM small_bodies s JOIN bodies b ON b.id = s.body
+        "SELECT b.id, b.hash, b.size, s.bytes FROM small_bodies s JOIN bodies b ON b.id = s.body
          WHERE s.body > ? ORDER BY s.body LIMIT ?",
     )?;
-    let bodies = statement.query_map([after, limit], |row| {
-        let bytes: Vec<u8> = row.get(2)?;
-        Ok((row.get(0)?, StoredBody::Inline(BodyHash(row.get(1)?), bytes.into())))
-    })?;
+    let bodies = statement
+        .query_map([after, limit], |row| Ok((row.get(0)?, StoredBody::from_row(row, 1)?)))?;
     Ok(bodies.collect::<Result<_, _>>()?)
 }
 

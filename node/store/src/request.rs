@@ -419,6 +419,10 @@ pub enum Request {
         relay: Vec<RelayRecipient>,
         message: Message,
     },
+
+    // --- level 29: [`crate::Stores`] sends [`Request::Body`] below `Request::COMPRESSION_LEVEL` ---
+    /// Like [`Request::Body`], but the response may end after the header.
+    Header { mailbox: MailboxId, body: BodyHash },
 }
 
 /// The operations of [`Request::ChangeFolder`].
@@ -456,6 +460,7 @@ impl Request {
             | Self::Items { mailbox, .. }
             | Self::Changes { mailbox, .. }
             | Self::Body { mailbox, .. }
+            | Self::Header { mailbox, .. }
             | Self::Search { mailbox, .. }
             | Self::Quota { mailbox }
             | Self::CreateMailbox { mailbox, .. }
@@ -586,6 +591,8 @@ impl Request {
     pub const RECOVERABLE_ITEMS_LEVEL: u32 = 12;
     /// The minimum cluster level for [`Request::AfterCopies`].
     pub const RECENT_COPIES_LEVEL: u32 = 14;
+    /// The minimum cluster level for storing messages compressed, and for [`Request::Header`].
+    pub const COMPRESSION_LEVEL: u32 = 29;
 
     /// Returns the innermost request, without the audit and archive wrappers.
     pub fn inner(&self) -> &Self {

@@ -3,6 +3,7 @@
 mod emails;
 mod fetch;
 mod full_text;
+mod garbage;
 mod maintenance;
 mod objects;
 pub(crate) mod query;
@@ -31,19 +32,20 @@ use crate::{
     RequestId, Response, StoreError,
     bodylog::{BodyLog, BodyLogError},
     command::decode_response,
+    compression::EncodingPolicy,
     fail_points::FAIL_POINTS,
     full_text::FullTextIndexes,
     machine::StoreMachine,
     missing_bodies::MissingBodies,
     peer::PeerClient,
-    prepare::{PrepareError, PreparedCommand, prepare},
+    prepare::{PrepareError, PreparedCommand, prepare, prepare_with},
     read::ReadCaches,
     rows::MailboxRow,
     unicode_names,
 };
 use full_text::FullText;
 pub(crate) use full_text::IndexingCoordinator;
-pub use maintenance::{GcReport, ScrubReport};
+pub use maintenance::ScrubReport;
 use structures::StructureCache;
 
 /// The number of change events by which a receiver may lag.
@@ -280,6 +282,10 @@ impl Store {
         self.inner.node
     }
 
+    pub(crate) fn encoding_policy(&self) -> &EncodingPolicy {
+        self.inner.bodies.policy()
+    }
+
     pub(crate) fn environment(&self) -> &Environment {
         &self.inner.env
     }
@@ -358,7 +364,7 @@ impl Store {
             let inner = self.inner.clone();
             let work = move || {
                 inner.refresh_free_space();
-                prepare(call)
+                prepare_with(call, inner.bodies.policy().encoding())
             };
             self.inner.env.blocking(work).await.map_err(StoreError::Unavailable)?
         } else {
@@ -401,6 +407,7 @@ impl Request {
                 | Self::Items { .. }
                 | Self::Changes { .. }
                 | Self::Body { .. }
+                | Self::Header { .. }
                 | Self::Search { .. }
                 | Self::Keywords { .. }
                 | Self::Quota { .. }

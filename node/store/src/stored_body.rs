@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::{BodyHash, StoreError, bodylog::BodyLog};
+use crate::{BodyHash, StoreError, bodylog::BodyLog, compression};
 
 /// A body as the database stores it.
 #[derive(Clone)]
@@ -14,6 +14,24 @@ pub(crate) enum StoredBody {
 }
 
 impl StoredBody {
+    /// Reads the columns `bodies.hash`, `bodies.size` and `small_bodies.bytes`, of which the first
+    /// has the index `first`.
+    pub(crate) fn from_row(row: &rusqlite::Row<'_>, first: usize) -> rusqlite::Result<Self> {
+        let (hash, size) = (BodyHash(row.get(first)?), row.get(first + 1)?);
+        Ok(match row.get_ref(first + 2)?.as_blob_or_null()? {
+            Some(stored) => Self::Inline(hash, compression::decode_inline(stored, size)),
+            None => Self::Logged(hash),
+        })
+    }
+
+    /// Returns the unverified bytes of an inline body.
+    pub(crate) fn into_inline(self) -> Option<Bytes> {
+        match self {
+            Self::Inline(_, bytes) => Some(bytes),
+            Self::Logged(_) => None,
+        }
+    }
+
     pub(crate) fn hash(&self) -> BodyHash {
         match self {
             Self::Inline(hash, _) | Self::Logged(hash) => *hash,
@@ -33,6 +51,14 @@ pub(crate) fn load_body(bodies: &BodyLog, stored: StoredBody) -> Result<Bytes, S
                 .get(hash)
                 .map_err(|_| StoreError::Damaged(format!("body {hash:?} does not match its hash"))),
         },
+    }
+}
+
+/// Like [`load_body`], but the result may end after the header.
+pub(crate) fn load_header(bodies: &BodyLog, stored: StoredBody) -> Result<Bytes, StoreError> {
+    match stored {
+        StoredBody::Logged(hash) => Ok(bodies.header(hash)?),
+        inline => load_body(bodies, inline),
     }
 }
 

@@ -147,6 +147,7 @@ impl Stores {
 
     /// Registers a local replica of a store.
     pub fn add(&self, store: Store) {
+        store.encoding_policy().follow(&self.inner.locator);
         let event_buffer = Arc::new(EventBuffer::new(self.inner.env.random.u64()));
         let local = LocalReplica { store: store.clone(), event_buffer: event_buffer.clone() };
         self.inner.local.write().insert(store.id(), local);
@@ -374,6 +375,9 @@ impl Stores {
             Request::FetchFlags { mailbox, folder, uids } if level < Request::SORT_LEVEL => {
                 let parts = ItemParts::default();
                 Request::Items { mailbox, folder, uids, parts, changed_since: 0 }
+            }
+            Request::Header { mailbox, body } if level < Request::COMPRESSION_LEVEL => {
+                Request::Body { mailbox, body }
             }
             request => request,
         };

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod compression;
 mod corrupt_input;
 mod deliveries;
 mod emails;
@@ -18,6 +19,8 @@ mod sort_thread;
 mod submissions;
 mod sweep;
 mod writes;
+
+pub(crate) use compression::FixedLevel;
 
 use bytes::Bytes;
 use posthouse_cluster::{

@@ -5,9 +5,9 @@
 //! 0  marker    8 bytes, specific to the file
 //! 8  synced    u64   length of the file that was durable when the record was written
 //! 16 staged    u64   milliseconds since the Unix epoch
-//! 24 length    u32   of the body
-//! 28 crc       u32   of the body
-//! 32 hash      32 bytes
+//! 24 length    u32   of the body as it is stored
+//! 28 crc       u32   of the body as it is stored
+//! 32 hash      32 bytes, of the uncompressed body
 //! 64 crc       u32   of the 64 bytes above
 //! 68 zero      4 bytes
 //! ```
@@ -81,8 +81,13 @@ impl RecordHeader {
 
     /// Returns the length of the whole record, including padding.
     pub(super) fn record_len(&self) -> u64 {
-        (HEADER_LEN as u64 + u64::from(self.length)).next_multiple_of(ALIGN)
+        record_len(self.length)
     }
+}
+
+/// Returns the length of the record for a body of this stored length.
+pub(super) fn record_len(length: u32) -> u64 {
+    (HEADER_LEN as u64 + u64::from(length)).next_multiple_of(ALIGN)
 }
 
 /// Returns the number of padding bytes after a body of this length.

@@ -2,10 +2,18 @@
 
 use std::{collections::HashSet, io::ErrorKind, path::PathBuf};
 
-use posthouse_cluster::sim::{CrashKind, FakeSync, SimClock, SimDisk, environment};
+use posthouse_cluster::{
+    env::{Disk, OpenMode},
+    sim::{CrashKind, FakeSync, SimClock, SimDisk, environment},
+};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
-use super::*;
+use super::{
+    load::file_path,
+    record::{LEGACY_MARKER, RecordHeader},
+    *,
+};
+use crate::tests::FixedLevel;
 
 fn body(number: u32) -> (BodyHash, Bytes) {
     let bytes = Bytes::from(format!("body {number} ").repeat(100 + number as usize));
@@ -30,7 +38,30 @@ fn contains(log: &BodyLog, number: u32) -> bool {
 }
 
 fn file() -> PathBuf {
-    file_path(Path::new("/store/bodies"), 1)
+    file_path(Path::new("/store/bodies"), 1, FileFormat::Plain)
+}
+
+/// Returns the names and sizes of the log and header files.
+fn files(disk: &SimDisk) -> Vec<(String, u64)> {
+    let paths = disk.list(Path::new("/store/bodies")).unwrap().into_iter();
+    let describe = |path: PathBuf| {
+        let length = disk.open(&path, OpenMode::Read).unwrap().len().unwrap();
+        (path.file_name().unwrap().to_str().unwrap().to_owned(), length)
+    };
+    paths.map(describe).filter(|(name, _)| name.starts_with('0')).collect()
+}
+
+fn names(disk: &SimDisk) -> Vec<String> {
+    files(disk).into_iter().map(|(name, _)| name).collect()
+}
+
+/// Drops all bodies except the `live` ones, and compacts the log.
+fn collect(log: &BodyLog, live: &[u32], effort: Effort) -> Result<(), BodyLogError> {
+    log.drop_unreferenced(&live.iter().map(|number| body(*number).0).collect(), Duration::ZERO);
+    for mut compaction in log.plan_compaction(effort)? {
+        while let Step::Copied(_) = log.compact_step(&mut compaction)? {}
+    }
+    log.write_header_files()
 }
 
 #[test]
@@ -39,6 +70,8 @@ fn acknowledged_bodies_survive_any_crash() {
         let mut random = StdRng::seed_from_u64(seed);
         let disk = SimDisk::new(seed);
         let log = open(&disk).unwrap();
+        let level = FixedLevel::new(if seed % 3 == 0 { 28 } else { 29 });
+        log.policy().follow(&level.locator());
         disk.crash_at(disk.operations() + random.random_range(1..20));
         let stored: Vec<u32> = (0..10).take_while(|number| put(&log, *number).is_ok()).collect();
         let how = if seed % 2 == 0 { CrashKind::Power } else { CrashKind::Process };
@@ -102,9 +135,9 @@ fn torn_body_containing_forged_records_is_truncated() {
 fn legacy_file_is_read_but_not_appended_to() {
     let disk = SimDisk::new(1);
     let folder = Path::new("/store/bodies");
-    posthouse_cluster::env::Disk::create_dir_all(&disk, folder).unwrap();
+    disk.create_dir_all(folder).unwrap();
     let old = folder.join("00000001.bodies");
-    let file = posthouse_cluster::env::Disk::open(&disk, &old, OpenMode::CreateNew).unwrap();
+    let file = disk.open(&old, OpenMode::CreateNew).unwrap();
     let mut content = Vec::new();
     for number in 1..=2 {
         let (hash, bytes) = body(number);
@@ -219,8 +252,8 @@ fn unreferenced_bodies_are_collected_after_grace_period() {
     }
     let referenced = HashSet::from([body(2).0]);
     let hour = Duration::from_secs(3600);
-    assert_eq!(log.collect(&referenced, hour).unwrap().bodies, 0);
-    assert_eq!(log.collect(&referenced, Duration::ZERO).unwrap().bodies, 2);
+    assert_eq!(log.drop_unreferenced(&referenced, hour), 0);
+    assert_eq!(log.drop_unreferenced(&referenced, Duration::ZERO), 2);
     assert!(!contains(&log, 1) && contains(&log, 2) && !contains(&log, 3));
     put(&log, 1).unwrap();
     assert!(contains(&log, 1));
@@ -235,13 +268,123 @@ fn compaction_removes_file_and_keeps_its_live_bodies() {
     }
     log.force_rollover();
     put(&log, 6).unwrap();
-    let referenced = HashSet::from([body(2).0, body(6).0]);
-    let collected = log.collect(&referenced, Duration::ZERO).unwrap();
-    assert_eq!((collected.bodies, collected.files), (4, 1));
+    collect(&log, &[2, 6], Effort::Quick).unwrap();
+    assert!(!names(&disk).iter().any(|name| name.starts_with("00000001")), "{:?}", names(&disk));
     assert!(contains(&log, 2) && contains(&log, 6) && !contains(&log, 1));
     drop(log);
     let log = open(&disk.crash(CrashKind::Power)).unwrap();
     assert!(contains(&log, 2) && contains(&log, 6) && !contains(&log, 1));
+}
+
+#[test]
+fn thorough_run_reclaims_one_body_of_the_newest_file() {
+    let disk = SimDisk::new(1);
+    let log = open(&disk).unwrap();
+    (1..=20).try_for_each(|number| put(&log, number)).unwrap();
+    let (before, live) = (files(&disk), Vec::from_iter(2..=20));
+    collect(&log, &live, Effort::Quick).unwrap();
+    assert_eq!(files(&disk), before);
+    collect(&log, &live, Effort::Thorough).unwrap();
+    let erased = record::record_len(body(1).1.len() as u32);
+    assert_eq!(files(&disk), [("00000002.v2.bodies".into(), before[0].1 - erased)]);
+    assert!(live.iter().all(|number| contains(&log, *number)));
+}
+
+#[test]
+fn compaction_leaves_a_nearly_full_disk_to_new_mail() {
+    let disk = SimDisk::new(1);
+    let log = open(&disk).unwrap();
+    (1..=3).try_for_each(|number| put(&log, number)).unwrap();
+    disk.set_capacity(1 << 20);
+    collect(&log, &[1], Effort::Thorough).unwrap();
+    assert!(contains(&log, 1) && names(&disk).contains(&"00000001.v2.bodies".into()));
+    collect(&log, &[], Effort::Quick).unwrap();
+    assert_eq!(files(&disk), [("00000002.v2.bodies".into(), 0)], "removal needs no space");
+}
+
+#[test]
+fn bodies_are_compressed_only_from_level_29_and_old_files_follow() {
+    let disk = SimDisk::new(1);
+    let (log, level) = (open(&disk).unwrap(), FixedLevel::new(28));
+    log.policy().follow(&level.locator());
+    (1..=3).try_for_each(|number| put(&log, number)).unwrap();
+    collect(&log, &[1, 2, 3], Effort::Thorough).unwrap();
+    let plain = files(&disk);
+    assert_eq!(names(&disk), ["00000001.v2.bodies"]);
+    level.set(29);
+    put(&log, 4).unwrap();
+    assert_eq!(names(&disk), ["00000001.v2.bodies", "00000002.v3.bodies"]);
+    collect(&log, &[1, 2, 3, 4], Effort::Quick).unwrap();
+    assert_eq!(names(&disk), ["00000002.v3.bodies"]);
+    assert!(files(&disk)[0].1 < plain[0].1 / 2, "{:?} {plain:?}", files(&disk));
+    let log = open(&disk.crash(CrashKind::Power)).unwrap();
+    assert!((1..=4).all(|number| contains(&log, number)));
+}
+
+#[test]
+fn compaction_loses_nothing_at_any_crash() {
+    let live = [2, 3, 5, 7];
+    let mut interrupted = 0;
+    for seed in 0..120 {
+        let disk = SimDisk::new(seed);
+        let (log, level) = (open(&disk).unwrap(), FixedLevel::new(28));
+        log.policy().follow(&level.locator());
+        for number in 1..=8 {
+            level.set(if number > 4 { 29 } else { 28 });
+            put(&log, number).unwrap();
+        }
+        disk.crash_at(disk.operations() + 1 + seed / 4);
+        interrupted += u32::from(collect(&log, &live, Effort::Thorough).is_err());
+        let how = if seed % 2 == 0 { CrashKind::Power } else { CrashKind::Process };
+        let log = open(&disk.crash(how)).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        assert!(live.iter().all(|number| contains(&log, *number)), "seed {seed}");
+        collect(&log, &live, Effort::Thorough).unwrap();
+        assert!(live.iter().all(|number| contains(&log, *number)), "seed {seed}");
+    }
+    assert!((20..120).contains(&interrupted), "{interrupted} runs cover every operation");
+}
+
+#[test]
+fn corrupt_compressed_body_is_detected_wherever_the_bit_is() {
+    let (hash, bytes) = body(1);
+    let stored = compression::compress(&bytes).unwrap().len() as u64;
+    let mut detected = 0;
+    for at in 0..stored {
+        let disk = SimDisk::new(1);
+        let (log, level) = (open(&disk).unwrap(), FixedLevel::new(29));
+        log.policy().follow(&level.locator());
+        put(&log, 1).unwrap();
+        let path = file_path(Path::new("/store/bodies"), 1, FileFormat::Compressed);
+        disk.flip_bits(&path, HEADER_LEN as u64 + at, 1 << (at % 8));
+        match log.header(hash) {
+            Ok(found) => assert_eq!(found, bytes, "byte {at}"),
+            Err(BodyLogError::Damaged(_)) => detected += 1,
+            Err(error) => panic!("byte {at}: {error}"),
+        }
+    }
+    assert!(detected > stored / 2, "{detected} of {stored}");
+}
+
+#[test]
+fn header_file_replaces_the_scan_and_is_rewritten_if_corrupt() {
+    let disk = SimDisk::new(1);
+    let log = open(&disk).unwrap();
+    (1..=2).try_for_each(|number| put(&log, number)).unwrap();
+    log.force_rollover();
+    put(&log, 3).unwrap();
+    log.write_header_files().unwrap();
+    let all_found = || open(&disk).is_ok_and(|log| (1..=3).all(|number| contains(&log, number)));
+    let headers = header_file::path_for(&file());
+    disk.flip_bits(&headers, 30, 1);
+    assert!(all_found());
+    disk.open(&headers, OpenMode::Write).unwrap().set_len(HEADER_LEN as u64).unwrap();
+    assert!(all_found());
+    // A scan would reject this record header.
+    disk.flip_bits(&file(), 10, 1);
+    assert!(all_found());
+    disk.remove(&file()).unwrap();
+    open(&disk).unwrap();
+    assert_eq!(names(&disk), ["00000002.v2.bodies"]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The writer thread of the body log.
+//! Appending to the body log, and the thread that batches the writes of concurrent callers.
 
 use std::{
     collections::HashSet,
@@ -11,10 +11,11 @@ use posthouse_cluster::{Timestamp, env::OpenMode, failpoint};
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    BodyLogError, Location, LogFile, Shared, file_path,
-    record::{HEADER_LEN, LEGACY_MARKER, RecordHeader, padding},
+    BodyLogError, Location, LogFile, Shared,
+    load::{FileFormat, file_path},
+    record::{HEADER_LEN, RecordHeader, padding},
 };
-use crate::{BodyHash, FAIL_POINTS};
+use crate::{BodyHash, FAIL_POINTS, compression};
 
 /// The number of bytes at which a batch is closed and synced.
 const MAX_BATCH_BYTES: usize = 64 << 20;
@@ -22,12 +23,16 @@ const MAX_BATCH_BYTES: usize = 64 << 20;
 const MAX_BATCH_BODIES: usize = 1024;
 
 /// A body to be written.
-pub(super) struct WriteJob {
+pub(super) struct NewRecord {
     pub hash: BodyHash,
     pub body: Bytes,
     pub staged: Timestamp,
-    pub done: Option<oneshot::Sender<Result<(), BodyLogError>>>,
+    /// The file out of which compaction moves the body. A copy there does not count as stored.
+    pub moved_from: Option<u32>,
 }
+
+/// A record with the channel for its result.
+pub(super) type WriteJob = (NewRecord, oneshot::Sender<Result<(), BodyLogError>>);
 
 /// The channel to the writer. The writer exits when the last sender is dropped.
 pub(super) type WriteQueue = mpsc::UnboundedSender<WriteJob>;
@@ -40,37 +45,40 @@ pub(super) fn start(shared: Arc<Shared>) -> io::Result<WriteQueue> {
 }
 
 async fn run(shared: Arc<Shared>, mut jobs: mpsc::UnboundedReceiver<WriteJob>) {
-    while let Some(first) = jobs.recv().await {
+    while let Some((first, done)) = jobs.recv().await {
         let mut bytes = first.body.len();
-        let mut batch = vec![first];
+        let (mut batch, mut callers) = (vec![first], vec![done]);
         while bytes < MAX_BATCH_BYTES && batch.len() < MAX_BATCH_BODIES {
-            let Ok(job) = jobs.try_recv() else { break };
-            bytes += job.body.len();
-            batch.push(job);
+            let Ok((record, done)) = jobs.try_recv() else { break };
+            bytes += record.body.len();
+            batch.push(record);
+            callers.push(done);
         }
-        let result = write(&shared, &batch);
-        for done in batch.into_iter().filter_map(|job| job.done) {
+        let result = write(&shared, batch);
+        for done in callers {
             // The caller may have stopped waiting.
             let _ = done.send(result.clone());
         }
     }
 }
 
-/// Writes and syncs a batch. Either all of its bodies are added to the index or none.
-fn write(shared: &Shared, batch: &[WriteJob]) -> Result<(), BodyLogError> {
-    if shared.failed.load(Ordering::SeqCst) {
-        return Err(BodyLogError::Storage("an earlier sync failed; restart the node".into()));
-    }
-    let (number, file) = current_file(shared)?;
-    let mut end = file.length;
+/// Encodes, writes and syncs a batch. Either all of its bodies are added to the index or none.
+pub(super) fn write(shared: &Shared, mut batch: Vec<NewRecord>) -> Result<(), BodyLogError> {
+    let format = FileFormat::for_encoding(shared.policy.encoding());
     let mut seen = HashSet::new();
-    let mut written = Vec::with_capacity(batch.len());
-    for job in batch {
-        if !seen.insert(job.hash) || is_stored(shared, &job.hash) {
-            continue;
+    batch.retain(|record| seen.insert(record.hash) && !is_stored(shared, record));
+    if format == FileFormat::Compressed {
+        for record in &mut batch {
+            record.body = compression::compress(&record.body)?.into();
         }
-        let header = RecordHeader::new(&job.body, job.hash, job.staged, file.length);
-        if let Err(error) = append(&file, end, &header, &job.body) {
+    }
+    let _guard = shared.append_lock.lock();
+    let (number, file) = current_file(shared, format)?;
+    let mut end = file.length;
+    let mut written = Vec::with_capacity(batch.len());
+    for record in batch {
+        let header = RecordHeader::new(&record.body, record.hash, record.staged, file.length);
+        if let Err(error) = append(&file, end, &header, &record.body) {
             // The disk is probably full. Restore the previous length so that the next batch can
             // succeed.
             let cut = file.handle.set_len(file.length);
@@ -78,7 +86,7 @@ fn write(shared: &Shared, batch: &[WriteJob]) -> Result<(), BodyLogError> {
             return Err(error.into());
         }
         let length = header.length;
-        written.push((job.hash, Location { file: number, offset: end, length, damaged: false }));
+        written.push((record.hash, Location { file: number, offset: end, length, damaged: false }));
         end += header.record_len();
     }
     failpoint::hit(FAIL_POINTS[0]);
@@ -94,8 +102,18 @@ fn write(shared: &Shared, batch: &[WriteJob]) -> Result<(), BodyLogError> {
     Ok(())
 }
 
-fn is_stored(shared: &Shared, hash: &BodyHash) -> bool {
-    shared.index.read().bodies.get(hash).is_some_and(|location| !location.damaged)
+/// Ensures that nothing more is appended to the file with this number.
+pub(super) fn seal(shared: &Shared, number: u32) -> Result<(), BodyLogError> {
+    let _guard = shared.append_lock.lock();
+    if last_file(shared)?.is_some_and(|(last, _)| last == number) {
+        create_file(shared, number + 1, FileFormat::for_encoding(shared.policy.encoding()))?;
+    }
+    Ok(())
+}
+
+fn is_stored(shared: &Shared, record: &NewRecord) -> bool {
+    let is_kept = |at: &Location| !at.damaged && Some(at.file) != record.moved_from;
+    shared.index.read().bodies.get(&record.hash).is_some_and(is_kept)
 }
 
 fn append(file: &LogFile, at: u64, header: &RecordHeader, body: &[u8]) -> io::Result<()> {
@@ -106,23 +124,38 @@ fn append(file: &LogFile, at: u64, header: &RecordHeader, body: &[u8]) -> io::Re
     file.handle.write_at(&record, at)
 }
 
-/// Returns the file to append to, and creates a new one if the last is full.
-fn current_file(shared: &Shared) -> Result<(u32, LogFile), BodyLogError> {
+/// Returns the last file, unless the log no longer accepts writes.
+fn last_file(shared: &Shared) -> Result<Option<(u32, LogFile)>, BodyLogError> {
+    if shared.failed.load(Ordering::SeqCst) {
+        return Err(BodyLogError::Storage("an earlier sync failed; restart the node".into()));
+    }
+    Ok(shared.index.read().files.last_key_value().map(|(number, file)| (*number, file.clone())))
+}
+
+/// Returns the file to append to, and creates a new one if the last is full or has another format.
+fn current_file(shared: &Shared, format: FileFormat) -> Result<(u32, LogFile), BodyLogError> {
     let size = shared.file_size.load(Ordering::Relaxed);
-    let last = shared.index.read().files.last_key_value().map(|(n, file)| (*n, file.clone()));
-    let number = match last {
-        Some((number, file)) if file.length < size && file.marker != LEGACY_MARKER => {
+    let number = match last_file(shared)? {
+        Some((number, file)) if file.length < size && file.format == format => {
             return Ok((number, file));
         }
         Some((number, _)) => number + 1,
         None => 1,
     };
-    let path = file_path(&shared.folder, number);
+    Ok((number, create_file(shared, number, format)?))
+}
+
+fn create_file(shared: &Shared, number: u32, format: FileFormat) -> Result<LogFile, BodyLogError> {
+    let path = file_path(&shared.folder, number, format);
     let handle = shared.env.disk.open(&path, OpenMode::Create)?;
-    handle.set_len(0)?;
-    handle.sync_data().inspect_err(|error| shared.fail(error))?;
-    shared.env.disk.sync_dir(&shared.folder).inspect_err(|error| shared.fail(error))?;
-    let file = LogFile { handle, path, marker: shared.secret.tag(u64::from(number)), length: 0 };
+    // From here on a failure is fatal. The file may survive a crash, and a torn tail of its
+    // predecessor would then count as corruption.
+    let created = handle.set_len(0).and_then(|()| handle.sync_data());
+    created
+        .and_then(|()| shared.env.disk.sync_dir(&shared.folder))
+        .inspect_err(|error| shared.fail(error))?;
+    let marker = shared.secret.tag(u64::from(number));
+    let file = LogFile { handle, path: path.into(), format, marker, length: 0 };
     shared.index.write().files.insert(number, file.clone());
-    Ok((number, file))
+    Ok(file)
 }

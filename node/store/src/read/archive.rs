@@ -11,6 +11,7 @@ use crate::{
     archive::{MESSAGES_FOLDER, RECORDS_FOLDER},
     error::{OperationError, OperationResult},
     rows::{FolderRow, MailboxRow, cached, signed, unsigned},
+    stored_body::StoredBody,
 };
 
 /// The name of the counter that holds the row id of the open volume.
@@ -109,8 +110,8 @@ fn rows(
     let mut statement = cached(
         db,
         &format!(
-            "SELECT i.uid, i.received, b.hash, s.bytes FROM items i JOIN bodies b ON b.id = i.body
-             LEFT JOIN small_bodies s ON s.body = i.body
+            "SELECT i.uid, i.received, b.hash, b.size, s.bytes
+             FROM items i JOIN bodies b ON b.id = i.body LEFT JOIN small_bodies s ON s.body = i.body
              WHERE i.folder = ? AND i.uid BETWEEN ? AND ? ORDER BY i.uid {}",
             if ascending { "ASC" } else { "DESC" }
         ),
@@ -136,12 +137,15 @@ fn rows(
                     rest: numbers.minus(&UidSet(vec![done])),
                 });
             }
-            let link = BodyHash(row.get(2)?);
-            let bytes = row.get_ref(3)?.as_blob_or_null()?;
-            scanned_bytes += bytes.map_or(0, <[u8]>::len);
+            let stored = StoredBody::from_row(row, 2)?;
+            let (link, bytes) = (stored.hash(), stored.into_inline());
+            scanned_bytes += bytes.as_ref().map_or(0, Bytes::len);
             // A record that cannot be decoded is returned, so that the caller learns of it.
             let is_mismatch = |filter: &ArchiveFilter| {
-                bytes.and_then(ArchiveRecord::decode).is_some_and(|record| !filter.matches(&record))
+                bytes
+                    .as_deref()
+                    .and_then(ArchiveRecord::decode)
+                    .is_some_and(|record| !filter.matches(&record))
             };
             if filter.is_some_and(is_mismatch) {
                 continue;
@@ -151,7 +155,7 @@ fn rows(
                 number,
                 at: Timestamp(unsigned(row.get(1)?)),
                 link,
-                bytes: bytes.map(Bytes::copy_from_slice),
+                bytes,
                 message: hash.optional()?.map(BodyHash),
             });
         }

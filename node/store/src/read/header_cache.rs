@@ -15,7 +15,7 @@ use super::{
     references,
 };
 use crate::{
-    BodyHash, FolderId, MessageStructure, Uid, UidSet,
+    FolderId, MessageStructure, Uid, UidSet,
     bodylog::BodyLog,
     error::OperationError,
     rows::{FolderRow, cached, signed},
@@ -217,13 +217,7 @@ impl FieldColumn {
                 _ => EnvelopeRef::decode(structure),
             };
             if needs_header {
-                let stored = match row.get_ref(3)?.as_blob_or_null()? {
-                    Some(header) => {
-                        StoredBody::Inline(BodyHash(row.get(2)?), header.to_vec().into())
-                    }
-                    None => StoredBody::Logged(BodyHash(row.get(2)?)),
-                };
-                let header = references::header(bodies, stored);
+                let header = references::header(bodies, StoredBody::from_row(row, 2)?);
                 self.add(
                     uid,
                     &references::reference_hashes(
@@ -270,7 +264,7 @@ impl FieldColumn {
 const WITH_ENVELOPE: &str =
     "SELECT i.uid, s.bytes FROM items i LEFT JOIN structures s ON s.body = i.body
      WHERE i.folder = ? AND i.uid >= ? ORDER BY i.uid LIMIT ?";
-const WITH_HEADER: &str = "SELECT i.uid, s.bytes, b.hash, m.bytes
+const WITH_HEADER: &str = "SELECT i.uid, s.bytes, b.hash, b.size, m.bytes
      FROM items i JOIN bodies b ON b.id = i.body LEFT JOIN structures s ON s.body = i.body
      LEFT JOIN small_bodies m ON m.body = i.body
      WHERE i.folder = ? AND i.uid >= ? ORDER BY i.uid LIMIT ?";

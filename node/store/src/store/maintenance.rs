@@ -1,26 +1,14 @@
-//! Background maintenance of a store: scrubbing, garbage collection and disk space monitoring.
+//! Background maintenance of a store: scrubbing, integrity checks and disk space monitoring.
 
-use std::{
-    collections::HashSet,
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use posthouse_cluster::{env::Clock, sqlite::check_integrity};
 
-use super::{Inner, Store};
+use super::{Store, garbage::GC_INTERVAL};
 use crate::{BodyHash, StoreError, read, schema::DATABASE_FILE, stored_body::load_body};
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-const GC_INTERVAL: Duration = Duration::from_secs(3600);
-const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 3600);
-/// The time for which an unreferenced body is kept, because its command may still be in flight.
-const GC_GRACE_PERIOD: Duration = Duration::from_secs(3600);
-/// Garbage collection runs only if at most this many log entries are unapplied. The bodies of so
-/// few entries are assumed to be still within [`GC_GRACE_PERIOD`].
-const MAX_LAG: u64 = 10_000;
-/// The read rate of a scrub in bytes per second.
-const SCRUB_RATE: u64 = 8 << 20;
+const INTEGRITY_CHECK_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// Serialises database integrity checks, each of which reads a whole database.
 static INTEGRITY_CHECK_LOCK: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 /// The number of inline bodies that a scrub reads per query.
@@ -37,17 +25,6 @@ pub struct ScrubReport {
     pub missing: Vec<BodyHash>,
     /// The corrupt or missing bodies that were restored from another replica.
     pub repaired: Vec<BodyHash>,
-}
-
-/// The result of [`Store::collect_garbage`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct GcReport {
-    /// The number of bodies removed.
-    pub bodies: u64,
-    /// The number of files removed.
-    pub files: u64,
-    /// The number of bytes reclaimed.
-    pub bytes: u64,
 }
 
 impl Store {
@@ -125,34 +102,6 @@ impl Store {
             }
         }
     }
-
-    /// Reclaims the space of bodies that no item, spool entry or recent call references.
-    pub async fn collect_garbage(&self) -> Result<GcReport, StoreError> {
-        self.collect_garbage_with_grace(GC_GRACE_PERIOD).await
-    }
-
-    /// Returns whether this replica has applied nearly all of the log and is in contact with a
-    /// quorum.
-    fn is_current(&self) -> bool {
-        let status = self.inner.group.status();
-        status.quorum && status.last_log.saturating_sub(status.applied) <= MAX_LAG
-    }
-
-    pub(crate) async fn collect_garbage_with_grace(
-        &self,
-        grace: Duration,
-    ) -> Result<GcReport, StoreError> {
-        if !self.is_current() {
-            // A lagging replica collects nothing, because unapplied log entries may reference
-            // bodies that the database does not reference yet.
-            return Ok(GcReport::default());
-        }
-        let referenced = self.inner.readers.read(read::logged_bodies).await?;
-        let bodies = self.inner.bodies.clone();
-        let work = move || bodies.collect(&referenced.into_iter().collect(), grace);
-        let collected = self.inner.env.blocking(work).await.map_err(StoreError::Unavailable)??;
-        Ok(GcReport { bodies: collected.bodies, files: collected.files, bytes: collected.bytes })
-    }
 }
 
 /// Returns a closure that sleeps as needed to limit the throughput to `rate` bytes per second.
@@ -167,45 +116,33 @@ fn throttle(clock: Arc<dyn Clock>, rate: Option<u64>) -> impl FnMut(u64) {
     }
 }
 
-/// Starts the maintenance task. It exits when the last handle to the store is dropped.
+/// Starts the maintenance tasks. They exit when the last handle to the store is dropped.
 pub(super) fn start(store: &Store) {
-    let weak = Arc::downgrade(&store.inner);
-    store.inner.env.spawner.spawn("store-maintenance", Box::pin(run(weak)));
+    repeat(store, "store-disk-space", DISK_CHECK_INTERVAL, |Store { inner }, _| async move {
+        // If the check fails, the previous value stays in effect.
+        let _ = inner.env.clone().blocking(move || inner.refresh_free_space()).await;
+        Ok(())
+    });
+    repeat(store, "store-integrity", INTEGRITY_CHECK_INTERVAL, |store, _| async move {
+        store.check_database().await
+    });
+    repeat(store, "store-garbage", GC_INTERVAL, Store::collect_garbage_on_schedule);
 }
 
-async fn run(store: Weak<Inner>) {
-    let mut since_collect = Duration::ZERO;
-    let mut since_scrub = Duration::ZERO;
-    loop {
-        let Some(inner) = store.upgrade() else { return };
-        let clock = inner.env.clock.clone();
-        drop(inner);
-        clock.sleep(DISK_CHECK_INTERVAL).await;
-        since_collect += DISK_CHECK_INTERVAL;
-        since_scrub += DISK_CHECK_INTERVAL;
-        let Some(inner) = store.upgrade() else { return };
-        let store = Store { inner: inner.clone() };
-        // If the check fails, the previous value stays in effect.
-        let env = inner.env.clone();
-        let _ = env.blocking(move || inner.refresh_free_space()).await;
-        if since_collect >= GC_INTERVAL {
-            since_collect = Duration::ZERO;
-            log_failure("collection", store.collect_garbage().await.map(drop));
-        }
-        if since_scrub >= SCRUB_INTERVAL {
-            since_scrub = Duration::ZERO;
-            log_failure("database integrity check", store.check_database().await);
-            // The scrub is skipped if the database is corrupt, because the replica is about to be
-            // replaced together with its bodies.
-            if store.damage().is_none() {
-                log_failure("scrub", store.scrub(Some(SCRUB_RATE)).await.map(drop));
+/// Runs `work` after each `interval`, with the number of earlier runs.
+fn repeat<F>(store: &Store, what: &'static str, interval: Duration, work: fn(Store, u64) -> F)
+where
+    F: Future<Output = Result<(), StoreError>> + Send + 'static,
+{
+    let (weak, clock) = (Arc::downgrade(&store.inner), store.inner.env.clock.clone());
+    let task = async move {
+        for run in 0.. {
+            clock.sleep(interval).await;
+            let Some(inner) = weak.upgrade() else { return };
+            if let Err(error) = work(Store { inner }, run).await {
+                tracing::warn!(target: "warning", what, %error, "store maintenance failed");
             }
         }
-    }
-}
-
-fn log_failure(what: &str, outcome: Result<(), StoreError>) {
-    if let Err(error) = outcome {
-        tracing::warn!(target: "warning", what, %error, "store maintenance failed");
-    }
+    };
+    store.inner.env.spawner.spawn(what, Box::pin(task));
 }

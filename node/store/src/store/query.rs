@@ -1,15 +1,21 @@
 //! Dispatches read requests.
 
+use bytes::Bytes;
 use rusqlite::Connection;
 
 use super::Store;
 use crate::{
     ItemParts, Refusal, Request, Response, StoreError,
+    bodylog::BodyLog,
     error::OperationError,
     machine::export,
     read,
-    stored_body::{StoredBody, load_body},
+    stored_body::{StoredBody, load_body, load_header},
 };
+
+/// The stored size up to which a database reader thread loads a body itself. Handing so small a
+/// body to another thread would cost as much as loading it.
+const MAX_READER_LOAD: u32 = 128 << 10;
 
 /// The result of a read, in which the inner error is a refusal.
 pub(super) type QueryResult<T> = Result<Result<T, Refusal>, StoreError>;
@@ -19,6 +25,9 @@ impl Store {
         let result = match request {
             Request::Body { mailbox, body } => {
                 self.body(move |db| read::body(db, mailbox, body)).await?
+            }
+            Request::Header { mailbox, body } => {
+                self.load(move |db| read::body(db, mailbox, body), load_header).await?
             }
             Request::SpoolBody { id } => self.body(move |db| read::spool_body(db, id)).await?,
             Request::Submissions(crate::SubmissionQuery::Body(id)) => {
@@ -72,17 +81,30 @@ impl Store {
         &self,
         find: impl FnOnce(&Connection) -> Result<StoredBody, OperationError> + Send + 'static,
     ) -> QueryResult<Response> {
-        let stored = match self.query(find).await? {
-            Ok(stored) => stored,
+        self.load(find, load_body).await
+    }
+
+    async fn load(
+        &self,
+        find: impl FnOnce(&Connection) -> Result<StoredBody, OperationError> + Send + 'static,
+        load: fn(&BodyLog, StoredBody) -> Result<Bytes, StoreError>,
+    ) -> QueryResult<Response> {
+        let bodies = self.inner.bodies.clone();
+        let found = self.query(move |db| {
+            let stored = find(db)?;
+            let hash = stored.hash();
+            let is_large = bodies.stored_len(&hash).is_some_and(|len| len > MAX_READER_LOAD);
+            Ok((hash, (!is_large).then(|| load(&bodies, stored))))
+        });
+        let (hash, loaded) = match found.await? {
+            Ok((hash, Some(loaded))) => (hash, loaded),
+            Ok((hash, None)) => {
+                let bodies = self.inner.bodies.clone();
+                let work = move || load(&bodies, StoredBody::Logged(hash));
+                (hash, self.inner.env.blocking(work).await.map_err(StoreError::Unavailable)?)
+            }
             Err(refusal) => return Ok(Err(refusal)),
         };
-        let (hash, bodies) = (stored.hash(), self.inner.bodies.clone());
-        let loaded = self
-            .inner
-            .env
-            .blocking(move || load_body(&bodies, stored))
-            .await
-            .map_err(StoreError::Unavailable)?;
         let bytes = match loaded {
             Ok(bytes) => bytes,
             Err(error) => self.repair_body(hash, error).await?,

@@ -1,0 +1,130 @@
+//! The names of the body log's files, and building its index from them at start-up.
+
+use std::{
+    collections::HashSet,
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use posthouse_cluster::{DirSecret, Environment, env::OpenMode};
+
+use super::{
+    BodyLogError, Index, Location, LogFile, header_file,
+    record::{LEGACY_MARKER, RecordHeader},
+    scan::{ScanResult, scan},
+};
+use crate::compression::Encoding;
+
+/// The format of a file, which its name states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum FileFormat {
+    /// Records have no secret marker. These files are read but never appended to.
+    Legacy,
+    Plain,
+    /// Every body is compressed.
+    Compressed,
+}
+
+impl FileFormat {
+    pub(super) fn for_encoding(encoding: Encoding) -> Self {
+        match encoding {
+            Encoding::Plain => Self::Plain,
+            Encoding::Zstd => Self::Compressed,
+        }
+    }
+
+    fn suffix(self) -> &'static str {
+        match self {
+            Self::Legacy => ".bodies",
+            Self::Plain => ".v2.bodies",
+            Self::Compressed => ".v3.bodies",
+        }
+    }
+}
+
+/// Returns the path of the file with this number.
+pub(super) fn file_path(folder: &Path, number: u32, format: FileFormat) -> PathBuf {
+    folder.join(format!("{number:08}{}", format.suffix()))
+}
+
+fn parse_file_name(path: &Path) -> Option<(u32, FileFormat)> {
+    let name = path.file_name()?.to_str()?;
+    let formats = [FileFormat::Legacy, FileFormat::Plain, FileFormat::Compressed];
+    formats
+        .into_iter()
+        .find_map(|format| Some((name.strip_suffix(format.suffix())?.parse().ok()?, format)))
+}
+
+fn open_secret(env: &Environment, folder: &Path, used: bool) -> Result<DirSecret, BodyLogError> {
+    DirSecret::open(env, folder, used).map_err(|error| match error.kind() {
+        io::ErrorKind::InvalidData => BodyLogError::Damaged(error.to_string()),
+        _ => error.into(),
+    })
+}
+
+/// Builds the index from the record headers of all files. Every indexed body is durable on return,
+/// even if a killed process wrote it without syncing.
+pub(super) fn load(env: &Environment, folder: &Path) -> Result<(DirSecret, Index), BodyLogError> {
+    let paths = env.disk.list(folder)?;
+    let mut files: Vec<_> =
+        paths.iter().filter_map(|path| Some((parse_file_name(path)?, path))).collect();
+    files.sort_unstable();
+    let is_marked = files.iter().any(|((_, format), _)| *format != FileFormat::Legacy);
+    let secret = open_secret(env, folder, is_marked)?;
+    let mut index = Index::default();
+    for (position, &((number, format), path)) in files.iter().enumerate() {
+        let marker = match format {
+            FileFormat::Legacy => LEGACY_MARKER,
+            _ => secret.tag(u64::from(number)),
+        };
+        let handle = env.disk.open(path, OpenMode::Write)?;
+        let length = handle.len()?;
+        let mut file = LogFile { handle, path: Arc::from(path.as_path()), format, marker, length };
+        let found = match position + 1 == files.len() {
+            true => recover_last(&file)?,
+            false => header_file::records(&*env.disk, &file)?,
+        };
+        file.length = found.end;
+        for (offset, RecordHeader { hash, length, .. }) in found.records {
+            index.bodies.insert(hash, Location { file: number, offset, length, damaged: false });
+        }
+        if let Some(other) = index.files.insert(number, file) {
+            return Err(BodyLogError::Damaged(format!(
+                "two files are numbered like {}",
+                other.name()
+            )));
+        }
+    }
+    remove_orphaned_header_files(env, &paths, &index)?;
+    env.disk.sync_dir(folder)?;
+    Ok((secret, index))
+}
+
+/// Truncates a torn tail of the last file, and makes the rest durable.
+fn recover_last(file: &LogFile) -> Result<ScanResult, BodyLogError> {
+    let name = file.name();
+    let found = scan(&*file.handle, &file.marker, &name, true)?;
+    if found.end < file.length {
+        tracing::warn!(target: "warning", file = %name, at = found.end,
+            "truncated an incomplete record at the end of the body log");
+        file.handle.set_len(found.end)?;
+    }
+    file.handle.sync_data()?;
+    Ok(found)
+}
+
+/// Removes the header files that a crash or an older release has left behind.
+fn remove_orphaned_header_files(
+    env: &Environment,
+    paths: &[PathBuf],
+    index: &Index,
+) -> io::Result<()> {
+    let in_use: HashSet<_> =
+        index.files.values().map(|file| header_file::path_for(&file.path)).collect();
+    let is_header_file = |path: &Path| path.extension() == Some(header_file::EXTENSION.as_ref());
+    paths
+        .iter()
+        .filter(|path| is_header_file(path) && !in_use.contains(*path))
+        .try_for_each(|path| env.disk.remove(path))
+}

@@ -1,0 +1,146 @@
+//! Tests compression and garbage collection in a running store.
+
+use std::{
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
+};
+
+use base64::Engine as _;
+use posthouse_cluster::{Node, NodeId, NodeOptions, network::NoNetwork};
+use rand::{RngCore, SeedableRng, rngs::StdRng};
+
+use super::*;
+use crate::{BodyHash, Store, StoreLocator, StoreOptions, Stores, bodylog::Effort};
+
+/// A directory with one store and a cluster level that the test sets.
+pub(crate) struct FixedLevel(AtomicU32);
+
+impl FixedLevel {
+    pub(crate) fn new(level: u32) -> Arc<Self> {
+        Arc::new(Self(level.into()))
+    }
+
+    pub(crate) fn set(&self, level: u32) {
+        self.0.store(level, Ordering::Relaxed);
+    }
+
+    pub(crate) fn locator(self: &Arc<Self>) -> Arc<dyn StoreLocator> {
+        self.clone()
+    }
+}
+
+impl StoreLocator for FixedLevel {
+    fn store_of(&self, _: MailboxId) -> GroupId {
+        GroupId(1)
+    }
+
+    fn replicas(&self, _: GroupId) -> Vec<NodeId> {
+        Vec::new()
+    }
+
+    fn stores(&self) -> Vec<GroupId> {
+        vec![GroupId(1)]
+    }
+
+    fn level(&self) -> u32 {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    fn deleted_item_retention(&self, _: MailboxId) -> crate::DeletedItemRetention {
+        crate::DeletedItemRetention { days: 0, on_hold: false }
+    }
+}
+
+const HEADER: &str = "Subject: figures\r\nContent-Transfer-Encoding: base64\r\n\r\n";
+
+/// Returns a message with a file of random bytes.
+fn message(seed: u64, size: usize) -> Vec<u8> {
+    let mut file = vec![0; size];
+    StdRng::seed_from_u64(seed).fill_bytes(&mut file);
+    let line = |bytes| base64::engine::general_purpose::STANDARD.encode(bytes) + "\r\n";
+    (HEADER.to_owned() + &file.chunks(57).map(line).collect::<String>()).into_bytes()
+}
+
+async fn open(folder: &Path, level: &Arc<FixedLevel>) -> (Node, Store, Stores) {
+    let options = NodeOptions::standalone(NodeId(1), folder.join("log"));
+    let node = Node::open(Environment::real(), options).await.unwrap();
+    let (group, folder) = (GroupId(1), folder.join("store"));
+    let options = StoreOptions { group, folder, bootstrap: true, readers: 1 };
+    let store = Store::open(&node, options).await.unwrap();
+    let stores = Stores::new(Environment::real(), Arc::new(NoNetwork), level.locator());
+    stores.add(store.clone());
+    stores.request(Request::CreateMailbox { mailbox: ADA, quota: Quota::default() }).await.unwrap();
+    (node, store, stores)
+}
+
+async fn append(stores: &Stores, messages: &[Vec<u8>]) -> FolderId {
+    let messages = messages.iter().map(|message| new_item(message, 0, &[])).collect();
+    match stores.request(Request::Append { mailbox: ADA, folder: "INBOX".into(), messages }).await {
+        Ok(Response::Appended { folder, .. }) => folder,
+        other => panic!("{other:?}"),
+    }
+}
+
+/// Returns the bytes in the body log and in the database.
+fn stored_bytes(folder: &Path) -> (usize, usize) {
+    let files = std::fs::read_dir(folder.join("store/bodies")).unwrap().map(Result::unwrap);
+    let files = files.filter(|file| file.path().extension() == Some("bodies".as_ref()));
+    let sql = "SELECT coalesce(sum(length(bytes)), 0) FROM small_bodies";
+    let db = Connection::open(folder.join("store/store.db")).unwrap();
+    let inline: u32 = db.query_row(sql, [], |row| row.get(0)).unwrap();
+    (files.map(|file| file.metadata().unwrap().len() as usize).sum(), inline as usize)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn messages_are_compressed_from_level_29_and_come_back_unchanged() {
+    let (dir, level) = (tempfile::tempdir().unwrap(), FixedLevel::new(28));
+    let (_node, store, stores) = open(dir.path(), &level).await;
+    let plain = [message(1, 6000), message(2, 200_000)];
+    append(&stores, &plain).await;
+    let before = stored_bytes(dir.path());
+    assert!(before.0 > plain[1].len() && before.1 == plain[0].len(), "{before:?}");
+    level.set(29);
+    let compressed = [message(3, 6000), message(4, 200_000)];
+    append(&stores, &compressed).await;
+    let after = stored_bytes(dir.path());
+    assert!(after.0 < before.0 * 18 / 10 && after.1 < before.1 * 18 / 10, "{before:?} {after:?}");
+
+    for message in plain.iter().chain(&compressed) {
+        let (mailbox, body) = (ADA, BodyHash(*blake3::hash(message).as_bytes()));
+        let found = stores.request(Request::Body { mailbox, body }).await.unwrap();
+        assert_eq!(found, Response::Body(message.clone().into()));
+        let start = if *message == compressed[1] { HEADER.as_bytes() } else { message };
+        let found = stores.request(Request::Header { mailbox, body }).await.unwrap();
+        assert_eq!(found, Response::Body(start.to_vec().into()));
+        let found = stores.request(Request::Header { mailbox: BOB, body }).await.unwrap();
+        assert!(matches!(found, Response::Refused(_)), "{found:?}");
+    }
+    assert_eq!(store.scrub(None).await.unwrap().intact, 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn space_of_erased_messages_returns_to_the_file_system() {
+    let (dir, level) = (tempfile::tempdir().unwrap(), FixedLevel::new(29));
+    let (_node, store, stores) = open(dir.path(), &level).await;
+    let sizes = [50_000, 50_000].into_iter().chain([10_000; 100]);
+    let messages: Vec<_> = (0..).zip(sizes).map(|(seed, size)| message(seed, size)).collect();
+    let folder = append(&stores, &messages).await;
+    let database_size = async || {
+        store.group().checkpoint().await.unwrap();
+        std::fs::metadata(dir.path().join("store/store.db")).unwrap().len()
+    };
+    let (logged, database) = (stored_bytes(dir.path()).0, database_size().await);
+
+    let uids = UidSet::from_uids(2..=102);
+    stores.request(Request::Remove { mailbox: ADA, folder, uids }).await.unwrap();
+    let report = store.collect_garbage(Duration::ZERO, Effort::Thorough).await.unwrap();
+    assert_eq!(report.bodies, 1);
+    assert_eq!(stored_bytes(dir.path()).0, logged - report.bytes as usize);
+    assert!(report.bytes > 50_000 && database_size().await < database - 1_000_000);
+    let scrub = store.scrub(None).await.unwrap();
+    assert_eq!((scrub.intact, scrub.missing.len()), (1, 0));
+}
