@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream::FuturesOrdered};
 use posthouse_store::{
-    FlagChange, Flags, Item, ItemParts, MessageStructure, Refusal, Request, Response,
+    FlagChange, Flags, Item, ItemParts, Message, MessageStructure, Refusal, Request, Response,
 };
 
 use super::{
@@ -20,10 +20,10 @@ use crate::codec::{
 /// The number of items that are loaded in one batch when their MIME structure is not needed.
 const BATCH_SIZE: u32 = 500;
 const BATCH_SIZE_WITH_STRUCTURE: u32 = 50;
-/// The number of messages that are prefetched while one is sent. Prefetching is disabled for a
-/// batch that contains a message larger than [`MAX_PREFETCH_MESSAGE_SIZE`].
+/// The number of messages that are loaded ahead, and their maximum total size. The next message is
+/// loaded regardless of its size.
 const PREFETCH_COUNT: usize = 8;
-const MAX_PREFETCH_MESSAGE_SIZE: u32 = 256 * 1024;
+const PREFETCH_BYTES: u64 = 4 << 20;
 
 /// The value of a data item that needs the message content.
 enum BodyValue {
@@ -36,6 +36,8 @@ struct FetchPlan {
     items: Vec<FetchItem>,
     parts: ItemParts,
     needs_body: bool,
+    /// Whether the header is all that is needed of the content.
+    is_header_only: bool,
     sets_seen: bool,
     changed_since: u64,
 }
@@ -57,6 +59,12 @@ fn plan_fetch(uid: bool, condstore: bool, fetch: FetchArgs) -> FetchPlan {
         _ => false,
     });
     let needs_body = items.iter().any(|item| as_section(item).is_some() || is_binary(item));
+    let is_header = |(section, _): (Section, _)| {
+        section.part.is_empty()
+            && matches!(section.text, SectionText::Header | SectionText::HeaderFields { .. })
+    };
+    let is_header_only =
+        !items.iter().any(is_binary) && items.iter().filter_map(as_section).all(is_header);
     let sets_seen = items.iter().any(|item| match item {
         FetchItem::Section { peek, .. } | FetchItem::Binary { peek, .. } => !peek,
         FetchItem::Rfc822 | FetchItem::Rfc822Text => true,
@@ -67,6 +75,7 @@ fn plan_fetch(uid: bool, condstore: bool, fetch: FetchArgs) -> FetchPlan {
         items,
         parts,
         needs_body,
+        is_header_only,
         sets_seen,
         changed_since: fetch.changed_since.unwrap_or(0),
     }
@@ -137,21 +146,19 @@ impl<P: SessionBackend> ImapSession<P> {
         seen: &RangeSet,
         out: &mut ResponseOutput<W>,
     ) -> Result<Option<CommandError>, CommandError> {
-        let prefetch = if items.iter().any(|item| item.size > MAX_PREFETCH_MESSAGE_SIZE) {
-            1
-        } else {
-            PREFETCH_COUNT
-        };
-        let (mut upcoming, mut last_error) = (items.iter(), None);
-        let mut messages = FuturesOrdered::new();
+        let (mut upcoming, mut last_error) = (items.iter().peekable(), None);
+        let (mut messages, mut loading) = (FuturesOrdered::new(), 0);
         for item in items {
-            while messages.len() < prefetch {
-                match upcoming.next() {
-                    Some(item) => messages.push_back(self.load_message(plan, item)),
-                    None => break,
-                }
+            while messages.len() < PREFETCH_COUNT
+                && let Some(next) = upcoming.next_if(|next| {
+                    messages.is_empty() || loading + u64::from(next.size) <= PREFETCH_BYTES
+                })
+            {
+                loading += u64::from(next.size);
+                messages.push_back(self.load_message(plan, next));
             }
             let message = messages.next().await.unwrap_or(Ok(None));
+            loading -= u64::from(item.size);
             let sent = match message {
                 Ok(message) => {
                     let seen = seen.contains(item.uid);
@@ -178,7 +185,12 @@ impl<P: SessionBackend> ImapSession<P> {
         if !plan.needs_body {
             return Ok(None);
         }
-        let request = Request::Body { mailbox: self.require_selected()?.0, body: item.body };
+        let (mailbox, body) = (self.require_selected()?.0, item.body);
+        let request =
+            match plan.is_header_only && item.size as usize > Message::SEPARATE_HEADER_SIZE {
+                true => Request::Header { mailbox, body },
+                false => Request::Body { mailbox, body },
+            };
         match self.backend.call(request).await? {
             Response::Body(message) => Ok(Some(message)),
             Response::Refused(Refusal::NotFound) => Ok(None),
