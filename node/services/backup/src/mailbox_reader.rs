@@ -16,8 +16,11 @@ use posthouse_store::{
 
 use crate::BackupError;
 
-/// The number of bodies that are read concurrently.
-const CONCURRENT_READS: usize = 8;
+/// The number of bodies that are read concurrently from a store that this node leads. Such reads
+/// are CPU-bound, and more of them would occupy the reader threads and processors that clients need.
+const CONCURRENT_LOCAL_READS: usize = 2;
+/// The number of concurrent reads from any other store, which hides the network latency.
+const CONCURRENT_REMOTE_READS: usize = 8;
 /// The maximum number of read passes for a snapshot of a mailbox that keeps changing. Each pass
 /// reads only the changes since the previous one.
 const MAX_SNAPSHOT_PASSES: usize = 1000;
@@ -333,7 +336,9 @@ impl<'a> MailboxReader<'a> {
         let read = |body: BodyHash| async move {
             (body, self.request(Request::Body { mailbox: self.mailbox, body }).await)
         };
-        let mut responses = stream::iter(hashes.clone()).map(read).buffered(CONCURRENT_READS);
+        let is_local = self.stores.store(self.store()).is_some_and(|store| store.leads());
+        let concurrency = if is_local { CONCURRENT_LOCAL_READS } else { CONCURRENT_REMOTE_READS };
+        let mut responses = stream::iter(hashes.clone()).map(read).buffered(concurrency);
         let (mut found, mut damaged) = (BTreeMap::new(), None);
         while let Some((body, response)) = responses.next().await {
             match response {
