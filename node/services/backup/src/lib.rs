@@ -6,6 +6,7 @@
 //! rationale.
 #![forbid(unsafe_code)]
 
+mod compression;
 mod error;
 pub mod file;
 mod mailbox_reader;

@@ -2,7 +2,7 @@
 //! files.
 //!
 //! ```text
-//! keys/     the key, wrapped with the passphrase; two copies
+//! keys/     the key, wrapped with the passphrase; two copies; and the format marker
 //! points/   one per run, written last: its mailboxes and directory chunks; two copies
 //! lists/    packs of mailbox manifests, segment manifests and directory chunks; two copies
 //! bodies/   packs of messages, events and contacts
@@ -83,11 +83,11 @@ impl Repository {
         found.ok_or_else(|| BackupError::MissingOrDamaged(address.pack.display_path()))
     }
 
-    pub(crate) async fn read_manifest<T: DeserializeOwned>(
+    pub(crate) async fn read_manifest<T: DeserializeOwned + Send + 'static>(
         &self,
         address: BlobAddress,
     ) -> Result<T> {
-        manifest::decode(&self.body(address).await?)
+        manifest::decode(self.body(address).await?).await
     }
 
     /// Writes markers for the damage found while reading, so that the next run repairs it.
@@ -154,13 +154,15 @@ impl Repository {
 }
 
 /// Parses arbitrary bytes as each kind of untrusted input on a target (file names, a wrapped key
-/// and a pack index) and asserts that none is accepted as authentic.
+/// and a pack index) and asserts that none is accepted as authentic. It also decodes them as a
+/// compressed block.
 #[doc(hidden)]
 pub fn fuzz(data: &[u8]) {
     let (key, text) = (RepositoryKey::random(), String::from_utf8_lossy(data));
     let (folder, name) = text.rsplit_once('/').unwrap_or_default();
     assert!(pack::PackFile::parse(folder, name).is_none_or(|file| file.path() == text));
     let _ = FencingToken::parse(name);
+    crate::compression::fuzz(data);
     let summed = [data, blake3::hash(data).as_bytes()].concat();
     assert!(
         !keys::WrappedKey::parse(&summed)

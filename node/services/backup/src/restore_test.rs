@@ -269,14 +269,17 @@ impl RestoreTest<'_> {
                     Err(error) => return Err(error),
                 };
                 for some in batches(&saved, |one| one.item.size) {
-                    let (bodies, _) =
+                    let (mut bodies, _) =
                         source.bodies(&some.iter().map(|one| one.item.body).collect()).await?;
+                    let intact = blocking(move || {
+                        bodies.retain(|hash, body| hash_of(&body.0) == *hash);
+                        Ok(bodies)
+                    })
+                    .await?;
                     for SavedItem { item, object, .. } in some {
                         let is_same = items.remove(&item.uid).as_ref() == Some(item)
                             && objects.get(&item.uid).copied() == object.as_ref()
-                            && bodies
-                                .get(&item.body)
-                                .is_some_and(|body| hash_of(&body.0) == item.body);
+                            && intact.contains_key(&item.body);
                         if is_same {
                             self.report.messages += 1;
                             self.report.bytes += u64::from(item.size);

@@ -24,6 +24,7 @@ use self::{dedup_index::DedupIndex, packer::Packer, prune::PointCensus};
 use crate::{
     BackupError, BackupProgress, BackupReport, BackupRetention, BlobAddress, NodeState, OwnerKind,
     Repository, RestorePoint, RestorePointInfo, Result, SavedMailbox,
+    compression::Compression,
     file::{BackupHeader, writer::copy_directory},
     mailbox_reader::MailboxReader,
     mailboxes,
@@ -31,7 +32,7 @@ use crate::{
     views::add_report_line,
 };
 
-/// The target size of a pack: large enough that 1 TB takes 65,000 files, and small enough to upload
+/// The uncompressed size of a pack: large enough that 1 TB takes 65,000 files, and small enough to upload
 /// again after a failure.
 pub(crate) const PACK_SIZE: usize = 16 << 20;
 /// The size of a directory chunk. Chunks whose database pages are unchanged are not uploaded again.
@@ -97,9 +98,13 @@ pub(crate) async fn run(
             add_report_line(&mut report.damaged, &path);
         }
     }
+    let compression = Compression::for_level(options.parts.directory.level());
+    if compression == Compression::Zstd {
+        repository.ensure_compression_marker().await?;
+    }
     tokio::fs::create_dir_all(options.folder).await?;
-    let packer =
-        Packer::new(repository.clone(), DedupIndex::open(options.folder).await?, options.pack_size);
+    let index = DedupIndex::open(options.folder).await?;
+    let packer = Packer::new(repository.clone(), index, options.pack_size, compression);
     let damaged = BTreeSet::new();
     let mut run = BackupRun {
         options,
@@ -196,7 +201,7 @@ impl BackupRun<'_> {
         let point =
             RestorePoint { info: info.clone(), mailboxes, cluster, header, directory, earlier };
         self.verify_packs(&point, &inventory).await?;
-        self.report.sent += self.repository.write_point(point).await?;
+        self.report.sent += self.repository.write_point(point, self.packer.compression).await?;
         self.report.point = Some(info);
         Ok(())
     }

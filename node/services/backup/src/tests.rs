@@ -1,6 +1,7 @@
 //! Tests backup plans from the first run to a restore, with a real store and a fault-injecting
 //! target.
 
+mod compression;
 mod faults;
 mod points;
 mod pruning;

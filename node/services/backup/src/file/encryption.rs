@@ -1,27 +1,30 @@
 //! Encryption of single-file backups. Each chunk of at most 1 MiB is encrypted with AES-256-GCM,
 //! using a key that Argon2id derives from the passphrase and a random salt. The nonce consists of
 //! the chunk number and a last-chunk flag, so omission, reordering and truncation are detected.
+//!
+//! In version 2, the plaintext of each chunk is a compressed block.
 
 use argon2::{Algorithm, Argon2, Params, Version};
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use rand::RngCore;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use zeroize::Zeroizing;
 
-use crate::BackupError;
+use crate::{
+    BackupError, blocking,
+    compression::{Compression, MAX_BLOCK_OVERHEAD},
+};
 
-/// The magic string at the start of a backup. The CRLF reveals files that went through a text-mode
-/// conversion.
-const MAGIC: &[u8; 20] = b"posthouse backup 1\r\n";
+const MAGIC_LEN: usize = 20;
 /// The part of the magic string that later formats share.
 const MAGIC_PREFIX: &[u8] = b"posthouse backup ";
 const SALT_LEN: usize = 16;
 /// The number of bytes before the first chunk.
-pub(super) const HEADER_LEN: usize = MAGIC.len() + SALT_LEN;
-/// The maximum plaintext size of a chunk.
+pub(super) const HEADER_LEN: usize = MAGIC_LEN + SALT_LEN;
+/// The maximum size of the content of a chunk, which also bounds its decompression.
 const CHUNK_SIZE: usize = 1 << 20;
 /// The maximum size of a chunk in the file.
-pub(super) const MAX_ENCRYPTED_CHUNK: usize = CHUNK_SIZE + 16;
+const MAX_ENCRYPTED_CHUNK: usize = CHUNK_SIZE + MAX_BLOCK_OVERHEAD + 16;
 /// The bit in the length prefix that marks the final chunk.
 const LAST_CHUNK_FLAG: u32 = 1 << 31;
 /// The Argon2id cost: three passes over 64 MiB. The cost is high because an attacker who has the
@@ -56,6 +59,15 @@ pub(crate) fn derive_key(passphrase: &str, salt: &[u8]) -> Result<LessSafeKey, B
     Ok(LessSafeKey::new(key))
 }
 
+/// Returns the magic string at the start of a backup, which every chunk also authenticates. The
+/// CRLF reveals files that went through a text-mode conversion.
+fn magic(compression: Compression) -> &'static [u8; MAGIC_LEN] {
+    match compression {
+        Compression::None => b"posthouse backup 1\r\n",
+        Compression::Zstd => b"posthouse backup 2\r\n",
+    }
+}
+
 fn nonce(number: u64, last: bool) -> Nonce {
     let mut nonce = [0; NONCE_LEN];
     nonce[0] = u8::from(last);
@@ -65,18 +77,22 @@ fn nonce(number: u64, last: bool) -> Nonce {
 
 pub(super) struct Encryptor {
     key: LessSafeKey,
+    compression: Compression,
     number: u64,
     buffer: BytesMut,
 }
 
 impl Encryptor {
     /// Returns the encryptor and the file header. This function blocks.
-    pub(super) fn new(passphrase: &str) -> Result<(Self, Bytes), BackupError> {
-        let mut header = MAGIC.to_vec();
+    pub(super) fn new(
+        passphrase: &str,
+        compression: Compression,
+    ) -> Result<(Self, Bytes), BackupError> {
+        let mut header = magic(compression).to_vec();
         header.resize(HEADER_LEN, 0);
-        rand::rng().fill_bytes(&mut header[MAGIC.len()..]);
-        let key = derive_key(passphrase, &header[MAGIC.len()..])?;
-        Ok((Self { key, number: 0, buffer: BytesMut::new() }, header.into()))
+        rand::rng().fill_bytes(&mut header[MAGIC_LEN..]);
+        let key = derive_key(passphrase, &header[MAGIC_LEN..])?;
+        Ok((Self { key, compression, number: 0, buffer: BytesMut::new() }, header.into()))
     }
 
     /// Buffers plaintext, which [`Self::next`] returns as encrypted chunks.
@@ -85,49 +101,56 @@ impl Encryptor {
     }
 
     /// Returns the next encrypted chunk if a full one is buffered.
-    pub(super) fn next(&mut self) -> Result<Option<Bytes>, BackupError> {
+    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, BackupError> {
         if self.buffer.len() < CHUNK_SIZE {
             return Ok(None);
         }
         let chunk = self.buffer.split_to(CHUNK_SIZE);
-        self.encrypt(chunk, false).map(Some)
+        self.encrypt(chunk, false).await.map(Some)
     }
 
     /// Returns the final chunk.
-    pub(super) fn finish(mut self) -> Result<Bytes, BackupError> {
+    pub(super) async fn finish(mut self) -> Result<Bytes, BackupError> {
         let buffer = self.buffer.split();
-        self.encrypt(buffer, true)
+        self.encrypt(buffer, true).await
     }
 
-    fn encrypt(&mut self, mut chunk: BytesMut, last: bool) -> Result<Bytes, BackupError> {
-        let nonce = nonce(self.number, last);
-        let tag = self.key.seal_in_place_separate_tag(nonce, Aad::from(MAGIC), &mut chunk);
-        let tag = tag.map_err(|_| BackupError::Storage("a chunk cannot be encrypted".into()))?;
+    async fn encrypt(&mut self, content: BytesMut, last: bool) -> Result<Bytes, BackupError> {
+        let (key, compression, nonce) =
+            (self.key.clone(), self.compression, nonce(self.number, last));
         self.number += 1;
-        let length = (chunk.len() + tag.as_ref().len()) as u32;
-        let mut sealed = BytesMut::with_capacity(4 + length as usize);
-        sealed.put_u32(if last { length | LAST_CHUNK_FLAG } else { length });
-        sealed.put(chunk);
-        sealed.put(tag.as_ref());
-        Ok(sealed.freeze())
+        blocking(move || {
+            let mut chunk = compression.encode(&content, CHUNK_SIZE)?.into_owned();
+            let tag =
+                key.seal_in_place_separate_tag(nonce, Aad::from(magic(compression)), &mut chunk);
+            let tag =
+                tag.map_err(|_| BackupError::Storage("a chunk cannot be encrypted".into()))?;
+            let length = (chunk.len() + tag.as_ref().len()) as u32;
+            let head = if last { length | LAST_CHUNK_FLAG } else { length };
+            Ok([&head.to_be_bytes(), chunk.as_slice(), tag.as_ref()].concat().into())
+        })
+        .await
     }
 }
 
 pub(super) struct Decryptor {
     key: LessSafeKey,
+    compression: Compression,
     number: u64,
 }
 
 impl Decryptor {
     /// Checks the file header and derives the key. This function blocks.
     pub(super) fn new(passphrase: &str, header: &[u8; HEADER_LEN]) -> Result<Self, BackupError> {
-        let (magic, salt) = header.split_at(MAGIC.len());
-        match magic.starts_with(MAGIC_PREFIX) {
-            true if magic == MAGIC => {}
-            true => return Err(BackupError::NewerFormat),
-            false => return Err(BackupError::NotABackup),
-        }
-        Ok(Self { key: derive_key(passphrase, salt)?, number: 0 })
+        let (start, salt) = header.split_at(MAGIC_LEN);
+        let known =
+            [Compression::None, Compression::Zstd].into_iter().find(|form| start == magic(*form));
+        let compression = match known {
+            Some(compression) => compression,
+            None if start.starts_with(MAGIC_PREFIX) => return Err(BackupError::NewerFormat),
+            None => return Err(BackupError::NotABackup),
+        };
+        Ok(Self { key: derive_key(passphrase, salt)?, compression, number: 0 })
     }
 
     /// Parses a four-byte prefix into the length of the next chunk and its last-chunk flag.
@@ -137,12 +160,22 @@ impl Decryptor {
         (length <= MAX_ENCRYPTED_CHUNK).then_some((length, head & LAST_CHUNK_FLAG != 0))
     }
 
-    /// Decrypts the next chunk in place. Returns `None` if authentication fails.
-    pub(super) fn decrypt<'a>(&mut self, chunk: &'a mut [u8], last: bool) -> Option<&'a [u8]> {
-        let nonce = nonce(self.number, last);
-        let content = self.key.open_in_place(nonce, Aad::from(MAGIC), chunk).ok()?;
+    /// Decrypts and decompresses the next chunk. Returns `None` if either step fails.
+    pub(super) async fn decrypt(
+        &mut self,
+        mut chunk: Vec<u8>,
+        last: bool,
+    ) -> Result<Option<Vec<u8>>, BackupError> {
+        let (key, compression, nonce) =
+            (self.key.clone(), self.compression, nonce(self.number, last));
         self.number += 1;
-        Some(content)
+        blocking(move || {
+            let opened = key.open_in_place(nonce, Aad::from(magic(compression)), &mut chunk);
+            let Ok(length) = opened.map(|block| block.len()) else { return Ok(None) };
+            chunk.truncate(length);
+            Ok(compression.decode(chunk, CHUNK_SIZE))
+        })
+        .await
     }
 
     /// Returns whether no chunk has been decrypted yet, in which case a failure indicates a wrong

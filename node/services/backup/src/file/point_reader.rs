@@ -90,7 +90,7 @@ impl RecordProducer {
                 let bytes = found
                     .get(part)
                     .ok_or_else(|| BackupError::MissingOrDamaged(part.pack.display_path()))?;
-                self.send(BackupRecord::Directory(decode(bytes)?)).await?;
+                self.send(BackupRecord::Directory(decode(bytes.clone()).await?)).await?;
             }
         }
         for (mailbox, folders) in selection {

@@ -84,8 +84,8 @@ impl<R: AsyncRead + Unpin + Send> BackupReader<R> {
         let mut chunk = vec![0; length];
         self.input.read_exact(&mut chunk).await.map_err(map_read_error)?;
         let is_first = self.decryptor.is_first_chunk();
-        match self.decryptor.decrypt(&mut chunk, last) {
-            Some(content) => self.content.extend_from_slice(content),
+        match self.decryptor.decrypt(chunk, last).await? {
+            Some(content) => self.content.extend_from_slice(&content),
             None if is_first => return Err(BackupError::WrongPassphrase),
             None => return Err(self.damage_error()),
         }

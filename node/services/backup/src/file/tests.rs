@@ -257,9 +257,9 @@ async fn invalid_backups_report_specific_errors() {
     assert_eq!(verify(b"x".to_vec(), PASSPHRASE).await, Err(BackupError::NotABackup));
     assert_eq!(verify(vec![b'x'; 100], PASSPHRASE).await, Err(BackupError::NotABackup));
     let mut newer = good.clone();
-    newer[17] = b'2';
+    newer[17] = b'3';
     assert_eq!(verify(newer, PASSPHRASE).await, Err(BackupError::NewerFormat));
-    let piece = HEADER_LEN + 4 + encryption::MAX_ENCRYPTED_CHUNK;
+    let piece = HEADER_LEN + 4 + (1 << 20) + 16;
     for cut in [HEADER_LEN, piece - 1, piece, piece + 2, good.len() - 1] {
         assert_eq!(
             verify(good[..cut].to_vec(), PASSPHRASE).await,

@@ -18,6 +18,7 @@ use super::{
 };
 use crate::{
     BackupError, NodeState, Repository,
+    compression::Compression,
     mailbox_reader::{FolderObjects, MailboxReader, MailboxSnapshot},
     mailboxes,
 };
@@ -45,7 +46,7 @@ pub async fn write_backup(
     if let Some(error) = list_error {
         return Err(error);
     }
-    let mut writer = BackupWriter::new(passphrase, out).await?;
+    let mut writer = BackupWriter::new(passphrase, parts.directory.level(), out).await?;
     writer.write_record(&BackupRecord::Header(start)).await?;
     writer.write_directory(parts, folder).await?;
     for one in all {
@@ -60,15 +61,16 @@ pub async fn write_backup(
 
 /// Exports a restore point as a single-file backup and returns descriptions of missing or damaged
 /// data. If there are any, the final chunk is omitted so that the file cannot be mistaken for a
-/// complete backup.
+/// complete backup. The cluster `level` determines the format.
 pub async fn export_restore_point(
     repository: &Repository,
     point: u64,
     passphrase: &str,
+    level: u32,
     out: ChunkSender,
 ) -> Result<Vec<String>, BackupError> {
     let mut records = PointReader::all(repository.clone(), repository.point(point).await?);
-    let mut writer = BackupWriter::new(passphrase, out).await?;
+    let mut writer = BackupWriter::new(passphrase, level, out).await?;
     while let Some(record) = records.next().await? {
         let lost = records.lost();
         if !lost.is_empty() {
@@ -115,9 +117,11 @@ impl Drop for TempFile {
 }
 
 impl BackupWriter {
-    async fn new(passphrase: &str, out: ChunkSender) -> Result<Self, BackupError> {
+    async fn new(passphrase: &str, level: u32, out: ChunkSender) -> Result<Self, BackupError> {
         let passphrase = zeroize::Zeroizing::new(passphrase.to_owned());
-        let (encryptor, header) = crate::blocking(move || Encryptor::new(&passphrase)).await?;
+        let compression = Compression::for_level(level);
+        let (encryptor, header) =
+            crate::blocking(move || Encryptor::new(&passphrase, compression)).await?;
         let writer =
             Self { encryptor, out, written: HashSet::new(), contents: BackupTotals::default() };
         writer.send(header).await?;
@@ -125,7 +129,7 @@ impl BackupWriter {
     }
 
     async fn finish(self) -> Result<(), BackupError> {
-        self.out.send(Ok(self.encryptor.finish()?)).await.map_err(|_| BackupError::Stopped)
+        self.out.send(Ok(self.encryptor.finish().await?)).await.map_err(|_| BackupError::Stopped)
     }
 
     async fn send(&self, chunk: Bytes) -> Result<(), BackupError> {
@@ -136,7 +140,7 @@ impl BackupWriter {
         self.encryptor.push(&record.encode()?);
         // Sending one chunk at a time applies backpressure and keeps a large message from blocking
         // the thread.
-        while let Some(chunk) = self.encryptor.next()? {
+        while let Some(chunk) = self.encryptor.next().await? {
             self.send(chunk).await?;
         }
         Ok(())

@@ -12,12 +12,14 @@ use posthouse_remote_storage::{RemoteStorage, StorageErrorKind, is_temporary};
 
 use super::{
     Repository,
-    keys::{RepositoryKey, WrappedKey},
+    keys::{RepositoryKey, WrappedKey, compression_marker},
     list,
 };
 use crate::{BackupError, Result};
 
 const KEYS_FOLDER: &str = "keys";
+/// The name of the [`compression_marker`] among the key files.
+const MARKER_NAME: &str = "format-2.key";
 const TOKENS_FOLDER: &str = "turns";
 const MAX_KEY_FILE_SIZE: u64 = 4096;
 /// The maximum number of wrapped key generations to try. Each attempt costs 64 MiB and CPU time.
@@ -48,7 +50,7 @@ impl FencingToken {
 async fn wrapped_keys(target: &dyn RemoteStorage) -> Result<Vec<(String, Option<WrappedKey>)>> {
     let mut all = Vec::new();
     for entry in list(target, KEYS_FOLDER).await? {
-        if !entry.name.ends_with(".key") {
+        if !entry.name.ends_with(".key") || entry.name == MARKER_NAME {
             continue;
         }
         let path = format!("{KEYS_FOLDER}/{}", entry.name);
@@ -140,6 +142,16 @@ impl Repository {
             }
         }
         Ok(written)
+    }
+
+    /// Ensures that older releases refuse the repository. They read all key files before they open,
+    /// test or prune it. This must precede the first compressed pack.
+    pub(crate) async fn ensure_compression_marker(&self) -> Result<()> {
+        let (path, marker) = (format!("{KEYS_FOLDER}/{MARKER_NAME}"), compression_marker());
+        match self.inner.target.read(&path, MAX_KEY_FILE_SIZE).await {
+            Ok(stored) if stored == marker => Ok(()),
+            _ => self.put(&path, marker).await,
+        }
     }
 
     async fn list_tokens(&self) -> Result<Vec<FencingToken>> {

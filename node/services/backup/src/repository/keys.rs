@@ -90,6 +90,13 @@ async fn derive_wrapping_key(passphrase: &str, salt: &[u8]) -> Result<FileKey> {
     crate::blocking(move || encryption::derive_key(&passphrase, &salt)).await.map(FileKey)
 }
 
+/// Returns the content of the file that marks a repository as containing compressed packs. It has
+/// the framing of a wrapped key of version 2, which older releases reject as a newer format.
+pub(super) fn compression_marker() -> Bytes {
+    let magic = [MAGIC_PREFIX, b"2\r\n"].concat();
+    [magic.as_slice(), blake3::hash(&magic).as_bytes()].concat().into()
+}
+
 impl WrappedKey {
     /// Parses a wrapped key. Returns `None` if it is damaged.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Option<Self>> {

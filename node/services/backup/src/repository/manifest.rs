@@ -3,7 +3,7 @@
 use std::io::{Read, Write};
 
 use bytes::Bytes;
-use flate2::{Compression, read::DeflateDecoder, write::DeflateEncoder};
+use flate2::{read::DeflateDecoder, write::DeflateEncoder};
 use posthouse_cluster::Timestamp;
 use posthouse_store::{
     BodyHash, FolderState, MailboxId, MailboxState, MovedEmail, MovedItem, ObjectRow, Property, Uid,
@@ -12,10 +12,13 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use utoipa::ToSchema;
 
 use super::pack::PackId;
-use crate::{BackupError, Result, file::BackupHeader};
+use crate::{BackupError, Result, blocking, compression::Compression, file::BackupHeader};
 
 /// The first byte of every manifest.
 const FORMAT_VERSION: u8 = 1;
+/// The first byte of a restore point that may refer to compressed packs. The layout is unchanged,
+/// but older releases report a newer format instead of missing packs.
+const COMPRESSED_PACKS_VERSION: u8 = 2;
 /// The maximum uncompressed size of a manifest or restore point, in bytes.
 pub(crate) const MAX_MANIFEST_SIZE: u64 = 1 << 30;
 
@@ -207,19 +210,38 @@ pub(crate) fn sorted_unique(packs: impl Iterator<Item = PackId>) -> Vec<PackId> 
 }
 
 /// Serialises and compresses a manifest. Equal manifests produce equal bytes.
-pub(crate) fn encode<T: Serialize + ?Sized>(manifest: &T) -> Result<Bytes> {
+pub(crate) async fn encode<T: Serialize + Sync + ?Sized>(manifest: &T) -> Result<Bytes> {
+    encode_as(FORMAT_VERSION, manifest).await
+}
+
+/// Encodes the restore point of a run that wrote its packs in the given form.
+pub(super) async fn encode_point(point: &RestorePoint, packs: Compression) -> Result<Bytes> {
+    match packs {
+        Compression::None => encode(point).await,
+        Compression::Zstd => encode_as(COMPRESSED_PACKS_VERSION, point).await,
+    }
+}
+
+async fn encode_as<T: Serialize + Sync + ?Sized>(version: u8, manifest: &T) -> Result<Bytes> {
     let plain = postcard::to_stdvec(manifest).map_err(BackupError::storage)?;
-    let mut compressed = DeflateEncoder::new(vec![FORMAT_VERSION], Compression::fast());
-    compressed.write_all(&plain)?;
-    Ok(compressed.finish()?.into())
+    blocking(move || {
+        let mut compressed = DeflateEncoder::new(vec![version], flate2::Compression::fast());
+        compressed.write_all(&plain)?;
+        Ok(compressed.finish()?.into())
+    })
+    .await
 }
 
 /// Decodes a manifest. The bytes must have been authenticated.
-pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
-    let Some((&FORMAT_VERSION, compressed)) = bytes.split_first() else {
-        return Err(BackupError::NewerFormat);
-    };
-    let mut plain = Vec::new();
-    DeflateDecoder::new(compressed).take(MAX_MANIFEST_SIZE).read_to_end(&mut plain)?;
-    postcard::from_bytes(&plain).map_err(|_| BackupError::NewerFormat)
+pub(crate) async fn decode<T: DeserializeOwned + Send + 'static>(bytes: Bytes) -> Result<T> {
+    blocking(move || {
+        let Some((&(FORMAT_VERSION | COMPRESSED_PACKS_VERSION), compressed)) = bytes.split_first()
+        else {
+            return Err(BackupError::NewerFormat);
+        };
+        let mut plain = Vec::new();
+        DeflateDecoder::new(compressed).take(MAX_MANIFEST_SIZE).read_to_end(&mut plain)?;
+        postcard::from_bytes(&plain).map_err(|_| BackupError::NewerFormat)
+    })
+    .await
 }

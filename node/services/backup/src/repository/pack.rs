@@ -1,5 +1,5 @@
 //! The pack format. A pack file holds an index of hashes and lengths, followed by individually
-//! encrypted bodies or manifests.
+//! encrypted bodies or manifests. In a compressed pack file, each body is a compressed block.
 //!
 //! Manifests refer to a pack id, not to a file. A pack is compacted or repaired by writing a new
 //! file for the same id, so manifests never change.
@@ -7,11 +7,11 @@
 use std::{collections::HashMap, ops::Range};
 
 use bytes::Bytes;
-use posthouse_store::BodyHash;
+use posthouse_store::{BodyHash, Store};
 use serde::{Deserialize, Serialize};
 
 use super::keys::{FileKey, RepositoryKey, SEAL_OVERHEAD};
-use crate::{BackupError, Result};
+use crate::{BackupError, Result, compression::Compression};
 
 /// The top-level pack folders, indexed by [`PackKind`].
 pub(crate) const PACK_FOLDERS: [&str; 2] = ["bodies", "lists"];
@@ -73,6 +73,9 @@ pub(crate) struct PackFile {
     pub(crate) index_len: u64,
     /// The size of the whole file in bytes.
     pub(crate) size: u64,
+    /// For a compressed file, the size that it would have without compression. Older releases do
+    /// not recognise a name with this field as a pack file, so they never read or delete it.
+    uncompressed_size: Option<u64>,
 }
 
 /// The byte range of each blob in a pack file.
@@ -83,14 +86,26 @@ impl PackFile {
     pub(crate) fn parse(folder: &str, name: &str) -> Option<Self> {
         let mut parts = name.split('-').map(|part| u64::from_str_radix(part, 16).ok());
         let mut next = || parts.next().flatten();
-        let file = Self { pack: PackId(next()?), salt: next()?, index_len: next()?, size: next()? };
+        let file = Self {
+            pack: PackId(next()?),
+            salt: next()?,
+            index_len: next()?,
+            size: next()?,
+            uncompressed_size: next(),
+        };
         let is_valid = file.index_len <= file.size && file.size <= MAX_PACK_FILE_SIZE;
         (is_valid && file.path() == format!("{folder}/{name}")).then_some(file)
     }
 
     pub(crate) fn path(&self) -> String {
-        let Self { pack, salt, index_len, size } = self;
-        format!("{}/{}-{salt:016x}-{index_len:x}-{size:x}", pack.folder(), pack.name())
+        let Self { pack, salt, index_len, size, uncompressed_size } = self;
+        let suffix = uncompressed_size.map(|size| format!("-{size:x}")).unwrap_or_default();
+        format!("{}/{}-{salt:016x}-{index_len:x}-{size:x}{suffix}", pack.folder(), pack.name())
+    }
+
+    /// Returns the size that the file would have without compression.
+    pub(crate) fn uncompressed_size(&self) -> u64 {
+        self.uncompressed_size.unwrap_or(self.size)
     }
 
     /// Builds and encrypts a new file for a pack. This function blocks.
@@ -98,21 +113,35 @@ impl PackFile {
         key: &RepositoryKey,
         pack: PackId,
         blobs: &[Blob],
+        compression: Compression,
     ) -> Result<(Self, Bytes)> {
+        // Manifests are already compressed.
+        let compression = if pack.copies() > 1 { Compression::None } else { compression };
         let mut entries = Vec::with_capacity(blobs.len() * INDEX_ENTRY_LEN);
+        let mut blocks = Vec::with_capacity(blobs.len());
         for (hash, bytes) in blobs {
+            let block = compression.encode(bytes, Store::MAX_MESSAGE)?;
             entries.extend(hash.0);
-            entries.extend(u32::try_from(bytes.len()).map_err(BackupError::storage)?.to_be_bytes());
+            entries.extend(u32::try_from(block.len()).map_err(BackupError::storage)?.to_be_bytes());
+            blocks.push(block);
         }
-        let index_len = entries.len() + SEAL_OVERHEAD;
-        let size =
-            index_len + blobs.iter().map(|(_, bytes)| bytes.len() + SEAL_OVERHEAD).sum::<usize>();
-        let file =
-            Self { pack, salt: rand::random(), index_len: index_len as u64, size: size as u64 };
-        let (key, mut content) = (key.file_key(&file.path())?, Vec::with_capacity(size));
+        let index_len = (entries.len() + SEAL_OVERHEAD) as u64;
+        let size_with = |content: usize| index_len + (content + blobs.len() * SEAL_OVERHEAD) as u64;
+        let size = size_with(blocks.iter().map(|block| block.len()).sum());
+        let uncompressed_size = (compression == Compression::Zstd)
+            .then(|| size_with(blobs.iter().map(|(_, bytes)| bytes.len()).sum()));
+        let file = Self { pack, salt: rand::random(), index_len, size, uncompressed_size };
+        let (key, mut content) = (key.file_key(&file.path())?, Vec::with_capacity(size as usize));
         key.seal(&entries, &mut content)?;
-        blobs.iter().try_for_each(|(_, bytes)| key.seal(bytes, &mut content))?;
+        blocks.into_iter().try_for_each(|block| key.seal(&block, &mut content))?;
         Ok((file, content.into()))
+    }
+
+    /// Decrypts and decompresses a blob of this file. Returns `None` if it is damaged. This function
+    /// blocks.
+    pub(crate) fn open_blob(&self, key: &FileKey, sealed: &[u8]) -> Option<Vec<u8>> {
+        let compression = self.uncompressed_size.map_or(Compression::None, |_| Compression::Zstd);
+        compression.decode(key.open(sealed)?, Store::MAX_MESSAGE)
     }
 }
 
@@ -147,10 +176,15 @@ mod tests {
         fn flipped_bit_damages_one_blob_or_the_index(
             bodies in prop::collection::hash_set(any::<Vec<u8>>(), 1..5),
             flipped in any::<prop::sample::Index>(),
+            repeats in 1..4usize,
+            compression in prop::sample::select(vec![Compression::None, Compression::Zstd]),
         ) {
-            let blobs: Vec<Blob> = bodies.into_iter().map(|one| (hash_of(&one), one.into())).collect();
+            let bodies = bodies.into_iter().map(|one| one.repeat(repeats));
+            let blobs: Vec<Blob> = bodies.map(|one| (hash_of(&one), one.into())).collect();
             let key = RepositoryKey::random();
-            let (file, content) = PackFile::build(&key, PackId::random(PackKind::Bodies), &blobs).unwrap();
+            let pack = PackId::random(PackKind::Bodies);
+            let (file, content) = PackFile::build(&key, pack, &blobs, compression).unwrap();
+            prop_assert_eq!(content.len() as u64, file.size);
             let path = file.path();
             let (folder, name) = path.rsplit_once('/').unwrap();
             prop_assert_eq!(PackFile::parse(folder, name), Some(file));
@@ -162,7 +196,7 @@ mod tests {
             if let Some(parse_index) = parse_index {
                 let is_intact = |(hash, bytes): &&Blob| {
                     let sealed = &content[parse_index[hash].start as usize..parse_index[hash].end as usize];
-                    key.open(sealed).is_some_and(|plain| plain == *bytes)
+                    file.open_blob(&key, sealed).is_some_and(|plain| plain == *bytes)
                 };
                 prop_assert_eq!(blobs.iter().filter(is_intact).count(), blobs.len() - 1);
             }

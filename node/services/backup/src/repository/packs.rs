@@ -15,7 +15,7 @@ use super::{
     BlobAddress, Repository,
     pack::{self, Blob, PACK_FOLDERS, PackFile, PackId, PackIndex},
 };
-use crate::{Result, blocking};
+use crate::{Result, blocking, compression::Compression};
 
 /// The maximum number of concurrent requests to the target.
 pub(crate) const CONCURRENT_REQUESTS: usize = 8;
@@ -163,7 +163,8 @@ impl Repository {
             let key = self.inner.key.file_key(&file.path())?;
             let open = move |(hash, at): (BodyHash, Range<u64>)| {
                 let sealed = bytes.get((at.start - from) as usize..(at.end - from) as usize)?;
-                let plain = key.open(sealed).filter(|plain| pack::hash_of(plain) == hash)?;
+                let plain =
+                    file.open_blob(&key, sealed).filter(|plain| pack::hash_of(plain) == hash)?;
                 Some((at.start as u32, (hash, Bytes::from(plain))))
             };
             let (offsets, intact): (Vec<u32>, Vec<Blob>) =
@@ -238,11 +239,17 @@ impl Repository {
     }
 
     /// Writes new files for a pack and verifies them by reading them back.
-    pub(crate) async fn write_pack(&self, pack: PackId, blobs: Vec<Blob>) -> Result<Vec<PackFile>> {
+    pub(crate) async fn write_pack(
+        &self,
+        pack: PackId,
+        blobs: Vec<Blob>,
+        compression: Compression,
+    ) -> Result<Vec<PackFile>> {
         let (blobs, mut files) = (Arc::new(blobs), Vec::new());
         for _ in 0..pack.copies() {
             let (key, blobs) = (self.inner.key.clone(), blobs.clone());
-            let (file, content) = blocking(move || PackFile::build(&key, pack, &blobs)).await?;
+            let (file, content) =
+                blocking(move || PackFile::build(&key, pack, &blobs, compression)).await?;
             self.put(&file.path(), content).await?;
             files.push(file);
         }

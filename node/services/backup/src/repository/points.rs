@@ -13,7 +13,7 @@ use super::{
     manifest::{self, MAX_MANIFEST_SIZE},
     pack::PackId,
 };
-use crate::{BackupError, Result};
+use crate::{BackupError, Result, compression::Compression};
 
 const FOLDER: &str = "points";
 const COPIES: [&str; 2] = ["a", "b"];
@@ -52,7 +52,7 @@ impl Repository {
         let mut failure = BackupError::NotFound("restore point");
         for copy in COPIES {
             match self.read_point(&path(id, copy)).await {
-                Ok(plain) => return Ok(self.cache_point(manifest::decode(&plain)?)),
+                Ok(plain) => return Ok(self.cache_point(manifest::decode(plain.into()).await?)),
                 Err(BackupError::NotFound(_)) => {}
                 // A target error for one copy takes precedence over other errors, so that a
                 // transient failure is never reported as a permanent loss.
@@ -134,8 +134,8 @@ impl Repository {
 
     /// Writes both copies of a restore point and returns the number of bytes sent. The restore
     /// point exists as soon as the first copy is written.
-    pub(crate) async fn write_point(&self, point: RestorePoint) -> Result<u64> {
-        let (plain, mut sent) = (manifest::encode(&point)?, 0);
+    pub(crate) async fn write_point(&self, point: RestorePoint, packs: Compression) -> Result<u64> {
+        let (plain, mut sent) = (manifest::encode_point(&point, packs).await?, 0);
         for copy in COPIES {
             sent += self.write_copy(&path(point.info.id, copy), &plain).await?;
         }

@@ -97,7 +97,7 @@ impl BackupRun<'_> {
         packs.iter().any(|pack| self.damaged.contains(pack))
     }
 
-    async fn read_manifest<T: serde::de::DeserializeOwned>(
+    async fn read_manifest<T: serde::de::DeserializeOwned + Send + 'static>(
         &mut self,
         list: BlobAddress,
     ) -> Result<Result<T, BaselineMismatch>> {
@@ -306,7 +306,8 @@ impl BackupRun<'_> {
                 let body = bodies.get(hash).map(|body| body.0.clone());
                 if new.contains(uid) {
                     let label = envelopes.get(uid).map(label::from_envelope);
-                    let label = label.or_else(|| body.as_deref().map(label::from_body));
+                    let unlabelled = body.as_deref().filter(|_| is_browsable);
+                    let label = label.or_else(|| unlabelled.map(label::from_body));
                     (one.from, one.subject) = label.unwrap_or_default();
                 }
                 match (found.get(hash), body) {

@@ -10,6 +10,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::dedup_index::DedupIndex;
 use crate::{
     BackupError, BlobAddress, Repository, Result,
+    compression::Compression,
     repository::{
         manifest::encode,
         pack::{Blob, PackFile, PackId, PackKind, hash_of},
@@ -35,8 +36,9 @@ type UploadedPack = (Vec<PackFile>, Vec<BodyHash>);
 pub(super) struct Packer {
     repository: Repository,
     pub(super) index: DedupIndex,
-    /// The size in bytes at which a pack is closed.
+    /// The uncompressed size in bytes at which a pack is closed.
     pack_size: usize,
+    pub(super) compression: Compression,
     open: [OpenPack; 2],
     upload: Option<AbortOnDropHandle<Result<UploadedPack>>>,
     /// The blobs in packs that are open or being uploaded.
@@ -46,9 +48,23 @@ pub(super) struct Packer {
 }
 
 impl Packer {
-    pub(super) fn new(repository: Repository, index: DedupIndex, pack_size: usize) -> Self {
+    pub(super) fn new(
+        repository: Repository,
+        index: DedupIndex,
+        pack_size: usize,
+        compression: Compression,
+    ) -> Self {
         let open = [OpenPack::new(PackKind::Bodies), OpenPack::new(PackKind::Manifests)];
-        Self { repository, index, pack_size, open, upload: None, pending: HashMap::new(), sent: 0 }
+        Self {
+            repository,
+            index,
+            pack_size,
+            compression,
+            open,
+            upload: None,
+            pending: HashMap::new(),
+            sent: 0,
+        }
     }
 
     /// Returns the packs that already contain the given hashes, which need not be uploaded.
@@ -87,7 +103,7 @@ impl Packer {
         &mut self,
         manifest: &T,
     ) -> Result<BlobAddress> {
-        let bytes = encode(manifest)?;
+        let bytes = encode(manifest).await?;
         let hash = hash_of(&bytes);
         let pack = match self.find([hash].into()).await?.remove(&hash) {
             // Manifests must be stored redundantly. An identical blob in a body pack is therefore
@@ -105,8 +121,9 @@ impl Packer {
         let hashes: Vec<_> = blobs.iter().map(|(hash, _)| *hash).collect();
         self.pending.extend(hashes.iter().map(|hash| (*hash, pack)));
         let (repository, index) = (self.repository.clone(), self.index.clone());
+        let compression = self.compression;
         self.upload = Some(AbortOnDropHandle::new(tokio::spawn(async move {
-            let files = repository.write_pack(pack, blobs).await?;
+            let files = repository.write_pack(pack, blobs, compression).await?;
             for file in &files {
                 index.add(*file, hashes.clone()).await?;
             }

@@ -132,7 +132,7 @@ impl BlobFilter {
 /// The blobs that any restore point refers to.
 struct LiveBlobs {
     filter: BlobFilter,
-    /// The approximate number of referenced bytes in each pack.
+    /// The approximate number of referenced bytes in each pack, before compression.
     bytes: HashMap<PackId, u64>,
     manifests: HashSet<BlobAddress>,
     /// The packs whose usage is unknown because a manifest is lost.
@@ -148,7 +148,7 @@ impl LiveBlobs {
 
     /// Reads a manifest and marks it as referenced. Returns an empty manifest if this one was
     /// already visited. `packs` are the packs that the manifest refers to.
-    async fn visit_manifest<T: serde::de::DeserializeOwned + Default>(
+    async fn visit_manifest<T: serde::de::DeserializeOwned + Default + Send + 'static>(
         &mut self,
         repository: &Repository,
         manifest: BlobAddress,
@@ -160,7 +160,7 @@ impl LiveBlobs {
         match repository.body(manifest).await {
             Ok(bytes) => {
                 self.add(manifest, bytes.len() as u64);
-                crate::repository::manifest::decode(&bytes)
+                crate::repository::manifest::decode(bytes).await
             }
             Err(BackupError::MissingOrDamaged(_)) => {
                 self.skipped.extend(packs);
@@ -258,7 +258,9 @@ impl BackupRun<'_> {
         let is_sparse = |bytes: u64, total: u64| bytes * 100 < total * MIN_LIVE_PERCENT;
         for (pack, files) in repository.inventory().await?.packs {
             let bytes = live.bytes.get(&pack).copied().unwrap_or(0);
-            let Some(file) = files.first().filter(|file| is_sparse(bytes, file.size)) else {
+            let Some(file) =
+                files.first().filter(|file| is_sparse(bytes, file.uncompressed_size()))
+            else {
                 continue;
             };
             if live.skipped.contains(&pack) || repository.damaged_packs().contains(&pack) {
