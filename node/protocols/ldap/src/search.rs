@@ -23,8 +23,8 @@ pub(crate) const DEADLINE_CHECK_ENTRIES: usize = 32;
 /// The deadline is also checked after this much cost, because some entries are large.
 const DEADLINE_CHECK_COST: u64 = 10_000;
 
-/// The maximum number of entries that a search may examine if it runs inline, that is, on the async
-/// runtime instead of the blocking thread pool.
+/// The maximum number of entries that a search may examine if it runs inline, that is, on the
+/// current thread and without a permit.
 const MAX_INLINE_ENTRIES: usize = 2_000;
 
 /// The diagnostic message for an unknown search base. It tells the administrator of a device that

@@ -437,14 +437,12 @@ impl Connection {
     fn spawn_search(&mut self, job: SearchJob) {
         let cancel = self.stop.child_token();
         self.searches.insert(job.id, cancel.clone());
-        let root = root_dse(&self.context, &self.origin(), self.session.is_tls());
-        tokio::spawn(search_task::run(
-            job,
-            root,
-            self.context.clone(),
-            cancel,
-            self.output.clone(),
-        ));
+        let (context, output) = (self.context.clone(), self.output.clone());
+        let (origin, is_tls) = (self.origin(), self.session.is_tls());
+        self.context.search_limiter.spawn(async move {
+            let root = root_dse(&context, &origin, is_tls);
+            search_task::run(job, root, context, cancel, output).await;
+        });
     }
 }
 

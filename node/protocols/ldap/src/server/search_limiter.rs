@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     sync::{Arc, Weak},
+    task::{Context, Waker},
 };
 
 use parking_lot::Mutex;
@@ -11,11 +12,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The maximum number of concurrent searches of one user, across all connections.
 const MAX_SEARCHES_PER_USER: usize = 2;
+/// The maximum number of threads that [`SearchLimiter::spawn`] occupies.
+const MAX_STARTING_SEARCHES: usize = 16;
 /// The number of tracked users at which those without a running search are removed.
 const PRUNE_THRESHOLD: usize = 1_000;
 
 /// The global and per-user semaphores of this node.
 pub(super) struct SearchLimiter {
+    starting: Arc<Semaphore>,
     global: Arc<Semaphore>,
     per_user: Mutex<HashMap<AccountId, Weak<Semaphore>>>,
 }
@@ -32,7 +36,27 @@ impl SearchLimiter {
     /// that one user can never hold all permits.
     pub(super) fn new(global: usize) -> Self {
         let global = Arc::new(Semaphore::new(global.max(MAX_SEARCHES_PER_USER + 1)));
-        Self { global, per_user: Mutex::default() }
+        let starting = Arc::new(Semaphore::new(MAX_STARTING_SEARCHES));
+        Self { starting, global, per_user: Mutex::default() }
+    }
+
+    /// Runs a search on the blocking pool until it first has to wait, and then on the async runtime,
+    /// so that a slow client occupies no thread. Most searches never wait.
+    ///
+    /// Even quick searches would keep a runtime worker busy for its whole time slice. Another worker
+    /// that it has preempted, and the connection that this worker holds, then wait for milliseconds.
+    pub(super) fn spawn(&self, search: impl Future<Output = ()> + Send + 'static) {
+        let (starting, mut search) = (self.starting.clone(), Box::pin(search));
+        tokio::spawn(async move {
+            let permit = starting.acquire_owned().await;
+            tokio::task::spawn_blocking(move || {
+                let _permit = permit;
+                // No wake-up is lost, because the new task polls the search again at once.
+                if search.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
+                    tokio::spawn(search);
+                }
+            });
+        });
     }
 
     /// Waits for a permit. The per-user permit is acquired first, so that one user's queued
@@ -79,6 +103,28 @@ mod tests {
             biased;
             permit = &mut acquire => Some(permit),
             () = std::future::ready(()) => None,
+        }
+    }
+
+    #[tokio::test]
+    async fn searches_start_off_the_runtime_and_wait_without_a_thread() {
+        let (limiter, runtime) = (SearchLimiter::new(4), std::thread::current().id());
+        let (report, mut threads) = tokio::sync::mpsc::unbounded_channel();
+        let resume = tokio_util::sync::CancellationToken::new();
+        for _ in 0..=MAX_STARTING_SEARCHES {
+            let (report, resume) = (report.clone(), resume.clone());
+            limiter.spawn(async move {
+                let started = async { report.send(std::thread::current().id()).unwrap() };
+                tokio::join!(biased; resume.cancelled(), started);
+                report.send(std::thread::current().id()).unwrap();
+            });
+        }
+        for _ in 0..=MAX_STARTING_SEARCHES {
+            assert_ne!(threads.recv().await.unwrap(), runtime);
+        }
+        resume.cancel();
+        for _ in 0..=MAX_STARTING_SEARCHES {
+            assert_eq!(threads.recv().await.unwrap(), runtime);
         }
     }
 

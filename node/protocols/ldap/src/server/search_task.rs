@@ -40,8 +40,8 @@ const CHUNK_BYTES: usize = 32 * 1024;
 pub(super) const MAX_RESULTS: usize = 500_000;
 /// The maximum number of filter items of a search that runs inline, without a permit.
 const MAX_INLINE_FILTER_ITEMS: usize = 16;
-/// The time limit of an inline search, which blocks other tasks on its thread.
-const INLINE_TIME_LIMIT: Duration = Duration::from_micros(200);
+/// The time limit of an inline search, after which it starts again with a permit.
+const INLINE_TIME_LIMIT: Duration = Duration::from_millis(1);
 /// The maximum total size of the photos in one search response.
 const MAX_PHOTO_BYTES: usize = 64 * 1024 * 1024;
 
