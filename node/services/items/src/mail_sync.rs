@@ -4,6 +4,8 @@
 //! `first_day`, in their state at `modseq`. A plan sends, in this order: deletions and flag changes,
 //! new messages, the effects of a moved filter, and older messages from the newest down.
 
+use std::ops::Range;
+
 use posthouse_cluster::Timestamp;
 use posthouse_store::{Folder, Item, ModSeq, Query, Request, Response, Uid, UidSet};
 use serde::{Deserialize, Serialize};
@@ -14,6 +16,8 @@ const DAY_MILLIS: u64 = 24 * 3_600_000;
 /// Beyond this many deletions, the client starts again if the folder has fewer messages. The store
 /// keeps no more tombstones either, and then reports every UID that was ever removed.
 const MAX_DELETIONS: u64 = 20_000;
+/// The minimum number of UIDs that one search request covers.
+const MIN_WINDOW: Uid = 256;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Action {
@@ -96,6 +100,32 @@ fn between(from: Uid, to: Uid) -> UidSet {
     UidSet::from_ranges((from < to && to > 1).then(|| (from, to - 1)))
 }
 
+#[derive(Clone, Copy)]
+enum Order {
+    OldestFirst,
+    NewestFirst,
+}
+
+/// Splits UIDs into consecutive windows, starting with `size` UIDs. The windows grow, so that a range
+/// with few matches needs few requests.
+fn windows(mut rest: Range<Uid>, order: Order, mut size: Uid) -> impl Iterator<Item = UidSet> {
+    std::iter::from_fn(move || {
+        let Range { start, end } = rest;
+        let length = end.checked_sub(start).filter(|length| *length > 0)?.min(size);
+        size = size.saturating_mul(4);
+        Some(match order {
+            Order::OldestFirst => {
+                rest.start += length;
+                between(start, rest.start)
+            }
+            Order::NewestFirst => {
+                rest.end -= length;
+                between(rest.end, end)
+            }
+        })
+    })
+}
+
 /// Plans at most `limit` steps. `first_day` is counted from the Unix epoch, and 0 selects all
 /// messages. `own` holds the messages that the client has stored in the folder itself.
 pub async fn plan(
@@ -143,11 +173,30 @@ impl Planner<'_> {
         self.steps.push(Step { action, uid, position: self.at });
     }
 
-    /// Returns the messages that arrived from `first_day` on, and before `end_day` unless that is 0.
-    async fn search(&self, uids: UidSet, first_day: u32, end_day: u32) -> Result<UidSet> {
-        if uids.is_empty() {
-            return Ok(uids);
+    /// Searches until it has enough messages for the plan, even without the client's own. The cost
+    /// of a page therefore does not depend on the number of pages that remain.
+    async fn search(
+        &self,
+        uids: Range<Uid>,
+        order: Order,
+        first_day: u32,
+        end_day: u32,
+    ) -> Result<UidSet> {
+        let wanted = (self.room() as u64).saturating_add(self.own.count());
+        let size = Uid::try_from(wanted).unwrap_or(Uid::MAX).max(MIN_WINDOW);
+        let mut found = UidSet::default();
+        for window in windows(uids, order, size) {
+            let more = self.search_window(window, first_day, end_day).await?;
+            found = UidSet::from_ranges(found.0.into_iter().chain(more.0));
+            if found.count() >= wanted {
+                break;
+            }
         }
+        Ok(found)
+    }
+
+    /// Returns the messages that arrived from `first_day` on, and before `end_day` unless that is 0.
+    async fn search_window(&self, uids: UidSet, first_day: u32, end_day: u32) -> Result<UidSet> {
         let mut criteria = vec![Query::Uids(uids)];
         criteria.extend((first_day > 0).then(|| Query::ReceivedSince(start_of(first_day))));
         criteria.extend((end_day > 0).then(|| Query::ReceivedBefore(start_of(end_day))));
@@ -220,7 +269,7 @@ impl Planner<'_> {
             return Ok(());
         }
         let next = self.folder.folder.uid_next;
-        let new = self.search(between(self.at.top, next), self.at.first_day, 0).await?;
+        let new = self.search(self.at.top..next, Order::OldestFirst, self.at.first_day, 0).await?;
         for uid in new.minus(&self.own).iter().take(self.room()) {
             self.at.top = uid + 1;
             self.push(Action::Add, uid);
@@ -235,8 +284,9 @@ impl Planner<'_> {
             return Ok(());
         }
         let action = if first_day < old { Action::Add } else { Action::SoftDelete };
-        let uids = between(self.at.low.max(after.saturating_add(1)), self.at.top);
-        let affected = self.search(uids, first_day.min(old), first_day.max(old)).await?;
+        let uids = self.at.low.max(after.saturating_add(1))..self.at.top;
+        let affected =
+            self.search(uids, Order::OldestFirst, first_day.min(old), first_day.max(old)).await?;
         for uid in affected.iter().take(self.room()) {
             self.at.round = Round::Filter { first_day, after: uid };
             self.push(action, uid);
@@ -250,7 +300,7 @@ impl Planner<'_> {
         if self.room() == 0 || self.at.is_complete {
             return Ok(());
         }
-        let older = self.search(between(1, self.at.low), self.at.first_day, 0).await?;
+        let older = self.search(1..self.at.low, Order::NewestFirst, self.at.first_day, 0).await?;
         let newest_first = older.0.iter().rev().flat_map(|(first, last)| (*first..=*last).rev());
         for uid in newest_first.take(self.room()) {
             self.at.low = uid;
@@ -258,5 +308,22 @@ impl Planner<'_> {
         }
         self.at.is_complete = true;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn windows_grow_and_cover_each_uid_once() {
+        let all = |from, to, order, size| -> Vec<_> {
+            windows(from..to, order, size).flat_map(|window| window.0).collect()
+        };
+        assert_eq!(all(1, 101, Order::OldestFirst, 10), [(1, 10), (11, 50), (51, 100)]);
+        assert_eq!(all(1, 101, Order::NewestFirst, 10), [(91, 100), (51, 90), (1, 50)]);
+        assert_eq!(all(1, Uid::MAX, Order::NewestFirst, Uid::MAX), [(1, Uid::MAX - 1)]);
+        assert_eq!(all(7, 7, Order::OldestFirst, 10), []);
+        assert_eq!(all(8, 7, Order::NewestFirst, 10), []);
     }
 }
