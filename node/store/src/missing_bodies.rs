@@ -1,6 +1,6 @@
 //! Tracks message bodies that the database references but that are missing from this node's disk.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -17,8 +17,11 @@ pub(crate) struct MissingBodies {
 
 #[derive(Default)]
 struct TrackerState {
-    /// The missing bodies with their sizes in bytes.
-    missing: HashMap<BodyHash, u32>,
+    /// The missing bodies with their sizes in bytes. In a hash table, each batch would have to skip
+    /// the slots that the earlier batches have emptied.
+    missing: BTreeMap<BodyHash, u32>,
+    /// The sum of the sizes in `missing`.
+    missing_bytes: u64,
     scan: ScanState,
     fetched: BodyTotals,
 }
@@ -42,7 +45,9 @@ pub(crate) struct BodyTotals {
 impl MissingBodies {
     /// Records a missing body.
     pub(crate) fn add(&self, hash: BodyHash, size: u32) {
-        self.state.lock().missing.insert(hash, size);
+        let mut state = self.state.lock();
+        let replaced = state.missing.insert(hash, size).unwrap_or(0);
+        state.missing_bytes = state.missing_bytes + u64::from(size) - u64::from(replaced);
         self.changed.notify_one();
     }
 
@@ -73,9 +78,9 @@ impl MissingBodies {
     /// Removes a body that was fetched or, if `was_fetched` is false, need not be fetched.
     pub(crate) fn remove(&self, hash: &BodyHash, was_fetched: bool) {
         let mut state = self.state.lock();
-        if let Some(size) = state.missing.remove(hash)
-            && was_fetched
-        {
+        let Some(size) = state.missing.remove(hash) else { return };
+        state.missing_bytes -= u64::from(size);
+        if was_fetched {
             state.fetched.bodies += 1;
             state.fetched.bytes += u64::from(size);
         }
@@ -95,12 +100,33 @@ impl MissingBodies {
     /// Returns the totals of the missing bodies and of the bodies fetched so far.
     pub(crate) fn progress(&self) -> (BodyTotals, BodyTotals) {
         let state = self.state.lock();
-        let bytes = state.missing.values().map(|size| u64::from(*size)).sum();
-        (BodyTotals { bodies: state.missing.len() as u64, bytes }, state.fetched)
+        (
+            BodyTotals { bodies: state.missing.len() as u64, bytes: state.missing_bytes },
+            state.fetched,
+        )
     }
 
     /// Waits until there may be new work for the fetch task.
     pub(crate) async fn changed(&self) {
         self.changed.notified().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn totals_count_each_body_once() {
+        let tracker = MissingBodies::default();
+        let [a, b, c] = [1, 2, 3].map(|byte| BodyHash([byte; 32]));
+        for (hash, size) in [(a, 0), (a, 10), (b, 200), (c, 3000), (c, 3000)] {
+            tracker.add(hash, size);
+        }
+        for (hash, was_fetched) in [(a, true), (a, true), (b, false)] {
+            tracker.remove(&hash, was_fetched);
+        }
+        let one = |bytes| BodyTotals { bodies: 1, bytes };
+        assert_eq!(tracker.progress(), (one(3000), one(10)));
     }
 }

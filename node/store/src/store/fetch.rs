@@ -150,12 +150,13 @@ impl Store {
     /// Finds the referenced bodies that are missing from the disk.
     async fn scan_for_missing(&self) -> Result<(), StoreError> {
         let referenced = self.inner.readers.read(read::logged_bodies_with_size).await?;
-        for (hash, size) in referenced {
-            if !self.inner.bodies.contains(&hash) {
-                self.inner.missing_bodies.add(hash, size);
+        let (bodies, missing) = (self.inner.bodies.clone(), self.inner.missing_bodies.clone());
+        let compare = move || {
+            for (hash, size) in referenced.into_iter().filter(|(hash, _)| !bodies.contains(hash)) {
+                missing.add(hash, size);
             }
-        }
-        Ok(())
+        };
+        self.inner.env.blocking(compare).await.map_err(StoreError::Unavailable)
     }
 
     /// Fetches one missing body and returns whether it has been dealt with.
