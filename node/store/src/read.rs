@@ -49,6 +49,9 @@ use uid_cache::UidCache;
 
 /// The total size of the structures at which a response is cut off and sets `more`.
 const MAX_STRUCTURE_BYTES: usize = 8 << 20;
+/// If more items than this have changed, they are found by scanning the requested UIDs. Listing all
+/// changes again for each page would take quadratic time.
+const MAX_LISTED_CHANGES: usize = 4 * Request::MAX_ITEMS;
 /// The maximum number of spool entries in one response.
 const MAX_SPOOL_ENTRIES: u32 = 1000;
 
@@ -129,10 +132,15 @@ pub(crate) fn items(
     let uids =
         if changed_since > 0 { changed_among(db, folder, &uids, changed_since)? } else { uids };
     let mut page = ItemPage::default();
-    let mut statement =
-        cached(db, &select_items("i.folder = ?1 AND i.uid BETWEEN ?2 AND ?3", parts))?;
+    let condition = "i.folder = ?1 AND i.uid BETWEEN ?2 AND ?3 AND (?4 = 0 OR i.modseq > ?4)";
+    let mut statement = cached(db, &select_items(condition, parts))?;
     'all: for (first, last) in uids.0 {
-        let mut rows = statement.query(params![signed(folder.folder.id.0), first, last])?;
+        let mut rows = statement.query(params![
+            signed(folder.folder.id.0),
+            first,
+            last,
+            signed(changed_since)
+        ])?;
         while let Some(row) = rows.next()? {
             if page.is_full() {
                 page.more = true;
@@ -180,7 +188,8 @@ fn read_item(row: &Row<'_>) -> rusqlite::Result<Item> {
     Ok(item)
 }
 
-/// Returns the given UIDs that changed after a modseq, using only the modseq index.
+/// Narrows the UIDs to those that changed after a modseq, using only the modseq index. Returns all
+/// of them if there are more than [`MAX_LISTED_CHANGES`] changes.
 fn changed_among(
     db: &Connection,
     folder: &FolderRow,
@@ -190,9 +199,12 @@ fn changed_among(
     let mut statement = cached(db, "SELECT uid FROM items WHERE folder = ? AND modseq > ?")?;
     let changed = statement
         .query_map([signed(folder.folder.id.0), signed(since)], |row| row.get(0))?
-        .filter(|uid| !matches!(uid, Ok(uid) if !uids.contains(*uid)))
+        .take(MAX_LISTED_CHANGES + 1)
         .collect::<Result<Vec<u32>, _>>()?;
-    Ok(UidSet::from_uids(changed))
+    if changed.len() > MAX_LISTED_CHANGES {
+        return Ok(uids.clone());
+    }
+    Ok(UidSet::from_uids(changed.into_iter().filter(|uid| uids.contains(*uid))))
 }
 
 /// Returns the changes in a folder after a modseq.

@@ -215,3 +215,20 @@ fn the_plans_of_hot_queries_use_an_index() {
         assert!(!plan.iter().any(|line| line.contains("SCAN")), "{sql}: {plan:?}");
     }
 }
+
+#[test]
+fn items_are_filtered_by_modseq_when_many_have_changed() {
+    let mut bench = TestBench::with_ada();
+    bench.append_many(ADA, "INBOX", 10);
+    let inbox = bench.folder(ADA, "INBOX");
+    bench.append_many(ADA, "INBOX", 4 * Request::MAX_ITEMS + 1);
+    let response = bench.request(Request::Items {
+        mailbox: ADA,
+        folder: inbox.id,
+        uids: UidSet(vec![(5, 12), (4_011, Uid::MAX)]),
+        parts: ItemParts::default(),
+        changed_since: inbox.highest_modseq,
+    });
+    let Response::Items { items, more: false } = response else { panic!("{response:?}") };
+    assert!(items.iter().map(|item| item.uid).eq([11, 12, 4_011]));
+}
