@@ -4,6 +4,7 @@ mod emails;
 mod fetch;
 mod full_text;
 mod garbage;
+mod group_commit;
 mod maintenance;
 mod objects;
 pub(crate) mod query;
@@ -45,6 +46,7 @@ use crate::{
 };
 use full_text::FullText;
 pub(crate) use full_text::IndexingCoordinator;
+use group_commit::GroupCommit;
 pub use maintenance::ScrubReport;
 use structures::StructureCache;
 
@@ -99,6 +101,7 @@ struct Inner {
     group: Group,
     readers: ReaderPool,
     bodies: BodyLog,
+    group_commit: GroupCommit,
     missing_bodies: Arc<MissingBodies>,
     peers: PeerClient,
     /// The rate limit for fetching missing bodies.
@@ -174,6 +177,7 @@ impl Store {
             group,
             readers,
             bodies,
+            group_commit: GroupCommit::default(),
             missing_bodies,
             peers,
             rate,
@@ -305,11 +309,19 @@ impl Store {
                 | Request::ChangeFolder { change: FolderChange::Discard { .. }, .. }
                 | Request::ChangeObjects { change: ObjectChange::DiscardFolder { .. }, .. }
         );
+        // Only deliveries wait for each other, because no user waits for them.
+        let is_delivery = matches!(call.request.inner(), Request::DeliverTo { .. });
         let prepared = match self.prepare(call).await? {
             Ok(prepared) => prepared,
             Err(refusal) => return Ok(Response::Refused(refusal)),
         };
+        let clock = &*self.inner.env.clock;
+        let mut batch_member =
+            if is_delivery { Some(self.inner.group_commit.join(clock).await) } else { None };
         self.stage(prepared.staged, at).await?;
+        if let Some(member) = &mut batch_member {
+            member.finish_staging(clock).await;
+        }
         failpoint::hit(FAIL_POINTS[2]);
         let response = match self.inner.group.propose(prepared.command).await {
             Ok(response) => response,
