@@ -1,5 +1,5 @@
-//! Turns a write call into a Raft command. Messages are hashed and parsed here, outside the async
-//! runtime, so that applying the command is cheap and deterministic.
+//! Turns a write call into a Raft command. Messages are hashed and parsed here, so that applying the
+//! command is cheap and deterministic.
 
 mod binary;
 

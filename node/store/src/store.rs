@@ -53,6 +53,10 @@ use structures::StructureCache;
 /// The number of change events by which a receiver may lag.
 pub(crate) const EVENT_CHANNEL_CAPACITY: usize = 4096;
 
+/// A delivery up to this size in bytes is prepared on the async runtime, because the hand-off to a
+/// blocking thread would cost about as much as hashing and parsing it.
+const MAX_INLINE_PREPARE_BYTES: usize = 32 << 10;
+
 /// The options for opening a store.
 #[derive(Clone, Debug)]
 pub struct StoreOptions {
@@ -372,7 +376,14 @@ impl Store {
                 }
                 | Request::Moving(MoveStep::Import { .. })
         );
-        let prepared = if with_messages {
+        let is_small_delivery = matches!(
+            call.request.inner(),
+            Request::DeliverTo { message, .. } if message.0.len() <= MAX_INLINE_PREPARE_BYTES
+        );
+        let prepared = if is_small_delivery {
+            self.inner.refresh_free_space();
+            prepare(call)
+        } else if with_messages {
             let inner = self.inner.clone();
             let work = move || {
                 inner.refresh_free_space();
