@@ -75,9 +75,12 @@ pub(super) fn insert_imported(
 /// inserted.
 fn enforce_limits(db: &Connection, length: usize) -> Result<(), MachineError> {
     let (added, newest) = (length as i64, db.last_insert_rowid());
-    let mut evict = cached(db, "DELETE FROM requests WHERE number <= ? RETURNING length(answer)")?;
-    let evicted = evict.query_map([newest - MAX_REQUESTS], |row| row.get::<_, i64>(0))?;
-    let evicted = evicted.sum::<rusqlite::Result<i64>>()?;
+    // Every command runs these statements. They avoid RETURNING, for which SQLite creates a
+    // temporary table each time.
+    let expired = [newest - MAX_REQUESTS];
+    let sql = "SELECT coalesce(sum(length(answer)), 0) FROM requests WHERE number <= ?";
+    let evicted: i64 = cached(db, sql)?.query_row(expired, |row| row.get(0))?;
+    cached(db, "DELETE FROM requests WHERE number <= ?")?.execute(expired)?;
     let total = add_total_bytes(db, added - evicted)?;
     if total > MAX_TOTAL_BYTES {
         shorten_oldest(db, newest, (total - MAX_TOTAL_BYTES).min(2 * added))?;
@@ -90,9 +93,11 @@ fn add_total_bytes(db: &Connection, change: i64) -> rusqlite::Result<i64> {
     cached(
         db,
         "INSERT INTO counters (name, value) VALUES (?1, ?2)
-         ON CONFLICT (name) DO UPDATE SET value = value + ?2 RETURNING value",
+         ON CONFLICT (name) DO UPDATE SET value = value + ?2",
     )?
-    .query_row(params![TOTAL_BYTES_COUNTER, change], |row| row.get(0))
+    .execute(params![TOTAL_BYTES_COUNTER, change])?;
+    cached(db, "SELECT value FROM counters WHERE name = ?")?
+        .query_row([TOTAL_BYTES_COUNTER], |row| row.get(0))
 }
 
 /// Shortens the oldest long responses until `wanted` bytes are free.
