@@ -27,7 +27,7 @@ pub(crate) fn mailbox_quota(directory: &Directory, account: AccountId) -> Quota 
     Quota { bytes, items }
 }
 
-/// Creates the mailboxes that do not exist yet.
+/// Creates the mailboxes that do not exist yet, and updates the quota of the others.
 pub(crate) async fn create_mailboxes(
     stores: &Stores,
     directory: &Directory,

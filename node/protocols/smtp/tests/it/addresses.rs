@@ -64,13 +64,16 @@ async fn members_can_send_as_their_group_when_permitted() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn zero_quota_means_unlimited() {
     let site = TestServer::new().await;
+    let mut external = site.transfer().await;
+    external.expect("EHLO sender.test", 250).await;
+    // This attempt creates the mailbox with the quota that is removed below.
+    let reply = external.transaction("bob@sender.test", &["full@example.test"], MESSAGE).await;
+    assert!(reply.contains(".2.2 "), "{reply}");
     let mut full = site.directory.account(id(&site, "full")).unwrap().as_ref().clone();
     if let AccountKind::User(user) = &mut full.kind {
         (user.quota_bytes, user.quota_items) = (Some(0), Some(0));
     }
     change(&site, Change::PutAccount(Box::new(full))).await;
-    let mut external = site.transfer().await;
-    external.expect("EHLO sender.test", 250).await;
     let reply = external.transaction("bob@sender.test", &["full@example.test"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");
 }

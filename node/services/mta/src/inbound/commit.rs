@@ -11,7 +11,7 @@ use posthouse_directory::AccountId;
 use posthouse_filter::{reports, rules::has_rules};
 use posthouse_smtp_proto::{Address, BodyType, Reply};
 use posthouse_store::{
-    DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId, Message, Refusal,
+    DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId, Message, Quota, Refusal,
     RelayRecipient, Request, Response, StoreError, Stores, SubmissionChange,
 };
 
@@ -25,7 +25,7 @@ use super::{
 };
 use crate::{
     folder_selector::FolderSelector,
-    mailboxes::{create_mailboxes, parse_remote},
+    mailboxes::{create_mailboxes, mailbox_quota, parse_remote},
     spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, NOTIFY_SUCCESS},
     transaction::Transaction,
 };
@@ -208,7 +208,16 @@ impl Mta {
         local: Vec<MailboxId>,
         response: Response,
     ) -> Result<(), Reply> {
+        let is_unlimited = |mailbox: &MailboxId| {
+            mailbox_quota(&self.directory, AccountId(mailbox.0)) == Quota::default()
+        };
         match response {
+            // The store still has a quota that has just been removed from the directory.
+            Response::Refused(Refusal::OverQuota(full)) if full.iter().any(is_unlimited) => {
+                let outdated = full.into_iter().filter(is_unlimited);
+                let updated = create_mailboxes(stores, &self.directory, outdated).await;
+                updated.map_err(|error| store_error_reply(&error))
+            }
             Response::Refused(Refusal::NoSuchMailbox(_)) => {
                 let created = create_mailboxes(stores, &self.directory, local.into_iter()).await;
                 created.map_err(|error| store_error_reply(&error))

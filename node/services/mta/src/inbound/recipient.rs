@@ -6,7 +6,7 @@ use posthouse_directory::{
     AccountFilter, AccountId, AccountKind, DeliveryTarget, Directory, Rights, key, name,
 };
 use posthouse_smtp_proto::{Address, RcptTo, Reply};
-use posthouse_store::{MailboxId, Refusal, Request, Response, StoreError};
+use posthouse_store::{MailboxId, Quota, Refusal, Request, Response, StoreError};
 
 use super::{Mta, dns_records::REPORT_LOCAL_PART, networks::is_internal, restrictions::SenderKind};
 use crate::{
@@ -195,7 +195,7 @@ impl Mta {
     }
 
     /// Rejects the recipient if the mailbox is full, or if a message of the declared size would
-    /// exceed its quota.
+    /// exceed its quota. The store is not read for a mailbox without a quota.
     async fn check_quota(&self, account: AccountId, size: u64) -> Result<(), Reply> {
         let mailbox = MailboxId(account.0);
         if !self.stores.is_reachable(self.stores.store_of(mailbox)) {
@@ -204,6 +204,9 @@ impl Mta {
             return Ok(());
         }
         let configured = mailbox_quota(&self.directory, account);
+        if configured == Quota::default() {
+            return Ok(());
+        }
         let stores = self.stores.with_timeout(QUOTA_TIMEOUT);
         match stores.request(Request::Quota { mailbox }).await {
             Ok(Response::Quota { usage, quota }) => {
