@@ -22,6 +22,9 @@ const MAX_BACKLOG: usize = 10_000;
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// The minimum interval between reports of dropped lines, which add to the backlog themselves.
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
+/// How long the writer sleeps when it has caught up. Lines that are logged meanwhile do not have to
+/// wake it.
+const IDLE_DELAY: Duration = Duration::from_millis(5);
 
 enum WriteRequest {
     Line(Arc<LogLine>),
@@ -66,7 +69,13 @@ impl LogWriter {
 
 fn write_lines(mut files: LogFiles, requests: Receiver<WriteRequest>, dropped: &AtomicU64) {
     let (mut is_failing, mut next_report) = (false, Instant::now());
-    for request in requests {
+    let next_request = || {
+        requests.try_recv().ok().or_else(|| {
+            std::thread::sleep(IDLE_DELAY);
+            requests.recv().ok()
+        })
+    };
+    for request in std::iter::from_fn(next_request) {
         let outcome = match request {
             WriteRequest::Line(line) => files.append(&line),
             WriteRequest::Flush(reply) => {

@@ -14,7 +14,7 @@ use std::{
     path::Path,
     sync::{
         Arc,
-        mpsc::{Receiver, SyncSender, sync_channel},
+        mpsc::{Receiver, SyncSender, TryRecvError, sync_channel},
     },
     time::{Duration, Instant},
 };
@@ -40,6 +40,8 @@ const CHANNEL_CAPACITY: usize = 10_000;
 const MAX_BATCH: usize = 1_000;
 /// How long records are collected before a batch is written.
 const BATCH_WINDOW: Duration = Duration::from_millis(500);
+/// The interval at which records are collected within that window.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Maximum number of recipients stored in one event.
 const MAX_EVENT_RECIPIENTS: usize = 100;
 /// Maximum length of a text field of an event, in characters.
@@ -388,12 +390,23 @@ impl MessageTracker {
     }
 }
 
+/// Returns the next record that arrives before `until`. This function polls, because a blocking
+/// receive would make every message pay for waking this thread.
+fn poll_until(receiver: &Receiver<TrackingRecord>, until: Instant) -> Option<TrackingRecord> {
+    loop {
+        match receiver.try_recv() {
+            Err(TryRecvError::Empty) if Instant::now() < until => std::thread::sleep(POLL_INTERVAL),
+            received => return received.ok(),
+        }
+    }
+}
+
 fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>) {
     while let Ok(first) = receiver.recv() {
         let (mut events, mut reports, mut tokens) = (Vec::new(), Vec::new(), Vec::new());
         let mut rule_use = Vec::new();
         let until = Instant::now() + BATCH_WINDOW;
-        let more = || receiver.recv_timeout(until.saturating_duration_since(Instant::now())).ok();
+        let more = || poll_until(receiver, until);
         for record in std::iter::once(first).chain(std::iter::from_fn(more)).take(MAX_BATCH) {
             match record {
                 TrackingRecord::TrackingEvent(event) => events.push(event.truncated()),
