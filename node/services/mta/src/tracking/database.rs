@@ -13,7 +13,8 @@ use super::{DailyCount, EventKind, TrackingEvent, TrackingQuery};
 const EVENT_RETENTION_MS: u64 = 30 * DAY;
 /// The retention period of daily totals, received reports and the last use of rules, in days.
 const STATS_RETENTION_DAYS: u64 = 400;
-const DAY: u64 = 24 * 3600 * 1000;
+const HOUR: u64 = 3600 * 1000;
+const DAY: u64 = 24 * HOUR;
 /// Maximum number of stored events.
 const MAX_EVENTS: i64 = 1_000_000;
 /// Maximum number of rejected messages whose Bayes tokens are stored.
@@ -196,6 +197,8 @@ impl TrackingDb {
 
     pub(super) fn write(&mut self, events: &[TrackingEvent]) -> Result<()> {
         let transaction = self.0.transaction()?;
+        let sql = "select at from event order by sequence desc limit 1";
+        let previous: Option<i64> = transaction.query_row(sql, [], |row| row.get(0)).optional()?;
         {
             let mut event_row =
                 transaction.prepare_cached("insert into event (at, id, data) values (?, ?, ?)")?;
@@ -228,7 +231,8 @@ impl TrackingDb {
         let first: Option<i64> =
             transaction.query_row("select min(sequence) from event", [], |row| row.get(0))?;
         transaction.execute("delete from search_text where sequence < ?", [first.unwrap_or(0)])?;
-        if last % 64 < events.len() as i64 {
+        // This scans the whole address table, so it runs only with the first events of each hour.
+        if !events.is_empty() && previous.is_some_and(|at| at.unsigned_abs() / HOUR != now / HOUR) {
             transaction.execute("delete from address where sequence < ?", [first.unwrap_or(0)])?;
             let old = to_i64((now / DAY).saturating_sub(STATS_RETENTION_DAYS));
             transaction.execute("delete from daily where day < ?", [old])?;
