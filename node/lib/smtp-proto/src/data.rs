@@ -92,7 +92,7 @@ impl MessageBuffer {
 
 /// Returns the number of bytes before the next CR, LF or NUL.
 fn plain_run_len(input: &[u8]) -> usize {
-    input.iter().position(|b| matches!(b, b'\r' | b'\n' | 0)).unwrap_or(input.len())
+    memchr::memchr3(b'\r', b'\n', 0, input).unwrap_or(input.len())
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
