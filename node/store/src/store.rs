@@ -382,7 +382,7 @@ impl Store {
         );
         let prepared = if is_small_delivery {
             self.inner.refresh_free_space();
-            prepare(call)
+            prepare_with(call, self.encoding_policy().encoding())
         } else if with_messages {
             let inner = self.inner.clone();
             let work = move || {

@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::{
     BodyLogError, Location, LogFile, Shared,
     load::{FileFormat, file_path},
-    record::{HEADER_LEN, RecordHeader, padding},
+    record::{RecordHeader, padding},
 };
 use crate::{BodyHash, FAIL_POINTS, compression};
 
@@ -67,6 +67,9 @@ pub(super) fn write(shared: &Shared, mut batch: Vec<NewRecord>) -> Result<(), Bo
     let format = FileFormat::for_encoding(shared.policy.encoding());
     let mut seen = HashSet::new();
     batch.retain(|record| seen.insert(record.hash) && !is_stored(shared, record));
+    if batch.is_empty() {
+        return Ok(());
+    }
     if format == FileFormat::Compressed {
         for record in &mut batch {
             record.body = compression::compress(&record.body)?.into();
@@ -74,30 +77,28 @@ pub(super) fn write(shared: &Shared, mut batch: Vec<NewRecord>) -> Result<(), Bo
     }
     let _guard = shared.append_lock.lock();
     let (number, file) = current_file(shared, format)?;
-    let mut end = file.length;
-    let mut written = Vec::with_capacity(batch.len());
-    for record in batch {
-        let header = RecordHeader::new(&record.body, record.hash, record.staged, file.length);
-        if let Err(error) = append(&file, end, &header, &record.body) {
-            // The disk is probably full. Restore the previous length so that the next batch can
-            // succeed.
-            let cut = file.handle.set_len(file.length);
-            cut.inspect_err(|error| shared.fail(error))?;
-            return Err(error.into());
-        }
-        let length = header.length;
-        written.push((record.hash, Location { file: number, offset: end, length, damaged: false }));
-        end += header.record_len();
+    let (mut bytes, mut written) = (Vec::new(), Vec::with_capacity(batch.len()));
+    for NewRecord { hash, body, staged, .. } in batch {
+        let header = RecordHeader::new(&body, hash, staged, file.length);
+        let (offset, length) = (file.length + bytes.len() as u64, header.length);
+        written.push((hash, Location { file: number, offset, length, damaged: false }));
+        bytes.reserve(header.record_len() as usize);
+        bytes.extend_from_slice(&header.encode(&file.marker));
+        bytes.extend_from_slice(&body);
+        bytes.resize(bytes.len() + padding(body.len()), 0);
+    }
+    if let Err(error) = file.handle.write_at(&bytes, file.length) {
+        // The disk is probably full. Restore the previous length so that the next batch can succeed.
+        file.handle.set_len(file.length).inspect_err(|error| shared.fail(error))?;
+        return Err(error.into());
     }
     failpoint::hit(FAIL_POINTS[0]);
-    if !written.is_empty() {
-        file.handle.sync_data().inspect_err(|error| shared.fail(error))?;
-    }
+    file.handle.sync_data().inspect_err(|error| shared.fail(error))?;
     failpoint::hit(FAIL_POINTS[1]);
     let mut index = shared.index.write();
     index.bodies.extend(written);
     if let Some(file) = index.files.get_mut(&number) {
-        file.length = end;
+        file.length += bytes.len() as u64;
     }
     Ok(())
 }
@@ -114,14 +115,6 @@ pub(super) fn seal(shared: &Shared, number: u32) -> Result<(), BodyLogError> {
 fn is_stored(shared: &Shared, record: &NewRecord) -> bool {
     let is_kept = |at: &Location| !at.damaged && Some(at.file) != record.moved_from;
     shared.index.read().bodies.get(&record.hash).is_some_and(is_kept)
-}
-
-fn append(file: &LogFile, at: u64, header: &RecordHeader, body: &[u8]) -> io::Result<()> {
-    let mut record = Vec::with_capacity(header.record_len() as usize);
-    record.extend_from_slice(&header.encode(&file.marker));
-    record.extend_from_slice(body);
-    record.resize(HEADER_LEN + body.len() + padding(body.len()), 0);
-    file.handle.write_at(&record, at)
 }
 
 /// Returns the last file, unless the log no longer accepts writes.
