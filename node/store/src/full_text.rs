@@ -3,10 +3,12 @@
 //! work. See `docs/decisions/0024-full-text-beside-the-store.md`.
 
 mod attachments;
+mod compression;
 mod database;
 mod document;
 mod document_map;
 pub(crate) mod fuzz;
+mod headers;
 mod index;
 mod maintenance;
 mod query;
@@ -29,7 +31,8 @@ use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::{Connection, OpenFlags};
 
 use crate::{
-    FolderId, MailboxId, bodylog::BodyLog, error::OperationError, read, schema::DATABASE_FILE,
+    FolderId, MailboxId, Query, bodylog::BodyLog, error::OperationError, read,
+    schema::DATABASE_FILE,
 };
 pub use attachments::AttachmentExtractor;
 use index::{MailboxIndex, StoreSnapshot};
@@ -134,15 +137,15 @@ impl FullTextIndexes {
         Ok(matches)
     }
 
-    /// Looks up folded substrings in the bodies of a folder.
+    /// Evaluates folded BODY and TEXT criteria for a folder.
     pub(crate) fn match_substrings(
         &self,
         context: QueryContext,
         folder: FolderId,
-        substrings: &[String],
+        criteria: &[Query],
     ) -> Result<SubstringMatches, OperationError> {
         self.query(context, |index, source| {
-            index.match_substrings(source, (folder, substrings), context.may_write)
+            index.match_substrings(source, (folder, criteria), context.may_write)
         })
     }
 
@@ -221,8 +224,10 @@ impl FullTextIndexes {
         last_queried: Option<Duration>,
         work: impl Fn(&mut MailboxIndex, &StoreSnapshot<'_>) -> Result<T, IndexError>,
     ) -> Result<T, OperationError> {
-        let open = self.slot(mailbox, last_queried);
-        let mut open = open.lock();
+        let shared = self.slot(mailbox, last_queried);
+        // The slot and this call each hold one reference, so a further one belongs to a waiter.
+        let should_yield = || last_queried.is_none() && Arc::strong_count(&shared) > 2;
+        let mut open = shared.lock();
         let mut attempt = || {
             // The index is taken out of its slot and put back only on success. After a failure, its
             // in-memory state may be ahead of the file, so it must be reopened.
@@ -235,7 +240,12 @@ impl FullTextIndexes {
             let mut index = index.map_or_else(|| MailboxIndex::open(&self.path(mailbox)), Ok)?;
             let done = work(
                 &mut index,
-                &StoreSnapshot { db: &state, bodies: &self.bodies, mailbox: row },
+                &StoreSnapshot {
+                    db: &state,
+                    bodies: &self.bodies,
+                    mailbox: row,
+                    should_yield: &should_yield,
+                },
             )?;
             drop(state);
             *open = Some((index, store));

@@ -42,7 +42,7 @@ pub(crate) use keywords::keywords;
 pub(crate) use lru::LruCache;
 pub(crate) use objects::{object_changes, object_folder, object_folders, objects, properties};
 pub(crate) use search::{
-    body_substrings, candidates, fields_for_query, load_undecided, matches_message, prepare_query,
+    candidates, fields_for_query, load_undecided, matches_message, prepare_query, text_criteria,
 };
 pub(crate) use sort::{fields_for_sort as sort_fields, fields_for_threading, sorted, threaded};
 use uid_cache::UidCache;

@@ -253,7 +253,8 @@ pub enum StoreError {
     Damaged(String),
 }
 
-/// A change notification, which is sent after the change has been applied.
+/// A change notification, which is sent after the change has been applied. Every change to a
+/// user's visible folders must send one, because cached search results depend on it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Event {
     /// Items of a folder were added, changed or removed.

@@ -2,6 +2,7 @@
 
 mod emails;
 mod fetch;
+mod flag_search_cache;
 mod full_text;
 mod garbage;
 mod group_commit;
@@ -44,6 +45,7 @@ use crate::{
     rows::MailboxRow,
     unicode_names,
 };
+use flag_search_cache::FlagSearchCache;
 use full_text::FullText;
 pub(crate) use full_text::IndexingCoordinator;
 use group_commit::GroupCommit;
@@ -111,6 +113,7 @@ struct Inner {
     /// The rate limit for fetching missing bodies.
     rate: CopyRateLimiter,
     caches: ReadCaches,
+    flag_searches: FlagSearchCache,
     reparsed: StructureCache,
     id_assigner: emails::IdAssigner,
     full_text: FullText,
@@ -186,6 +189,7 @@ impl Store {
             peers,
             rate,
             caches: ReadCaches::default(),
+            flag_searches: FlagSearchCache::new(events.subscribe()),
             reparsed: StructureCache::default(),
             id_assigner: emails::IdAssigner::default(),
             full_text,

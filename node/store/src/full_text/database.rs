@@ -8,22 +8,26 @@ use std::{
     time::Duration,
 };
 
-use rusqlite::{Connection, ErrorCode, OptionalExtension, Result, ffi, params};
+use rusqlite::{Connection, ErrorCode, OptionalExtension, Result, Transaction, ffi, params};
 
-use super::{document::Document, vocabulary};
+use super::{document::Document, headers, vocabulary};
 use crate::{BodyHash, rows::cached};
 
 /// The version must be incremented when the tables, the extracted text or the terms change. All
 /// indexes are then rebuilt.
-const FORMAT_VERSION: i32 = 2;
+const FORMAT_VERSION: i32 = 3;
 
+/// The body is the first column, because FTS5 stores a column number with each occurrence in any
+/// other. `hashsize` lets FTS5 write a whole batch as one segment.
 const TABLES: &str = "
 CREATE TABLE documents (id INTEGER PRIMARY KEY, hash BLOB NOT NULL UNIQUE, partial INTEGER NOT NULL);
 CREATE INDEX partial_documents ON documents (id) WHERE partial;
 CREATE VIRTUAL TABLE words USING fts5 (
-    subject, sender, recipient, cc, bcc, body, names,
+    body, subject, sender, recipient, cc, bcc, names,
     content = '', contentless_delete = 1, tokenize = \"ascii tokenchars '_#'\"
 );
+INSERT INTO words (words, rank) VALUES ('hashsize', 8388608);
+CREATE TABLE headers (first INTEGER PRIMARY KEY, block BLOB NOT NULL);
 CREATE TABLE vocabulary (list INTEGER NOT NULL, merged INTEGER NOT NULL, words BLOB NOT NULL);
 CREATE INDEX vocabulary_by_list ON vocabulary (list);
 CREATE TABLE notes (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;
@@ -100,25 +104,50 @@ pub(super) fn max_document_id(db: &Connection) -> Result<DocumentId> {
     cached(db, "SELECT coalesce(max(id), 0) FROM documents")?.query_row([], |row| row.get(0))
 }
 
-/// Adds messages that are not indexed yet, with the words of their bodies.
-pub(super) fn add(
-    db: &Connection,
-    documents: &[(BodyHash, Document)],
-    words: &HashSet<String>,
-) -> Result<()> {
-    let all = db.unchecked_transaction()?;
-    let first = max_document_id(db)? + 1;
-    vocabulary::add(db, words)?;
-    for (id, (hash, document)) in (first..).zip(documents) {
-        cached(db, "INSERT INTO documents (id, hash, partial) VALUES (?, ?, ?)")?
-            .execute(params![id, &hash.0, document.partial])?;
+/// A transaction that adds messages. Their terms are inserted at once and everything else on
+/// commit, because other writes in between would make FTS5 flush its pending data.
+pub(super) struct Batch<'a> {
+    transaction: Transaction<'a>,
+    first: DocumentId,
+    /// The added documents, whose terms have been dropped.
+    documents: Vec<(BodyHash, Document)>,
+    words: HashSet<String>,
+}
+
+impl<'a> Batch<'a> {
+    pub(super) fn begin(db: &'a Connection) -> Result<Self> {
+        let (transaction, first) = (db.unchecked_transaction()?, max_document_id(db)? + 1);
+        Ok(Self { transaction, first, documents: Vec::new(), words: HashSet::new() })
     }
-    // The FTS5 inserts come last, because other statements in between could make FTS5 flush its
-    // pending data.
-    for (id, (_, document)) in (first..).zip(documents) {
-        insert_terms(db, id, document)?;
+
+    /// Returns whether a message is in the index or in this batch.
+    pub(super) fn contains(&self, hash: &BodyHash) -> Result<bool> {
+        Ok(self.documents.iter().any(|(known, _)| known == hash)
+            || document(&self.transaction, hash)?.is_some())
     }
-    all.commit()
+
+    /// Adds a message that is not indexed yet, and returns the size of its document.
+    pub(super) fn add(&mut self, hash: BodyHash, message: &[u8]) -> Result<usize> {
+        let document = Document::parse(message, &mut self.words);
+        let (id, size) = (self.first + self.documents.len() as DocumentId, document.size());
+        insert_terms(&self.transaction, id, &document)?;
+        self.documents.push((hash, Document { columns: Default::default(), ..document }));
+        Ok(size)
+    }
+
+    pub(super) fn commit(self) -> Result<()> {
+        if self.documents.is_empty() {
+            return Ok(());
+        }
+        let (db, documents) = (&self.transaction, (self.first..).zip(&self.documents));
+        for (id, (hash, document)) in documents.clone() {
+            cached(db, "INSERT INTO documents (id, hash, partial) VALUES (?, ?, ?)")?
+                .execute(params![id, &hash.0, document.partial])?;
+        }
+        headers::add(db, documents.map(|(id, (_, document))| (id, document.header.as_str())))?;
+        vocabulary::add(db, &self.words)?;
+        self.transaction.commit()
+    }
 }
 
 /// Replaces the terms of a message, unless it is no longer in the index.
@@ -164,6 +193,12 @@ impl DocumentSet {
         self.0.get(id as usize).is_some_and(|has| *has)
     }
 
+    pub(super) fn insert(&mut self, id: DocumentId) {
+        if let Some(has) = self.0.get_mut(id as usize) {
+            *has = true;
+        }
+    }
+
     pub(super) fn count(&self) -> usize {
         self.0.iter().filter(|has| **has).count()
     }
@@ -184,9 +219,7 @@ impl DocumentSet {
 
     fn add(&mut self, mut rows: rusqlite::Rows<'_>) -> Result<()> {
         while let Some(row) = rows.next()? {
-            if let Some(has) = self.0.get_mut(row.get::<_, DocumentId>(0)? as usize) {
-                *has = true;
-            }
+            self.insert(row.get(0)?);
         }
         Ok(())
     }

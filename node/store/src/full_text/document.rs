@@ -9,15 +9,18 @@ use crate::read::{fold::fold, text::SearchableText};
 pub(super) const MAX_TEXT_BYTES: usize = 200_000;
 /// The maximum indexed size of each header field and of the attachment names.
 const MAX_FIELD_BYTES: usize = 32_000;
+/// The maximum size of the header that is stored.
+pub(super) const MAX_HEADER_BYTES: usize = 64 << 10;
 /// The maximum indexed size of one word.
 pub(super) const MAX_WORD_BYTES: usize = 512;
 
 /// The terms of a message.
-#[derive(Default)]
 pub(super) struct Document {
     /// The Subject, From, To, Cc, Bcc, body and attachment name columns.
     pub columns: [String; 7],
-    /// The body or the attachment names contain words that were not indexed.
+    /// The folded header.
+    pub header: String,
+    /// The header, the body or the attachment names were not indexed completely.
     pub partial: bool,
 }
 
@@ -25,8 +28,10 @@ impl Document {
     /// Builds the document, and adds the words of the body and the attachment names to
     /// `vocabulary`.
     pub(super) fn parse(message: &[u8], vocabulary: &mut HashSet<String>) -> Self {
-        let SearchableText { fields, body, names } = SearchableText::parse(message);
-        let mut document = Self::default();
+        let SearchableText { mut header, fields, body, names } = SearchableText::parse(message);
+        let partial = header.len() > MAX_HEADER_BYTES;
+        header.truncate(header.floor_char_boundary(MAX_HEADER_BYTES));
+        let mut document = Self { columns: Default::default(), header, partial };
         let [head @ .., body_column, names_column] = &mut document.columns;
         for (column, field) in head.iter_mut().zip(&fields) {
             append_terms(truncate(field, MAX_FIELD_BYTES), HEADER_PREFIX, column, |_| {});
@@ -51,9 +56,9 @@ impl Document {
         append_terms(&fold(truncate(text, MAX_TEXT_BYTES)), ATTACHMENT_PREFIX, body, |_| {});
     }
 
-    /// Returns the size of the terms in bytes.
+    /// Returns the size of the terms and the header in bytes.
     pub(super) fn size(&self) -> usize {
-        self.columns.iter().map(String::len).sum()
+        self.columns.iter().map(String::len).sum::<usize>() + self.header.len()
     }
 }
 

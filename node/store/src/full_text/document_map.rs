@@ -64,14 +64,15 @@ impl DocumentMap {
     }
 
     /// Lists the items of folders: all of them if `full` is set, and otherwise those added since
-    /// the index was last complete. Returns whether any item was added.
+    /// the index was last complete. Returns whether a folder was listed from the start, after which
+    /// its UIDs may refer to other messages.
     pub(super) fn list(
         &mut self,
         (store, index): (&Connection, &Connection),
         folders: &[FolderRow],
         full: bool,
     ) -> Result<bool, IndexError> {
-        let (mut documents, mut any) = (DocumentLookup::default(), false);
+        let (mut documents, mut any_new) = (DocumentLookup::default(), false);
         for FolderRow { folder, .. } in folders {
             let (id, validity, exists) = (folder.id, folder.uid_validity, folder.exists as usize);
             let fits = |listed: &FolderItems| {
@@ -83,6 +84,7 @@ impl DocumentMap {
             if self.folders.get(&id).is_some_and(|listed| !fits(listed)) {
                 self.remove_folder(id);
             }
+            any_new |= !self.folders.contains_key(&id);
             let mut next = 1;
             if !full && !self.folders.contains_key(&id) {
                 let saved =
@@ -101,11 +103,10 @@ impl DocumentMap {
                     if document.is_none() {
                         self.pending.push(PendingItem { received, folder: id, uid });
                     }
-                    any = true;
                 }
             }
         }
-        Ok(any)
+        Ok(any_new)
     }
 
     /// Returns the listed items of a folder.

@@ -1,17 +1,17 @@
 //! The open index of one mailbox, which indexes messages and answers queries.
 
-use std::{collections::HashSet, path::Path};
+use std::path::Path;
 
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{
-    FullTextMatches, FullTextQuery, IndexError, SubstringMatches,
-    database::{self, DocumentSet},
-    document::Document,
+    FullTextMatches, FullTextQuery, IndexError,
+    database::{self, Batch, DocumentSet},
     document_map::{DocumentMap, NOT_INDEXED, PendingItem},
+    substring::CachedMatches,
 };
 use crate::{
-    BodyHash, FolderId, Uid,
+    FolderId, Uid,
     bodylog::BodyLog,
     error::OperationError,
     read,
@@ -27,8 +27,9 @@ pub(super) const NEWEST_MESSAGES: usize = 128;
 /// The maximum number of bytes that are indexed while a query waits. See
 /// [`MailboxIndex::index_pending`] for how they are counted.
 const MAX_FOREGROUND_BYTES: usize = 16 << 20;
-/// The maximum number of bytes per transaction, and therefore per background task.
-pub(super) const BATCH_BYTES: usize = 512 << 10;
+/// The maximum number of bytes per transaction, and therefore per background task. Each
+/// transaction sorts and writes its distinct words, so larger ones cost less per message.
+pub(super) const BATCH_BYTES: usize = 2 << 20;
 /// The cost of each message in addition to its text.
 const MESSAGE_OVERHEAD_BYTES: usize = 1024;
 
@@ -37,6 +38,8 @@ pub(super) struct StoreSnapshot<'a> {
     pub db: &'a Connection,
     pub bodies: &'a BodyLog,
     pub mailbox: MailboxRow,
+    /// Returns whether background work should end early, because a query is waiting for the index.
+    pub should_yield: &'a dyn Fn() -> bool,
 }
 
 impl StoreSnapshot<'_> {
@@ -88,9 +91,8 @@ impl StoreSnapshot<'_> {
 pub(super) struct MailboxIndex {
     pub db: Connection,
     pub map: DocumentMap,
-    /// The result of the last IMAP search, kept until the index changes. IMAP repeats the same
-    /// search for each UID range of a folder.
-    pub last_substring_query: Option<(FolderId, SubstringMatches)>,
+    /// The result of the last IMAP search, which IMAP repeats for each UID range of a folder.
+    pub last_substring_query: Option<CachedMatches>,
 }
 
 impl MailboxIndex {
@@ -124,35 +126,31 @@ impl MailboxIndex {
         mut bytes: usize,
     ) -> Result<(), IndexError> {
         while max > 0 && bytes > 0 && !self.map.pending.is_empty() {
-            let (mut documents, mut words) = (Vec::<(BodyHash, Document)>::new(), HashSet::new());
-            let (mut items, mut size) = (Vec::new(), 0);
+            let (mut batch, mut items, mut size) = (Batch::begin(&self.db)?, Vec::new(), 0);
             while max > 0
                 && size < bytes.min(BATCH_BYTES)
                 && let Some(item) = self.map.pending.pop()
             {
-                (max, size) = (max - 1, size + MESSAGE_OVERHEAD_BYTES);
+                size += MESSAGE_OVERHEAD_BYTES;
+                max = if (source.should_yield)() { 0 } else { max - 1 };
                 let Some(stored) = source.stored(item)? else { continue };
                 let hash = stored.hash();
-                let is_known = documents.iter().any(|(known, _)| *known == hash)
-                    || database::document(&self.db, &hash)?.is_some();
-                if !is_known {
+                if !batch.contains(&hash)? {
                     let Ok(message) = load_body(source.bodies, stored) else {
                         // The item is retried later. In the meantime, the store fetches the body
                         // from another replica by itself.
                         self.map.failed.push(item);
                         continue;
                     };
-                    let document = Document::parse(&message, &mut words);
-                    size += document.size() + message.len() / 32;
-                    documents.push((hash, document));
+                    size += batch.add(hash, &message)? + message.len() / 32;
                 }
                 items.push((item, hash));
             }
-            database::add(&self.db, &documents, &words)?;
+            batch.commit()?;
             for (item, hash) in items {
                 self.map.link(item, database::document(&self.db, &hash)?.unwrap_or(NOT_INDEXED));
             }
-            (self.last_substring_query, bytes) = (None, bytes.saturating_sub(size));
+            bytes = bytes.saturating_sub(size);
         }
         self.map.pending.shrink_to(2 * self.map.pending.len());
         Ok(())

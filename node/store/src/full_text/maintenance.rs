@@ -9,6 +9,7 @@ use super::{
     IndexError,
     database::{self, DocumentId},
     document_map::DocumentMap,
+    headers,
     index::{BATCH_BYTES, MailboxIndex, StoreSnapshot},
     substring::exact_expression,
     vocabulary::{self, LIST_COUNT},
@@ -109,7 +110,6 @@ impl MailboxIndex {
         let folders = source.folders()?;
         self.map.retain_folders(&folders);
         self.list_items(source, &folders, false)?;
-        let is_last = self.map.pending.is_empty();
         self.index_pending(source, usize::MAX, BATCH_BYTES)?;
         let (all, mut merged) = (self.db.unchecked_transaction()?, 0);
         for list in 0..LIST_COUNT {
@@ -119,7 +119,9 @@ impl MailboxIndex {
             }
         }
         all.commit()?;
-        if !is_last || merged > 0 {
+        // Mail that arrived during this batch is left to a later job, so that a mailbox with
+        // continuous delivery neither keeps its turn nor is indexed in small batches.
+        if !self.map.pending.is_empty() || merged == LIST_COUNT / 8 {
             return Ok(IndexTask::IndexMessages);
         }
         if self.map.is_fully_indexed() {
@@ -154,20 +156,21 @@ impl MailboxIndex {
             database::set_metadata(&self.db, LAST_PRUNE_KEY, signed(now.0))?;
             return self.rewrite_if_due(source, now);
         };
-        let (all, mut removed) = (self.db.unchecked_transaction()?, 0);
+        let (all, mut removed) = (self.db.unchecked_transaction()?, Vec::new());
         for (id, hash) in batch {
             if !mailbox_has_body(source, BodyHash(hash))? {
                 cached(&all, "DELETE FROM documents WHERE id = ?")?.execute([id])?;
                 cached(&all, "DELETE FROM words WHERE rowid = ?")?.execute([id])?;
-                removed += 1;
+                removed.push(id);
             }
         }
-        if removed > 0 {
+        if !removed.is_empty() {
+            headers::remove(&all, &removed)?;
             let pending = database::metadata(&all, REMOVED_COUNT_KEY)?;
             if pending == 0 {
                 database::set_metadata(&all, REMOVED_SINCE_KEY, signed(now.0))?;
             }
-            database::set_metadata(&all, REMOVED_COUNT_KEY, pending + removed)?;
+            database::set_metadata(&all, REMOVED_COUNT_KEY, pending + removed.len() as i64)?;
             // The ids of the removed documents may be reused, so the cached data that refers to
             // document ids is discarded.
             (self.map, self.last_substring_query) = (DocumentMap::default(), None);

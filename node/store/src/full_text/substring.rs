@@ -4,21 +4,28 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
+use memchr::memmem::Finder;
 use rusqlite::Connection;
 
 use super::{
     IndexError,
-    database::DocumentSet,
+    database::{DocumentId, DocumentSet},
     document_map::NOT_INDEXED,
-    index::{BATCH_BYTES, MailboxIndex, StoreSnapshot},
+    headers,
+    index::{MailboxIndex, StoreSnapshot},
     tokeniser::{RunKind, TextRun, bigrams, push_term, runs},
     vocabulary,
 };
-use crate::{FolderId, Uid, UidSet, read};
+use crate::{FolderId, Query, Uid, UidSet, read};
 
 /// Pending messages are indexed first if there are at most this many. With more, reading them is
 /// faster than indexing them.
 const MAX_FOREGROUND_MESSAGES: usize = 100;
+/// The maximum number of bytes that are indexed while a search waits.
+const MAX_FOREGROUND_BYTES: usize = 512 << 10;
+/// A cached result is used until this many more messages have been indexed. It does not decide
+/// them, but reading a few is faster than repeating the search.
+const MAX_MESSAGES_SINCE_CACHED: usize = 100;
 /// The maximum number of words of a substring that are looked up, longest first.
 const MAX_RUNS: usize = 4;
 /// The maximum length of a bigram run that is looked up.
@@ -26,25 +33,31 @@ const MAX_BIGRAM_RUN_BYTES: usize = 256;
 /// The number of word lookups that take as long as reading one message.
 const LOOKUPS_PER_MESSAGE: usize = 4;
 
-/// The messages of a folder whose bodies do or do not contain each folded substring. Cheap to
-/// clone.
+/// The messages of a folder that do or do not match each BODY or TEXT criterion. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct SubstringMatches(Arc<Vec<SubstringResult>>);
 
 struct SubstringResult {
-    substring: String,
+    criterion: Query,
     yes: UidSet,
     no: UidSet,
+}
+
+/// The result of a search. It stays valid as messages are added, because messages are immutable.
+pub(super) struct CachedMatches {
+    folder: FolderId,
+    /// The number of the folder's items that were indexed.
+    indexed: usize,
+    matches: SubstringMatches,
 }
 
 impl SubstringMatches {
     /// The maximum number of substrings per search that are looked up in the index.
     pub(crate) const MAX_SUBSTRINGS: usize = 32;
 
-    /// Returns whether the body contains the substring, or `None` if the message must be read to
-    /// decide.
-    pub(crate) fn contains(&self, substring: &str, uid: Uid) -> Option<bool> {
-        let result = self.0.iter().find(|result| result.substring == substring)?;
+    /// Returns whether a message matches the criterion, or `None` if it must be read to decide.
+    pub(crate) fn matches(&self, criterion: &Query, uid: Uid) -> Option<bool> {
+        let result = self.0.iter().find(|result| result.criterion == *criterion)?;
         if result.no.contains(uid) { Some(false) } else { result.yes.contains(uid).then_some(true) }
     }
 }
@@ -53,37 +66,64 @@ impl MailboxIndex {
     pub(super) fn match_substrings(
         &mut self,
         source: &StoreSnapshot<'_>,
-        (folder, substrings): (FolderId, &[String]),
+        (folder, criteria): (FolderId, &[Query]),
         may_write: bool,
     ) -> Result<SubstringMatches, IndexError> {
         self.list_items(source, &[read::folder(source.db, source.mailbox.id, folder)?], true)?;
         if may_write && self.map.pending.len() <= MAX_FOREGROUND_MESSAGES {
-            self.index_pending(source, MAX_FOREGROUND_MESSAGES, BATCH_BYTES)?;
+            self.index_pending(source, MAX_FOREGROUND_MESSAGES, MAX_FOREGROUND_BYTES)?;
         }
-        if let Some((last_folder, last)) = &self.last_substring_query
-            && *last_folder == folder
-            && last.0.iter().map(|result| &result.substring).eq(substrings)
+        let indexed = self.indexed_items(folder).count();
+        if let Some(last) = &self.last_substring_query
+            && last.folder == folder
+            && indexed <= last.indexed + MAX_MESSAGES_SINCE_CACHED
+            && last.matches.0.iter().map(|result| &result.criterion).eq(criteria)
         {
-            return Ok(last.clone());
+            return Ok(last.matches.clone());
         }
-        let mut all = Vec::new();
-        for substring in substrings {
+        let matches = SubstringMatches(Arc::new(self.evaluate(folder, criteria)?));
+        self.last_substring_query =
+            Some(CachedMatches { folder, indexed, matches: matches.clone() });
+        Ok(matches)
+    }
+
+    fn indexed_items(&self, folder: FolderId) -> impl Iterator<Item = (Uid, DocumentId)> {
+        self.map.items(folder).iter().copied().filter(|(_, id)| *id != NOT_INDEXED)
+    }
+
+    fn evaluate(
+        &self,
+        folder: FolderId,
+        criteria: &[Query],
+    ) -> rusqlite::Result<Vec<SubstringResult>> {
+        let mut header_searches = Vec::new();
+        for criterion in criteria {
+            if let Query::Text(substring) = criterion {
+                header_searches.push((Finder::new(substring), DocumentSet::new(&self.db, false)?));
+            }
+        }
+        headers::search(&self.db, &mut header_searches)?;
+        let (mut header_matches, mut results) = (header_searches.into_iter(), Vec::new());
+        for criterion in criteria {
+            let (substring, in_header) = match criterion {
+                Query::Body(substring) => (substring, None),
+                Query::Text(substring) => (substring, header_matches.next().map(|(_, set)| set)),
+                _ => continue,
+            };
             let (mut possible, is_certain) = candidate_documents(&self.db, substring)?;
-            let certain = is_certain.then(|| possible.clone());
+            let in_body = is_certain.then(|| possible.clone());
             possible.add_partial(&self.db)?;
             let (mut yes, mut no) = (UidSet::default(), UidSet::default());
-            for &(uid, id) in self.map.items(folder).iter().filter(|(_, id)| *id != NOT_INDEXED) {
-                if certain.as_ref().is_some_and(|certain| certain.contains(id)) {
+            for (uid, id) in self.indexed_items(folder) {
+                if in_header.iter().chain(&in_body).any(|certain| certain.contains(id)) {
                     yes.push(uid);
                 } else if !possible.contains(id) {
                     no.push(uid);
                 }
             }
-            all.push(SubstringResult { substring: substring.clone(), yes, no });
+            results.push(SubstringResult { criterion: criterion.clone(), yes, no });
         }
-        let found = SubstringMatches(Arc::new(all));
-        self.last_substring_query = Some((folder, found.clone()));
-        Ok(found)
+        Ok(results)
     }
 }
 

@@ -11,7 +11,7 @@ mod scan_equivalence;
 
 use super::*;
 use crate::{
-    Request, Uid,
+    Query, Request, Uid,
     tests::{ADA, TestBench, uid_set},
 };
 
@@ -54,6 +54,18 @@ fn find(
     let mut uids: Vec<Uid> = each.collect::<Result<_, _>>().unwrap();
     uids.sort_unstable();
     (uids, found.complete)
+}
+
+/// Returns what the index decides about these messages of the inbox for one folded criterion.
+fn decide<const N: usize>(
+    bench: &mut TestBench,
+    indexes: &FullTextIndexes,
+    criterion: Query,
+    uids: [Uid; N],
+) -> [Option<bool>; N] {
+    let (inbox, criteria) = (bench.folder(ADA, "INBOX").id, [criterion]);
+    let known = indexes.match_substrings(WITH_UPDATE, inbox, &criteria).unwrap();
+    uids.map(|uid| known.matches(&criteria[0], uid))
 }
 
 /// Runs a full pass of background index maintenance. Returns whether another pass is needed later.

@@ -1,14 +1,15 @@
 //! The vocabulary of all bodies in a mailbox, which is used to find the words that contain a
 //! substring. FTS5 can list its terms only by reading the whole index.
 //!
-//! The vocabulary is stored as lists with one word per line. New words are appended, which writes
-//! little, and a list is merged when the appended part has grown as large as the rest.
+//! The vocabulary is stored as compressed lists with one word per line. New words are appended,
+//! which writes little, and a list is merged when the appended part has grown as large as the rest.
 
 use std::collections::{BTreeSet, HashSet};
 
 use memchr::{memchr, memmem, memrchr};
 use rusqlite::{Connection, Result, params};
 
+use super::compression::{compress, decompress};
 use crate::rows::cached;
 
 /// The number of lists over which words are sharded, so that merging one takes little time and
@@ -32,8 +33,9 @@ pub(super) fn add(db: &Connection, words: &HashSet<String>) -> Result<()> {
 
 fn append(db: &Connection, list: u32, merged: bool, words: Vec<&str>) -> Result<()> {
     if !words.is_empty() {
+        let lines = format!("\n{}\n", words.join("\n"));
         cached(db, "INSERT INTO vocabulary (list, merged, words) VALUES (?, ?, ?)")?
-            .execute(params![list, merged, format!("\n{}\n", words.join("\n")).as_bytes()])?;
+            .execute(params![list, merged, compress(lines.as_bytes())?])?;
     }
     Ok(())
 }
@@ -52,7 +54,7 @@ pub(super) fn merge(
     mut keep: impl FnMut(&str) -> Result<bool>,
 ) -> Result<()> {
     let parts: Vec<Vec<u8>> = cached(db, "DELETE FROM vocabulary WHERE list = ? RETURNING words")?
-        .query_map([list], |row| row.get(0))?
+        .query_map([list], |row| decompress(row.get_ref(0)?.as_blob()?))?
         .collect::<Result<_>>()?;
     let mut words = Vec::new();
     for part in &parts {
@@ -80,7 +82,8 @@ pub(super) fn words_containing(
     let mut statement = cached(db, "SELECT words FROM vocabulary")?;
     let mut rows = statement.query([])?;
     while let Some(row) = rows.next()? {
-        let mut rest = row.get_ref(0)?.as_blob()?;
+        let lines = decompress(row.get_ref(0)?.as_blob()?)?;
+        let mut rest = lines.as_slice();
         while let Some(at) = finder.find(rest) {
             let (before, after) = rest.split_at(at + 1);
             let start = memrchr(b'\n', before).map_or(0, |end| end + 1);

@@ -22,9 +22,9 @@ use crate::{
     stored_body::StoredBody,
 };
 
-/// The memory for all folders, which holds the subjects, senders and references of about 100,000
+/// The memory for all folders, which holds the subjects, senders and references of about 200,000
 /// messages.
-const CACHE_BYTES: usize = 32 << 20;
+const CACHE_BYTES: usize = 64 << 20;
 /// The size of one folder's column beyond which new values are truncated to [`TRUNCATED_BYTES`]. A
 /// search then reads the message.
 const MAX_COLUMN_BYTES: usize = 32 << 20;

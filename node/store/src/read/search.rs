@@ -56,22 +56,22 @@ pub(crate) fn fields_for_query(query: &Query) -> Vec<CachedField> {
     }
 }
 
-/// Returns the body substrings of a prepared query that are looked up in the full-text index.
-pub(crate) fn body_substrings(query: &Query) -> Vec<String> {
-    let (mut substrings, mut pending) = (Vec::new(), vec![query]);
+/// Returns the BODY and TEXT criteria of a prepared query that are looked up in the full-text index.
+pub(crate) fn text_criteria(query: &Query) -> Vec<Query> {
+    let (mut criteria, mut pending) = (Vec::new(), vec![query]);
     while let Some(query) =
-        pending.pop().filter(|_| substrings.len() < SubstringMatches::MAX_SUBSTRINGS)
+        pending.pop().filter(|_| criteria.len() < SubstringMatches::MAX_SUBSTRINGS)
     {
         match query {
             Query::And(parts) | Query::Or(parts) => pending.extend(parts),
             Query::Not(inner) => pending.push(inner),
-            Query::Body(substring) | Query::Text(substring) if !substrings.contains(substring) => {
-                substrings.push(substring.clone());
+            Query::Body(_) | Query::Text(_) if !criteria.contains(query) => {
+                criteria.push(query.clone());
             }
             _ => {}
         }
     }
-    substrings
+    criteria
 }
 
 /// Evaluates a prepared query over a folder, scanning only the items that can match.
@@ -80,7 +80,7 @@ pub(crate) fn candidates(
     folder: &FolderRow,
     query: &Query,
     headers: &mut LockedHeaders<'_>,
-    (caches, body_matches): (&ReadCaches, &SubstringMatches),
+    (caches, index_matches): (&ReadCaches, &SubstringMatches),
 ) -> Result<Candidates, OperationError> {
     if let Some(result) = envelope_search::candidates(db, folder, query, headers, &caches.uids)? {
         return Ok(result);
@@ -91,10 +91,7 @@ pub(crate) fn candidates(
         Query::Header(name, needle) => {
             cached_field_contains(headers, field_for_header(name)?, item.uid, needle)
         }
-        Query::Body(needle) => body_matches.contains(needle, item.uid),
-        // The full-text index does not cover the whole header, so only a positive result is
-        // conclusive.
-        Query::Text(needle) => body_matches.contains(needle, item.uid).filter(|has| *has),
+        Query::Body(_) | Query::Text(_) => index_matches.matches(leaf, item.uid),
         Query::SentSince(_) | Query::SentBefore(_) => {
             let date = date_field(db, item.body).ok().flatten();
             Some(matches_sent_date(leaf, item, date.as_deref()))
@@ -253,20 +250,21 @@ pub(crate) fn matches_message(
     query: &Query,
     item: &ItemRow,
     message: &[u8],
-    body_matches: &SubstringMatches,
+    index_matches: &SubstringMatches,
 ) -> bool {
     let text = MessageText::new(message);
-    let in_body = |needle: &str| {
-        body_matches.contains(needle, item.uid).unwrap_or_else(|| text.body_contains(needle))
-    };
-    let mut evaluate_leaf = |leaf: &Query, item: &ItemRow| match leaf {
-        Query::Header(name, needle) => Some(text.header_contains(name, needle)),
-        Query::Body(needle) => Some(in_body(needle)),
-        Query::Text(needle) => Some(text.any_header_contains(needle) || in_body(needle)),
-        Query::SentSince(_) | Query::SentBefore(_) => {
-            Some(matches_sent_date(leaf, item, text.field("Date").as_deref()))
-        }
-        _ => None,
+    let mut evaluate_leaf = |leaf: &Query, item: &ItemRow| {
+        index_matches.matches(leaf, item.uid).or_else(|| match leaf {
+            Query::Header(name, needle) => Some(text.header_contains(name, needle)),
+            Query::Body(needle) => Some(text.body_contains(needle)),
+            Query::Text(needle) => {
+                Some(text.any_header_contains(needle) || text.body_contains(needle))
+            }
+            Query::SentSince(_) | Query::SentBefore(_) => {
+                Some(matches_sent_date(leaf, item, text.field("Date").as_deref()))
+            }
+            _ => None,
+        })
     };
     matches(query, item, &mut evaluate_leaf).unwrap_or(false)
 }

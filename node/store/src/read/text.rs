@@ -37,9 +37,7 @@ impl<'a> MessageText<'a> {
     }
 
     pub(super) fn any_header_contains(&self, needle: &str) -> bool {
-        let in_header =
-            |(name, text): &(String, String)| format!("{name}: {text}").contains(needle);
-        self.headers().iter().any(in_header)
+        header_text(self.headers()).contains(needle)
     }
 
     /// Returns the undecoded text of the first header field with this name.
@@ -56,6 +54,8 @@ impl<'a> MessageText<'a> {
 
 /// The text of a message that goes into the full-text index.
 pub(crate) struct SearchableText {
+    /// The whole header. See [`header_text`].
+    pub header: String,
     /// The folded Subject, From, To, Cc and Bcc fields.
     pub fields: [String; 5],
     /// The body text, not folded. Together with `names`, it is everything that a body search
@@ -68,6 +68,7 @@ pub(crate) struct SearchableText {
 impl SearchableText {
     pub(crate) fn parse(message: &[u8]) -> Self {
         let header = Header::parse(message);
+        let whole_header = header_text(&fields(&header).collect::<Vec<_>>());
         let fields = ["Subject", "From", "To", "Cc", "Bcc"].map(|name| {
             let all = header.all(name).map(|field| fold(&decode_words(&header.text(&field))));
             all.collect::<Vec<_>>().join(" ")
@@ -81,7 +82,7 @@ impl SearchableText {
             names.push_str(text.get(range).unwrap_or_default());
         }
         body.push_str(text.get(from..).unwrap_or_default());
-        Self { fields, body, names }
+        Self { header: whole_header, fields, body, names }
     }
 }
 
@@ -90,6 +91,12 @@ fn fields(header: &Header<'_>) -> impl Iterator<Item = (String, String)> {
     header
         .fields()
         .map(|field| (field.name.to_ascii_lowercase(), fold(&decode_words(&header.text(&field)))))
+}
+
+/// Returns the text that a search of the whole header examines, with one field per line. A match
+/// cannot span fields, because a folded search string contains no line feed.
+fn header_text(fields: &[(String, String)]) -> String {
+    fields.iter().flat_map(|(name, value)| [name, ": ", value, "\n"]).collect()
 }
 
 /// The text of all parts, with the names of attachments.

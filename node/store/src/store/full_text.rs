@@ -1,5 +1,4 @@
-//! Queries the full-text indexes, and runs the task that builds them while the node is lightly
-//! loaded.
+//! Queries the full-text indexes, and runs the task that builds them at a low priority.
 
 mod attachments;
 mod queue;
@@ -14,11 +13,11 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 
 use super::{Inner, Store, query::QueryResult};
 use crate::{
-    FolderId, FullTextQuery, MailboxId, StoreError,
+    FolderId, FullTextQuery, MailboxId, Query, StoreError,
     error::OperationError,
     full_text::{FullTextIndexes, FullTextMatches, IndexTask, QueryContext, SubstringMatches},
 };
@@ -29,6 +28,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_CONCURRENT_QUERIES: usize = 4;
 /// With less free disk space than this, nothing is indexed, because mail takes priority.
 const MIN_FREE_BYTES: u64 = 16 * Store::MIN_FREE_BYTES;
+/// The nice increment for background work. The lowest priority is not used, because the work holds
+/// locks that clients need, including SQLite's process-wide ones, and must progress under load.
+const NICE_INCREMENT: i32 = 10;
 
 /// The full-text state of a store.
 pub(super) struct FullText {
@@ -44,8 +46,8 @@ impl FullText {
     }
 }
 
-/// Coordinates indexing across the stores of one node. Only one store indexes at a time, and none
-/// does while any store is busy. Cheap to clone.
+/// Coordinates indexing across the stores of one node. Only one store indexes at a time. Cheap to
+/// clone.
 #[derive(Clone, Default)]
 pub(crate) struct IndexingCoordinator {
     stores: Arc<Mutex<Vec<Weak<Inner>>>>,
@@ -81,19 +83,19 @@ impl Store {
         self.query_index(mailbox, move |indexes, context| indexes.matches(context, &query)).await
     }
 
-    /// Looks up folded substrings in the index. If the index is unavailable, the result is empty
-    /// and the caller reads the messages.
+    /// Evaluates folded BODY and TEXT criteria in the index. If the index is unavailable, the result
+    /// is empty and the caller reads the messages.
     pub(super) async fn match_substrings(
         &self,
         mailbox: MailboxId,
         folder: FolderId,
-        substrings: Vec<String>,
+        criteria: Vec<Query>,
     ) -> SubstringMatches {
-        if substrings.is_empty() {
+        if criteria.is_empty() {
             return SubstringMatches::default();
         }
         let run_query = move |indexes: &FullTextIndexes, context| {
-            indexes.match_substrings(context, folder, &substrings)
+            indexes.match_substrings(context, folder, &criteria)
         };
         self.query_index(mailbox, run_query).await.ok().and_then(Result::ok).unwrap_or_default()
     }
@@ -128,6 +130,27 @@ impl Store {
         self.inner.env.blocking(move || work(&indexes)).await.map_err(StoreError::Unavailable)
     }
 
+    /// Like [`Self::with_indexes`], but on a new thread with a low priority. A pooled thread is
+    /// unsuitable, because an unprivileged process cannot raise the priority again.
+    async fn in_background<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&FullTextIndexes) -> T + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let (indexes, (sender, result)) =
+            (self.inner.full_text.indexes.clone(), oneshot::channel());
+        let task = Box::pin(async move {
+            // On Linux, the priority applies to the calling thread. In a simulation, a worker is a
+            // task on the runtime's thread, which must keep its priority.
+            if tokio::runtime::Handle::try_current().is_err() {
+                let _ = rustix::process::nice(NICE_INCREMENT);
+            }
+            let _ = sender.send(work(&indexes));
+        });
+        let spawned = self.inner.env.spawner.worker("indexer", task);
+        spawned.map_err(|error| StoreError::Unavailable(error.to_string()))?;
+        result.await.map_err(|_| StoreError::Unavailable("indexing did not complete".into()))
+    }
+
     fn has_space_for_index(&self) -> bool {
         self.inner.free_bytes.load(Ordering::Relaxed) >= MIN_FREE_BYTES
     }
@@ -155,13 +178,10 @@ async fn run(weak: Weak<Inner>) {
         // reopened store.
         let Some(inner) = weak.upgrade().filter(|inner| !inner.group.is_stopped()) else { return };
         let started = clock.monotonic();
-        let is_idle = indexer.load.is_idle(coordinator.changes(), started);
+        indexer.queue.is_busy = !indexer.load.is_idle(coordinator.changes(), started);
         indexer.queue.is_eager = coordinator.has_extractor.load(Ordering::Relaxed);
-        let worked = indexer.step(&Store { inner }, is_idle, started).await;
-        if let Ok(true) = worked {
-            // Use at most half of one processor for all stores together.
-            clock.sleep(clock.monotonic().saturating_sub(started)).await;
-        } else {
+        let worked = indexer.step(&Store { inner }, started).await;
+        if !matches!(worked, Ok(true)) {
             drop(guard);
             clock.sleep(POLL_INTERVAL).await;
         }
@@ -180,16 +200,11 @@ struct Indexer {
 
 impl Indexer {
     /// Runs one indexing step and returns whether there was any work.
-    async fn step(
-        &mut self,
-        store: &Store,
-        is_idle: bool,
-        now: Duration,
-    ) -> Result<bool, StoreError> {
+    async fn step(&mut self, store: &Store, now: Duration) -> Result<bool, StoreError> {
         let indexes = &store.inner.full_text.indexes;
         self.scan_mailboxes(store, now).await?;
         let votes = || store.inner.group.members().voters.contains(&store.inner.node);
-        let may_index = is_idle && store.has_space_for_index() && votes();
+        let may_index = store.has_space_for_index() && votes();
         let next = may_index.then(|| self.queue.next(now, || indexes.take_requested())).flatten();
         if next.is_none_or(|(_, task)| task == IndexTask::Begin) && indexes.has_idle(now) {
             store.with_indexes(move |indexes| indexes.close_idle(now)).await?;
@@ -197,7 +212,7 @@ impl Indexer {
         let Some((mailbox, task)) = next else { return Ok(false) };
         let today = store.inner.env.clock.now();
         let worked =
-            store.with_indexes(move |indexes| indexes.run_task(mailbox, task, today)).await;
+            store.in_background(move |indexes| indexes.run_task(mailbox, task, today)).await;
         let error = match worked {
             Ok(Ok(next)) => {
                 self.queue.advance(next, now);

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use rusqlite::Connection;
 
-use super::{Store, query::QueryResult};
+use super::{Store, flag_search_cache::CacheSlot, query::QueryResult};
 use crate::{
     BodyHash, FolderId, MailboxId, ModSeq, Query, Refusal, Request, Response, StoreError, Uid,
     UidSet,
@@ -30,25 +30,36 @@ impl Store {
         folder: FolderId,
         query: &Query,
     ) -> QueryResult<Response> {
+        let slot = self.inner.flag_searches.slot(mailbox, folder, query);
+        if let Some(response) = slot.as_ref().and_then(CacheSlot::get) {
+            return Ok(Ok(response));
+        }
+        let result = self.search_uncached(mailbox, folder, query).await?;
+        if let (Some(slot), Ok(response)) = (slot, &result) {
+            slot.set(response);
+        }
+        Ok(result)
+    }
+
+    async fn search_uncached(
+        &self,
+        mailbox: MailboxId,
+        folder: FolderId,
+        query: &Query,
+    ) -> QueryResult<Response> {
         let query = match read::prepare_query(query) {
             Ok(query) => Arc::new(query),
             Err(refusal) => return Ok(Err(refusal)),
         };
         let started = self.inner.env.clock.monotonic();
         let headers = self.inner.caches.headers.columns(folder, read::fields_for_query(&query));
-        let body_matches =
-            self.match_substrings(mailbox, folder, read::body_substrings(&query)).await;
-        let (prepared, index_matches, caches) =
-            (query.clone(), body_matches.clone(), self.inner.caches.clone());
+        let index_matches =
+            self.match_substrings(mailbox, folder, read::text_criteria(&query)).await;
+        let (prepared, known, caches) =
+            (query.clone(), index_matches.clone(), self.inner.caches.clone());
         let candidates = self
             .with_headers(mailbox, folder, headers, started, move |db, folder, headers| {
-                read::candidates(
-                    db,
-                    folder,
-                    &prepared,
-                    &mut headers.lock(),
-                    (&caches, &index_matches),
-                )
+                read::candidates(db, folder, &prepared, &mut headers.lock(), (&caches, &known))
             })
             .await?;
         let read::Candidates { mut found, undecided } = match candidates {
@@ -60,7 +71,7 @@ impl Store {
                 return Ok(Err(Refusal::Limit("search time".into())));
             }
             match self
-                .search_chunk(mailbox, folder, (&query, &body_matches), chunk.to_vec())
+                .search_chunk(mailbox, folder, (&query, &index_matches), chunk.to_vec())
                 .await?
             {
                 Ok(more) => found.extend(more),
@@ -150,7 +161,7 @@ impl Store {
         &self,
         mailbox: MailboxId,
         folder: FolderId,
-        (query, body_matches): (&Arc<Query>, &SubstringMatches),
+        (query, index_matches): (&Arc<Query>, &SubstringMatches),
         uids: Vec<Uid>,
     ) -> QueryResult<Vec<(Uid, ModSeq)>> {
         // Permits are granted in FIFO order.
@@ -168,8 +179,8 @@ impl Store {
         };
         loop {
             let (bodies, query, items) = (self.inner.bodies.clone(), query.clone(), items.clone());
-            let body_matches = body_matches.clone();
-            let work = move || match_messages(&bodies, &query, &body_matches, &items);
+            let index_matches = index_matches.clone();
+            let work = move || match_messages(&bodies, &query, &index_matches, &items);
             match self.inner.env.blocking(work).await.map_err(StoreError::Unavailable)? {
                 Ok(found) => return Ok(Ok(found)),
                 // The loop terminates, because each body is either repaired permanently or fails
@@ -185,13 +196,13 @@ impl Store {
 fn match_messages(
     bodies: &BodyLog,
     query: &Query,
-    body_matches: &SubstringMatches,
+    index_matches: &SubstringMatches,
     items: &[(ItemRow, StoredBody)],
 ) -> Result<Vec<(Uid, ModSeq)>, (BodyHash, StoreError)> {
     let mut found = Vec::new();
     for (item, stored) in items {
         let message = load_body(bodies, stored.clone()).map_err(|error| (stored.hash(), error))?;
-        if read::matches_message(query, item, &message, body_matches) {
+        if read::matches_message(query, item, &message, index_matches) {
             found.push((item.uid, item.modseq));
         }
     }

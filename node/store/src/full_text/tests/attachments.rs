@@ -67,9 +67,9 @@ fn attachment_text_is_added_once_to_an_existing_index_and_purged_with_its_messag
         assert_eq!(find(&bench, &indexes, WITH_UPDATE, (field, text)).0, expected, "{text}");
     }
     // The result of an IMAP search must equal that of reading the message.
-    let (inbox, substrings) = (bench.folder(ADA, "INBOX").id, ["walnut", "note"].map(String::from));
-    let imap = indexes.match_substrings(WITH_UPDATE, inbox, &substrings).unwrap();
-    assert_eq!((imap.contains("walnut", 1), imap.contains("note", 1)), (Some(false), Some(true)));
+    let imap =
+        ["walnut", "note"].map(|text| decide(&mut bench, &indexes, Query::Body(text.into()), [1]));
+    assert_eq!(imap, [[Some(false)], [Some(true)]]);
 
     // After a restart, only the new message is extracted.
     drop(indexes);

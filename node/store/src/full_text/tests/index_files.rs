@@ -63,6 +63,12 @@ fn terms_of_removed_messages_are_purged_from_index_file() {
     );
     assert!(!run_maintenance(&indexes, days_later(&bench, 8)));
     assert!(!is_on_disk(&indexes, "zconfidential") && is_on_disk(&indexes, "junheard"));
+    // The vocabulary is compressed, so it is searched by its own means.
+    let words = |piece| {
+        let db = Connection::open(indexes.path(ADA)).unwrap();
+        vocabulary::words_containing(&db, piece, 1).unwrap().unwrap().len()
+    };
+    assert_eq!((words("zconfidential"), words("junheard")), (0, 1));
     // When many messages are removed, their terms are purged without delay.
     remove(&mut bench, &[2, 3, 4, 5, 32]);
     assert!(!run_maintenance(&indexes, days_later(&bench, 9)));
@@ -71,11 +77,50 @@ fn terms_of_removed_messages_are_purged_from_index_file() {
     append(&mut bench, ["fresh"]);
     assert_eq!(find(&bench, &indexes, WITH_UPDATE, (Any, "fresh")), (vec![33], true));
     assert_eq!(find(&bench, &indexes, WITH_UPDATE, (Any, "note")), ((6..32).collect(), true));
-    let folder = bench.folder(ADA, "INBOX").id;
-    assert_eq!(
-        indexes.match_substrings(WITH_UPDATE, folder, &["ot".into()]).unwrap().contains("ot", 6),
-        Some(true)
-    );
+    assert_eq!(decide(&mut bench, &indexes, Query::Body("ot".into()), [6]), [Some(true)]);
+}
+
+#[test]
+fn headers_of_removed_messages_are_purged_from_all_blocks() {
+    let mut bench = TestBench::with_ada();
+    let indexes = indexes(&bench);
+    let add = |bench: &mut TestBench, number: u32| {
+        let text = format!("X-Id: <{number}>\r\nX-Filler: {}\r\n\r\nbody", "x".repeat(20_000));
+        bench.append(ADA, "INBOX", &[text.as_str()]);
+        run_maintenance(&indexes, bench.now);
+    };
+    // Each block holds four headers.
+    (1..=14).for_each(|number| add(&mut bench, number));
+    let removed = [1, 5, 6, 7, 8, 12, 13, 14];
+    remove(&mut bench, &removed);
+    run_maintenance(&indexes, days_later(&bench, 1));
+    // These messages reuse the ids of removed documents.
+    (15..=16).for_each(|number| add(&mut bench, number));
+    let db = Connection::open(indexes.path(ADA)).unwrap();
+    for number in 1..=16 {
+        let (text, is_kept) = (format!("<{number}>"), !removed.contains(&number));
+        let none = database::DocumentSet::new(&db, false).unwrap();
+        let mut search = [(memchr::memmem::Finder::new(&text), none)];
+        headers::search(&db, &mut search).unwrap();
+        assert_eq!(search[0].1.count(), usize::from(is_kept), "{number}");
+        let found = decide(&mut bench, &indexes, Query::Text(text.clone()), [number]);
+        assert_eq!(found, [is_kept.then_some(true)], "{number}");
+    }
+}
+
+#[test]
+fn background_batch_ends_when_a_query_waits() {
+    let mut bench = TestBench::with_ada();
+    append(&mut bench, ["one", "two", "three"]);
+    let indexes = indexes(&bench);
+    let index_batch = || {
+        indexes.run_task(ADA, IndexTask::IndexMessages, bench.now).unwrap();
+        find(&bench, &indexes, READ_ONLY, (Any, "x")).0
+    };
+    let waiter = indexes.slot(ADA, None);
+    assert_eq!(index_batch(), [3]);
+    drop(waiter);
+    assert_eq!(index_batch(), [1, 2, 3]);
 }
 
 #[test]

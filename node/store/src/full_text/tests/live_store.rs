@@ -5,8 +5,8 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{scan_equivalence::*, *};
 use crate::{
-    EmailFilter, EmailQuery, EmailRequest, EmailResponse, FolderScope, Query, QueryStart, Response,
-    Store, StoreOptions, TextField,
+    EmailFilter, EmailQuery, EmailRequest, EmailResponse, FolderScope, QueryStart, Response, Store,
+    StoreOptions, TextField,
     tests::{BOB, new_item},
 };
 
@@ -83,6 +83,32 @@ async fn store_indexes_in_background_matches_scan_and_deletes_index() {
         let Ok(Response::Emails(response)) = pending.await else { panic!() };
         let EmailResponse::Query(listed) = &response.value else { panic!("{response:?}") };
         assert_eq!((listed.ids.len(), response.complete), (expected, true));
+    }
+
+    // A cached search by flags reflects every acknowledged change.
+    let query = Query::Not(Box::new(Query::System(crate::Flags::SEEN)));
+    let unseen = Request::Search { mailbox: ADA, folder: inbox, query };
+    let (mailbox, folder) = (ADA, inbox);
+    for change in [
+        Request::Append { mailbox, folder: "INBOX".into(), messages: vec![new_item(b"x", 0, &[])] },
+        Request::SetFlags {
+            mailbox,
+            folder,
+            uids: uid_set(&[1]),
+            change: crate::FlagChange::Add,
+            flags: crate::tests::flags(crate::Flags::SEEN, &[]),
+            unchanged_since: None,
+        },
+        Request::Remove { mailbox, folder, uids: uid_set(&[2]) },
+        Request::Move { mailbox, folder, uids: uid_set(&[3]), to: "Archive".into() },
+        Request::RenameFolder { mailbox, from: "INBOX".into(), to: "Old".into() },
+    ] {
+        store.request(change.clone()).await.unwrap();
+        reference.request_ok(change);
+        for _ in 0..2 {
+            let found = store.request(unseen.clone()).await.unwrap();
+            assert_eq!(found, reference.request(unseen.clone()));
+        }
     }
 
     store.request(Request::DiscardMailbox { mailbox: BOB }).await.unwrap();

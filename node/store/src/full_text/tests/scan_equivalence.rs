@@ -3,7 +3,7 @@
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::*;
-use crate::{Query, Response, read::fold::fold};
+use crate::{Response, read::fold::fold};
 
 /// The set is small so that random texts combine the fragments in every way.
 #[rustfmt::skip]
@@ -42,8 +42,10 @@ pub(super) fn random_substring(random: &mut StdRng, messages: &[String]) -> Stri
         return random_text(random, 3);
     }
     let all: Vec<char> = messages.choose(random).unwrap().chars().collect();
-    let from = all.len().saturating_sub(random.random_range(1..40));
-    all[from..].iter().take(random.random_range(1..7)).collect()
+    let from_end = random.random_range(1..40);
+    let from =
+        if random.random_bool(0.3) { 2 * from_end } else { all.len().saturating_sub(from_end) };
+    all.iter().skip(from).take(random.random_range(1..7)).collect()
 }
 
 #[test]
@@ -63,19 +65,24 @@ fn index_never_contradicts_a_full_scan() {
             }
             let uids = bench.uids(ADA, folder);
             for _ in 0..40 {
-                let piece = random_substring(&mut random, &messages);
-                let request =
-                    Request::Search { mailbox: ADA, folder, query: Query::Body(piece.clone()) };
-                let Response::Found { uids: read, .. } = bench.request(request) else { panic!() };
-                let piece = [fold(&piece)];
+                let criteria = [Query::Text, Query::Body, Query::Text]
+                    .map(|criterion| criterion(random_substring(&mut random, &messages)));
+                let folded = criteria.each_ref().map(|query| read::prepare_query(query).unwrap());
                 let context = if round == 3 { READ_ONLY } else { WITH_UPDATE };
-                let known = indexes.match_substrings(context, folder, &piece).unwrap();
-                for &uid in &uids {
-                    let verdict = known.contains(&piece[0], uid);
-                    let is_right = verdict.is_none_or(|has| has == read.contains(uid));
-                    assert!(is_right, "{seed}: {piece:?} in {:?}", messages[uid as usize - 1]);
-                    *verdict.map_or(&mut undecided, |has| if has { &mut yes } else { &mut no }) +=
-                        1;
+                let known = indexes.match_substrings(context, folder, &folded).unwrap();
+                for (query, folded) in criteria.into_iter().zip(&folded) {
+                    let request = Request::Search { mailbox: ADA, folder, query };
+                    let Response::Found { uids: read, .. } = bench.request(request) else {
+                        panic!()
+                    };
+                    for &uid in &uids {
+                        let verdict = known.matches(folded, uid);
+                        let is_right = verdict.is_none_or(|has| has == read.contains(uid));
+                        assert!(is_right, "{seed}: {folded:?} in {:?}", messages[uid as usize - 1]);
+                        *verdict
+                            .map_or(&mut undecided, |has| if has { &mut yes } else { &mut no }) +=
+                            1;
+                    }
                 }
             }
         }
@@ -88,7 +95,7 @@ fn index_decides_substrings_of_words_but_not_unindexed_text() {
     let mut bench = TestBench::with_ada();
     let long = format!("early {} late", "filler ".repeat(document::MAX_TEXT_BYTES / 7));
     append(&mut bench, ["Jahresrechnung für Köln", "eine Rechnung, 北京开会", &long]);
-    let (indexes, folder) = (indexes(&bench), bench.folder(ADA, "INBOX").id);
+    let indexes = indexes(&bench);
     let (yes, no) = (Some(true), Some(false));
     for (piece, expected) in [
         ("rechnung", [yes, yes, None]),
@@ -101,9 +108,41 @@ fn index_decides_substrings_of_words_but_not_unindexed_text() {
         ("early", [no, no, yes]),
         ("late", [no, no, None]),
     ] {
-        let piece = [fold(piece)];
-        let known = indexes.match_substrings(WITH_UPDATE, folder, &piece).unwrap();
-        assert_eq!([1, 2, 3].map(|uid| known.contains(&piece[0], uid)), expected, "{piece:?}");
+        let found = decide(&mut bench, &indexes, Query::Body(fold(piece)), [1, 2, 3]);
+        assert_eq!(found, expected, "{piece:?}");
+    }
+}
+
+#[test]
+fn index_decides_text_in_headers_after_a_restart() {
+    let mut bench = TestBench::with_ada();
+    let long = format!("X-A: early {} late\r\n\r\n", "x".repeat(document::MAX_HEADER_BYTES));
+    let traced = "Received: from A.test\r\n\tby b.test\r\nX-B: =?utf-8?q?K=C3=B6ln?=\r\n\r\nnote";
+    bench.append(ADA, "INBOX", &[traced, "Subject: note\r\n\r\nearly", &long]);
+    run_maintenance(&indexes(&bench), bench.now);
+    let (indexes, yes, no) = (indexes(&bench), Some(true), Some(false));
+    for (piece, expected) in [
+        ("ved: from a.test by B", [yes, no, None]),
+        ("b.test x-b", [no, no, None]),
+        ("KÖLN", [yes, no, None]),
+        ("note", [yes, yes, None]),
+        ("early", [no, yes, yes]),
+        ("late", [no, no, None]),
+    ] {
+        let found = decide(&mut bench, &indexes, Query::Text(fold(piece)), [1, 2, 3]);
+        assert_eq!(found, expected, "{piece:?}");
+    }
+}
+
+#[test]
+fn result_is_reused_until_many_more_messages_are_indexed() {
+    let mut bench = TestBench::with_ada();
+    let indexes = indexes(&bench);
+    for (count, expected) in
+        [(1, [Some(true), None]), (100, [Some(true), None]), (1, [Some(true); 2])]
+    {
+        append(&mut bench, vec!["note"; count]);
+        assert_eq!(decide(&mut bench, &indexes, Query::Text("note".into()), [1, 2]), expected);
     }
 }
 

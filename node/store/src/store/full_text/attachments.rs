@@ -60,14 +60,14 @@ async fn process_batch(
     Ok(())
 }
 
-/// Runs `work` on a blocking thread, and keeps the store open only for that time. Returns `None` if
+/// Runs `work` at a low priority, and keeps the store open only for that time. Returns `None` if
 /// the store is not writable, or if the mailbox has been deleted or moved.
 async fn with_indexes<T: Send + 'static>(
     store: &Weak<Inner>,
     work: impl FnOnce(&FullTextIndexes) -> Result<T, OperationError> + Send + 'static,
 ) -> Result<Option<T>, StoreError> {
     let Some(store) = writable(store) else { return Ok(None) };
-    match store.with_indexes(work).await? {
+    match store.in_background(work).await? {
         Ok(value) => Ok(Some(value)),
         Err(OperationError::Refused(_)) => Ok(None),
         Err(OperationError::Failed(error)) => Err(error.into()),

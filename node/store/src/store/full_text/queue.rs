@@ -1,10 +1,6 @@
 //! The indexing queue, which decides when to index and which mailbox is next.
 
-use std::{
-    collections::BTreeMap,
-    ops::Bound::{Excluded, Unbounded},
-    time::Duration,
-};
+use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
 use rusqlite::Connection;
 
@@ -16,9 +12,13 @@ use crate::{
 
 /// A mailbox is indexed when it has gained this many items.
 const NEW_ITEMS_THRESHOLD: u64 = 100;
+/// The threshold on a busy node. A burst of mail below it is accepted at the full rate, and a search
+/// reads this many messages in a fraction of a second.
+const BUSY_NEW_ITEMS_THRESHOLD: u64 = 500;
 /// A mailbox is indexed this long after any change, regardless of the number of items.
 pub(super) const MAX_DELAY: Duration = Duration::from_secs(3600);
-/// The delay that replaces [`MAX_DELAY`] for a mailbox with new mail if the queue is eager.
+/// The delay that replaces [`MAX_DELAY`] for a mailbox with new mail if the queue is eager and
+/// the node is not busy.
 const EAGER_DELAY: Duration = Duration::from_secs(60);
 /// A node with a higher rate of changes than this is busy.
 const BUSY_CHANGES_PER_SECOND: u128 = 50;
@@ -77,7 +77,8 @@ pub(super) struct IndexingQueue {
     entries: BTreeMap<MailboxId, QueueEntry>,
     /// A stack of jobs. The last is running, and any other was interrupted for it.
     jobs: Vec<IndexingJob>,
-    last: Option<MailboxId>,
+    /// Whether the node has a high rate of changes.
+    pub is_busy: bool,
     /// Whether new mail is indexed early. A query indexes new mail itself, but it does not wait for
     /// the text of attachments, which must therefore be extracted beforehand.
     pub is_eager: bool,
@@ -120,8 +121,7 @@ impl IndexingQueue {
             if let Some(mailbox) = requested() {
                 self.begin(mailbox, true);
             } else if self.jobs.is_empty() {
-                self.last = Some(self.due(now)?);
-                self.begin(self.last?, false);
+                self.begin(self.due(now)?, false);
             }
         }
         self.jobs.last().map(|job| (job.mailbox, job.task))
@@ -139,16 +139,19 @@ impl IndexingQueue {
         }
     }
 
-    /// Returns the next due mailbox in round-robin order, so that none is starved.
+    /// Returns the due mailbox with the largest backlog, because its searches are the slowest. A
+    /// mailbox that is long overdue comes first, so that none is starved.
     fn due(&self, now: Duration) -> Option<MailboxId> {
-        let following = self.entries.range((self.last.map_or(Unbounded, Excluded), Unbounded));
-        let due = following.chain(&self.entries).find(|(_, entries)| {
-            let has_new_mail = entries.current.items > entries.indexed.items;
-            let delay = if self.is_eager && has_new_mail { EAGER_DELAY } else { MAX_DELAY };
-            entries.current.items >= entries.indexed.items + NEW_ITEMS_THRESHOLD
-                || entries.pending_since.is_some_and(|since| now >= since + delay)
+        let threshold = if self.is_busy { BUSY_NEW_ITEMS_THRESHOLD } else { NEW_ITEMS_THRESHOLD };
+        let is_eager = self.is_eager && !self.is_busy;
+        let due = self.entries.iter().filter_map(|(id, entry)| {
+            let backlog = entry.current.items.saturating_sub(entry.indexed.items);
+            let delay = if is_eager && backlog > 0 { EAGER_DELAY } else { MAX_DELAY };
+            let has_waited = |delay| entry.pending_since.is_some_and(|since| now >= since + delay);
+            let priority = Reverse((has_waited(2 * MAX_DELAY), backlog));
+            (backlog >= threshold || has_waited(delay)).then_some((priority, *id))
         });
-        due.map(|(id, _)| *id)
+        due.min().map(|(_, id)| id)
     }
 
     fn begin(&mut self, mailbox: MailboxId, requested: bool) {
@@ -200,6 +203,23 @@ mod tests {
         assert_eq!(queue.next(EAGER_DELAY, || None), Some((ADA, IndexTask::Begin)));
         queue.advance(IndexTask::Done { again: true }, EAGER_DELAY);
         assert_eq!(queue.next(3 * EAGER_DELAY, || None), None, "there is no new mail");
+    }
+
+    #[test]
+    fn busy_node_indexes_large_backlogs_largest_first_and_starves_none() {
+        let mut queue = IndexingQueue { is_busy: true, is_eager: true, ..IndexingQueue::default() };
+        let mut next = |ada, bob, now| {
+            queue.update(with(&[(ADA, ada), (BOB, bob)]), now);
+            let next = queue.next(now, || None);
+            queue.advance(DONE, now);
+            next.map(|(mailbox, _)| mailbox)
+        };
+        assert_eq!(next(499, 499, Duration::ZERO), None);
+        assert_eq!(next(499, 499, EAGER_DELAY), None);
+        assert_eq!(next(500, 600, EAGER_DELAY), Some(BOB));
+        assert_eq!(next(500, 700, EAGER_DELAY), Some(ADA));
+        assert_eq!(next(5000, 700, MAX_DELAY), Some(ADA));
+        assert_eq!(next(9000, 700, 3 * MAX_DELAY), Some(BOB));
     }
 
     #[test]
