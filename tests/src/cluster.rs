@@ -272,11 +272,22 @@ impl TestCluster {
 
     /// Starts a stopped or killed node.
     pub fn restart(&mut self, number: usize) -> Result<()> {
+        self.launch(number)?;
+        self.wait_until_serving(number)
+    }
+
+    /// Spawns the process of a stopped or killed node.
+    pub(crate) fn launch(&mut self, number: usize) -> Result<()> {
         self.node_mut(number).launch().with_context(|| format!("node {number}"))?;
         // The proxy must know the process before it connects. Otherwise `register_started` would
         // reset its connections, and the node would report that reset instead of the real state of
         // its peers.
         self.pids.set(number, self.node(number).pid());
+        Ok(())
+    }
+
+    /// Waits until a node that was spawned with [`Self::launch`] serves clients.
+    pub(crate) fn wait_until_serving(&mut self, number: usize) -> Result<()> {
         self.node_mut(number).wait_until_serving().with_context(|| format!("node {number}"))?;
         self.register_started(number);
         Ok(())

@@ -162,15 +162,3 @@ impl HistoryRecorder {
         all
     }
 }
-
-/// Returns the longest time in nanoseconds between two acknowledged operations that match `wanted`
-/// and end at or after `from`.
-pub fn longest_gap(history: &[OpRecord], from: u64, wanted: impl Fn(&Op) -> bool) -> Option<u64> {
-    let mut ends: Vec<u64> = history
-        .iter()
-        .filter(|record| record.outcome.is_done() && wanted(&record.op) && record.end >= from)
-        .map(|record| record.end)
-        .collect();
-    ends.sort_unstable();
-    ends.windows(2).map(|pair| pair[1] - pair[0]).max()
-}

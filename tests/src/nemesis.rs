@@ -21,8 +21,10 @@ use crate::{
 };
 
 pub mod disk;
+pub mod timeline;
 
 use disk::LoopDisk;
+use timeline::Timeline;
 
 /// The kinds of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -152,6 +154,8 @@ pub struct Nemesis<'a> {
     /// The nodes whose clock can be shifted, each with the file that holds its offset.
     pub clocks: &'a [(usize, PathBuf)],
     pub rng: SeededRng,
+    /// The record of when the faults left a majority up and connected.
+    pub timeline: Timeline,
 }
 
 impl Nemesis<'_> {
@@ -208,15 +212,23 @@ impl Nemesis<'_> {
         leader.filter(|leader| self.cluster.node(*leader).is_running()).unwrap_or(queried_node)
     }
 
+    fn set_up(&mut self, node: usize, up: bool) {
+        self.timeline.set_up(self.load.recorder().now(), node, up);
+    }
+
+    fn set_connected(&mut self, one: usize, other: usize, connected: bool) {
+        self.timeline.set_connected(self.load.recorder().now(), one, other, connected);
+    }
+
     fn start(&mut self, node: usize) -> Result<()> {
+        self.set_up(node, true);
         self.cluster.restart(node)?;
         self.load.refresh(self.cluster);
         Ok(())
     }
 
     fn kill(&mut self, node: usize) -> Result<String> {
-        self.cluster.kill(node)?;
-        self.load.refresh(self.cluster);
+        self.ensure_killed(node)?;
         self.sleep_between(50, 900);
         self.start(node)?;
         self.sleep_between(100, 400);
@@ -224,6 +236,7 @@ impl Nemesis<'_> {
     }
 
     fn stop(&mut self, node: usize) -> Result<String> {
+        self.set_up(node, false);
         self.cluster.stop(node)?;
         self.load.refresh(self.cluster);
         self.sleep_between(50, 400);
@@ -234,7 +247,9 @@ impl Nemesis<'_> {
 
     fn pause(&mut self, node: usize) -> Result<String> {
         self.cluster.pause(node, true)?;
+        self.set_up(node, false);
         self.sleep_between(300, 1800);
+        self.set_up(node, true);
         self.cluster.pause(node, false)?;
         self.sleep_between(100, 400);
         Ok(format!("paused node {node}"))
@@ -247,6 +262,13 @@ impl Nemesis<'_> {
         let others: Vec<_> = (1..=count).filter(|other| *other != node).collect();
         let other = self.rng.pick(&others);
         let (delay, jitter) = (self.rng.millis(10, 150), self.rng.millis(1, 100));
+        match fault {
+            Fault::Partition | Fault::OneWay => {
+                others.iter().for_each(|to| self.set_connected(node, *to, false));
+            }
+            Fault::Bridge => self.set_connected(node, other, false),
+            _ => {}
+        }
         let proxy = &self.cluster.proxy;
         let all = |link: LinkConditions| {
             for one in 1..=count {
@@ -287,6 +309,7 @@ impl Nemesis<'_> {
     /// Removes all link faults.
     pub fn heal_links(&mut self) -> Result<()> {
         self.cluster.heal()?;
+        self.timeline.connect_all(self.load.recorder().now());
         self.sleep_between(100, 400);
         Ok(())
     }
@@ -295,9 +318,13 @@ impl Nemesis<'_> {
         let hosts = self.cluster.hosts.as_ref().context("there are no hosts")?;
         let text = if fault == Fault::HostLost {
             hosts.isolate(node)?;
+            (1..=self.cluster.count())
+                .filter(|to| *to != node)
+                .for_each(|to| self.set_connected(node, to, false));
             format!("host {node} is lost")
         } else {
             hosts.block(node, other)?;
+            self.set_connected(node, other, false);
             format!("packets from host {node} to {other} are dropped")
         };
         self.sleep_between(600, 1800);
@@ -313,6 +340,7 @@ impl Nemesis<'_> {
             self.rng.shuffle(&mut links);
             for (one, other) in &links {
                 self.cluster.proxy.set_both(*one, *other, link);
+                self.set_connected(*one, *other, !link.blackhole);
                 self.sleep_between(20, 250);
             }
         }
@@ -337,8 +365,10 @@ impl Nemesis<'_> {
     fn disk_full(&mut self, node: usize) -> Result<String> {
         let before = self.cluster.node(node).log().len();
         self.disk(node)?.fill()?;
+        self.set_up(node, false);
         self.sleep_between(500, 1500);
         self.disk(node)?.free()?;
+        let freed = self.load.recorder().now();
         self.sleep_between(200, 600);
         let log = self.cluster.node(node).log();
         let mut text = format!("disk of node {node} full");
@@ -348,12 +378,15 @@ impl Nemesis<'_> {
             self.start(node)?;
             self.sleep_between(100, 400);
             text += ", which had to be restarted";
+        } else {
+            self.timeline.set_up(freed, node, true);
         }
         Ok(text)
     }
 
     fn read_only(&mut self, node: usize) -> Result<String> {
         self.disk(node)?.set_read_only(true)?;
+        self.set_up(node, false);
         self.sleep_between(400, 1200);
         // A failed log write lasts until the process is restarted.
         self.ensure_killed(node)?;
@@ -365,6 +398,7 @@ impl Nemesis<'_> {
 
     /// Kills a node unless it has already exited.
     fn ensure_killed(&mut self, node: usize) -> Result<()> {
+        self.set_up(node, false);
         self.cluster.kill(node)?;
         self.load.refresh(self.cluster);
         Ok(())
@@ -373,6 +407,7 @@ impl Nemesis<'_> {
     fn sync_error(&mut self, node: usize) -> Result<String> {
         let when = 1 + self.rng.below(20);
         let mut strace = inject_sync_error(self.cluster.node(node).pid(), when)?;
+        self.set_up(node, false);
         self.sleep_between(500, 1200);
         // strace exits with the node. If the node still runs, strace has to be terminated.
         let _ = nix::sys::signal::kill(
@@ -399,19 +434,24 @@ impl Nemesis<'_> {
 
     fn kill_all(&mut self) -> Result<String> {
         for node in 1..=self.cluster.count() {
-            self.cluster.kill(node)?;
+            self.ensure_killed(node)?;
         }
-        self.load.refresh(self.cluster);
+        // The nodes start together, because each waits for a quorum before it serves.
         for node in 1..=self.cluster.count() {
-            self.cluster.restart(node)?;
+            self.set_up(node, true);
+            self.cluster.launch(node)?;
         }
-        self.load.refresh(self.cluster);
+        for node in 1..=self.cluster.count() {
+            self.cluster.wait_until_serving(node)?;
+            self.load.refresh(self.cluster);
+        }
         self.sleep_between(200, 600);
         Ok("all nodes killed".to_owned())
     }
 
     fn rolling_restart(&mut self) -> Result<String> {
         for node in 1..=self.cluster.count() {
+            self.set_up(node, false);
             self.cluster.stop(node)?;
             self.load.refresh(self.cluster);
             self.start(node)?;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     checker::{CheckReport, Violation, ViolationKind},
-    nemesis::Fault,
+    nemesis::{Fault, timeline::Gaps},
 };
 
 /// The totals over all rounds.
@@ -20,6 +20,9 @@ pub struct Scorecard {
     pub rounds: u64,
     /// The number of injected faults by kind.
     pub faults: BTreeMap<Fault, u64>,
+    /// The longest gaps in accepted mail during each kind of fault.
+    #[serde(default)]
+    pub fault_gaps: BTreeMap<Fault, Gaps>,
     /// The duration of the load in seconds.
     pub seconds: f64,
     /// The number of operations.
@@ -83,6 +86,12 @@ impl Scorecard {
         self.violations.extend(report.violations.into_iter().map(|found| (seed, found)));
     }
 
+    /// Adds the gaps that were measured during one fault.
+    pub fn add_gaps(&mut self, fault: Fault, gaps: Gaps) {
+        let longest = self.fault_gaps.entry(fault).or_default();
+        *longest = longest.max(gaps);
+    }
+
     /// Returns the total number of injected faults.
     pub fn total(&self) -> u64 {
         self.faults.values().sum()
@@ -94,12 +103,21 @@ impl Scorecard {
 
     /// Formats the results as Markdown tables.
     pub fn markdown(&self) -> String {
-        let mut text = String::from("| Fault | Injected |\n| --- | ---: |\n");
+        let mut text =
+            String::from("| Fault | Injected | Longest gap | Longest gap with a majority |\n");
+        text += "| --- | ---: | ---: | ---: |\n";
+        let cells = |gaps: Gaps| {
+            let seconds = |millis: u64| millis as f64 / 1000.0;
+            format!("{:.2} s | {:.2} s", seconds(gaps.overall), seconds(gaps.with_majority))
+        };
         for (fault, count) in &self.faults {
             let name = serde_json::to_string(fault).unwrap_or_default();
-            let _ = writeln!(text, "| {} | {count} |", name.trim_matches('"').replace('_', " "));
+            let name = name.trim_matches('"').replace('_', " ");
+            let gaps = cells(self.fault_gaps.get(fault).copied().unwrap_or_default());
+            let _ = writeln!(text, "| {name} | {count} | {gaps} |");
         }
-        let _ = writeln!(text, "| **all** | **{}** |", self.total());
+        let longest = cells(self.fault_gaps.values().copied().fold(Gaps::default(), Gaps::max));
+        let _ = writeln!(text, "| **all** | **{}** | {longest} |", self.total());
         text += "\n| Metric | Value |\n| --- | ---: |\n";
         let percent =
             |part: u64| format!("{:.2} %", 100.0 * part as f64 / self.operations.max(1) as f64);
@@ -207,11 +225,13 @@ mod tests {
         let report =
             CheckReport { acknowledged: 5, violations: vec![found], ..CheckReport::default() };
         card.add(70, &[Fault::Kill, Fault::Kill, Fault::Pause], 2.0, report);
+        card.add_gaps(Fault::Kill, Gaps { overall: 900, with_majority: 200 });
+        card.add_gaps(Fault::Kill, Gaps { overall: 500, with_majority: 500 });
         card.save(&path).unwrap();
         let resumed = Scorecard::load(&path, 7);
         assert_eq!((resumed.rounds, resumed.total(), resumed.acknowledged), (1, 3, 5));
         assert!(resumed.markdown().contains("| acknowledged messages lost | 1 |"));
-        assert!(resumed.markdown().contains("| kill | 2 |"));
+        assert!(resumed.markdown().contains("| kill | 2 | 0.90 s | 0.50 s |"));
         assert!(resumed.findings().contains("seed 70: Lost: m-1"));
         assert_eq!(Scorecard::load(&path, 8).rounds, 0);
     }

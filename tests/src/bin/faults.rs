@@ -12,12 +12,12 @@ use anyhow::{Context, Result, bail, ensure};
 use posthouse_tests::{
     checker::{check_history, meetings},
     cluster::{ClusterOptions, TestCluster},
-    history::{Op, longest_gap},
     load::{ATTENDEE, Load, LoadOptions, empty_inboxes, read_final_meetings, read_final_views},
     nemesis::{
         Fault, Nemesis, SeededRng,
         disk::{self, LoopDisk},
         faketime_wrapper,
+        timeline::Timeline,
     },
     netns,
     scorecard::{Scorecard, replace_between},
@@ -29,6 +29,8 @@ const FAULTS_PER_ROUND: usize = 22;
 /// its own.
 const FAKETIME_NODE: usize = 3;
 const DISK_MEGABYTES: u64 = 800;
+/// The target for the longest gap with a majority. Logs and histories are kept if a gap exceeds it.
+const TARGET_GAP_MILLIS: u64 = 3000;
 
 fn number(name: &str, default: u64) -> Result<u64> {
     match std::env::var(name) {
@@ -167,9 +169,10 @@ const RUN_DIR_PREFIX: &str = "run-";
 /// The number of rounds after which the cluster is replaced.
 const ROUNDS_PER_CLUSTER: usize = 10;
 
-/// Saves the node logs if the run has violations or failed rounds.
+/// Saves the node logs if the run has violations, failed rounds or long gaps.
 fn save_logs(folder: &Path, cluster: &TestCluster, card: &Scorecard) -> Result<()> {
-    if card.violations.is_empty() && card.failures.is_empty() {
+    let long_gap = card.fault_gaps.values().any(|gaps| gaps.with_majority > TARGET_GAP_MILLIS);
+    if card.violations.is_empty() && card.failures.is_empty() && !long_gap {
         return Ok(());
     }
     for number in 1..=cluster.count() {
@@ -205,7 +208,8 @@ fn round(
     let load = Load::start(cluster, options.clone())?;
     let phone = load.start_phone(cluster, seed.wrapping_add(round), false)?;
     let begin = Instant::now();
-    let mut faults: Vec<Fault> = Vec::new();
+    // The injected faults, each with its period on the clock of the history.
+    let mut periods = Vec::new();
     // Each round continues the rotation through the kinds, so that all kinds are injected equally
     // often.
     let first = (round as usize * FAULTS_PER_ROUND) % kinds.len();
@@ -213,6 +217,7 @@ fn round(
         (0..FAULTS_PER_ROUND).map(|at| kinds[(first + at) % kinds.len()]).collect();
     rng.shuffle(&mut chosen);
     let mut nemesis = Nemesis {
+        timeline: Timeline::new(cluster.count()),
         cluster,
         load: &load,
         disks: &mut resources.disks,
@@ -224,7 +229,8 @@ fn round(
         chosen.into_iter().partition(|fault| fault.is_link_fault());
     for fault in others {
         let link_fault = links.pop();
-        let at = load.recorder().now() / 1_000_000;
+        let start = load.recorder().now();
+        let at = start / 1_000_000;
         let begun = link_fault.map(|fault| nemesis.begin_link_fault(fault)).transpose()?;
         let text = nemesis.inject(fault).with_context(|| format!("{fault:?}"))?;
         println!(
@@ -232,15 +238,18 @@ fn round(
             begun.map_or(String::new(), |text| format!(", while {text}"))
         );
         nemesis.heal_links()?;
-        faults.extend(link_fault);
-        faults.push(fault);
+        let period = start..load.recorder().now();
+        periods.extend(link_fault.map(|fault| (fault, period.clone())));
+        periods.push((fault, period));
     }
     for fault in links {
+        let start = load.recorder().now();
         let text = nemesis.inject(fault)?;
-        println!("  {:>6} ms: {text}", load.recorder().now() / 1_000_000);
-        faults.push(fault);
+        println!("  {:>6} ms: {text}", start / 1_000_000);
+        periods.push((fault, start..load.recorder().now()));
     }
     nemesis.heal_all()?;
+    let timeline = nemesis.timeline;
     let seconds = begin.elapsed().as_secs_f64();
     let healing = Instant::now();
     load.wait_for(20, Duration::from_secs(60)).context("nothing works after mending")?;
@@ -255,14 +264,18 @@ fn round(
         &read_final_meetings(cluster, 1 + round as usize % 3, &options)?,
         &mut check_report,
     );
-    let gap = longest_gap(&history, 0, |op| matches!(op, Op::Deliver { .. })).unwrap_or(0);
-    card.gaps.push(gap / 1_000_000);
+    let gaps = timeline.gaps(&history, &(0..u64::MAX));
+    card.gaps.push(gaps.overall);
+    for (fault, period) in &periods {
+        card.add_gaps(*fault, timeline.gaps(&history, period));
+    }
+    let faults: Vec<Fault> = periods.iter().map(|(fault, _)| *fault).collect();
     for found in &check_report.violations {
         println!("  {:?}: {}", found.kind, found.text);
     }
     let (acknowledged, violation_count) =
         (check_report.acknowledged, check_report.violations.len());
-    if violation_count > 0 {
+    if violation_count > 0 || gaps.with_majority > TARGET_GAP_MILLIS {
         let lines: Vec<String> = history
             .iter()
             .map(|record| serde_json::to_string(record).unwrap_or_default())
@@ -272,9 +285,10 @@ fn round(
     }
     card.add(round, &faults, seconds, check_report);
     println!(
-        "round {round}: {} faults, {acknowledged} messages acknowledged, longest gap {} ms, {violation_count} violations",
+        "round {round}: {} faults, {acknowledged} messages acknowledged, longest gap {} ms ({} ms with a majority), {violation_count} violations",
         card.total(),
-        gap / 1_000_000
+        gaps.overall,
+        gaps.with_majority
     );
     empty_inboxes(
         cluster,

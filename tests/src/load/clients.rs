@@ -69,7 +69,13 @@ fn id(shared: &LoadState) -> String {
 pub(super) fn send(shared: &LoadState, client_slot: ClientSlot) {
     let mut connection = NodeConnection::new(client_slot, shared);
     let timeout = shared.options.timeout;
+    let home = connection.node;
     while !shared.is_stopped() {
+        // If there are enough senders, each stays on its node. Otherwise all of them could wait for
+        // a paused node, and a gap in accepted mail would only measure their timeout.
+        if connection.open.is_none() && shared.options.senders >= shared.count() {
+            connection.node = home;
+        }
         let mailboxes = &shared.options.mailboxes;
         let number = shared.next() as usize;
         if let Some((node, smtp)) = connection.get(shared, |endpoint| endpoint.smtp(timeout)) {
@@ -77,7 +83,7 @@ pub(super) fn send(shared: &LoadState, client_slot: ClientSlot) {
             let id = id(shared);
             let (_, reusable) =
                 send_one(&shared.recorder, client_slot.client, node, smtp, mailbox, &id);
-            // The client switches nodes occasionally.
+            // The client reconnects occasionally.
             if !reusable || number.is_multiple_of(17) {
                 connection.switch_node(shared);
             }
