@@ -40,6 +40,7 @@ pub(crate) mod checkpoint;
 mod divergence;
 mod failover;
 mod forward;
+mod latency_jump;
 mod membership;
 mod peers;
 mod registry;

@@ -399,6 +399,10 @@ impl Network for Links {
         self.inner.peers.read().values().map(|peer| peer.stats.lock().state()).collect()
     }
 
+    fn recent_round_trip(&self, node: NodeId) -> Option<Duration> {
+        self.inner.peers.read().get(&node)?.stats.lock().recent_round_trip()
+    }
+
     fn watch(&self, watcher: PeerWatcher) {
         self.inner.watchers.write().push(watcher);
     }

@@ -144,6 +144,12 @@ pub trait Network: Send + Sync + 'static {
     /// Returns the state of all known peers, excluding this node.
     fn peers(&self) -> Vec<PeerState>;
 
+    /// Returns the round-trip time to a reachable peer. It follows a change sooner than
+    /// [`PeerState::round_trip`], and is therefore less stable.
+    fn recent_round_trip(&self, node: NodeId) -> Option<Duration> {
+        self.peers().into_iter().find(|peer| peer.node == node && peer.reachable)?.round_trip
+    }
+
     /// Registers a callback for peer events. A network that detects none never calls it.
     fn watch(&self, watcher: PeerWatcher) {
         let _ = watcher;

@@ -6,13 +6,15 @@
 
 use std::{
     collections::BTreeSet,
+    pin::pin,
     sync::{Arc, Weak},
     time::Duration,
 };
 
+use futures_util::future::{Either, select};
 use openraft::{async_runtime::WatchReceiver, storage::RaftLogStorage};
 
-use super::{Group, GroupInner};
+use super::{Group, GroupInner, latency_jump};
 use crate::{
     NodeId,
     network::Network,
@@ -51,10 +53,8 @@ async fn maintenance_loop(weak: Weak<GroupInner>) {
             // brief network outage would select long timeouts, and the next failover would take
             // seconds.
             && next == before
-            && let Err(reason) = group.change_timing(timing).await
         {
-            let group = &group.inner.spec.name;
-            tracing::warn!(target: "warning", group, reason, "cannot change the Raft timeouts");
+            group.log_timing_error(group.change_timing(timing).await);
         }
         before = next;
         group.finish_joint_change(joint.as_ref()).await;
@@ -62,11 +62,25 @@ async fn maintenance_loop(weak: Weak<GroupInner>) {
         group.inner.snapshots.expire().await;
         let clock = group.inner.env.clock.clone();
         drop(group);
-        clock.sleep(POLL_INTERVAL).await;
+        let jump = pin!(latency_jump::detect(&weak));
+        if let Either::Right(_) = select(clock.sleep(POLL_INTERVAL), jump).await
+            && let Some(group) = weak.upgrade().map(|inner| Group { inner })
+        {
+            group.log_timing_error(group.tolerate_latency().await);
+            // The next check follows too soon to confirm the previous one.
+            before = None;
+        }
     }
 }
 
 impl Group {
+    fn log_timing_error(&self, changed: Result<(), String>) {
+        if let Err(reason) = changed {
+            let group = &self.inner.spec.name;
+            tracing::warn!(target: "warning", group, reason, "cannot change the Raft timeouts");
+        }
+    }
+
     /// Returns the timings for the measured round-trip time if they differ from the current ones.
     fn better_timing(&self) -> Option<RaftTiming> {
         let inner = &self.inner;

@@ -11,7 +11,9 @@ use crate::{
     env::BoxFuture,
     network::RequestHandler,
     raft::{
-        Raft, Types, Vote, snapshot,
+        Raft, Types, Vote,
+        election_timing::NO_VOTE_PERIOD,
+        snapshot,
         wire::{self, RaftRequest},
     },
     sim::injected_bug::{self, InjectedBug},
@@ -135,11 +137,11 @@ fn check_candidate(
     if !known && last.is_some() && request.last_log_id <= last {
         return Err(format!("{from} is not a voter in the group"));
     }
-    // This node refuses to vote for one lease period after it starts, because it may have granted a
-    // lease before the restart and leases are not stored on disk.
+    // This node refuses to vote just after it starts, because it may have granted a lease before
+    // the restart and leases are not stored on disk.
     let (inner, now) = (&group.inner, group.inner.env.clock.monotonic());
-    let (lease, started) = (inner.timing.read().lease(), *inner.started.read());
-    if !request.leadership_transfer && now.saturating_sub(started) < lease {
+    let started = *inner.started.read();
+    if !request.leadership_transfer && now.saturating_sub(started) < NO_VOTE_PERIOD {
         return Err("the group has just started on this node and does not vote yet".into());
     }
     Ok(())

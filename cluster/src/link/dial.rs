@@ -350,7 +350,9 @@ impl Dialer {
 
     async fn connect(&self, address: &str) -> Result<OutboundConnection, DialError> {
         let inner = &self.inner;
-        let tcp = TcpStream::connect(address).await.map_err(|error| DialError::from_io(&error))?;
+        let tcp = super::socket::connect(&*inner.env.clock, address)
+            .await
+            .map_err(|error| DialError::from_io(&error))?;
         super::socket::configure(&tcp, &inner.timing);
         let verifier = PeerCertVerifier::new(&inner.trust, Some(self.peer.node));
         let config = verifier::client_config(&inner.trust, Arc::clone(&verifier))

@@ -5,6 +5,7 @@ use std::{collections::VecDeque, time::Duration};
 use crate::{NodeId, Timestamp, network::PeerState};
 
 const MAX_SAMPLES: usize = 9;
+const RECENT_SAMPLES: usize = 3;
 
 /// The measurements of one peer.
 #[derive(Debug)]
@@ -61,6 +62,11 @@ impl PeerStats {
     /// Returns the reason why the peer is unreachable.
     pub(crate) fn problem(&self) -> Option<&String> {
         self.problem.as_ref()
+    }
+
+    /// Returns the shortest of the latest round-trip times.
+    pub(crate) fn recent_round_trip(&self) -> Option<Duration> {
+        self.samples.iter().rev().take(RECENT_SAMPLES).map(|(trip, _)| *trip).min()
     }
 
     /// Returns the public summary of the measurements.

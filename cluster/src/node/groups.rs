@@ -69,7 +69,7 @@ impl Node {
             let network = inner.options.network.clone();
             let voters = raft_machine.voters().into_iter().map(NodeId).collect();
             let measured = crate::group::max_round_trip(network.as_ref(), &voters);
-            let timing = RaftTiming::for_round_trip(measured.unwrap_or_default());
+            let timing = RaftTiming::initial(measured.unwrap_or_default());
             let registry = WeakGroupRegistry::new(&inner.groups);
             let peers = PeerFactory {
                 network: network.clone(),

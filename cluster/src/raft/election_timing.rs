@@ -36,6 +36,14 @@ pub(crate) const TIMING_CLASSES: [RaftTiming; 5] = [
 /// different classes. The difference is a margin for clock drift.
 pub(crate) const READ_LEASE: Duration = ms(340);
 
+/// How long a member refuses to vote after Raft has started. This covers [`READ_LEASE`], which is
+/// the only promise of the previous instance that a leader relies on.
+pub(crate) const NO_VOTE_PERIOD: Duration = TIMING_CLASSES[0].election.1;
+
+/// The slowest class that is selected without sustained measurements. It can elect a leader at
+/// several times its round-trip time, and still replaces a failed one within three seconds.
+pub(crate) const TOLERANT_TIMING: RaftTiming = TIMING_CLASSES[2];
+
 /// A faster class is chosen only if the round-trip time is below its limit by this factor, so that
 /// measurements near the limit do not cause flapping.
 const HYSTERESIS_FACTOR: u32 = 2;
@@ -45,6 +53,12 @@ impl RaftTiming {
     pub(crate) fn for_round_trip(round_trip: Duration) -> Self {
         let [.., far] = TIMING_CLASSES;
         TIMING_CLASSES.into_iter().find(|class| round_trip <= class.round_trip).unwrap_or(far)
+    }
+
+    /// Returns the class for a group that is starting. The first pings of a busy process can be
+    /// much slower than the network, so they select no class beyond [`TOLERANT_TIMING`].
+    pub(crate) fn initial(round_trip: Duration) -> Self {
+        Self::for_round_trip(round_trip.min(TOLERANT_TIMING.round_trip))
     }
 
     /// Returns the class to use after a new measurement of the round-trip time.

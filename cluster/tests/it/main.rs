@@ -3,4 +3,5 @@
 
 mod common;
 mod killed;
+mod latency;
 mod node;
