@@ -1,13 +1,15 @@
 //! Read-only connections on dedicated threads.
 
 use std::{
+    collections::VecDeque,
     panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
     sync::Arc,
 };
 
+use parking_lot::Mutex;
 use rusqlite::{Connection, OpenFlags};
-use tokio::sync::{Mutex, mpsc, oneshot};
+use tokio::sync::{Semaphore, oneshot};
 
 use super::file_handle::{self, SharedFile};
 use crate::{Environment, MachineError};
@@ -17,15 +19,30 @@ type Job = Box<dyn FnOnce(&mut Connection) + Send>;
 /// A fixed pool of read-only connections to one database. Cheap to clone.
 #[derive(Clone)]
 pub struct ReaderPool {
-    jobs: mpsc::UnboundedSender<Job>,
+    sender: Arc<JobSender>,
+}
+
+/// The waiting jobs. The semaphore counts them, so that each job wakes only one thread.
+struct JobQueue {
+    jobs: Mutex<VecDeque<Job>>,
+    available: Semaphore,
+}
+
+/// Ends the threads when it is dropped.
+struct JobSender(Arc<JobQueue>);
+
+impl Drop for JobSender {
+    fn drop(&mut self) {
+        self.0.available.close();
+    }
 }
 
 impl ReaderPool {
     /// Opens `count` read-only connections (at least one), each on its own thread. The threads exit
     /// when the last clone is dropped.
     pub fn open(env: &Environment, path: &Path, count: usize) -> Result<Self, MachineError> {
-        let (jobs, queue) = mpsc::unbounded_channel::<Job>();
-        let queue = Arc::new(Mutex::new(queue));
+        let queue = Arc::new(JobQueue { jobs: Mutex::default(), available: Semaphore::new(0) });
+        let sender = Arc::new(JobSender(queue.clone()));
         for number in 0..count.max(1) {
             let connection = Connection::open_with_flags(
                 path,
@@ -36,7 +53,7 @@ impl ReaderPool {
             let serve = Box::pin(serve(file, connection, queue));
             env.spawner.worker(&format!("reader-{number}"), serve)?;
         }
-        Ok(Self { jobs })
+        Ok(Self { sender })
     }
 
     /// Runs `query` on an idle connection in one read transaction, so that it sees a consistent
@@ -53,22 +70,18 @@ impl ReaderPool {
                 let _ = sender.send(in_transaction(connection, query));
             }
         });
-        let gone = || MachineError::Storage("the reader threads have exited".into());
-        self.jobs.send(job).map_err(|_| gone())?;
-        result.await.map_err(|_| gone())?
+        let queue = &self.sender.0;
+        queue.jobs.lock().push_back(job);
+        queue.available.add_permits(1);
+        result.await.map_err(|_| MachineError::Storage("the reader threads have exited".into()))?
     }
 }
 
 /// Runs jobs on one connection. `_file` is dropped after the connection.
-async fn serve(
-    _file: SharedFile,
-    mut connection: Connection,
-    queue: Arc<Mutex<mpsc::UnboundedReceiver<Job>>>,
-) {
-    loop {
-        // One reader waits for the next job, and the others wait for the lock.
-        let job = queue.lock().await.recv().await;
-        let Some(job) = job else { return };
+async fn serve(_file: SharedFile, mut connection: Connection, queue: Arc<JobQueue>) {
+    while let Ok(permit) = queue.available.acquire().await {
+        permit.forget();
+        let Some(job) = queue.jobs.lock().pop_front() else { continue };
         job(&mut connection);
     }
 }
