@@ -14,6 +14,7 @@ use crate::history::{MailboxView, Op, OpOutcome, OpRecord};
 
 pub mod meetings;
 pub mod register;
+pub mod tally;
 #[cfg(test)]
 mod tests;
 
@@ -49,6 +50,8 @@ pub enum ViolationKind {
     Monotonicity,
     /// An event is lost or does not have exactly one invitation, or an invitation has no event.
     Meeting,
+    /// The floating address had two holders for too long, or no single one after the round.
+    FloatingAddress,
 }
 
 /// The statistics and violations of a checked history.
@@ -71,11 +74,14 @@ pub struct CheckReport {
     /// The number of acknowledged events with an attendee.
     #[serde(default)]
     pub meetings: u64,
+    /// The number of acknowledged operations in each check of the workloads.
+    #[serde(default)]
+    pub workloads: BTreeMap<String, u64>,
     pub violations: Vec<Violation>,
 }
 
 impl CheckReport {
-    fn add_violation(&mut self, kind: ViolationKind, text: String) {
+    pub(crate) fn add_violation(&mut self, kind: ViolationKind, text: String) {
         self.violations.push(Violation { kind, text });
     }
 

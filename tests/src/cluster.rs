@@ -12,6 +12,7 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use crate::{
+    address_service::AddressService,
     link_proxy::{ConnectionSource, LinkConditions, LinkProxy, NodePids},
     netns::NetnsHosts,
     node::{NodeOptions, TestNode},
@@ -34,6 +35,10 @@ pub struct ClusterOptions {
     pub sites: Vec<String>,
     /// Whether each node runs in its own network namespace instead of on loopback. Requires root.
     pub namespaces: bool,
+    /// Whether each node gets an address service for the floating address. Requires `namespaces`.
+    pub address_services: bool,
+    /// The program with which nodes first start. Defaults to the server under test.
+    pub binary: Option<PathBuf>,
     /// The data directory of each node. Defaults to temporary directories.
     pub data: Vec<PathBuf>,
     /// The environment variables of all nodes.
@@ -59,6 +64,7 @@ impl ClusterOptions {
 /// joined.
 pub struct TestCluster {
     nodes: Vec<TestNode>,
+    address_services: Vec<AddressService>,
     options: ClusterOptions,
     /// The proxy for the links between nodes, which it identifies by their numbers.
     pub proxy: LinkProxy,
@@ -92,6 +98,7 @@ impl TestCluster {
         let sites = options.sites.clone();
         let mut cluster = Self {
             nodes: Vec::new(),
+            address_services: Vec::new(),
             options,
             proxy,
             hosts,
@@ -144,7 +151,14 @@ impl TestCluster {
     /// Starts a node that joins with the code `join`. Without a code, the node creates the domain.
     pub fn add_with(&mut self, site: &str, join: Option<String>) -> Result<usize> {
         let number = self.nodes.len() + 1;
-        let options = self.node_options(number, site, join)?;
+        let mut options = self.node_options(number, site, join)?;
+        if self.options.address_services {
+            let hosts = self.hosts.as_ref().context("address services need namespaces")?;
+            let service = AddressService::start(hosts, number)?;
+            let line = format!("address_socket = {:?}\n", service.socket());
+            options.node_toml.get_or_insert_default().insert_str(0, &line);
+            self.address_services.push(service);
+        }
         if self.connected < number {
             self.start_proxies(number)?;
             self.connected = number;
@@ -171,6 +185,7 @@ impl TestCluster {
             self.hosts.as_ref().map(|hosts| hosts.command_prefix(number)).unwrap_or_default();
         let (more, more_listen) = (&self.options.extra_node_toml, &self.options.extra_listen);
         Ok(NodeOptions {
+            binary: self.options.binary.clone(),
             command_prefix,
             wrapper: self.options.wrappers.get(number - 1).cloned().unwrap_or_default(),
             environment: self.options.environment.clone(),

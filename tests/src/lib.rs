@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 pub mod activesync;
+pub mod address_service;
 pub mod auth_fixture;
 pub mod checker;
 pub mod clients;

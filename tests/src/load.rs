@@ -29,12 +29,14 @@ mod clients;
 mod content;
 mod mailbox;
 mod phone;
+mod workloads;
 
 pub use api::ApiClient;
 pub use calendar::{ATTENDEE, ORGANIZER, read_final_meetings};
 pub use content::{body, message};
 pub use mailbox::{append, view};
 pub use phone::PhoneLoad;
+pub use workloads::{WorkloadKind, Workloads};
 
 /// The setting that the clients use as a register. None of their other operations depends on it.
 pub const REGISTER_SETTING: &str = "ldap.size_limit";
@@ -104,6 +106,8 @@ pub struct LoadOptions {
     /// The number of clients that create events with an attendee. [`read_final_meetings`] returns
     /// the results.
     pub organizers: usize,
+    /// The workloads for other features. [`Load::take_workloads`] returns them for checking.
+    pub workloads: Vec<WorkloadKind>,
     /// How long each client sleeps after an operation.
     pub think_time: Duration,
     /// How long a client waits for a response.
@@ -125,6 +129,7 @@ impl Default for LoadOptions {
             flag_clients: 2,
             setting_clients: 2,
             organizers: 0,
+            workloads: Vec::new(),
             think_time: Duration::from_millis(15),
             timeout: Duration::from_secs(5),
             large_every: 8,
@@ -181,6 +186,7 @@ type ClientLoop = fn(&LoadState, clients::ClientSlot);
 pub struct Load {
     shared: Arc<LoadState>,
     threads: Vec<JoinHandle<()>>,
+    workloads: Workloads,
 }
 
 impl Load {
@@ -196,11 +202,12 @@ impl Load {
             pids: Mutex::default(),
             options,
         });
-        let mut load = Self { shared, threads: Vec::new() };
+        let mut load = Self { shared, threads: Vec::new(), workloads: Workloads::default() };
         load.refresh(cluster);
         if load.shared.options.setting_clients > 0 {
             load.reset_setting(cluster)?;
         }
+        load.workloads = Workloads::start(cluster, &load.shared)?;
         let options = load.shared.options.clone();
         let kinds: [(usize, ClientLoop); 6] = [
             (options.senders, clients::send),

@@ -36,6 +36,8 @@ pub fn server_binary() -> PathBuf {
 /// The options for starting a node.
 #[derive(Clone, Debug, Default)]
 pub struct NodeOptions {
+    /// The program for the server and for CLI commands. Defaults to [`server_binary`].
+    pub binary: Option<PathBuf>,
     /// A command that wraps the server process, such as `faketime -f +10m` or `lab-exec mail`.
     pub wrapper: Vec<String>,
     /// A prefix for both the wrapped server and CLI commands, which determines where they run.
@@ -91,6 +93,10 @@ impl TestNode {
         fs::write(node.answers(), node.answers_text())?;
         node.spawn()?;
         Ok(node)
+    }
+
+    fn binary(&self) -> PathBuf {
+        self.options.binary.clone().unwrap_or_else(server_binary)
     }
 
     fn answers(&self) -> PathBuf {
@@ -153,7 +159,7 @@ impl TestNode {
     pub(crate) fn launch(&mut self) -> Result<()> {
         ensure!(self.child.is_none(), "the node runs already");
         let _ = fs::remove_file(self.data.join("addresses.json"));
-        let binary = server_binary();
+        let binary = self.binary();
         let mut args = [self.options.command_prefix.clone(), self.options.wrapper.clone()].concat();
         args.push(binary.display().to_string());
         let mut command = Command::new(&args[0]);
@@ -324,7 +330,7 @@ impl TestNode {
         S: AsRef<OsStr>,
     {
         let mut args = self.options.command_prefix.clone();
-        args.push(server_binary().display().to_string());
+        args.push(self.binary().display().to_string());
         let mut command = Command::new(&args[0]);
         command.args(&args[1..]).args(arguments).arg("--data").arg(&self.data);
         Ok(command.stdin(Stdio::null()).output()?)

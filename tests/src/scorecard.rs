@@ -7,7 +7,7 @@ use anyhow::Result;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    checker::{CheckReport, Violation, ViolationKind},
+    checker::{CheckReport, Violation, ViolationKind, tally::WorkloadTotals},
     nemesis::{Fault, timeline::Gaps},
 };
 
@@ -45,6 +45,9 @@ pub struct Scorecard {
     pub gaps: Vec<u64>,
     /// For each round, the time until the cluster was healthy again, in milliseconds.
     pub healing: Vec<u64>,
+    /// The acknowledged operations of the workloads.
+    #[serde(default)]
+    pub workloads: WorkloadTotals,
     /// All violations, each with the seed of its round.
     pub violations: Vec<(u64, Violation)>,
     /// The errors of rounds that could not be completed.
@@ -77,6 +80,7 @@ impl Scorecard {
         self.operations += report.operations;
         self.acknowledged += report.acknowledged;
         self.meetings += report.meetings;
+        self.workloads.add(&report);
         add(&mut self.unknown, report.unknown);
         add(&mut self.refused, report.refused);
         add(&mut self.registers, report.registers);
@@ -173,7 +177,7 @@ impl Scorecard {
         for (name, value) in rows {
             let _ = writeln!(text, "| {name} | {value} |");
         }
-        text
+        text + &self.workloads.markdown()
     }
 
     /// Returns a human-readable list of violations and failures, which is empty if there are none.
@@ -181,6 +185,9 @@ impl Scorecard {
         let mut text = String::new();
         for (seed, found) in self.violations.iter().take(30) {
             let _ = writeln!(text, "seed {seed}: {:?}: {}", found.kind, found.text);
+        }
+        for name in self.workloads.idle() {
+            let _ = writeln!(text, "{name}: no operation was acknowledged");
         }
         for failure in self.failures.iter().take(30) {
             let _ = writeln!(text, "{}", failure.lines().next().unwrap_or_default());

@@ -12,7 +12,10 @@ use anyhow::{Context, Result, bail, ensure};
 use posthouse_tests::{
     checker::{check_history, meetings},
     cluster::{ClusterOptions, TestCluster},
-    load::{ATTENDEE, Load, LoadOptions, empty_inboxes, read_final_meetings, read_final_views},
+    load::{
+        ATTENDEE, Load, LoadOptions, WorkloadKind, empty_inboxes, read_final_meetings,
+        read_final_views,
+    },
     nemesis::{
         Fault, Nemesis, SeededRng,
         disk::{self, LoopDisk},
@@ -103,6 +106,7 @@ impl ClusterResources {
     fn options(&self) -> ClusterOptions {
         let mut options = ClusterOptions::nodes(3);
         options.namespaces = true;
+        options.address_services = true;
         options.data = self.disks.iter().map(|disk| disk.path().join("data")).collect();
         options.wrappers = vec![vec![]; 3];
         options.wrappers[FAKETIME_NODE - 1] = faketime_wrapper(&self.clocks[0].1);
@@ -146,7 +150,7 @@ fn run(folder: &Path) -> Result<()> {
         drop(resources);
     }
     println!("\n{}", card.markdown());
-    ensure!(card.violations.is_empty() && card.failures.is_empty(), "\n{}", card.findings());
+    ensure!(card.findings().is_empty(), "\n{}", card.findings());
     Ok(())
 }
 
@@ -203,9 +207,10 @@ fn round(
 ) -> Result<()> {
     let round = card.rounds;
     let mut rng = SeededRng::new(seed.wrapping_mul(1_000_003) + round);
-    let options =
-        LoadOptions { tag: format!("s{seed}r{round}"), organizers: 2, ..LoadOptions::default() };
-    let load = Load::start(cluster, options.clone())?;
+    let (tag, workloads) = (format!("s{seed}r{round}"), WorkloadKind::ALL.to_vec());
+    let options = LoadOptions { tag, organizers: 2, workloads, ..LoadOptions::default() };
+    let mut load = Load::start(cluster, options.clone())?;
+    let workloads = load.take_workloads();
     let phone = load.start_phone(cluster, seed.wrapping_add(round), false)?;
     let begin = Instant::now();
     // The injected faults, each with its period on the clock of the history.
@@ -253,6 +258,7 @@ fn round(
     let seconds = begin.elapsed().as_secs_f64();
     let healing = Instant::now();
     load.wait_for(20, Duration::from_secs(60)).context("nothing works after mending")?;
+    let phone_actions = load.phone_actions();
     let history = load.finish();
     cluster.wait_until_healthy()?;
     card.healing.push(healing.elapsed().as_millis() as u64);
@@ -264,6 +270,8 @@ fn round(
         &read_final_meetings(cluster, 1 + round as usize % 3, &options)?,
         &mut check_report,
     );
+    workloads.check(cluster, 1 + round as usize % 3, &history, &mut check_report)?;
+    check_report.workloads.insert("ActiveSync: actions".to_owned(), phone_actions);
     let gaps = timeline.gaps(&history, &(0..u64::MAX));
     card.gaps.push(gaps.overall);
     for (fault, period) in &periods {

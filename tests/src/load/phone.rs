@@ -51,9 +51,14 @@ impl Load {
         })))
     }
 
+    /// Returns the number of actions that the phone has completed.
+    pub fn phone_actions(&self) -> u64 {
+        self.shared.phone_actions.load(Ordering::Relaxed)
+    }
+
     /// Waits until the phone has completed `more` further actions.
     pub fn wait_for_phone(&self, phone: &PhoneLoad, more: u64) -> Result<()> {
-        let count = || self.shared.phone_actions.load(Ordering::Relaxed);
+        let count = || self.phone_actions();
         let goal = count() + more;
         // If the phone has failed, `PhoneLoad::check` reports why.
         wait(TIMEOUT * 2, || {

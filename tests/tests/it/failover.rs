@@ -19,7 +19,6 @@ use posthouse_tests::{
     netns::{self, Namespace, NetnsHosts},
 };
 
-use address_service::AddressService;
 use client::{Client, HOST_NAME, RECIPIENT};
 
 const NODES: [usize; 3] = [1, 2, 3];
@@ -93,30 +92,29 @@ fn longest_wait_during_handover(
 struct Site {
     cluster: TestCluster,
     floating: [IpAddr; 2],
-    _services: Vec<AddressService>,
 }
 
 impl Site {
     fn start() -> Result<Self> {
         netns::isolate_thread()?;
-        let options = ClusterOptions { namespaces: true, ..ClusterOptions::default() };
+        let options = ClusterOptions {
+            namespaces: true,
+            address_services: true,
+            ..ClusterOptions::default()
+        };
         let mut cluster = TestCluster::with(options)?;
         let hosts = cluster.hosts.as_ref().context("no namespaces")?;
         hosts.bypass_proxies()?;
         (1..=CLIENT).try_for_each(|host| add_ipv6_address(hosts, host))?;
         let floating = addresses(hosts, FLOATING);
-        let services = NODES.iter().map(|node| AddressService::start(hosts, *node));
-        let services = services.collect::<Result<Vec<_>>>()?;
-        for service in &services {
-            let socket = service.socket();
-            cluster.options_mut().extra_node_toml = format!("address_socket = {socket:?}\n");
+        for _ in NODES {
             cluster.add("main")?;
         }
         cluster.wait_until_healthy()?;
         cluster.node(1).json(["setting", "set", "tls.names", HOST_NAME])?;
         let [v4, v6] = floating.map(|address| address.to_string());
         wait(TIMEOUT, || cluster.node(1).json(["floating-address", "set", &v4, &v6]))?;
-        Ok(Self { cluster, floating, _services: services })
+        Ok(Self { cluster, floating })
     }
 
     fn hosts(&self) -> &NetnsHosts {

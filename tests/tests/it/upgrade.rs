@@ -10,8 +10,10 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use posthouse_cluster::LEVEL;
 use posthouse_tests::{
+    checker::{check_history, meetings::check_meetings},
     cluster::{ClusterOptions, TIMEOUT, TestCluster, wait},
     dav::{DavClient, event},
+    load::{Load, LoadOptions, WorkloadKind, read_final_meetings, read_final_views},
     node::{NodeOptions, PASSWORD, TestNode},
     wire::{Imap, Smtp},
 };
@@ -171,5 +173,48 @@ fn rolling_update_raises_level_after_the_last_node() -> Result<()> {
     let late =
         switch_release(&mut cluster, 3, true).err().context("the previous program started")?;
     ensure!(format!("{late:#}").contains(&format!("level {LEVEL}")), "{late:#}");
+    Ok(())
+}
+
+/// The workloads whose features all releases from level 12 have.
+const OLD_WORKLOADS: &str = "archive,jmap,recoverable,backup";
+
+#[test]
+#[ignore = "needs the program of an earlier release in POSTHOUSE_OLD_BINARY"]
+fn rolling_update_from_an_earlier_release_under_load_loses_nothing() -> Result<()> {
+    let old =
+        std::env::var_os("POSTHOUSE_OLD_BINARY").context("POSTHOUSE_OLD_BINARY is not set")?;
+    let options = ClusterOptions { binary: Some(old.into()), ..ClusterOptions::nodes(3) };
+    let mut cluster = TestCluster::with(options)?;
+    update_under_load(&mut cluster).with_context(|| cluster.logs())
+}
+
+fn update_under_load(cluster: &mut TestCluster) -> Result<()> {
+    let workloads = WorkloadKind::named(OLD_WORKLOADS)?;
+    let options = LoadOptions { organizers: 1, workloads, ..LoadOptions::default() };
+    let mut load = Load::start(cluster, options.clone())?;
+    let workloads = load.take_workloads();
+    let old_level = level(cluster)?;
+    for number in [3, 2, 1] {
+        load.wait_for(1000, TIMEOUT * 3)?;
+        cluster.stop(number)?;
+        load.refresh(cluster);
+        load.wait_for(200, TIMEOUT)?;
+        cluster.node_mut(number).options_mut().binary = None;
+        cluster.restart(number)?;
+        load.refresh(cluster);
+        cluster.wait_until_healthy()?;
+    }
+    wait(TIMEOUT, || (level(cluster)? >= LEVEL.into()).then_some(()).context("the old level"))?;
+    load.wait_for(1000, TIMEOUT * 3)?;
+    let history = load.finish();
+    let (last, damaged) = read_final_views(cluster, 1, &options.mailboxes)?;
+    let mut report = check_history(&history, &last, &damaged);
+    check_meetings(&history, &read_final_meetings(cluster, 1, &options)?, &mut report);
+    workloads.check(cluster, 1, &history, &mut report)?;
+    println!("Level {old_level} to {LEVEL}: {report:#?}");
+    ensure!(report.violations.is_empty(), "{:#?}", report.violations);
+    let mut counts = report.workloads.values().chain([&report.acknowledged, &report.meetings]);
+    ensure!(counts.all(|count| *count > 0), "a workload had no acknowledged operation");
     Ok(())
 }

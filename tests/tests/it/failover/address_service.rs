@@ -4,17 +4,15 @@ use std::{
     io::{BufRead, BufReader, Write},
     net::{IpAddr, TcpListener, TcpStream},
     os::unix::{fs::PermissionsExt, net::UnixStream},
-    path::PathBuf,
-    process::{Child, Command, Stdio},
     time::Duration,
 };
 
 use anyhow::{Result, ensure};
 use posthouse_floating_address::{AddressClient, own_addresses};
 use posthouse_tests::{
+    address_service::AddressService,
     cluster::{TIMEOUT, wait},
     netns::{self, NetnsHosts},
-    node::server_binary,
 };
 use serde_json::json;
 
@@ -23,48 +21,23 @@ use super::{FLOATING, add_ipv6_address, addresses, has_address, source_address};
 /// A lifetime that outlasts every test unless the service limits it.
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// A running `posthouse address-service`. Dropping it kills the process.
-pub(super) struct AddressService {
-    process: Child,
-    folder: tempfile::TempDir,
+fn client(service: &AddressService) -> AddressClient {
+    AddressClient::new(service.socket())
 }
 
-impl AddressService {
-    pub(super) fn start(hosts: &NetnsHosts, host: usize) -> Result<Self> {
-        let (prefix, folder) = (hosts.command_prefix(host), tempfile::tempdir()?);
-        let mut command = Command::new(&prefix[0]);
-        command.args(&prefix[1..]).arg(server_binary()).args(["address-service", "--socket"]);
-        command.arg(folder.path().join("socket")).stdin(Stdio::null()).stderr(Stdio::null());
-        let service = Self { process: command.spawn()?, folder };
-        wait(TIMEOUT, || Ok(UnixStream::connect(service.socket())?))?;
-        Ok(service)
-    }
-
-    pub(super) fn socket(&self) -> PathBuf {
-        self.folder.path().join("socket")
-    }
-
-    fn client(&self) -> AddressClient {
-        AddressClient::new(self.socket())
-    }
-
-    /// Opens a connection now. The returned function sends the request later and returns the
-    /// response.
-    fn delayed_assign(&self, address: IpAddr, lifetime_ms: u64) -> impl FnOnce() -> String {
-        let mut stream = BufReader::new(UnixStream::connect(self.socket()).unwrap());
-        stream.read_line(&mut String::new()).unwrap();
-        move || {
-            let request = json!({"assign": {"address": address, "lifetime_ms": lifetime_ms}});
-            writeln!(stream.get_mut(), "{request}").unwrap();
-            stream.lines().next().unwrap().unwrap()
-        }
-    }
-}
-
-impl Drop for AddressService {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+/// Opens a connection now. The returned function sends the request later and returns the
+/// response.
+fn delayed_assign(
+    service: &AddressService,
+    address: IpAddr,
+    lifetime_ms: u64,
+) -> impl FnOnce() -> String {
+    let mut stream = BufReader::new(UnixStream::connect(service.socket()).unwrap());
+    stream.read_line(&mut String::new()).unwrap();
+    move || {
+        let request = json!({"assign": {"address": address, "lifetime_ms": lifetime_ms}});
+        writeln!(stream.get_mut(), "{request}").unwrap();
+        stream.lines().next().unwrap().unwrap()
     }
 }
 
@@ -83,7 +56,7 @@ fn network() -> Result<NetnsHosts> {
 async fn announcement_redirects_a_client_while_the_old_holder_has_the_address() -> Result<()> {
     let hosts = network()?;
     let take_over = async |service: &AddressService, host: usize, address: IpAddr| {
-        assert_eq!(service.client().assign(address, HOUR).await?.interface, "eth0");
+        assert_eq!(client(service).assign(address, HOUR).await?.interface, "eth0");
         // Only this host listens on the port, so the other one would refuse the connection.
         let listener = hosts.namespace(host).run(|| Ok(TcpListener::bind("[::]:0")?))?;
         let server = (address, listener.local_addr()?.port()).into();
@@ -96,7 +69,7 @@ async fn announcement_redirects_a_client_while_the_old_holder_has_the_address() 
         // at random moments. The address outlives the service.
         drop(old);
         take_over(&new, 2, address).await?;
-        new.client().release(address).await?;
+        client(&new).release(address).await?;
         assert!(!has_address(&hosts.namespace(2), address)?);
     }
     Ok(())
@@ -110,7 +83,7 @@ async fn address_never_identifies_the_host_and_expires_without_the_service() -> 
     let (own, alias) = (addresses(&hosts, 1), hosts.ip(50).into());
     host.ip(&format!("address add {alias}/32 dev eth0"))?;
     for address in addresses(&hosts, FLOATING) {
-        service.client().assign(address, HOUR).await?;
+        client(&service).assign(address, HOUR).await?;
         assert!(has_address(&host, address)?);
     }
     assert_eq!(host.run(|| Ok(own_addresses()))?, [own[0], alias, own[1]]);
@@ -132,10 +105,10 @@ async fn probe_reports_the_other_host_that_uses_an_address() -> Result<()> {
     let service = AddressService::start(&hosts, 1)?;
     hosts.namespace(2).ip("link set eth0 address 02:00:00:00:00:2a")?;
     for (used, floating) in addresses(&hosts, 2).into_iter().zip(addresses(&hosts, FLOATING)) {
-        let probe = service.client().probe(used).await?;
+        let probe = client(&service).probe(used).await?;
         assert_eq!(probe.owner.as_deref(), Some("02:00:00:00:00:2a"), "{used}");
-        service.client().assign(floating, HOUR).await?;
-        assert_eq!(service.client().probe(floating).await?.owner, None, "{floating}");
+        client(&service).assign(floating, HOUR).await?;
+        assert_eq!(client(&service).probe(floating).await?.owner, None, "{floating}");
     }
     Ok(())
 }
@@ -147,9 +120,9 @@ async fn permanent_addresses_and_gateways_are_protected() -> Result<()> {
     assert_eq!(service.socket().metadata()?.permissions().mode() & 0o777, 0o600);
     for (host, reason) in [(1, "permanent address"), (3, "gateway")] {
         for address in addresses(&hosts, host) {
-            let error = service.client().assign(address, HOUR).await.unwrap_err().to_string();
+            let error = client(&service).assign(address, HOUR).await.unwrap_err().to_string();
             assert!(error.contains(reason), "{error}");
-            service.client().release(address).await?;
+            client(&service).release(address).await?;
             assert_eq!(has_address(&hosts.namespace(1), address)?, host == 1);
         }
     }
@@ -161,8 +134,9 @@ async fn delayed_request_does_not_revive_a_lease() -> Result<()> {
     let hosts = network()?;
     let service = AddressService::start(&hosts, 1)?;
     let [expired, released] = addresses(&hosts, FLOATING);
-    let requests = [service.delayed_assign(expired, 200), service.delayed_assign(released, 5000)];
-    service.client().release(released).await?;
+    let requests =
+        [delayed_assign(&service, expired, 200), delayed_assign(&service, released, 5000)];
+    client(&service).release(released).await?;
     std::thread::sleep(Duration::from_millis(200));
     for (request, address) in requests.into_iter().zip([expired, released]) {
         let response = request();
