@@ -60,7 +60,7 @@ impl<W: ResponseStream> ResponseOutput<W> {
     /// Appends a literal. A large literal is sent immediately, without being copied.
     pub async fn literal(&mut self, bytes: Bytes, binary: bool) -> Result<(), ClosedError> {
         self.writer.literal_header(bytes.len(), binary);
-        if bytes.len() < WRITE_CHUNK / 4 {
+        if bytes.len() < WRITE_CHUNK {
             self.writer.bytes(&bytes);
             return self.flush_if_full().await;
         }
