@@ -1,7 +1,10 @@
 //! Compression of stored messages with zstd (decision 39).
 //!
-//! A compressed message is one zstd frame, or two if it is large. The first of two frames holds
-//! the header and has a checksum, so that the header can be read without the rest.
+//! A message is first packed by [`base64_lines`] and then stored as one zstd frame, or two if it is
+//! large. The first of two frames holds the header and has a checksum, so that the header can be
+//! read without the rest.
+
+mod base64_lines;
 
 use std::{
     cell::RefCell,
@@ -18,7 +21,7 @@ use zstd::{
 
 use crate::{Message, Request, StoreLocator};
 
-/// Higher levels gain little, because most bytes of mail are base64 of compressed files.
+/// Higher levels gain little, because most bytes of mail are files that are already compressed.
 const ZSTD_LEVEL: i32 = 1;
 /// The maximum size of a header that gets its own frame.
 const MAX_SEPARATE_HEADER: usize = 16 << 10;
@@ -68,8 +71,9 @@ pub(crate) fn compress(message: &[u8]) -> io::Result<Vec<u8>> {
                 continue;
             }
             compressor.set_parameter(CParameter::ChecksumFlag(is_header))?;
-            frames.get_mut().reserve(zstd_safe::compress_bound(part.len()));
-            compressor.compress_to_buffer(part, &mut frames)?;
+            let packed = base64_lines::pack(part);
+            frames.get_mut().reserve(zstd_safe::compress_bound(packed.len()));
+            compressor.compress_to_buffer(&packed, &mut frames)?;
             frames.set_position(frames.get_ref().len() as u64);
         }
         Ok(frames.into_inner())
@@ -89,8 +93,10 @@ fn separate_header_len(message: &[u8]) -> usize {
 /// Decompresses complete frames. Returns `None` if they are corrupt or exceed the size limit of a
 /// message.
 pub(crate) fn decompress(frames: &[u8]) -> Option<Bytes> {
-    let size = Decompressor::upper_bound(frames).filter(|size| *size <= Message::MAX_SIZE)?;
-    DECOMPRESSOR.with_borrow_mut(|context| context.decompress(frames, size)).ok().map(Bytes::from)
+    let limit = Message::MAX_SIZE + 2 * base64_lines::MAX_OVERHEAD;
+    let size = Decompressor::upper_bound(frames).filter(|size| *size <= limit)?;
+    let packed = DECOMPRESSOR.with_borrow_mut(|context| context.decompress(frames, size)).ok()?;
+    base64_lines::unpack(&packed, Message::MAX_SIZE).map(Bytes::from)
 }
 
 /// Returns the header of a message if it has its own, intact frame. `start` is the beginning of
@@ -112,6 +118,14 @@ pub(crate) fn encode_inline(message: Bytes, encoding: Encoding) -> Bytes {
 pub(crate) fn decode_inline(stored: &[u8], size: u32) -> Bytes {
     let decompressed = (stored.len() < size as usize).then(|| decompress(stored)).flatten();
     decompressed.unwrap_or_else(|| Bytes::copy_from_slice(stored))
+}
+
+/// Asserts that arbitrary bytes survive compression, and decodes them as stored data.
+pub(crate) fn fuzz(data: &[u8]) {
+    let frames = compress(data).unwrap_or_default();
+    assert_eq!(decompress(&frames).as_deref(), Some(data));
+    let _ = (decompress(data), separate_header(data, usize::MAX));
+    assert!(base64_lines::unpack(data, 1000).is_none_or(|text| text.len() <= 1000));
 }
 
 #[cfg(test)]
@@ -136,7 +150,7 @@ mod tests {
             let header = if round % 2 == 0 { HEADER } else { b"" };
             let size = random.random_range(0..1 << (round % 19));
             let message = message(&mut random, header, size);
-            assert_eq!(decompress(&compress(&message).unwrap()), Some(message.clone()));
+            fuzz(&message);
             for encoding in [Encoding::Plain, Encoding::Zstd] {
                 let stored = encode_inline(message.clone(), encoding);
                 assert_eq!(decode_inline(&stored, message.len() as u32), message);

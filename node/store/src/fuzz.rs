@@ -2,10 +2,12 @@
 
 /// Scans arbitrary bytes as the only file of a body log. If the first byte is odd, all checksums
 /// are corrected first. The records found must lie within the file, in order and without gaps, and
-/// a second scan after truncation must find the same records.
+/// a second scan after truncation must find the same records. The bytes must also survive
+/// compression.
 pub fn body_log(data: &[u8]) {
     let Some((mode, rest)) = data.split_first() else { return };
     crate::bodylog::fuzz::file(rest, mode % 2 == 1);
+    crate::compression::fuzz(rest);
 }
 
 /// Applies arbitrary bytes as a Raft command to a populated store. The command must get a response,
