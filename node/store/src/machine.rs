@@ -287,6 +287,7 @@ impl ApplyContext<'_> {
             | Changes { .. }
             | Body { .. }
             | Header { .. }
+            | Bodies { .. }
             | Search { .. }
             | Keywords { .. }
             | Request::Quota { .. }

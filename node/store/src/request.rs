@@ -420,9 +420,13 @@ pub enum Request {
         message: Message,
     },
 
-    // --- level 29: [`crate::Stores`] sends [`Request::Body`] below `Request::COMPRESSION_LEVEL` ---
-    /// Like [`Request::Body`], but the response may end after the header.
+    // --- level 29: must not be sent below `Request::COMPRESSION_LEVEL` ---
+    /// Like [`Request::Body`], which [`crate::Stores`] sends instead below that level, but the
+    /// response may end after the header.
     Header { mailbox: MailboxId, body: BodyHash },
+    /// Reads several small messages at less cost than one [`Request::Body`] for each. Returns
+    /// [`Response::Bodies`].
+    Bodies { mailbox: MailboxId, bodies: Vec<BodyHash> },
 }
 
 /// The operations of [`Request::ChangeFolder`].
@@ -461,6 +465,7 @@ impl Request {
             | Self::Changes { mailbox, .. }
             | Self::Body { mailbox, .. }
             | Self::Header { mailbox, .. }
+            | Self::Bodies { mailbox, .. }
             | Self::Search { mailbox, .. }
             | Self::Quota { mailbox }
             | Self::CreateMailbox { mailbox, .. }
@@ -591,8 +596,11 @@ impl Request {
     pub const RECOVERABLE_ITEMS_LEVEL: u32 = 12;
     /// The minimum cluster level for [`Request::AfterCopies`].
     pub const RECENT_COPIES_LEVEL: u32 = 14;
-    /// The minimum cluster level for storing messages compressed, and for [`Request::Header`].
+    /// The minimum cluster level for storing messages compressed, and for [`Request::Header`] and
+    /// [`Request::Bodies`].
     pub const COMPRESSION_LEVEL: u32 = 29;
+    /// The total size of the messages for which one [`Request::Bodies`] is meant.
+    pub const BODIES_BYTES: u32 = 256 << 10;
 
     /// Returns the innermost request, without the audit and archive wrappers.
     pub fn inner(&self) -> &Self {

@@ -155,6 +155,10 @@ pub enum Response {
     QuarantineMailboxes(Vec<MailboxId>),
     /// Messages in the quarantine, oldest first. Requires cluster level 18.
     HeldMessages(Vec<crate::HeldMessage>),
+    /// One entry for each requested message. A message that is unknown, corrupt or beyond the size
+    /// limit is omitted, and [`crate::Request::Body`] then returns it or the reason. Requires
+    /// cluster level 29.
+    Bodies(Vec<Option<Bytes>>),
 }
 
 /// The reason why a request was refused.

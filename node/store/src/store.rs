@@ -435,6 +435,7 @@ impl Request {
                 | Self::Changes { .. }
                 | Self::Body { .. }
                 | Self::Header { .. }
+                | Self::Bodies { .. }
                 | Self::Search { .. }
                 | Self::Keywords { .. }
                 | Self::Quota { .. }

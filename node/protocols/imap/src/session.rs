@@ -12,6 +12,7 @@ mod copy_move;
 mod cross_mailbox;
 mod expunge;
 mod fetch;
+mod fetch_content;
 mod fetch_flags;
 mod flags;
 mod folders;

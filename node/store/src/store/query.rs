@@ -5,7 +5,7 @@ use rusqlite::Connection;
 
 use super::Store;
 use crate::{
-    ItemParts, Refusal, Request, Response, StoreError,
+    BodyHash, ItemParts, MailboxId, Refusal, Request, Response, StoreError,
     bodylog::BodyLog,
     error::OperationError,
     machine::export,
@@ -28,6 +28,10 @@ impl Store {
             }
             Request::Header { mailbox, body } => {
                 self.load(move |db| read::body(db, mailbox, body), load_header).await?
+            }
+            Request::Bodies { mailbox, bodies } => {
+                let log = self.inner.bodies.clone();
+                self.query(move |db| small_bodies(db, &log, mailbox, &bodies)).await?
             }
             Request::SpoolBody { id } => self.body(move |db| read::spool_body(db, id)).await?,
             Request::Submissions(crate::SubmissionQuery::Body(id)) => {
@@ -111,6 +115,28 @@ impl Store {
         };
         Ok(Ok(Response::Body(bytes)))
     }
+}
+
+/// Executes [`Request::Bodies`].
+fn small_bodies(
+    db: &Connection,
+    log: &BodyLog,
+    mailbox: MailboxId,
+    hashes: &[BodyHash],
+) -> Result<Response, OperationError> {
+    let (mut bodies, mut loaded) = (Vec::with_capacity(hashes.len()), 0);
+    for hash in hashes {
+        let fits = loaded <= Request::BODIES_BYTES as usize
+            && log.stored_len(hash).is_none_or(|length| length <= Request::BODIES_BYTES);
+        let body = match fits.then(|| read::body(db, mailbox, *hash)) {
+            Some(Ok(stored)) => load_body(log, stored).ok(),
+            None | Some(Err(OperationError::Refused(Refusal::NotFound))) => None,
+            Some(Err(error)) => return Err(error),
+        };
+        loaded += body.as_ref().map_or(0, Bytes::len);
+        bodies.push(body);
+    }
+    Ok(Response::Bodies(bodies))
 }
 
 pub(crate) fn read_from_database(

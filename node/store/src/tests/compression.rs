@@ -119,6 +119,14 @@ async fn messages_are_compressed_from_level_29_and_come_back_unchanged() {
         let found = stores.request(Request::Header { mailbox: BOB, body }).await.unwrap();
         assert!(matches!(found, Response::Refused(_)), "{found:?}");
     }
+    let all =
+        [&plain[0], &b"unknown".to_vec(), &plain[1], &compressed[0], &compressed[1], &plain[0]];
+    let bodies = all.map(|message| BodyHash(*blake3::hash(message).as_bytes())).to_vec();
+    let found = stores.request(Request::Bodies { mailbox: ADA, bodies }).await.unwrap();
+    // The third message is too large, and the last exceeds the total.
+    let is_returned = [true, false, false, true, true, false];
+    let expected = all.iter().zip(is_returned).map(|(one, is)| is.then(|| one.to_vec().into()));
+    assert_eq!(found, Response::Bodies(expected.collect()));
     assert_eq!(store.scrub(None).await.unwrap().intact, 4);
 }
 

@@ -45,6 +45,10 @@ impl SessionBackend for StoreBackend {
         if matches!(request, Request::Keywords { .. }) && stores.level() < Request::FOLDERS_LEVEL {
             return Ok(Response::Keywords(Vec::new()));
         }
+        if matches!(request, Request::Bodies { .. }) && stores.level() < Request::COMPRESSION_LEVEL
+        {
+            return Ok(Response::Bodies(Vec::new()));
+        }
         if request.is_write() {
             return Box::pin(self.call_as_actor(request, None)).await;
         }

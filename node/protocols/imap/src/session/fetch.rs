@@ -3,14 +3,12 @@
 use std::fmt::Write as _;
 
 use bytes::Bytes;
-use futures_util::{StreamExt as _, stream::FuturesOrdered};
-use posthouse_store::{
-    FlagChange, Flags, Item, ItemParts, Message, MessageStructure, Refusal, Request, Response,
-};
+use futures_util::StreamExt as _;
+use posthouse_store::{FlagChange, Flags, Item, ItemParts, MessageStructure, Request, Response};
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
-    fetch_flags, section,
+    fetch_content::Content, fetch_flags, section,
 };
 use crate::codec::{
     FetchArgs, FetchItem, PartialRange, RangeSet, ResponseCode, Section, SectionText, SequenceSet,
@@ -20,10 +18,6 @@ use crate::codec::{
 /// The number of items that are loaded in one batch when their MIME structure is not needed.
 const BATCH_SIZE: u32 = 500;
 const BATCH_SIZE_WITH_STRUCTURE: u32 = 50;
-/// The number of messages that are loaded ahead, and their maximum total size. The next message is
-/// loaded regardless of its size.
-const PREFETCH_COUNT: usize = 8;
-const PREFETCH_BYTES: u64 = 4 << 20;
 
 /// The value of a data item that needs the message content.
 enum BodyValue {
@@ -35,9 +29,7 @@ enum BodyValue {
 struct FetchPlan {
     items: Vec<FetchItem>,
     parts: ItemParts,
-    needs_body: bool,
-    /// Whether the header is all that is needed of the content.
-    is_header_only: bool,
+    content: Content,
     sets_seen: bool,
     changed_since: u64,
 }
@@ -65,20 +57,18 @@ fn plan_fetch(uid: bool, condstore: bool, fetch: FetchArgs) -> FetchPlan {
     };
     let is_header_only =
         !items.iter().any(is_binary) && items.iter().filter_map(as_section).all(is_header);
+    let content = match (needs_body, is_header_only) {
+        (false, _) => Content::Nothing,
+        (true, true) => Content::Header,
+        (true, false) => Content::Whole,
+    };
     let sets_seen = items.iter().any(|item| match item {
         FetchItem::Section { peek, .. } | FetchItem::Binary { peek, .. } => !peek,
         FetchItem::Rfc822 | FetchItem::Rfc822Text => true,
         _ => false,
     });
     let parts = ItemParts { structure };
-    FetchPlan {
-        items,
-        parts,
-        needs_body,
-        is_header_only,
-        sets_seen,
-        changed_since: fetch.changed_since.unwrap_or(0),
-    }
+    FetchPlan { items, parts, content, sets_seen, changed_since: fetch.changed_since.unwrap_or(0) }
 }
 
 const fn is_binary(item: &FetchItem) -> bool {
@@ -146,20 +136,10 @@ impl<P: SessionBackend> ImapSession<P> {
         seen: &RangeSet,
         out: &mut ResponseOutput<W>,
     ) -> Result<Option<CommandError>, CommandError> {
-        let (mut upcoming, mut last_error) = (items.iter().peekable(), None);
-        let (mut messages, mut loading) = (FuturesOrdered::new(), 0);
+        let mut last_error = None;
+        let mut messages = std::pin::pin!(self.load_contents(plan.content, items));
         for item in items {
-            while messages.len() < PREFETCH_COUNT
-                && let Some(next) = upcoming.next_if(|next| {
-                    messages.is_empty() || loading + u64::from(next.size) <= PREFETCH_BYTES
-                })
-            {
-                loading += u64::from(next.size);
-                messages.push_back(self.load_message(plan, next));
-            }
-            let message = messages.next().await.unwrap_or(Ok(None));
-            loading -= u64::from(item.size);
-            let sent = match message {
+            let sent = match messages.next().await.unwrap_or(Ok(None)) {
                 Ok(message) => {
                     let seen = seen.contains(item.uid);
                     self.fetch_item(plan, item, message, seen, out).await
@@ -173,30 +153,6 @@ impl<P: SessionBackend> ImapSession<P> {
             out.flush_if_full().await?;
         }
         Ok(last_error)
-    }
-
-    /// Loads the content of a message. Returns `None` if the content is not needed or the message
-    /// has been expunged in the meantime.
-    async fn load_message(
-        &self,
-        plan: &FetchPlan,
-        item: &Item,
-    ) -> Result<Option<Bytes>, CommandError> {
-        if !plan.needs_body {
-            return Ok(None);
-        }
-        let (mailbox, body) = (self.require_selected()?.0, item.body);
-        let request =
-            match plan.is_header_only && item.size as usize > Message::SEPARATE_HEADER_SIZE {
-                true => Request::Header { mailbox, body },
-                false => Request::Body { mailbox, body },
-            };
-        match self.backend.call(request).await? {
-            Response::Body(message) => Ok(Some(message)),
-            Response::Refused(Refusal::NotFound) => Ok(None),
-            Response::Refused(refusal) => Err(refusal.into()),
-            _ => Err(CommandError::unexpected_response()),
-        }
     }
 
     /// Sets \Seen if the command reads the messages without PEEK. Returns the UIDs whose flags
@@ -262,7 +218,7 @@ impl<P: SessionBackend> ImapSession<P> {
         };
         let values = match message {
             Some(message) => body_values(plan, &message, structure.as_ref())?,
-            None if plan.needs_body => return Ok(()),
+            None if plan.content != Content::Nothing => return Ok(()),
             None => Vec::new(),
         };
         let mut values = values.into_iter();
