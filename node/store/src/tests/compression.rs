@@ -136,7 +136,9 @@ async fn space_of_erased_messages_returns_to_the_file_system() {
     let (_node, store, stores) = open(dir.path(), &level).await;
     let sizes = [50_000, 50_000].into_iter().chain([10_000; 100]);
     let messages: Vec<_> = (0..).zip(sizes).map(|(seed, size)| message(seed, size)).collect();
-    let folder = append(&stores, &messages).await;
+    // One command would not hold all the small messages.
+    append(&stores, &messages[..50]).await;
+    let folder = append(&stores, &messages[50..]).await;
     let database_size = async || {
         store.group().checkpoint().await.unwrap();
         std::fs::metadata(dir.path().join("store/store.db")).unwrap().len()
