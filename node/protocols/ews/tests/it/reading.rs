@@ -92,8 +92,8 @@ fn damage(server: &TestServer) {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "bodies") {
             let mut bytes = std::fs::read(&path).unwrap();
-            let text = bytes.chunks_mut(32).filter(|chunk| **chunk == [b'~'; 32]);
-            text.for_each(|chunk| chunk.fill(b'!'));
+            // The only record has a header of 72 bytes.
+            bytes[72..].fill(b'!');
             std::fs::write(path, bytes).unwrap();
         }
     }
