@@ -290,7 +290,7 @@ impl Connection {
                 return Ok(handled);
             };
             handled += 1;
-            let revoked = self.session_watch.as_ref().and_then(SessionWatch::end_reason);
+            let revoked = self.session_watch.as_ref().and_then(|watch| watch.check().err());
             if let Some(cause) = revoked.filter(|_| bound.is_some()) {
                 return Err(CloseReason::SessionRevoked(cause).into());
             }
