@@ -10,7 +10,7 @@ use posthouse_cluster::Backoff;
 use posthouse_directory::{SourceId, SourceKind, SourceSpec};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{SYNC_DELAY_FACTOR, SourceSlot, SyncerInner, without_progress};
+use super::{SYNC_DELAY_FACTOR, SourceSlot, SourceStatus, SyncerInner, without_progress};
 use crate::{SourceError, ad::ChangeListener};
 
 /// The delay after a subscription has failed.
@@ -88,7 +88,6 @@ async fn listen(
         ChangeListener::listen(spec, &password, &preferred).await?
     };
     let end = Instant::now() + CONNECTION_LIFETIME;
-    let backoff = Backoff::Exponential { initial: MIN_SYNC_DELAY, max: MAX_SYNC_DELAY };
     let mut idle_syncs = 0u32;
     while Instant::now() < end {
         match timeout(CHECK_INTERVAL, changes.next()).await {
@@ -113,8 +112,38 @@ async fn listen(
         let status = slot.status.lock().clone();
         let useful = result.is_ok() && status.changed + status.disabled > 0;
         idle_syncs = if useful { 0 } else { idle_syncs.saturating_add(1) };
-        let delay = backoff.delay(idle_syncs);
-        sleep(delay.max(status.duration * SYNC_DELAY_FACTOR).min(MAX_SYNC_DELAY)).await;
+        sleep(delay_after(&status, idle_syncs)).await;
     }
     Ok(())
+}
+
+/// Returns the time for which notifications wait after a sync. `idle_syncs` counts the consecutive
+/// syncs that have changed no account.
+fn delay_after(sync: &SourceStatus, idle_syncs: u32) -> Duration {
+    let backoff = Backoff::Exponential { initial: MIN_SYNC_DELAY, max: MAX_SYNC_DELAY };
+    // An incremental sync puts little load on the domain controller. If it is slow, it has mostly
+    // waited, and a multiple of that time would delay the next change, such as a disabled user.
+    let factor = if sync.full { SYNC_DELAY_FACTOR } else { 1 };
+    backoff.delay(idle_syncs).max(sync.duration * factor).min(MAX_SYNC_DELAY)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_full_and_idle_syncs_delay_the_next_change_for_long() {
+        for (full, millis, idle_syncs, expected) in [
+            (false, 10, 0, 500),
+            (false, 1_300, 0, 1_300),
+            (false, 1_300, 3, 4_000),
+            (false, 10, 20, 30_000),
+            (true, 1_300, 0, 26_000),
+            (true, 60_000, 0, 30_000),
+        ] {
+            let duration = Duration::from_millis(millis);
+            let sync = SourceStatus { full, duration, ..SourceStatus::default() };
+            assert_eq!(delay_after(&sync, idle_syncs).as_millis(), expected, "{sync:?}");
+        }
+    }
 }
