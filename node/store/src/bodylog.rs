@@ -95,6 +95,8 @@ struct LogFile {
     format: FileFormat,
     marker: Marker,
     length: u64,
+    /// Whether corrupt data was skipped when the file was opened.
+    has_gaps: bool,
 }
 
 impl LogFile {
@@ -143,8 +145,8 @@ pub(crate) struct BodyLog {
 }
 
 impl BodyLog {
-    /// Opens the log in the store's directory. A torn tail is truncated, and corruption before the
-    /// tail is an error.
+    /// Opens the log in the store's directory. A torn tail is truncated, and corrupt records are
+    /// skipped.
     pub(crate) fn open(env: Environment, folder: &Path) -> Result<Self, BodyLogError> {
         let folder = folder.join(DIRECTORY);
         env.disk.create_dir_all(&folder)?;
@@ -214,11 +216,6 @@ impl BodyLog {
             }
             _ => Ok(file.read(location, max)?.into()),
         }
-    }
-
-    /// Returns the number of bytes that a body occupies.
-    pub(crate) fn stored_len(&self, hash: &BodyHash) -> Option<u32> {
-        self.shared.index.read().bodies.get(hash).map(|location| location.length)
     }
 
     /// Returns the hashes of all bodies.

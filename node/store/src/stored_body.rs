@@ -9,8 +9,8 @@ use crate::{BodyHash, StoreError, bodylog::BodyLog, compression};
 pub(crate) enum StoredBody {
     /// The body is inline and has not been verified yet.
     Inline(BodyHash, Bytes),
-    /// The body is in the body log.
-    Logged(BodyHash),
+    /// The body is in the body log, and has this size before compression.
+    Logged(BodyHash, u32),
 }
 
 impl StoredBody {
@@ -20,7 +20,7 @@ impl StoredBody {
         let (hash, size) = (BodyHash(row.get(first)?), row.get(first + 1)?);
         Ok(match row.get_ref(first + 2)?.as_blob_or_null()? {
             Some(stored) => Self::Inline(hash, compression::decode_inline(stored, size)),
-            None => Self::Logged(hash),
+            None => Self::Logged(hash, size),
         })
     }
 
@@ -28,13 +28,18 @@ impl StoredBody {
     pub(crate) fn into_inline(self) -> Option<Bytes> {
         match self {
             Self::Inline(_, bytes) => Some(bytes),
-            Self::Logged(_) => None,
+            Self::Logged(..) => None,
         }
+    }
+
+    /// Returns whether the body is in the body log and larger than `limit` bytes.
+    pub(crate) fn exceeds(&self, limit: u32) -> bool {
+        matches!(self, Self::Logged(_, size) if *size > limit)
     }
 
     pub(crate) fn hash(&self) -> BodyHash {
         match self {
-            Self::Inline(hash, _) | Self::Logged(hash) => *hash,
+            Self::Inline(hash, _) | Self::Logged(hash, _) => *hash,
         }
     }
 }
@@ -42,7 +47,7 @@ impl StoredBody {
 /// Returns the bytes of a body after verifying its hash. This function blocks.
 pub(crate) fn load_body(bodies: &BodyLog, stored: StoredBody) -> Result<Bytes, StoreError> {
     match stored {
-        StoredBody::Logged(hash) => Ok(bodies.get(hash)?),
+        StoredBody::Logged(hash, _) => Ok(bodies.get(hash)?),
         StoredBody::Inline(hash, bytes) => match matches_hash(hash, &bytes) {
             true => Ok(bytes),
             // If the inline copy is corrupt, the body log may hold a repaired copy from another
@@ -57,7 +62,7 @@ pub(crate) fn load_body(bodies: &BodyLog, stored: StoredBody) -> Result<Bytes, S
 /// Like [`load_body`], but the result may end after the header.
 pub(crate) fn load_header(bodies: &BodyLog, stored: StoredBody) -> Result<Bytes, StoreError> {
     match stored {
-        StoredBody::Logged(hash) => Ok(bodies.header(hash)?),
+        StoredBody::Logged(hash, _) => Ok(bodies.header(hash)?),
         inline => load_body(bodies, inline),
     }
 }

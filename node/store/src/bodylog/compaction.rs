@@ -60,10 +60,18 @@ impl Usage {
 }
 
 impl BodyLog {
-    /// Selects the files to compact, those with the largest share of garbage first. This function
-    /// blocks.
-    pub(crate) fn plan_compaction(&self, effort: Effort) -> Result<Vec<Compaction>, BodyLogError> {
-        let selected = select(self.usage(), effort, self.shared.policy.encoding());
+    /// Selects the files to compact, those with the largest share of garbage first. Unless the
+    /// replica `is_complete`, files with skipped records are kept, because these may be the last
+    /// copies of the missing bodies. This function blocks.
+    pub(crate) fn plan_compaction(
+        &self,
+        effort: Effort,
+        is_complete: bool,
+    ) -> Result<Vec<Compaction>, BodyLogError> {
+        let mut selected = select(self.usage(), effort, self.shared.policy.encoding());
+        let has_gaps =
+            |file: &u32| self.shared.index.read().files.get(file).is_some_and(|f| f.has_gaps);
+        selected.retain(|file| is_complete || !has_gaps(file));
         if let Some(newest) = selected.iter().max() {
             writer::seal(&self.shared, *newest)?;
         }

@@ -21,6 +21,10 @@ pub(crate) fn file(data: &[u8], repair: bool) {
     for last in [true, false] {
         let Some(found) = scan_bytes(&content, last) else { continue };
         check(&found, &content);
+        // The header that proves a gap to be synced may be part of the torn tail.
+        if last && !found.gaps.is_empty() {
+            continue;
+        }
         let cut = content.get(..found.end as usize).unwrap_or_default();
         let again = scan_bytes(cut, last);
         assert_eq!(again.map(|again| again.records), Some(found.records), "cut to what is valid");
@@ -30,7 +34,8 @@ pub(crate) fn file(data: &[u8], repair: bool) {
 fn check(found: &ScanResult, content: &[u8]) {
     let mut at = 0;
     for (offset, header) in &found.records {
-        assert_eq!(*offset, at, "records follow each other");
+        assert!(*offset == at || (*offset > at && found.gaps.contains(&at)), "gaps are reported");
+        at = *offset;
         let bytes = content.get(at as usize..).unwrap_or_default();
         assert_eq!(
             bytes.get(..HEADER_LEN),
@@ -39,7 +44,8 @@ fn check(found: &ScanResult, content: &[u8]) {
         );
         at += header.record_len();
     }
-    assert!(at == found.end && found.end as usize <= content.len() && at % ALIGN == 0);
+    assert!(at == found.end || found.gaps.last() == Some(&at));
+    assert!(at <= found.end && found.end as usize <= content.len() && at % ALIGN == 0);
 }
 
 fn scan_bytes(content: &[u8], last: bool) -> Option<ScanResult> {

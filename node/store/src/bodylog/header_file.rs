@@ -29,6 +29,9 @@ pub(super) fn records(disk: &dyn Disk, file: &LogFile) -> Result<ScanResult, Bod
         return Ok(found);
     }
     let found = scan(&*file.handle, &file.marker, &file.name(), false)?;
+    if !found.gaps.is_empty() {
+        return Ok(found);
+    }
     let bytes: Vec<u8> =
         found.records.iter().flat_map(|(_, header)| header.encode(&file.marker)).collect();
     let written = disk.open(&path, OpenMode::Create).and_then(|handle| {
@@ -45,7 +48,7 @@ fn read(disk: &dyn Disk, path: &Path, file: &LogFile) -> Option<ScanResult> {
     let handle = disk.open(path, OpenMode::Read).ok()?;
     let mut bytes = vec![0; handle.len().ok().filter(|length| *length <= file.length)? as usize];
     handle.read_at(&mut bytes, 0).ok()?;
-    let mut found = ScanResult { records: Vec::new(), end: 0 };
+    let mut found = ScanResult::default();
     for header in bytes.chunks(HEADER_LEN) {
         let header = RecordHeader::decode(header, &file.marker)?;
         found.records.push((found.end, header));

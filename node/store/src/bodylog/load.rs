@@ -80,12 +80,18 @@ pub(super) fn load(env: &Environment, folder: &Path) -> Result<(DirSecret, Index
         };
         let handle = env.disk.open(path, OpenMode::Write)?;
         let length = handle.len()?;
-        let mut file = LogFile { handle, path: Arc::from(path.as_path()), format, marker, length };
+        let path = Arc::from(path.as_path());
+        let mut file = LogFile { handle, path, format, marker, length, has_gaps: false };
         let found = match position + 1 == files.len() {
             true => recover_last(&file)?,
             false => header_file::records(&*env.disk, &file)?,
         };
-        file.length = found.end;
+        (file.length, file.has_gaps) = (found.end, !found.gaps.is_empty());
+        for offset in found.gaps {
+            tracing::error!(target: "error", file = %file.name(), offset,
+                "skipped a damaged record of the body log");
+            metrics::counter!("posthouse_store_damaged_bodies_total").increment(1);
+        }
         for (offset, RecordHeader { hash, length, .. }) in found.records {
             index.bodies.insert(hash, Location { file: number, offset, length, damaged: false });
         }

@@ -13,7 +13,7 @@
 //! ```
 //!
 //! Integers are little-endian. `synced` distinguishes a torn tail, which was never acknowledged and
-//! is truncated, from corruption, which is an error. The marker is derived from a per-directory
+//! is truncated, from corruption, which is skipped. The marker is derived from a per-directory
 //! secret, so that headers embedded in a body are never mistaken for records.
 
 use posthouse_cluster::Timestamp;

@@ -13,15 +13,19 @@ use super::{
 const CHUNK_SIZE: usize = 1 << 20;
 
 /// The valid contents of a file.
+#[derive(Default)]
 pub(super) struct ScanResult {
     /// The records with their offsets, in file order.
     pub records: Vec<(u64, RecordHeader)>,
+    /// The offsets at which corrupt data begins that was skipped.
+    pub gaps: Vec<u64>,
     /// The offset of the next record to be written.
     pub end: u64,
 }
 
 /// Reads the record headers of a file. A torn tail of the last file is omitted, and the caller must
-/// truncate it. Any other invalid data is reported as corruption.
+/// truncate it. Other invalid data is skipped, so that the bodies in it count as missing and are
+/// fetched from another replica.
 pub(super) fn scan(
     file: &dyn File,
     marker: &Marker,
@@ -29,83 +33,76 @@ pub(super) fn scan(
     last: bool,
 ) -> Result<ScanResult, BodyLogError> {
     let length = file.len()?;
-    let ScanResult { mut records, mut end } = read_headers(file, marker, length)?;
-    if end < length && !last {
-        return Err(damaged(name, end));
-    }
-    let mut synced = records.iter().map(|(_, header)| header.synced).max().unwrap_or(0);
-    if end < length {
-        synced = synced.max(latest_synced(file, marker, end, length)?);
-        if end < synced {
-            return Err(damaged(name, end));
-        }
-    }
+    let (mut found, synced) = read_headers(file, marker, length)?;
     if last {
-        // A crash may have left the bodies beyond the synced offset partly written, so their
-        // checksums are verified.
-        let from = records.partition_point(|(at, header)| at + header.record_len() <= synced);
-        for index in from..records.len() {
-            let Some((at, header)) = records.get(index).copied() else { break };
-            if !has_valid_crc(file, at, &header)? {
-                if at < synced {
-                    return Err(damaged(name, at));
-                }
-                end = at;
-                records.truncate(index);
-                break;
-            }
+        omit_torn_tail(file, &mut found, synced)?;
+    } else if found.end < length {
+        // More likely than corruption, the file does not belong to this directory's secret.
+        if found.records.is_empty() {
+            return Err(BodyLogError::Damaged(format!("{name} contains no valid record")));
         }
+        found.gaps.push(found.end);
+        found.end = length;
     }
-    Ok(ScanResult { records, end })
+    Ok(found)
 }
 
-fn damaged(name: &str, at: u64) -> BodyLogError {
-    BodyLogError::Damaged(format!(
-        "{name} at {at}: invalid record before data that was already synced"
-    ))
-}
-
-/// Returns the consecutive records from the start of the file, and the offset at which they end.
-fn read_headers(file: &dyn File, marker: &Marker, length: u64) -> io::Result<ScanResult> {
-    let mut records = Vec::new();
-    let mut at = 0;
-    while at < length {
-        let mut bytes = [0; HEADER_LEN];
-        if file.read_at(&mut bytes, at)? < HEADER_LEN {
+/// Returns all complete records, and the highest offset that any header reports as synced.
+fn read_headers(file: &dyn File, marker: &Marker, length: u64) -> io::Result<(ScanResult, u64)> {
+    let (mut found, mut synced) = (ScanResult::default(), 0);
+    while let Some((at, header)) = next_header(file, marker, found.end, length)? {
+        if at > found.end {
+            found.gaps.push(found.end);
+            found.end = at;
+        }
+        // A header cannot correctly report a synced offset beyond its own position.
+        synced = synced.max(header.synced.min(at));
+        if at + header.record_len() > length {
             break;
         }
-        let Some(header) = RecordHeader::decode(&bytes, marker) else { break };
-        let next = at + header.record_len();
-        if next > length {
-            break;
-        }
-        records.push((at, header));
-        at = next;
+        found.records.push((at, header));
+        found.end += header.record_len();
     }
-    Ok(ScanResult { records, end: at })
+    Ok((found, synced))
 }
 
-/// Returns the highest synced offset reported by any valid header after `from`.
-fn latest_synced(file: &dyn File, marker: &Marker, from: u64, length: u64) -> io::Result<u64> {
-    let mut latest = 0;
-    let mut at = from.next_multiple_of(ALIGN);
-    let mut buffer = vec![0; CHUNK_SIZE + HEADER_LEN];
+/// Returns the first valid header at or after the aligned offset `from`.
+fn next_header(
+    file: &dyn File,
+    marker: &Marker,
+    from: u64,
+    length: u64,
+) -> io::Result<Option<(u64, RecordHeader)>> {
+    // Unless the file is corrupt, the first position has a header, so that is all that is read.
+    let (mut at, mut span) = (from, ALIGN as usize);
     while at < length {
+        let mut buffer = vec![0; span + HEADER_LEN];
         let read = file.read_at(&mut buffer, at)?;
-        let bytes = buffer.get(..read).unwrap_or_default();
-        for offset in (0..read.min(CHUNK_SIZE)).step_by(ALIGN as usize) {
-            let rest = bytes.get(offset..).unwrap_or_default();
-            if rest.starts_with(marker)
-                && let Some(header) = RecordHeader::decode(rest, marker)
-            {
-                // A header cannot correctly report a synced offset beyond its own position, so the
-                // value is capped there.
-                latest = latest.max(header.synced.min(at + offset as u64));
-            }
+        let decode = |offset: usize| {
+            Some((at + offset as u64, RecordHeader::decode(buffer.get(offset..read)?, marker)?))
+        };
+        if let Some(found) = (0..span).step_by(ALIGN as usize).find_map(decode) {
+            return Ok(Some(found));
         }
-        at += CHUNK_SIZE as u64;
+        at += span as u64;
+        span = (span * 8).min(CHUNK_SIZE);
     }
-    Ok(latest)
+    Ok(None)
+}
+
+/// Ends the result at the first invalid data beyond the offset `synced`. A crash may have left that
+/// part of the file partly written, so the checksums of its bodies are verified.
+fn omit_torn_tail(file: &dyn File, found: &mut ScanResult, synced: u64) -> io::Result<()> {
+    let mut end = found.gaps.iter().copied().find(|at| *at >= synced).unwrap_or(found.end);
+    for (at, header) in &found.records {
+        if (synced..end).contains(at) && !has_valid_crc(file, *at, header)? {
+            end = *at;
+        }
+    }
+    found.records.retain(|(at, _)| *at < end);
+    found.gaps.retain(|at| *at < end);
+    found.end = end;
+    Ok(())
 }
 
 /// Returns whether the body matches the checksum in its header.

@@ -58,7 +58,7 @@ fn names(disk: &SimDisk) -> Vec<String> {
 /// Drops all bodies except the `live` ones, and compacts the log.
 fn collect(log: &BodyLog, live: &[u32], effort: Effort) -> Result<(), BodyLogError> {
     log.drop_unreferenced(&live.iter().map(|number| body(*number).0).collect(), Duration::ZERO);
-    for mut compaction in log.plan_compaction(effort)? {
+    for mut compaction in log.plan_compaction(effort, true)? {
         while let Step::Copied(_) = log.compact_step(&mut compaction)? {}
     }
     log.write_header_files()
@@ -171,33 +171,60 @@ fn disk_that_ignores_syncs_is_detected() {
 }
 
 #[test]
-fn torn_tail_is_truncated_and_earlier_corruption_is_an_error() {
-    let first = RecordHeader::new(&body(1).1, body(1).0, Timestamp(0), 0).record_len();
-    for (name, at, refused) in [
-        ("the header of the first record", 10, true),
-        ("the header of the last record", first + 10, false),
-        ("the body of the last record", first + HEADER_LEN as u64 + 50, false),
-        ("the length of the first record", 24, true),
-    ] {
-        let disk = SimDisk::new(1);
-        let log = open(&disk).unwrap();
-        put(&log, 1).unwrap();
-        put(&log, 2).unwrap();
-        drop(log);
-        disk.flip_bits(&file(), at, 0x40);
-        match open(&disk) {
-            Err(BodyLogError::Damaged(text)) => {
-                assert!(refused && text.contains("00000001.v2.bodies at 0"), "{name}: {text}");
+fn flipped_bit_in_a_record_header_loses_only_that_body() {
+    let length = |number| record::record_len(body(number).1.len() as u32);
+    for (number, start) in [(1, 0), (2, length(1)), (3, length(1) + length(2))] {
+        for (at, is_sealed) in (0..HEADER_LEN as u64).flat_map(|at| [(at, false), (at, true)]) {
+            let disk = SimDisk::new(1);
+            let log = open(&disk).unwrap();
+            (1..=3).try_for_each(|number| put(&log, number)).unwrap();
+            if is_sealed {
+                writer::seal(&log.shared, 1).unwrap();
             }
-            Err(error) => panic!("{name}: {error}"),
-            Ok(log) => {
-                assert!(!refused, "{name} was not noticed");
-                assert!(contains(&log, 1) && !contains(&log, 2), "{name}");
-                put(&log, 2).unwrap();
-                assert!(contains(&log, 2), "{name}");
-            }
+            disk.flip_bits(&file(), start + at, 1 << (at % 8));
+            let log = open(&disk).unwrap();
+            let missing: Vec<_> = (1..=3).filter(|number| !contains(&log, *number)).collect();
+            assert_eq!(missing, [number], "byte {at}, sealed: {is_sealed}");
+            put(&log, number).unwrap();
+            let log = open(&disk.crash(CrashKind::Power)).unwrap();
+            assert!((1..=3).all(|number| contains(&log, number)), "byte {at} of {number}");
         }
     }
+}
+
+#[test]
+fn torn_body_of_the_last_record_is_truncated() {
+    let disk = SimDisk::new(1);
+    let log = open(&disk).unwrap();
+    put(&log, 1).unwrap();
+    let before = files(&disk);
+    put(&log, 2).unwrap();
+    disk.flip_bits(&file(), before[0].1 + HEADER_LEN as u64 + 50, 0x40);
+    let log = open(&disk).unwrap();
+    assert!(contains(&log, 1) && !log.contains(&body(2).0));
+    assert_eq!(files(&disk), before);
+}
+
+#[test]
+fn skipped_record_is_kept_until_the_replica_is_complete() {
+    let disk = SimDisk::new(1);
+    let log = open(&disk).unwrap();
+    (1..=2).try_for_each(|number| put(&log, number)).unwrap();
+    disk.flip_bits(&file(), 10, 1);
+    let log = open(&disk).unwrap();
+    assert!(log.plan_compaction(Effort::Thorough, false).unwrap().is_empty());
+    assert_eq!(log.plan_compaction(Effort::Thorough, true).unwrap().len(), 1);
+}
+
+#[test]
+fn sealed_file_without_any_valid_record_is_an_error() {
+    let disk = SimDisk::new(1);
+    let log = open(&disk).unwrap();
+    put(&log, 1).unwrap();
+    writer::seal(&log.shared, 1).unwrap();
+    disk.flip_bits(&file(), 10, 1);
+    let error = open(&disk).err().unwrap().to_string();
+    assert!(error.contains("00000001.v2.bodies contains no valid record"), "{error}");
 }
 
 #[test]
@@ -379,7 +406,7 @@ fn header_file_replaces_the_scan_and_is_rewritten_if_corrupt() {
     assert!(all_found());
     disk.open(&headers, OpenMode::Write).unwrap().set_len(HEADER_LEN as u64).unwrap();
     assert!(all_found());
-    // A scan would reject this record header.
+    // A scan would skip this record header.
     disk.flip_bits(&file(), 10, 1);
     assert!(all_found());
     disk.remove(&file()).unwrap();

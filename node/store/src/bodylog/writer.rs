@@ -148,7 +148,7 @@ fn create_file(shared: &Shared, number: u32, format: FileFormat) -> Result<LogFi
         .and_then(|()| shared.env.disk.sync_dir(&shared.folder))
         .inspect_err(|error| shared.fail(error))?;
     let marker = shared.secret.tag(u64::from(number));
-    let file = LogFile { handle, path: path.into(), format, marker, length: 0 };
+    let file = LogFile { handle, path: path.into(), format, marker, length: 0, has_gaps: false };
     shared.index.write().files.insert(number, file.clone());
     Ok(file)
 }

@@ -18,7 +18,7 @@ pub(super) const HASH_LEN: usize = 8;
 pub(super) fn header(bodies: &BodyLog, stored: StoredBody) -> Bytes {
     match stored {
         StoredBody::Inline(_, bytes) => bytes,
-        StoredBody::Logged(hash) => {
+        StoredBody::Logged(hash, _) => {
             let read = |max| bodies.read_prefix(hash, max).unwrap_or_default();
             let begin = read(HEADER_READ_SIZES[0]);
             if has_end_of_header(&begin) { begin } else { read(HEADER_READ_SIZES[1]) }

@@ -53,9 +53,10 @@ impl Store {
             return Ok(report);
         }
         let referenced = self.inner.readers.read(read::logged_bodies).await?;
+        let is_complete = self.is_complete();
         let plan = self.with_body_log(move |log| {
             let dropped = log.drop_unreferenced(&referenced.into_iter().collect(), grace);
-            Ok((dropped, log.plan_compaction(effort)?))
+            Ok((dropped, log.plan_compaction(effort, is_complete)?))
         });
         let compactions;
         (report.bodies, compactions) = plan.await?;

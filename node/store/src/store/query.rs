@@ -13,7 +13,7 @@ use crate::{
     stored_body::{StoredBody, load_body, load_header},
 };
 
-/// The stored size up to which a database reader thread loads a body itself. Handing so small a
+/// The size up to which a database reader thread loads a body itself. Handing so small a
 /// body to another thread would cost as much as loading it.
 const MAX_READER_LOAD: u32 = 128 << 10;
 
@@ -96,15 +96,14 @@ impl Store {
         let bodies = self.inner.bodies.clone();
         let found = self.query(move |db| {
             let stored = find(db)?;
-            let hash = stored.hash();
-            let is_large = bodies.stored_len(&hash).is_some_and(|len| len > MAX_READER_LOAD);
-            Ok((hash, (!is_large).then(|| load(&bodies, stored))))
+            let loaded = (!stored.exceeds(MAX_READER_LOAD)).then(|| load(&bodies, stored.clone()));
+            Ok((stored, loaded))
         });
         let (hash, loaded) = match found.await? {
-            Ok((hash, Some(loaded))) => (hash, loaded),
-            Ok((hash, None)) => {
-                let bodies = self.inner.bodies.clone();
-                let work = move || load(&bodies, StoredBody::Logged(hash));
+            Ok((stored, Some(loaded))) => (stored.hash(), loaded),
+            Ok((stored, None)) => {
+                let (bodies, hash) = (self.inner.bodies.clone(), stored.hash());
+                let work = move || load(&bodies, stored);
                 (hash, self.inner.env.blocking(work).await.map_err(StoreError::Unavailable)?)
             }
             Err(refusal) => return Ok(Err(refusal)),
@@ -126,9 +125,9 @@ fn small_bodies(
 ) -> Result<Response, OperationError> {
     let (mut bodies, mut loaded) = (Vec::with_capacity(hashes.len()), 0);
     for hash in hashes {
-        let fits = loaded <= Request::BODIES_BYTES as usize
-            && log.stored_len(hash).is_none_or(|length| length <= Request::BODIES_BYTES);
+        let fits = loaded <= Request::BODIES_BYTES as usize;
         let body = match fits.then(|| read::body(db, mailbox, *hash)) {
+            Some(Ok(stored)) if stored.exceeds(Request::BODIES_BYTES) => None,
             Some(Ok(stored)) => load_body(log, stored).ok(),
             None | Some(Err(OperationError::Refused(Refusal::NotFound))) => None,
             Some(Err(error)) => return Err(error),
