@@ -10,6 +10,7 @@ use std::{
     },
     path::{Path, PathBuf},
     sync::Arc,
+    time::{Duration, Instant},
 };
 
 use bytes::Bytes;
@@ -23,6 +24,9 @@ use crate::{
 
 /// The limit on blocking threads. A hung mount blocks every thread that accesses it.
 const MAX_THREADS: usize = 16;
+/// The number of bytes that are written per sync, unless a sync takes longer than [`SLOW_SYNC`].
+const PIECE_BYTES: usize = 512 << 10;
+const SLOW_SYNC: Duration = Duration::from_millis(10);
 
 pub(crate) struct LocalFolder {
     root: PathBuf,
@@ -87,6 +91,23 @@ fn create_dirs(root: &Path, path: &Path) -> io::Result<PathBuf> {
         at = resolve_within(root, &at.join(name))?;
     }
     Ok(at)
+}
+
+/// Writes and syncs a file in pieces. The disk may also hold the node's mail, and a delivery would
+/// have to wait for one large sync. On a slow disk the pieces grow, to preserve its throughput.
+fn write_in_pieces(file: &mut File, mut content: &[u8]) -> io::Result<()> {
+    let mut size = PIECE_BYTES;
+    while let Some((piece, rest)) = content.split_at_checked(size) {
+        file.write_all(piece)?;
+        let started = Instant::now();
+        file.sync_data()?;
+        if started.elapsed() > SLOW_SYNC {
+            size *= 2;
+        }
+        content = rest;
+    }
+    file.write_all(content)?;
+    file.sync_all()
 }
 
 fn split_path(path: &Path) -> (&Path, &std::ffi::OsStr) {
@@ -188,7 +209,7 @@ impl RemoteStorage for LocalFolder {
             let temporary = folder.join(paths::temporary_name());
             let mut file =
                 OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
-            let written = file.write_all(&content).and_then(|()| file.sync_all());
+            let written = write_in_pieces(&mut file, &content);
             if let Err(error) = written.and_then(|()| fs::rename(&temporary, folder.join(name))) {
                 let _ = fs::remove_file(&temporary);
                 return Err(error);
@@ -210,6 +231,17 @@ impl RemoteStorage for LocalFolder {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn file_of_several_pieces_is_written_whole() {
+        let path = std::env::temp_dir().join(paths::temporary_name());
+        for size in [0, PIECE_BYTES, 3 * PIECE_BYTES + 1] {
+            let content: Vec<u8> = (0..size).map(|at| (at % 251) as u8).collect();
+            write_in_pieces(&mut File::create(&path).unwrap(), &content).unwrap();
+            assert!(fs::read(&path).unwrap() == content, "{size}");
+        }
+        fs::remove_file(path).unwrap();
+    }
 
     #[tokio::test]
     async fn root_removed_during_a_call_is_unavailable() {
