@@ -548,13 +548,14 @@ def main():
     image, work, names = sys.argv[1], sys.argv[2], sys.argv[3:]
     os.makedirs(work, exist_ok=True)
     # they use what is above
+    import data_disk
     import disk
     import encryption
     import failover
     import first
     import fleet
     import media
-    for others in (first, disk, encryption, media, fleet, failover):
+    for others in (first, disk, data_disk, encryption, media, fleet, failover):
         SCENARIOS.update(others.SCENARIOS)
     names = names or list(SCENARIOS)
     if unknown := set(names) - set(SCENARIOS):

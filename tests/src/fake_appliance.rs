@@ -23,6 +23,8 @@ pub struct ApplianceState {
     pub content: Vec<u8>,
     /// The releases that fail their trial boot on this appliance.
     pub bad: Vec<String>,
+    /// The disk to which the node has requested to move its data.
+    pub data_disk: Option<String>,
     last: Value,
     restarts: usize,
 }
@@ -127,6 +129,16 @@ impl FakeAppliance {
                 (state.written, state.content, state.last) =
                     (version.clone(), content, Value::Null);
                 json!({ "version": version })
+            }
+            request if request == "\"disks\"" || request.starts_with("{\"move_data\"") => {
+                let request: Value = serde_json::from_str(request).ok()?;
+                let mut state = self.lock();
+                if let Some(name) = request["move_data"].as_str() {
+                    state.data_disk = Some(name.to_owned());
+                }
+                json!({ "disks": {
+                    "data_disk": state.data_disk, "size_bytes": 2, "free_bytes": 1, "unused": [],
+                } })
             }
             _ => {
                 let mut state = self.lock();

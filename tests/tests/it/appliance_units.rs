@@ -18,6 +18,7 @@ const MAX_EXPOSURE: &[(&str, u32)] = &[
     ("posthouse-trial.service", 60),
     ("posthouse-firewall.service", 60),
     ("posthouse-console@tty1.service", 60),
+    ("posthouse-disk@sdb.service", 60),
     ("posthouse-update@1.service", 35),
 ];
 
@@ -32,9 +33,13 @@ fn copy_units(folder: &Path) {
     }
     let clamav = Command::new(image.join("clamav/install")).args([folder, folder]).status();
     assert!(clamav.unwrap().success());
-    for (template, instance) in
-        [("console@", "tty1"), ("update@", "1"), ("clamd@", "1"), ("freshclam@", "1")]
-    {
+    for (template, instance) in [
+        ("console@", "tty1"),
+        ("disk@", "sdb"),
+        ("update@", "1"),
+        ("clamd@", "1"),
+        ("freshclam@", "1"),
+    ] {
         let path = |instance: &str| folder.join(format!("posthouse-{template}{instance}.service"));
         std::fs::copy(path(""), path(instance)).unwrap();
     }

@@ -1,6 +1,7 @@
-//! Tests rolling updates of a cluster with fake appliances. `make image-test` uses real ones.
+//! Tests rolling updates and the disk operations of a cluster with fake appliances.
+//! `make image-test` uses real ones.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path, process::Command, time::Duration};
 
 use anyhow::{Result, ensure};
 use posthouse_tests::{
@@ -109,4 +110,40 @@ fn non_appliance_node_explains_how_to_update() {
     assert!(
         status["nodes"][0]["note"].as_str().unwrap().contains("restart the `posthouse` service")
     );
+}
+
+/// Sends a request to the admin API of a node, and returns the status and the body.
+fn api(node: &TestNode, path: &str, body: Option<Value>) -> (String, String) {
+    let token = fs::read_to_string(node.data().join("command-line.token")).unwrap();
+    let mut curl = Command::new("curl");
+    curl.args(["--silent", "--insecure", "--write-out", "\n%{http_code}"]);
+    curl.args(["--header", &format!("Authorization: Bearer {}", token.trim())]);
+    if let Some(body) = body {
+        curl.args(["--json", &body.to_string()]);
+    }
+    let output = curl.arg(format!("https://{}/api/v1/{path}", node.port("admin"))).output();
+    let text = String::from_utf8(output.unwrap().stdout).unwrap();
+    let (body, status) = text.rsplit_once('\n').unwrap();
+    (status.to_owned(), body.to_owned())
+}
+
+#[test]
+fn any_node_lists_the_disks_of_an_appliance_and_starts_its_move() {
+    let folder = tempfile::tempdir().unwrap();
+    let machine = FakeAppliance::start(folder.path(), "m2", "1.0.0").unwrap();
+    let wrappers = vec![Vec::new(), machine.wrapper()];
+    let cluster =
+        TestCluster::with(ClusterOptions { wrappers, ..ClusterOptions::nodes(2) }).unwrap();
+    let request = |node: u64, disk: &str| {
+        api(cluster.node(1), "disks/move", Some(json!({ "node": node, "disk": disk })))
+    };
+    for (node, disk, expected) in [(1, "sdb", "not an appliance"), (2, "../sdb", "device name")] {
+        let (status, body) = request(node, disk);
+        assert!(status.starts_with('4') && body.contains(expected), "{status} {body}");
+    }
+    assert_eq!(machine.state().data_disk, None);
+    assert_eq!(request(2, "sdb").0, "202");
+    let nodes: Value = serde_json::from_str(&api(cluster.node(1), "disks", None).1).unwrap();
+    assert!(nodes[0]["note"].as_str().unwrap().contains("not an appliance"), "{nodes:#}");
+    assert_eq!(nodes[1]["disks"]["data_disk"], "sdb", "{nodes:#}");
 }

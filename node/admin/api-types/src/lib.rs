@@ -22,6 +22,7 @@ mod contacts;
 mod credentials;
 mod diagnostics;
 mod disclaimers;
+mod disks;
 mod domain_join;
 mod domains;
 mod etrn;
@@ -107,6 +108,7 @@ pub use diagnostics::{
     ServiceTls, UnboundAddress,
 };
 pub use disclaimers::{DisclaimerForm, DisclaimerPreview, DisclaimerPreviewInput};
+pub use disks::{DataDiskInput, DiskStatus, NodeDisks, UnusedDisk};
 pub use domain_join::{
     AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, FindingView,
     JoinInput, JoinedView, KeysInput, LeaveInput, MembershipView, NamesInput, NotesView,

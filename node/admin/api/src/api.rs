@@ -24,6 +24,7 @@ mod demo_names;
 mod demo_objects;
 mod devices;
 mod disclaimers;
+mod disks;
 mod domain_join;
 mod domains;
 mod escalation;

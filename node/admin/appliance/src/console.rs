@@ -5,6 +5,7 @@
 //! The console uses only plain lines and single prompts, which work on any terminal at any speed
 //! and can be read aloud.
 
+mod data_disk;
 mod encrypt;
 mod install;
 mod menu;
@@ -24,6 +25,8 @@ use self::{
 
 /// The interval at which the console checks whether its display is out of date.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
+/// The height of a BIOS screen.
+const SCREEN_LINES: usize = 25;
 
 /// Runs the console until the terminal is closed.
 pub fn run(data: &Path) -> Result<()> {
@@ -33,13 +36,9 @@ pub fn run(data: &Path) -> Result<()> {
         let view = StatusScreen::capture(data);
         let entries = menu::available_entries(view.phase);
         terminal::clear();
-        for line in view.lines() {
-            println!("{line}");
-        }
-        println!();
-        for line in menu::rows(&entries) {
-            println!("{line}");
-        }
+        let (status, rows) = (view.lines(), menu::rows(&entries));
+        let separator = if status.len() + rows.len() + 3 <= SCREEN_LINES { "\n" } else { "" };
+        println!("{}\n{separator}{}", status.join("\n"), rows.join("\n"));
         terminal::prompt("\nChoice: ");
         match wait_for_input(data, &view)? {
             TerminalInput::Closed => return Ok(()),

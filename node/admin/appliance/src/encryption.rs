@@ -15,7 +15,9 @@ use std::{fs, path::Path, time::Duration};
 use anyhow::{Result, bail, ensure};
 
 use self::recovery_key::RecoveryKey;
-use super::{RUNTIME_DIR, STATE_DIR, system, update};
+use super::{RUNTIME_DIR, STATE_DIR, data_disk, system, update};
+
+pub(super) use luks::{close_data_disk, format_data_disk, open_data_disk};
 
 /// A file that exists once the administrator has confirmed writing down the recovery key.
 const RECOVERY_KEY_MARKER: &str = "recovery-key";
@@ -39,7 +41,7 @@ pub(super) fn lacks_recovery_key() -> bool {
 }
 
 /// Reboots the machine so that the data partition is recreated with encryption.
-pub(super) fn enable() -> Result<()> {
+pub(super) fn enable(data: &Path) -> Result<()> {
     if let Ok(problem) = fs::read_to_string(Path::new(RUNTIME_DIR).join(ERROR_FILE)) {
         bail!("the disk cannot be encrypted: {}", problem.trim());
     }
@@ -50,6 +52,7 @@ pub(super) fn enable() -> Result<()> {
          physical machine, check that the TPM is enabled in the firmware; on a virtual machine, \
          add one in the hypervisor"
     );
+    data_disk::erase(data)?;
     system::recreate_data_partition("encrypted")
 }
 

@@ -12,7 +12,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-use super::{ESP, RUNTIME_DIR, lock, system, update};
+use super::{ESP, RUNTIME_DIR, data_disk, lock, system, update};
 
 /// The minimum size of a target disk in bytes: two release slots and some space for mail.
 const MIN_DISK_SIZE: u64 = 3 << 30;
@@ -48,12 +48,15 @@ pub(super) fn is_install_medium() -> bool {
     system::boot_info("medium").is_some()
 }
 
-/// Returns the disks that are large enough to install on, excluding the boot disk.
+/// Returns the disks that are large enough to install on, excluding the boot disk and the data
+/// disk.
 pub(super) fn disks() -> Vec<Disk> {
     let own = system::boot_info("disk").unwrap_or_default();
     let entries = fs::read_dir("/sys/class/block").into_iter().flatten().flatten();
     let mut all: Vec<Disk> = entries.filter_map(|entry| read_disk(&entry.path())).collect();
     all.retain(|disk| disk.size >= MIN_DISK_SIZE && !own.ends_with(&format!("/{}", disk.name)));
+    let data_disk = data_disk::name();
+    all.retain(|disk| Some(&disk.name) != data_disk.as_ref());
     all.sort_by(|a, b| a.name.cmp(&b.name));
     all
 }
@@ -137,7 +140,7 @@ fn create_boot_partition(device: &str, running: &str) -> Result<()> {
     system::run("mkfs.vfat", &["-F", "32", "-n", "PHBOOT", device])?;
     let folder = Path::new(RUNTIME_DIR).join("target");
     fs::create_dir_all(&folder)?;
-    let target = folder.to_str().context("a directory path is not valid UTF-8")?;
+    let target = system::utf8(&folder)?;
     let _ = system::run("umount", &[target]);
     let from = format!("{ESP}/.");
     system::run("mount", &["-o", "nosuid,nodev,noexec", device, target])?;

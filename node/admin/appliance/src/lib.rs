@@ -1,9 +1,10 @@
 //! The appliance: host management for a machine that is dedicated to one node. It covers
-//! provisioning from an answers file, machine settings, the firewall, the console and updates. All
-//! of this code runs as root, whereas the node itself is unprivileged.
+//! provisioning from an answers file, machine settings, the firewall, the console, disks and
+//! updates. All of this code runs as root, whereas the node itself is unprivileged.
 #![forbid(unsafe_code)]
 
 mod console;
+mod data_disk;
 mod encryption;
 mod firewall;
 mod host;
@@ -37,7 +38,8 @@ const STATE_DIR: &str = "/var/lib/appliance";
 const ESP: &str = "/efi";
 /// The directory for state that lasts until the next boot.
 const RUNTIME_DIR: &str = "/run/posthouse";
-/// A file that exists if the data partition could not be mounted.
+/// A file that exists while the data partition or the data disk is not mounted. It keeps systemd
+/// from starting the node.
 const NO_DATA_MARKER: &str = "/run/posthouse/no-data";
 
 /// Returns whether this machine runs the appliance image.
@@ -65,6 +67,11 @@ pub enum ApplianceCommand {
         /// The partition.
         device: String,
     },
+    /// Move the node's data to a second disk.
+    MoveData {
+        /// The name of the disk, such as `sdb`. Its contents are destroyed.
+        disk: String,
+    },
 }
 
 /// Runs a command for a systemd unit.
@@ -75,10 +82,15 @@ pub fn command(data: &Path, command: &ApplianceCommand) -> Result<()> {
         ApplianceCommand::FollowPorts => firewall::follow(data),
         ApplianceCommand::Encrypt { device } => encryption::encrypt(device),
         ApplianceCommand::Unlock { device } => encryption::unlock(device),
+        ApplianceCommand::MoveData { disk } => data_disk::move_running_node(data, disk),
     }
 }
 
 fn start(data: &Path) -> Result<()> {
+    // The machine still needs its network and console if the disk is missing.
+    if let Err(error) = data_disk::attach(data) {
+        eprintln!("{error:#}");
+    }
     // A failure here is not fatal: a node without answers or with its old settings is better than
     // one that does not boot.
     match provision::import_answers(data) {
@@ -107,6 +119,12 @@ fn node_config(data: &Path) -> Result<NodeConfig> {
 fn lock(path: &Path, busy_message: &'static str) -> Result<Flock<fs::File>> {
     let file = fs::File::create(path)?;
     Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|_| anyhow::anyhow!(busy_message))
+}
+
+/// Acquires the lock for work on the data directory of the stopped node.
+fn lock_data_directory() -> Result<Flock<fs::File>> {
+    let held = "the node is being set up, repaired or moved to another disk: try again afterwards";
+    lock(&Path::new(RUNTIME_DIR).join("data.lock"), held)
 }
 
 /// Returns the path of the file that tells the console why the provided answers were rejected.

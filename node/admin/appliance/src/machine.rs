@@ -32,6 +32,10 @@ pub(super) struct MachineSettings {
     /// file; the disk itself shows whether it is encrypted.
     #[serde(skip_serializing)]
     pub(super) encrypt: bool,
+    /// Whether to store the node's data on the only blank disk. This is only read from an answers
+    /// file.
+    #[serde(skip_serializing)]
+    pub(super) data_disk: bool,
 }
 
 /// The network configuration of the machine.

@@ -19,7 +19,7 @@ use posthouse_datadir::{erase, notice::ANSWERS_FILE, write_file};
 use posthouse_provisioning::Answers;
 
 use super::{
-    ESP, SERVER_BINARY, STATE_DIR, encryption,
+    ESP, SERVER_BINARY, STATE_DIR, data_disk, encryption,
     machine::MachineSettings,
     system::{self, MountedVolume, VolumeScanner},
 };
@@ -59,9 +59,12 @@ pub(super) fn import_answers(data: &Path) -> Result<Option<String>> {
     {
         // Encrypting the disk requires a reboot, so the answers file is left in place and imported
         // at the next boot.
-        encryption::enable().with_context(named)?;
+        encryption::enable(data).with_context(named)?;
         println!("restarting to encrypt the disk first");
         return Ok(None);
+    }
+    if validated.machine.as_ref().is_some_and(|machine| machine.data_disk) {
+        data_disk::move_before_setup(data).with_context(named)?;
     }
     apply(data, validated).with_context(named)?;
     write_file(&done, content_hash(&found.text).as_bytes(), true)?;
@@ -206,8 +209,7 @@ fn apply(data: &Path, answers: ValidatedAnswers) -> Result<()> {
         if !machine.ports.is_empty() {
             // Change the ports through `posthouse ports`, which runs as the owner of the data
             // directory.
-            let folder =
-                data.to_str().context("the path of the data directory is not valid UTF-8")?;
+            let folder = system::utf8(data)?;
             let ports: Vec<&str> = machine.ports.iter().map(String::as_str).collect();
             system::run(SERVER_BINARY, &[&["ports", "--data", folder], &ports[..]].concat())?;
         }

@@ -34,6 +34,11 @@ fn error_text(stderr: &[u8]) -> String {
     }
 }
 
+/// Returns a path as the argument of a tool.
+pub(super) fn utf8(path: &Path) -> Result<&str> {
+    path.to_str().with_context(|| format!("the path {} is not valid UTF-8", path.display()))
+}
+
 /// Runs a tool and discards its output.
 pub(super) fn run(program: &str, arguments: &[&str]) -> Result<()> {
     output(program, arguments).map(drop)
@@ -103,12 +108,12 @@ pub(super) fn shut_down(verb: &str) -> Result<()> {
 }
 
 /// The timeout for probing a device. A hung device must not delay the boot indefinitely.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval between checks for a finished probe.
 const PROBE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Returns the devices that may hold a volume, excluding the boot disk and virtual block devices.
-fn candidate_devices() -> Vec<String> {
+pub(super) fn candidate_devices() -> Vec<String> {
     let own = boot_info("disk").unwrap_or("/dev/none".to_owned()).replace("/dev/", "/");
     let entries = std::fs::read_dir("/sys/class/block").into_iter().flatten().flatten();
     let device = |entry: std::fs::DirEntry| {
@@ -126,7 +131,7 @@ fn candidate_devices() -> Vec<String> {
 
 /// Runs `tool` on all devices concurrently. Returns the output for each device, or `None` if it
 /// timed out.
-fn probe_devices(
+pub(super) fn probe_devices(
     devices: Vec<String>,
     tool: impl Fn(&str) -> Command,
     timeout: Duration,

@@ -19,7 +19,7 @@ use posthouse_api_types::MANUAL_UPDATE_NOTE;
 use posthouse_datadir::{DataDirectory, fetch, web_client::AddressPolicy};
 
 use self::{boot::BootPartition, trial::UpdateState};
-use super::system;
+use super::{data_disk, system};
 
 pub(super) use trial::prepare as prepare_trial;
 
@@ -173,6 +173,11 @@ pub(super) fn revert(data: &Path) -> Result<String> {
         agreed.and_then(|agreed| UpdateState::load().rollback_blocker(&other, agreed))
     {
         bail!(reason);
+    }
+    if data_disk::is_in_use()
+        && UpdateState::load().rollback_blocker(&other, data_disk::MIN_LEVEL).is_some()
+    {
+        bail!("{other} does not support the data disk. Install a newer release instead");
     }
     boot.roll_back(&running, &other)?;
     Ok(other)

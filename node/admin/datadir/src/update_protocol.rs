@@ -1,4 +1,4 @@
-//! The protocol with which the node requests updates from the appliance.
+//! The protocol with which the node requests updates and disk operations from the appliance.
 //!
 //! The node is unprivileged. It connects to a socket, and systemd starts a privileged process for
 //! each request.
@@ -7,12 +7,13 @@
 //! [`UpdateRequest::Install`]. Responses are lines of JSON: any number of
 //! [`UpdateResponse::Progress`] lines, and then one final response.
 
+use posthouse_api_types::DiskStatus;
 use serde::{Deserialize, Serialize};
 
 /// The socket on which systemd listens for the node (`posthouse-update.socket`).
 pub const SOCKET: &str = "/run/posthouse/update.sock";
 /// A request from the node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UpdateRequest {
     /// Returns the installed releases and the result of the last update.
@@ -25,6 +26,10 @@ pub enum UpdateRequest {
     Restart,
     /// Rolls back to the other release and reboots.
     Revert,
+    /// Returns the disks of the machine.
+    Disks,
+    /// Starts to move the node's data to the blank disk of this name, and returns the disks.
+    MoveData(String),
 }
 
 /// A response from the appliance.
@@ -40,6 +45,8 @@ pub enum UpdateResponse {
     Version(String),
     /// The request failed for the given reason.
     Failed(String),
+    /// The response to [`UpdateRequest::Disks`] and [`UpdateRequest::MoveData`].
+    Disks(DiskStatus),
 }
 
 /// The releases on a machine.

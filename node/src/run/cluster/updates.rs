@@ -4,6 +4,7 @@
 //! continues after its own restart.
 
 mod api;
+mod disks;
 mod host;
 mod peers;
 mod rollout;

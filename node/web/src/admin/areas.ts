@@ -82,6 +82,7 @@ export const AREAS: Area[] = [
     { to: "/services", label: t("Services"), needs: "read" },
     { to: "/newsgroups", label: t("Newsgroups"), needs: "read" },
     { to: "/updates", label: t("Updates"), needs: "read" },
+    { to: "/disks", label: t("Disks"), needs: "read" },
     { to: "/backup", label: t("Backup"), needs: "read" },
     { to: "/certificate", label: t("TLS certificate"), needs: "read" },
     { to: "/networks", label: t("Networks and schedules"), needs: "read" },

@@ -62,6 +62,7 @@ import { SourcePage } from "./pages/source";
 import { SourcesPage } from "./pages/sources";
 import { StartPage } from "./pages/start";
 import { SupportPage } from "./pages/support";
+import { DisksPage } from "./pages/disks";
 import { UpdatesPage } from "./pages/updates";
 import { ImportPage } from "./pages/users/import";
 import { TemplatesPage } from "./pages/users/templates";
@@ -124,6 +125,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/two-factor", component: TwoFactorPage }),
   createRoute({ getParentRoute: () => shell, path: "/alerts", component: AlertsPage }),
   createRoute({ getParentRoute: () => shell, path: "/connections", component: ConnectionsPage }),
+  createRoute({ getParentRoute: () => shell, path: "/disks", component: DisksPage }),
   createRoute({ getParentRoute: () => shell, path: "/updates", component: UpdatesPage }),
   createRoute({ getParentRoute: () => shell, path: "/backup", component: BackupPage }),
   createRoute({ getParentRoute: () => shell, path: "/settings", component: SettingsPage }),

@@ -31,7 +31,7 @@ pub(crate) struct Reverted {
 }
 
 /// Records a request in the audit log.
-async fn audit(context: &HttpContext, caller: &Caller, text: String) {
+pub(super) async fn audit(context: &HttpContext, caller: &Caller, text: String) {
     let who = crate::api::audit::actor_name(context, &caller.actor);
     tracing::info!(target: "operation", %who, what = ?text, "update operation");
     if let Err(error) = context.directory.change(caller.actor.clone(), Change::Audit(text)).await {

@@ -1,13 +1,15 @@
-//! The interface to appliance updates. The node implements it, and the API, the web UI and the
+//! The interface to the updates and disks of appliances. The node implements it, and the API, the web UI and the
 //! command line use it.
 
 use axum::body::Bytes;
-use posthouse_api_types::{MANUAL_UPDATE_NOTE, OfferedUpdate, UpdateRound, UpdateStatus};
+use posthouse_api_types::{
+    MANUAL_UPDATE_NOTE, NodeDisks, OfferedUpdate, UpdateRound, UpdateStatus,
+};
 use posthouse_directory::Actor;
 
 use super::{ClusterError, ClusterResult};
 
-/// Inspects and controls appliance updates.
+/// Inspects and controls the updates and disks of appliances.
 pub trait UpdateControl: Send + Sync {
     /// Returns the full status. It queries the other nodes and waits at most ten seconds for each.
     fn status(&self) -> ClusterResult<UpdateStatus>;
@@ -28,6 +30,12 @@ pub trait UpdateControl: Send + Sync {
 
     /// Reboots this machine into its other installed release, and returns that release's version.
     fn revert(&self) -> ClusterResult<String>;
+
+    /// Returns the disks of all nodes. It waits at most ten seconds for each node.
+    fn disks(&self) -> ClusterResult<Vec<NodeDisks>>;
+
+    /// Starts to move the data of `node` to its blank disk `disk`.
+    fn move_data(&self, node: u64, disk: String) -> ClusterResult<()>;
 }
 
 /// An [`UpdateControl`] for a single node that is not an appliance, for tests.
@@ -60,6 +68,14 @@ impl UpdateControl for NoUpdates {
     }
 
     fn revert(&self) -> ClusterResult<String> {
+        refused()
+    }
+
+    fn disks(&self) -> ClusterResult<Vec<NodeDisks>> {
+        Box::pin(std::future::ready(Ok(Vec::new())))
+    }
+
+    fn move_data(&self, _: u64, _: String) -> ClusterResult<()> {
         refused()
     }
 }

@@ -17,7 +17,7 @@ Outside this machine, the disk can be read only with the recovery key, which you
 must write down.
 
 The machine restarts and reformats the data partition. You must then enter the
-network, keyboard and time settings again.
+network, keyboard and time settings again, and choose any data disk again.
 ";
 const RECOVERY_KEY_TEXT: &str = "\
 The recovery key unlocks the disk when the TPM cannot: in another machine, after
@@ -41,7 +41,7 @@ pub(super) fn configure(data: &Path) -> Result<()> {
     // The node may have been set up in the web UI while the prompt was waiting.
     let is_unconfigured = node_config(data).is_ok_and(|config| config.host.is_empty());
     ensure!(is_unconfigured, "the disk cannot be encrypted after the node has been set up");
-    encryption::enable()?;
+    encryption::enable(data)?;
     println!("\nRestarting now to encrypt the disk.");
     Ok(())
 }

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail};
 
 use super::{encrypt, install, repair, setup, terminal, view::NodePhase};
 use crate::{
-    NODE_UNIT, SERVER_BINARY, STATE_DIR, encryption, installer, node_config, system,
+    NODE_UNIT, SERVER_BINARY, STATE_DIR, data_disk, encryption, installer, node_config, system,
     system::VolumeScanner, update,
 };
 
@@ -24,6 +24,7 @@ pub(super) enum MenuEntry {
     Password,
     AdminNetworks,
     Encryption,
+    DataDisk,
     Network,
     Ports,
     KeyboardAndTime,
@@ -44,6 +45,7 @@ pub(super) fn entries(phase: NodePhase) -> &'static [MenuEntry] {
             SetUp,
             Install,
             Encryption,
+            DataDisk,
             Network,
             KeyboardAndTime,
             Update,
@@ -60,6 +62,7 @@ pub(super) fn entries(phase: NodePhase) -> &'static [MenuEntry] {
             Password,
             AdminNetworks,
             Encryption,
+            DataDisk,
             Network,
             Ports,
             KeyboardAndTime,
@@ -76,6 +79,7 @@ pub(super) fn entries(phase: NodePhase) -> &'static [MenuEntry] {
             &[SetUp, Network, Update, Rollback, Support, Reset, Restart, PowerOff]
         }
         NodePhase::NoData => &[Rollback, Support, Reset, Restart, PowerOff],
+        NodePhase::MovingData => &[Support, Restart, PowerOff],
     }
 }
 
@@ -123,6 +127,7 @@ impl MenuEntry {
             Self::Password => "Reset a user's password",
             Self::AdminNetworks => "Reset the admin networks",
             Self::Encryption => "Disk encryption",
+            Self::DataDisk => "Data disk",
             Self::Network => "Network",
             Self::Ports => "Service ports",
             Self::KeyboardAndTime => "Keyboard and time",
@@ -146,6 +151,7 @@ impl MenuEntry {
             Self::Password => repair::reset_password(data),
             Self::AdminNetworks => repair::reset_admin_networks(data),
             Self::Encryption => encrypt::configure(data),
+            Self::DataDisk => super::data_disk::configure(data),
             Self::Network => setup::configure_network(data),
             Self::Ports => configure_ports(data),
             Self::KeyboardAndTime => setup::configure_keyboard_and_time(data),
@@ -167,10 +173,11 @@ fn show_status(data: &Path) -> Result<()> {
     for line in update::status_lines() {
         println!("{line}");
     }
-    println!(
-        "\n{}",
-        system::output("df", &["-h", "--output=size,used,avail,pcent,target", "/var"])?.trim_end()
-    );
+    let mut usage = vec!["-h", "--output=size,used,avail,pcent,target", "/var"];
+    if data_disk::name().is_some() {
+        usage.push(system::utf8(data)?);
+    }
+    println!("\n{}", system::output("df", &usage)?.trim_end());
     println!("\n{}", system::output("ip", &["-brief", "address"])?.trim_end());
     println!("\nThe current time is {}", system::output("date", &[])?.trim());
     Ok(())
@@ -239,10 +246,19 @@ fn factory_reset(data: &Path) -> Result<()> {
     let host = node_config(data).unwrap_or_default().host;
     let phrase = format!("delete {}", if host.is_empty() { "everything" } else { &host });
     println!("All mail, settings and accounts on this node will be permanently deleted.");
+    if data_disk::is_in_use() {
+        println!("The data disk is erased too, if it is connected.");
+    }
     println!("Other nodes keep their data. Remove this node from the cluster on one of them.\n");
     if terminal::ask(&format!("Type \"{phrase}\" to continue"), "", |_| None)? != phrase {
         println!("\nNothing was changed.");
         return Ok(());
+    }
+    let _lock = crate::lock_data_directory()?;
+    // A failed data disk must not prevent the reset.
+    if let Err(error) = data_disk::erase(data) {
+        println!("\nThe data disk cannot be erased and may still hold mail: {error:#}");
+        terminal::ask("Press Enter to continue", "", |_| None)?;
     }
     system::recreate_data_partition("plain")?;
     println!("\nRestarting now to erase this node.");
@@ -301,7 +317,7 @@ mod tests {
     fn menu_lists_each_entry_once_and_fits_below_setup_details() {
         let all = entries(NodePhase::AwaitingSetup);
         let rows = rows(all);
-        assert!(rows.len() <= 5 && rows.iter().all(|row| row.len() < 80), "{rows:?}");
+        assert!(rows.len() <= 6 && rows.iter().all(|row| row.len() < 80), "{rows:?}");
         let text = rows.join("\n");
         for (position, entry) in all.iter().enumerate() {
             let shown = format!("  {}  {}", position + 1, entry.title());

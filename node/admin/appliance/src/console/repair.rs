@@ -73,6 +73,7 @@ pub(super) fn reset_admin_networks(data: &Path) -> Result<()> {
 /// Runs an action while the node is stopped, and restarts the node whatever the outcome. A result
 /// of false means that the action failed and has printed the reason.
 fn with_node_stopped(action: impl FnOnce() -> Result<bool>) -> Result<bool> {
+    let _lock = crate::lock_data_directory()?;
     system::run("systemctl", &["stop", NODE_UNIT])?;
     let done = action();
     println!("\nStarting the node.");
@@ -86,7 +87,7 @@ pub(super) fn run_command(data: &Path, words: &[&str]) -> Result<bool> {
 }
 
 fn arguments<'a>(data: &'a Path, words: &[&'a str]) -> Result<Vec<&'a str>> {
-    let data = data.to_str().context("the path of the data directory is not valid UTF-8")?;
+    let data = system::utf8(data)?;
     Ok([words, &["--data", data]].concat())
 }
 

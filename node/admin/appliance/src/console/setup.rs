@@ -3,8 +3,7 @@
 
 use std::{fs, path::Path};
 
-use anyhow::{Context, Result, bail, ensure};
-use nix::fcntl::Flock;
+use anyhow::{Result, bail, ensure};
 use posthouse_datadir::{
     addresses, erase,
     notice::{ANSWERS_ERROR_FILE, ANSWERS_FILE},
@@ -12,7 +11,7 @@ use posthouse_datadir::{
 
 use super::{encrypt, terminal};
 use crate::{
-    NODE_UNIT, RUNTIME_DIR, SERVER_BINARY, host,
+    NODE_UNIT, SERVER_BINARY, host, lock_data_directory,
     machine::{self, MachineSettings, NetworkSettings},
     node_config, system,
 };
@@ -37,25 +36,18 @@ const KEYBOARDS: [(&str, &str); 16] = [
     ("Swedish", "se-latin1"),
     ("Finnish", "fi-latin1"),
 ];
-/// The lock that prevents two consoles from running the set-up at the same time.
-const LOCK_FILE: &str = "setup.lock";
-
-fn lock() -> Result<Flock<fs::File>> {
-    let held = "the node is being set up at another console";
-    crate::lock(&Path::new(RUNTIME_DIR).join(LOCK_FILE), held)
-}
 
 /// Restarts the node if an interrupted set-up left it stopped.
 pub(super) fn restart_after_aborted_setup(data: &Path) {
     let set_up = node_config(data).is_ok_and(|config| !config.host.is_empty());
-    if !set_up && lock().is_ok() {
+    if !set_up && lock_data_directory().is_ok() {
         let _ = system::run("systemctl", &["--no-block", "start", NODE_UNIT]);
     }
 }
 
 /// Configures the keyboard, network and time, and then sets up the node.
 pub(super) fn run_setup(data: &Path) -> Result<()> {
-    let _lock = lock()?;
+    let _lock = lock_data_directory()?;
     println!("Press Enter to accept the value in brackets. Ctrl-C cancels the setup.\n");
     encrypt::ensure_recovery_key()?;
     let mut machine = MachineSettings::load();
@@ -75,7 +67,7 @@ fn set_up_node(data: &Path) -> Result<()> {
     for name in [ANSWERS_FILE, ANSWERS_ERROR_FILE] {
         let _ = erase(&data.join(name));
     }
-    let folder = data.to_str().context("the path of the data directory is not valid UTF-8")?;
+    let folder = system::utf8(data)?;
     let user = ["--reuid=posthouse", "--regid=posthouse", "--clear-groups"];
     let capabilities =
         ["--inh-caps=+net_bind_service", "--ambient-caps=+net_bind_service", "--no-new-privs"];

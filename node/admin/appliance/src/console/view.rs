@@ -12,15 +12,19 @@ use posthouse_datadir::{
 use ring::digest;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 
-use crate::{NO_DATA_MARKER, encryption, installer, node_config, problem_file, qr, update};
+use crate::{
+    NO_DATA_MARKER, data_disk, encryption, installer, node_config, problem_file, qr, update,
+};
 
 /// The life-cycle phase of the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NodePhase {
     /// The machine was booted from an installation medium.
     Installer,
-    /// The data partition cannot be used.
+    /// The data partition or the data disk cannot be used.
     NoData,
+    /// The data is being moved to the data disk.
+    MovingData,
     /// The node is starting.
     Starting,
     /// The node is waiting to be set up.
@@ -48,6 +52,7 @@ impl StatusScreen {
         let notice = SetupNotice::read();
         let phase = match () {
             () if installer::is_install_medium() => NodePhase::Installer,
+            () if data_disk::progress().is_some() => NodePhase::MovingData,
             () if Path::new(NO_DATA_MARKER).exists() => NodePhase::NoData,
             () if notice.is_some() => NodePhase::AwaitingSetup,
             () if !config.host.is_empty() => NodePhase::Configured,
@@ -79,6 +84,10 @@ impl StatusScreen {
                 (NodePhase::Installer, _) => {
                     "This medium installs Posthouse on a disk of this machine."
                 }
+                (NodePhase::MovingData, _) => {
+                    "The data of this node is being moved to a data disk."
+                }
+                (NodePhase::NoData, _) if data_disk::is_in_use() => "The data disk cannot be used.",
                 (NodePhase::NoData, _) => "The data partition cannot be used.",
                 (NodePhase::Starting, _) => "The node is starting.",
                 (NodePhase::AwaitingSetup, _) => "This node is not set up yet. In a browser, open",
@@ -134,7 +143,10 @@ impl StatusScreen {
 fn warnings(data: &Path, phase: NodePhase) -> Vec<String> {
     let mut all = Vec::new();
     all.extend(update::rollback_warning());
+    all.extend(data_disk::progress());
+    all.extend(data_disk::problem().map(|problem| format!("Data disk error: {problem}")));
     let disk_warning = match phase {
+        NodePhase::NoData if data_disk::is_in_use() => None,
         NodePhase::NoData if encryption::device().is_some() => {
             Some("The partition is encrypted. Restart to enter its recovery key.")
         }
@@ -152,7 +164,7 @@ fn warnings(data: &Path, phase: NodePhase) -> Vec<String> {
     all.extend(disk_warning.map(str::to_owned));
     // Skip the free space check on an installation medium or without a data partition, because the
     // data directory is then in memory.
-    if !matches!(phase, NodePhase::Installer | NodePhase::NoData)
+    if !matches!(phase, NodePhase::Installer | NodePhase::NoData | NodePhase::MovingData)
         && let Ok(disk) = statvfs(data)
     {
         let size = |blocks: u64| blocks.saturating_mul(disk.fragment_size());
@@ -189,7 +201,7 @@ fn disk_space_warning(free: u64, total: u64) -> Option<&'static str> {
             Some("The disk is full: incoming mail is deferred. Enlarge the disk and restart.")
         }
         () if nearly_full(free, total) => {
-            Some("The disk is nearly full. Enlarge it and restart, or move mailboxes elsewhere.")
+            Some("The disk is nearly full. Enlarge it and restart, or add a data disk.")
         }
         () => None,
     }

@@ -1,13 +1,19 @@
 //! Manages the LUKS2 partition with `cryptsetup`, and its TPM key with `systemd-cryptenroll`.
 
+use std::path::Path;
+
 use anyhow::{Context, Result, ensure};
+use posthouse_datadir::write_file;
 use serde::Deserialize;
 
 use super::recovery_key::{KeyFile, RecoveryKey};
-use crate::{system, update};
+use crate::{STATE_DIR, system, update};
 
 /// The name of the unlocked partition in `/dev/mapper`.
 const MAPPER_NAME: &str = "posthouse-data";
+/// The name of the unlocked data disk in `/dev/mapper`, and the file that holds its key.
+const DATA_DISK_MAPPER_NAME: &str = "posthouse-mail";
+const DATA_DISK_KEY_FILE: &str = "data-disk.key";
 /// All keys are random and have 128 bits, so a slow key derivation would add no security.
 const FAST_PBKDF_ARGS: [&str; 4] = ["--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000"];
 /// The type of the LUKS token in which systemd stores the TPM data.
@@ -44,6 +50,31 @@ pub(super) fn format(device: &str) -> Result<()> {
     let made = system::run("mkfs.ext4", &[&options[..], &[&mapper_path()]].concat());
     cryptsetup(&[&["close", MAPPER_NAME]])?;
     made
+}
+
+/// Encrypts the data disk. Its key is stored on the encrypted data partition, so the TPM and the
+/// recovery key of that partition unlock both.
+pub(crate) fn format_data_disk(device: &str, uuid: &str) -> Result<()> {
+    let key = data_disk_key_path();
+    write_file(Path::new(&key), RecoveryKey::generate()?.text().as_bytes(), true)?;
+    let kind =
+        ["luksFormat", "--batch-mode", "--type", "luks2", "--uuid", uuid, "--key-file", &key];
+    cryptsetup(&[&kind, &FAST_PBKDF_ARGS, &[device]]).map(drop)
+}
+
+/// Unlocks the data disk and returns the path of the unlocked device.
+pub(crate) fn open_data_disk(device: &str) -> Result<String> {
+    cryptsetup(&[&["open", "--key-file", &data_disk_key_path(), device, DATA_DISK_MAPPER_NAME]])?;
+    Ok(format!("/dev/mapper/{DATA_DISK_MAPPER_NAME}"))
+}
+
+/// Locks the data disk if it is unlocked and not mounted.
+pub(crate) fn close_data_disk() {
+    let _ = cryptsetup(&[&["close", DATA_DISK_MAPPER_NAME]]);
+}
+
+fn data_disk_key_path() -> String {
+    format!("{STATE_DIR}/{DATA_DISK_KEY_FILE}")
 }
 
 /// Returns the device path of the unlocked partition.

@@ -1,5 +1,6 @@
 //! Handles the node's update requests ([`posthouse_datadir::update_protocol`]). The handler has the
-//! privileges that the node lacks, and trusts only signatures.
+//! privileges that the node lacks, and does not trust it: an update needs a signature, and only a
+//! blank disk is formatted.
 
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -17,7 +18,10 @@ use super::{
     install, revert,
     trial::UpdateState,
 };
-use crate::system;
+use crate::{
+    data_disk::{self, Overwrite},
+    system,
+};
 
 const MAX_REQUEST_BYTES: u64 = 4096;
 
@@ -65,6 +69,9 @@ pub(super) fn handle_request(data: &Path, input: impl Read, mut output: impl Wri
             system::shut_down("reboot")?;
             Ok(UpdateResponse::Version(version))
         }),
+        UpdateRequest::Disks => Ok(UpdateResponse::Disks(data_disk::status(data))),
+        UpdateRequest::MoveData(name) => data_disk::start_move(data, &name, Overwrite::Never)
+            .map(|()| UpdateResponse::Disks(data_disk::status(data))),
     };
     write_response(
         &mut output,

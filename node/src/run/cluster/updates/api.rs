@@ -6,8 +6,8 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use posthouse_api::{ClusterError, ClusterResult, UpdateControl};
 use posthouse_api_types::{
-    InstalledRelease, MANUAL_UPDATE_NOTE, NodeUpdate, OfferedUpdate, RoundState, UpdateRound,
-    UpdateStatus,
+    InstalledRelease, MANUAL_UPDATE_NOTE, NodeDisks, NodeUpdate, OfferedUpdate, RoundState,
+    UpdateRound, UpdateStatus,
 };
 use posthouse_datadir::{
     fetch,
@@ -369,6 +369,18 @@ impl UpdateControl for UpdateApi {
                 .await;
             result.map_err(|error| ClusterError::Refused(format!("{error:#}")))
         })
+    }
+
+    fn disks(&self) -> ClusterResult<Vec<NodeDisks>> {
+        let updates = self.0.clone();
+        Box::pin(async move { Ok(updates.disks().await) })
+    }
+
+    fn move_data(&self, node: u64, disk: String) -> ClusterResult<()> {
+        let (updates, request) = (self.0.clone(), UpdateRequest::MoveData { disk });
+        Box::pin(
+            async move { updates.call_node(node, &request).await.map_err(ClusterError::Refused) },
+        )
     }
 }
 

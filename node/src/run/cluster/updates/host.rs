@@ -54,7 +54,8 @@ impl ApplianceHost {
         }
     }
 
-    async fn send_request(
+    /// Sends a request and returns its final response.
+    pub(super) async fn send_request(
         &self,
         request: UpdateRequest,
         content: Option<mpsc::Receiver<Bytes>>,

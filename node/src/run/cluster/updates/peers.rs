@@ -1,4 +1,4 @@
-//! The requests that nodes exchange during a rolling update.
+//! The requests that nodes exchange for rolling updates and for managing disks.
 
 use std::{sync::Weak, time::Duration};
 
@@ -42,6 +42,13 @@ pub(super) enum UpdateRequest {
     Start {
         /// The version of the update.
         version: String,
+    },
+    /// Returns the node's disks.
+    Disks,
+    /// Starts to move the node's data to a blank disk.
+    MoveData {
+        /// The device name of the disk.
+        disk: String,
     },
 }
 
@@ -140,6 +147,15 @@ impl UpdateManager {
                     .request_version(update_protocol::UpdateRequest::Restart, None, |_| {})
                     .await;
                 result.map_err(|error| format!("{error:#}"))?;
+                json(serde_json::to_vec(&()))
+            }
+            UpdateRequest::Disks => {
+                let disks = self.request_disks(update_protocol::UpdateRequest::Disks).await?;
+                json(serde_json::to_vec(&disks))
+            }
+            UpdateRequest::MoveData { disk } => {
+                self.request_disks(update_protocol::UpdateRequest::MoveData(disk)).await?;
+                announce_restart(self.cluster.directory(), self.cluster.parts.node).await;
                 json(serde_json::to_vec(&()))
             }
         }

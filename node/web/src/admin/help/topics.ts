@@ -56,6 +56,7 @@ const TOPICS: Record<string, string> = {
   "/connections": "guide/monitoring#see-who-is-connected",
   "/newsgroups": "guide/newsgroups",
   "/services": "guide/ports#checking-the-ports",
+  "/disks": "guide/data-disk",
   "/updates": "guide/updates",
   "/backup": "guide/backup",
   "/certificate": "guide/certificates",

@@ -57,6 +57,7 @@ const KEYWORDS: Record<string, string> = {
   "/newsgroups": "NNTP, news, Usenet, newsreader, anonymous access, anonymer Zugriff",
   "/services": "services, ports, listeners, protocols, SMTP, IMAP, POP3, firewall, Dienste, Protokolle",
   "/alerts": "notification, webhook, Teams, Slack, heartbeat, silence, monitoring, Alarm, Benachrichtigung, Überwachung",
+  "/disks": "data disk, second disk, storage, volume, space, Datenträger, Festplatte",
   "/updates": "upgrade, version, patch, rollback, Aktualisierung",
   "/backup": "backup, restore, disaster recovery, S3, NFS, NAS, Datensicherung, Wiederherstellung",
   "/certificate": "SSL, TLS, HTTPS, certificate, PFX, PKCS#12, P12, PEM, CSR, certificate signing request, Let’s Encrypt, ACME, Zertifikat, Zertifikatsanforderung",

@@ -1278,6 +1278,43 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/disks": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns where each node stores its data, and which unused disks it has. */
+        get: operations["list_disks"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/disks/move": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Starts to move the data of an appliance to a blank disk. The node is stopped while its data is
+         *     copied and verified.
+         */
+        post: operations["move_to_data_disk"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/doctor": {
         parameters: {
             query?: never;
@@ -8680,6 +8717,16 @@ export interface components {
             /** @description Whether the web UI requires a second factor. */
             totp: boolean;
         };
+        /** @description The request to move the data of an appliance to another disk. */
+        DataDiskInput: {
+            /** @description The device name of a blank disk, such as `sdb`. */
+            disk: string;
+            /**
+             * Format: int64
+             * @description The node ID.
+             */
+            node: number;
+        };
         /** @description A local address that belongs to no account. */
         DeadTarget: {
             /** @description The address. */
@@ -8949,6 +8996,27 @@ export interface components {
              *     until they are in contact with the cluster again.
              */
             silent: string[];
+        };
+        /** @description Where an appliance stores its data, and which other disks it has. */
+        DiskStatus: {
+            /** @description The device name of the data disk; null if the data is on the system disk. */
+            data_disk?: string | null;
+            /**
+             * Format: int64
+             * @description The free space in that file system.
+             */
+            free_bytes: number;
+            /** @description The reason why the last move failed; null if it did not fail. */
+            problem?: string | null;
+            /** @description The current step of a move to a data disk; null if no move is in progress. */
+            progress?: string | null;
+            /**
+             * Format: int64
+             * @description The size of the file system that holds the data.
+             */
+            size_bytes: number;
+            /** @description The disks of at least 3 GiB that the appliance does not use. */
+            unused: components["schemas"]["UnusedDisk"][];
         };
         /**
          * @description The DKIM signatures that are added to mail sent through a relay host: `both` (RSA and Ed25519), `rsa` (one RSA signature that does
@@ -11233,6 +11301,19 @@ export interface components {
             seconds_left: number;
             /** @description The enabled topics. */
             topics: components["schemas"]["DebugTopic"][];
+        };
+        /** @description The disks of one node. */
+        NodeDisks: {
+            disks?: components["schemas"]["DiskStatus"] | null;
+            /** @description The host name of the node. */
+            host: string;
+            /**
+             * Format: int64
+             * @description The node ID.
+             */
+            node: number;
+            /** @description The reason why the disks are unknown; empty if they are known. */
+            note: string;
         };
         /** @description The installed releases and the update status of one node. */
         NodeUpdate: {
@@ -13737,6 +13818,23 @@ export interface components {
             reason: string;
             /** @description The suggested remedy. */
             remedy: string;
+        };
+        /** @description A disk that an appliance does not use. */
+        UnusedDisk: {
+            /**
+             * @description Whether the disk has neither partitions nor a file system. Only the appliance console can
+             *     erase other disks.
+             */
+            blank: boolean;
+            /** @description The vendor and model; empty if the disk does not report them. */
+            model: string;
+            /** @description The device name, such as `sdb`. */
+            name: string;
+            /**
+             * Format: int64
+             * @description The size of the disk.
+             */
+            size_bytes: number;
         };
         /** @description A rolling update. Nodes are updated one at a time, and the first failure stops it. */
         UpdateRound: {
@@ -17115,6 +17213,65 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["RotatedView"];
                 };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_disks: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NodeDisks"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    move_to_data_disk: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DataDiskInput"];
+            };
+        };
+        responses: {
+            /** @description Started */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
