@@ -21,6 +21,14 @@ UNWANTED_FILES=(
     usr/share/perl5/Debconf usr/share/debconf usr/share/common-licenses/*.gz usr/lib/apt usr/share/gdb
     usr/lib/x86_64-linux-gnu/gconv usr/share/i18n usr/share/info usr/share/keymaps/mac
     usr/share/keymaps/atari usr/share/keymaps/sun usr/share/keymaps/amiga usr/share/keyrings usr/share/fonts
+    usr/bin/perl* usr/share/perl usr/share/perl5 usr/lib/x86_64-linux-gnu/perl* usr/lib/x86_64-linux-gnu/libperl.so*
+    usr/bin/apt* usr/lib/x86_64-linux-gnu/libapt-* usr/lib/modules/*/kernel/lib/test_*.ko
+)
+# pst-utils includes pst2dii, which renders mail as images and is the only user of these libraries.
+UNWANTED_FILES+=(
+    usr/bin/pst2dii usr/share/X11 usr/lib/x86_64-linux-gnu/libabsl_*
+    usr/lib/x86_64-linux-gnu/lib{gd,heif,avif,x265,de265,SvtAv1Enc,aom,rav1e,dav1d,gav1,yuv}.so*
+    usr/lib/x86_64-linux-gnu/lib{tiff,Lerc,jbig,jpeg,png16,webp,freetype,fontconfig,X11,Xpm,xcb}.so*
 )
 # What shall not run.
 MASKED=(
@@ -60,6 +68,10 @@ prune() {
     (cd "$TREE" && shopt -s nullglob && for name in "${UNWANTED_FILES[@]}"; do rm -rf $name; done)
     find "$TREE" -xdev -name __pycache__ -prune -exec rm -rf {} +
     depmod -b "$TREE" "$KERNEL"
+    # An updated Debian package may need a library that was removed above.
+    local missing
+    missing=$(chroot "$TREE" sh -c 'ldd /usr/bin/* /usr/sbin/* /usr/lib/systemd/systemd*; true' 2>/dev/null | awk '/not found/ { print $1 }' | sort -u)
+    [ -z "$missing" ] || die "programs of the image need the removed libraries $(xargs <<<"$missing")"
 }
 
 # Our program and what it was built against comes from the same Debian.
