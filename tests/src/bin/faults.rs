@@ -31,7 +31,8 @@ const FAULTS_PER_ROUND: usize = 22;
 /// The only node whose clock can be shifted, because libfaketime costs time and may have bugs of
 /// its own.
 const FAKETIME_NODE: usize = 3;
-const DISK_MEGABYTES: u64 = 800;
+/// The Raft log takes up to 400 MB, and each round of a release build adds about 80 MB of mail.
+const DISK_MEGABYTES: u64 = 1500;
 /// The target for the longest gap with a majority. Logs and histories are kept if a gap exceeds it.
 const TARGET_GAP_MILLIS: u64 = 3000;
 
@@ -171,7 +172,7 @@ fn remove_stale_runs(folder: &Path) -> Result<()> {
 const RUN_DIR_PREFIX: &str = "run-";
 
 /// The number of rounds after which the cluster is replaced.
-const ROUNDS_PER_CLUSTER: usize = 10;
+const ROUNDS_PER_CLUSTER: usize = 5;
 
 /// Saves the node logs if the run has violations, failed rounds or long gaps.
 fn save_logs(folder: &Path, cluster: &TestCluster, card: &Scorecard) -> Result<()> {

@@ -50,6 +50,8 @@ impl LoopDisk {
 
     /// Consumes all free space.
     pub fn fill(&self) -> Result<()> {
+        // Allocation is much faster than writing. The writes below take whatever it leaves.
+        let _ = self.fill_leaving(16);
         let mut file = OpenOptions::new().create(true).append(true).open(&self.ballast)?;
         let mut chunk = vec![0x5a; 8 << 20];
         while chunk.len() >= 4096 {
