@@ -441,6 +441,8 @@ impl Nemesis<'_> {
             self.set_up(node, true);
             self.cluster.launch(node)?;
         }
+        // Clients try all nodes at once, because two may serve long before an isolated third.
+        self.load.refresh(self.cluster);
         for node in 1..=self.cluster.count() {
             self.cluster.wait_until_serving(node)?;
             self.load.refresh(self.cluster);

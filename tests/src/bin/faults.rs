@@ -35,6 +35,9 @@ const FAKETIME_NODE: usize = 3;
 const DISK_MEGABYTES: u64 = 1500;
 /// The target for the longest gap with a majority. Logs and histories are kept if a gap exceeds it.
 const TARGET_GAP_MILLIS: u64 = 3000;
+/// A gap begins at the last accepted message, shortly before its cause. One that begins this close
+/// to the end of a fault therefore belongs to the next fault.
+const NEXT_FAULT_MARGIN_NANOS: u64 = 150_000_000;
 
 fn number(name: &str, default: u64) -> Result<u64> {
     match std::env::var(name) {
@@ -276,7 +279,8 @@ fn round(
     let gaps = timeline.gaps(&history, &(0..u64::MAX));
     card.gaps.push(gaps.overall);
     for (fault, period) in &periods {
-        card.add_gaps(*fault, timeline.gaps(&history, period));
+        let period = period.start..period.end.saturating_sub(NEXT_FAULT_MARGIN_NANOS);
+        card.add_gaps(*fault, timeline.gaps(&history, &period));
     }
     let faults: Vec<Fault> = periods.iter().map(|(fault, _)| *fault).collect();
     for found in &check_report.violations {
