@@ -119,15 +119,17 @@ async fn messages_are_compressed_from_level_29_and_come_back_unchanged() {
         let found = stores.request(Request::Header { mailbox: BOB, body }).await.unwrap();
         assert!(matches!(found, Response::Refused(_)), "{found:?}");
     }
-    let all =
-        [&plain[0], &b"unknown".to_vec(), &plain[1], &compressed[0], &compressed[1], &plain[0]];
+    let (unknown, medium) = (b"unknown".to_vec(), [message(5, 100_000)]);
+    append(&stores, &medium).await;
+    let ([small, large], [medium]) = (&compressed, &medium);
+    let all = [&plain[0], &unknown, &plain[1], large, small, medium, medium, small];
     let bodies = all.map(|message| BodyHash(*blake3::hash(message).as_bytes())).to_vec();
     let found = stores.request(Request::Bodies { mailbox: ADA, bodies }).await.unwrap();
-    // The third message is too large, and the last exceeds the total.
-    let is_returned = [true, false, false, true, true, false];
+    // Two messages are too large, whatever their stored size, and the last exceeds the total.
+    let is_returned = [true, false, false, false, true, true, true, false];
     let expected = all.iter().zip(is_returned).map(|(one, is)| is.then(|| one.to_vec().into()));
     assert_eq!(found, Response::Bodies(expected.collect()));
-    assert_eq!(store.scrub(None).await.unwrap().intact, 4);
+    assert_eq!(store.scrub(None).await.unwrap().intact, 5);
 }
 
 #[tokio::test(flavor = "multi_thread")]
