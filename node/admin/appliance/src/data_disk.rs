@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::{NO_DATA_MARKER, NODE_UNIT, RUNTIME_DIR, STATE_DIR, installer, system, update};
 
 pub(super) use transfer::{move_before_setup, move_running_node};
+use volume::Contents;
 
 /// Releases that support this cluster feature level also support a data disk.
 pub(super) const MIN_LEVEL: u32 = 29;
@@ -96,7 +97,9 @@ pub(super) fn problem() -> Option<String> {
 }
 
 fn report_problem(error: &anyhow::Error) {
-    let _ = fs::write(runtime_file(PROBLEM_FILE), format!("{error:#}"));
+    // The errors of tools contain file names that the unprivileged node has chosen.
+    let text = format!("{error:#}").replace(char::is_control, " ");
+    let _ = fs::write(runtime_file(PROBLEM_FILE), text);
 }
 
 /// Probes the disks of this machine.
@@ -108,7 +111,7 @@ pub(super) fn status(data: &Path) -> DiskStatus {
     let contents = volume::probe(disks.iter().map(|disk| format!("/dev/{}", disk.name)).collect());
     let describe = |disk: installer::Disk| {
         let found = contents.iter().find(|(device, _)| *device == format!("/dev/{}", disk.name));
-        let blank = found.and_then(|(_, tags)| tags.as_deref()).is_some_and(|t| is_blank(t, uuid));
+        let blank = found.is_some_and(|(_, contents)| contents.is_disposable(uuid));
         UnusedDisk { name: disk.name, model: disk.model, size_bytes: disk.size, blank }
     };
     let (size_bytes, free_bytes) = statvfs(data).map_or((0, 0), |usage| {
@@ -126,12 +129,6 @@ pub(super) fn status(data: &Path) -> DiskStatus {
     }
 }
 
-/// Returns whether a disk with these `blkid` tags holds nothing, or only the incomplete copy of an
-/// earlier move.
-fn is_blank(tags: &str, incomplete_uuid: Option<&str>) -> bool {
-    tags.is_empty() || incomplete_uuid.is_some_and(|uuid| volume::has_uuid(tags, uuid))
-}
-
 /// Whether a move may destroy the contents of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Overwrite {
@@ -141,10 +138,14 @@ pub(super) enum Overwrite {
     Never,
 }
 
-/// Starts to move the data to a disk in the background.
-pub(super) fn start_move(data: &Path, name: &str, overwrite: Overwrite) -> Result<()> {
-    check_move(&status(data), name, overwrite)?;
-    system::run("systemctl", &["--no-block", "start", &format!("posthouse-disk@{name}.service")])
+/// Starts to move the data to a disk in the background, and returns the status before the move.
+pub(super) fn start_move(data: &Path, name: &str, overwrite: Overwrite) -> Result<DiskStatus> {
+    let status = status(data);
+    check_move(&status, name, overwrite)?;
+    // The service takes this lock again. Testing it here reports a conflict to the requester.
+    drop(crate::lock_data_directory()?);
+    system::run("systemctl", &["--no-block", "start", &format!("posthouse-disk@{name}.service")])?;
+    Ok(status)
 }
 
 fn check_move(status: &DiskStatus, name: &str, overwrite: Overwrite) -> Result<()> {
@@ -157,7 +158,7 @@ fn check_move(status: &DiskStatus, name: &str, overwrite: Overwrite) -> Result<(
     };
     ensure!(
         disk.blank || overwrite == Overwrite::Confirmed,
-        "{name} is not blank: to erase it, choose Data disk at the appliance console"
+        "{name} is not blank or cannot be read: to erase it, choose Data disk at the appliance console"
     );
     // The file system uses less than a twentieth of a disk for its own structures.
     let used = status.size_bytes - status.free_bytes;
@@ -199,13 +200,19 @@ fn mount_and_unblock_node(data: &Path) -> Result<()> {
 /// Stops the node and erases the data disk, if one is connected, before the record of it is lost.
 pub(super) fn erase(data: &Path) -> Result<()> {
     let Some(record) = Record::load(STATE_DIR.as_ref())? else { return Ok(()) };
-    let Some(device) = volume::find(&record.uuid)? else { return Ok(()) };
+    let devices = volume::probe(system::candidate_devices());
+    let Some(device) = volume::find(&devices, &record.uuid)? else {
+        return match devices.iter().find(|(_, contents)| *contents == Contents::Unresponsive) {
+            Some((device, _)) => bail!("{device} does not respond, and may be the data disk"),
+            None => Ok(()),
+        };
+    };
     block_node()?;
     system::run("systemctl", &["stop", NODE_UNIT])?;
     if name().is_some() {
         system::run("umount", &[system::utf8(data)?])?;
     }
-    volume::wipe(&device)
+    volume::wipe(device)
 }
 
 #[cfg(test)]
@@ -244,14 +251,6 @@ mod tests {
             assert_eq!(error.is_some(), expected.is_some(), "{name}: {error:?}");
             assert!(error.unwrap_or_default().contains(expected.unwrap_or_default()), "{name}");
         }
-    }
-
-    #[test]
-    fn only_the_incomplete_copy_of_this_node_counts_as_blank() {
-        let tags = "DEVNAME=/dev/sdb\nLABEL=posthouse-mail\nUUID=1234\nTYPE=ext4";
-        assert!(is_blank("", None) && is_blank(tags, Some("1234")));
-        assert!(!is_blank(tags, None) && !is_blank(tags, Some("123")));
-        assert!(!is_blank("DEVNAME=/dev/sdb\nPTUUID=1234\nPTTYPE=gpt", Some("1234")));
     }
 
     #[test]

@@ -129,13 +129,20 @@ pub(super) fn candidate_devices() -> Vec<String> {
     all
 }
 
-/// Runs `tool` on all devices concurrently. Returns the output for each device, or `None` if it
+/// The result of a tool that has examined a device.
+pub(super) struct Probe {
+    /// The exit status, or `None` if a signal ended the tool.
+    pub(super) status: Option<i32>,
+    pub(super) output: String,
+}
+
+/// Runs `tool` on all devices concurrently. Returns the result for each device, or `None` if it
 /// timed out.
 pub(super) fn probe_devices(
     devices: Vec<String>,
     tool: impl Fn(&str) -> Command,
     timeout: Duration,
-) -> Vec<(String, Option<String>)> {
+) -> Vec<(String, Option<Probe>)> {
     let spawn = |device: String| {
         let mut tool = tool(&device);
         let child = tool.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
@@ -147,7 +154,7 @@ pub(super) fn probe_devices(
 }
 
 /// Returns the output of a process, or kills the process if it does not exit by the deadline.
-fn wait_for_output(mut child: Child, deadline: Instant) -> Option<String> {
+fn wait_for_output(mut child: Child, deadline: Instant) -> Option<Probe> {
     while let Ok(None) = child.try_wait() {
         if Instant::now() >= deadline {
             let _ = child.kill();
@@ -160,7 +167,7 @@ fn wait_for_output(mut child: Child, deadline: Instant) -> Option<String> {
     }
     let mut text = String::new();
     child.stdout.take()?.read_to_string(&mut text).ok()?;
-    Some(text.trim().to_owned())
+    Some(Probe { status: child.wait().ok()?.code(), output: text.trim().to_owned() })
 }
 
 /// Finds volumes by label.
@@ -184,7 +191,7 @@ impl VolumeScanner {
         let mut found = Vec::new();
         for (device, label) in probe_devices(devices, blkid, PROBE_TIMEOUT) {
             match label {
-                Some(label) => found.push((device, label)),
+                Some(label) => found.push((device, label.output)),
                 None => {
                     eprintln!("cannot identify the contents of {device}; skipping it");
                     self.unresponsive.push(device);
@@ -246,7 +253,7 @@ mod tests {
         let devices = ["600", "0", "601"].map(str::to_owned).to_vec();
         let results = probe_devices(devices, tool, Duration::from_secs(3));
         assert!(begin.elapsed() < Duration::from_secs(60));
-        let labels: Vec<_> = results.iter().map(|(_, label)| label.as_deref()).collect();
-        assert_eq!(labels, [None, Some("POSTHOUSE"), None]);
+        let labels: Vec<_> = results.into_iter().map(|(_, probe)| Some(probe?.output)).collect();
+        assert_eq!(labels, [None, Some("POSTHOUSE".to_owned()), None]);
     }
 }

@@ -1,5 +1,5 @@
-//! The interface to the updates and disks of appliances. The node implements it, and the API, the web UI and the
-//! command line use it.
+//! The interface to the updates and disks of appliances. The node implements it, and the API, the
+//! web UI and the command line use it.
 
 use axum::body::Bytes;
 use posthouse_api_types::{

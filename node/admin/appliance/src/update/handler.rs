@@ -70,8 +70,9 @@ pub(super) fn handle_request(data: &Path, input: impl Read, mut output: impl Wri
             Ok(UpdateResponse::Version(version))
         }),
         UpdateRequest::Disks => Ok(UpdateResponse::Disks(data_disk::status(data))),
-        UpdateRequest::MoveData(name) => data_disk::start_move(data, &name, Overwrite::Never)
-            .map(|()| UpdateResponse::Disks(data_disk::status(data))),
+        UpdateRequest::MoveData(name) => {
+            data_disk::start_move(data, &name, Overwrite::Never).map(UpdateResponse::Disks)
+        }
     };
     write_response(
         &mut output,
