@@ -128,7 +128,7 @@ impl Stores {
     /// Returns a handle for accepting a message, which passes the message's provenance to the
     /// archive.
     pub fn with_provenance(&self, provenance: impl FnOnce() -> Provenance) -> Self {
-        match self.inner.locator.is_archiving_enabled() {
+        match self.is_archiving_enabled() {
             true => {
                 Self { origin: MessageOrigin::Received(Arc::new(provenance())), ..self.clone() }
             }
@@ -139,6 +139,11 @@ impl Stores {
     /// Returns a handle for messages that were accepted earlier and must not be archived again.
     pub fn without_archiving(&self) -> Self {
         Self { origin: MessageOrigin::AlreadyAccepted, ..self.clone() }
+    }
+
+    /// Returns whether the store that accepts a message may also archive it.
+    pub fn is_archiving_enabled(&self) -> bool {
+        self.inner.locator.is_archiving_enabled()
     }
 
     pub fn is_lost(&self, store: GroupId) -> bool {
@@ -311,7 +316,8 @@ impl Stores {
         self.inner.spam_feedback.subscribe()
     }
 
-    fn new_call(&self, request: Request) -> Call {
+    /// Returns a call with a new request id and the current time.
+    pub fn new_call(&self, request: Request) -> Call {
         let id = RequestId(self.inner.env.random.u128());
         Call { id, at: self.inner.env.clock.now(), request }
     }

@@ -7,7 +7,8 @@ use parking_lot::Mutex;
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, network::Service};
 use posthouse_smtp::Timeouts;
 use posthouse_store::{
-    MailboxId, MoveId, MoveStep, Request, Response, Store, StoreLocator, StoreOptions, Stores,
+    ARCHIVE_LEVEL, ArchiveEnvelope, ArchiveParty, IncomingMessage, MailboxId, MoveId, MoveStep,
+    Request, Response, Store, StoreLocator, StoreOptions, Stores,
 };
 
 use crate::support;
@@ -20,11 +21,14 @@ const REMOTE_STORE: GroupId = GroupId(2);
 const REMOTE_NODE: NodeId = NodeId(2);
 
 #[derive(Default)]
-struct MailboxLocations(Mutex<BTreeMap<MailboxId, GroupId>>);
+struct MailboxLocations {
+    stores: Mutex<BTreeMap<MailboxId, GroupId>>,
+    is_archiving: bool,
+}
 
 impl StoreLocator for MailboxLocations {
     fn store_of(&self, mailbox: MailboxId) -> GroupId {
-        self.0.lock().get(&mailbox).copied().unwrap_or(LOCAL_STORE)
+        self.stores.lock().get(&mailbox).copied().unwrap_or(LOCAL_STORE)
     }
 
     fn replicas(&self, store: GroupId) -> Vec<NodeId> {
@@ -36,7 +40,24 @@ impl StoreLocator for MailboxLocations {
     }
 
     fn level(&self) -> u32 {
-        2
+        if self.is_archiving { ARCHIVE_LEVEL } else { 2 }
+    }
+
+    fn is_archiving_enabled(&self) -> bool {
+        self.is_archiving
+    }
+
+    fn archive_envelope(&self, message: &IncomingMessage<'_>) -> Option<ArchiveEnvelope> {
+        Some(ArchiveEnvelope {
+            delivery: message.delivery,
+            matched_scopes: Vec::new(),
+            sender: ArchiveParty { address: message.sender.to_owned(), account: None },
+            recipients: Vec::new(),
+            authenticated: Vec::new(),
+            client: None,
+            author: String::new(),
+            subject: String::new(),
+        })
     }
 }
 
@@ -51,7 +72,11 @@ struct Fixture {
 impl Fixture {
     /// Starts the standard test server, with ben's mailbox in a store on another node.
     async fn new() -> Self {
-        let (wires, locations) = (Wires::default(), Arc::new(MailboxLocations::default()));
+        Self::with(MailboxLocations::default()).await
+    }
+
+    async fn with(locations: MailboxLocations) -> Self {
+        let (wires, locations) = (Wires::default(), Arc::new(locations));
         let folder = tempfile::tempdir().unwrap();
         let network = wires.end(REMOTE_NODE);
         let log = folder.path().join("log");
@@ -70,7 +95,7 @@ impl Fixture {
             ..TestOptions::default()
         };
         let site = TestServer::with_options(Timeouts::default(), config).await;
-        locations.0.lock().insert(site.mailbox("ben"), REMOTE_STORE);
+        locations.stores.lock().insert(site.mailbox("ben"), REMOTE_STORE);
         Self { site, wires, remote, node, _folder: folder }
     }
 
@@ -149,6 +174,30 @@ async fn lost_store_response_does_not_cause_a_duplicate() {
     fixture.site.wait_for_spool(|spool| spool.first().is_some_and(deferred)).await;
     fixture.wires.lose(Service::STORE, 0);
     fixture.site.advance_clock(Duration::from_secs(120));
+    fixture.expect(&[("ben", 2)]).await;
+    fixture.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lost_store_response_does_not_archive_twice() {
+    let fixture =
+        Fixture::with(MailboxLocations { is_archiving: true, ..Default::default() }).await;
+    let stores = &fixture.site.stores;
+    let mut client = fixture.site.transfer().await;
+    client.mail("bob@sender.test", &["ben@example.test"], MESSAGE).await;
+    fixture.wires.lose(Service::STORE, 10_000);
+    let recover_after_timeout = async {
+        while stores.is_reachable(REMOTE_STORE) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        fixture.wires.lose(Service::STORE, 0);
+    };
+    let send = client.mail("bob@sender.test", &["ben@example.test"], MESSAGE);
+    let both = async { tokio::join!(send, recover_after_timeout) };
+    tokio::time::timeout(Duration::from_secs(60), both).await.unwrap();
+    let volumes = stores.volumes().await.unwrap();
+    let archived: Vec<_> = volumes.iter().map(|volume| (volume.store, volume.messages)).collect();
+    assert_eq!(archived, [(REMOTE_STORE, 2)]);
     fixture.expect(&[("ben", 2)]).await;
     fixture.end().await;
 }

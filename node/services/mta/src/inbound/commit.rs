@@ -40,6 +40,8 @@ const LEGACY_MAX_LOCAL_PART: usize = 64;
 const MIN_LEVEL_LOOSE_DOTS: u32 = 7;
 /// The timeout for one store, which is longer than a leader election.
 pub(super) const STORE_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long a message that a store may have archived waits for that store's response.
+const ARCHIVED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Mta {
     /// Stores the message for all its recipients, and returns when a quorum has it on disk.
@@ -131,7 +133,7 @@ impl Mta {
                 relay: store_plan.relay,
                 message: message.clone(),
             };
-            match stores.request_in(store, request).await {
+            match self.request_delivery(&stores, store, request).await {
                 Ok(Response::Accepted { .. }) => {
                     if let Some(tracker) = &self.tracker {
                         let delivery_ref = (delivery, &envelope, self.env.clock.now());
@@ -165,6 +167,31 @@ impl Mta {
             }
         }
         reply
+    }
+
+    /// Sends a delivery to a store. If its response is lost, the caller tries another store, which
+    /// would archive the message a second time. With the archive enabled, the call is therefore
+    /// repeated for as long as a cluster can need to recover from several faults.
+    async fn request_delivery(
+        &self,
+        stores: &Stores,
+        store: GroupId,
+        request: Request,
+    ) -> Result<Response, StoreError> {
+        let call = stores.new_call(request);
+        if !stores.is_archiving_enabled() {
+            return stores.call_in(store, call).await;
+        }
+        let deadline = self.env.clock.monotonic() + ARCHIVED_RESPONSE_TIMEOUT;
+        let first = stores.call_in(store, call.clone()).await;
+        let may_have_applied = matches!(first, Err(StoreError::Unavailable(_)));
+        while may_have_applied && self.env.clock.monotonic() < deadline {
+            match stores.call_in(store, call.clone()).await {
+                Err(StoreError::Unavailable(_) | StoreError::Unreachable(_)) => {}
+                result => return result,
+            }
+        }
+        first
     }
 
     /// Checks and completes the plan, and returns the envelope to store.

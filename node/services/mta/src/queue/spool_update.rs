@@ -6,8 +6,7 @@ use bytes::Bytes;
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::{DeliveryTarget, key};
 use posthouse_store::{
-    Call, DsnMessage, LocalRecipient, MailboxId, Message, Refusal, RelayRecipient, Request,
-    RequestId, Response,
+    DsnMessage, LocalRecipient, MailboxId, Message, Refusal, RelayRecipient, Request, Response,
 };
 
 use super::{
@@ -187,8 +186,7 @@ impl QueueContext {
     /// Retries a request with the same request id until the store responds. Returns `None` if the
     /// service shuts down.
     async fn request_until_answered(&self, store: GroupId, request: Request) -> Option<Response> {
-        let id = RequestId(self.env.random.u128());
-        let call = Call { id, at: self.env.clock.now(), request };
+        let call = self.stores.new_call(request);
         loop {
             match self.stores.call_in(store, call.clone()).await {
                 Ok(response) => return Some(response),
