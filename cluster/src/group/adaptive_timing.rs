@@ -48,12 +48,8 @@ async fn maintenance_loop(weak: Weak<GroupInner>) {
         }
         let group = Group { inner };
         let next = group.better_timing();
-        if let Some(timing) = next
-            // The timings change only if two consecutive checks select the same ones. Otherwise a
-            // brief network outage would select long timeouts, and the next failover would take
-            // seconds.
-            && next == before
-        {
+        let current = *group.inner.timing.read();
+        if let Some(timing) = next.and_then(|next| current.confirm(next, before)) {
             group.log_timing_error(group.change_timing(timing).await);
         }
         before = next;

@@ -71,6 +71,18 @@ impl RaftTiming {
         measured
     }
 
+    /// Returns the class to change to if a check has selected `next` and the preceding check has
+    /// selected `before`. Both must agree, because a brief outage would otherwise select long
+    /// timeouts. Only the slowest class is left at once, because a failover takes over ten seconds
+    /// in it.
+    pub(crate) fn confirm(self, next: Self, before: Option<Self>) -> Option<Self> {
+        if before == Some(next) {
+            return Some(next);
+        }
+        let is_slowest = self.round_trip == Duration::MAX;
+        is_slowest.then(|| Self::for_round_trip(next.round_trip.max(TOLERANT_TIMING.round_trip)))
+    }
+
     /// Returns how long after a heartbeat its receiver refuses to vote for another node.
     pub(crate) fn lease(&self) -> Duration {
         self.election.1
@@ -94,6 +106,22 @@ mod tests {
             let known = class.round_trip < Duration::MAX;
             assert!(!known || class.round_trip * 5 / 4 < class.heartbeat, "{class:?}");
             assert!(!known || class.round_trip * 5 < class.election.0, "{class:?}");
+        }
+    }
+
+    #[test]
+    fn only_the_slowest_class_is_left_without_a_second_check() {
+        let [near, regional, tolerant, far, slowest] = TIMING_CLASSES;
+        for (now, next, before, expected) in [
+            (near, slowest, None, None),
+            (near, slowest, Some(far), None),
+            (near, slowest, Some(slowest), Some(slowest)),
+            (far, near, Some(regional), None),
+            (far, near, Some(near), Some(near)),
+            (slowest, near, None, Some(tolerant)),
+            (slowest, far, None, Some(far)),
+        ] {
+            assert_eq!(now.confirm(next, before), expected, "{now:?} to {next:?}");
         }
     }
 
