@@ -108,11 +108,12 @@ impl Unit {
 /// `null` or is converted to that unit. Any other value is JSON or, failing that, a string.
 pub(super) fn parse_value(name: &str, text: &str) -> Result<Value> {
     match Unit::of(name) {
-        Some(unit) if text.trim() != "null" => {
+        Some(_) if text.trim() == "null" => Ok(Value::Null),
+        Some(unit) => {
             let value = unit.parse(text);
             value.map(Value::from).map_err(|error| anyhow!("invalid value for {name}: {error}"))
         }
-        _ => Ok(serde_json::from_str(text).unwrap_or_else(|_| json!(text))),
+        None => Ok(serde_json::from_str(text).unwrap_or_else(|_| json!(text))),
     }
 }
 
@@ -162,6 +163,7 @@ mod tests {
     #[test]
     fn other_values_are_json_or_strings() {
         assert_eq!(parse_value("quota_bytes", "null").unwrap(), Value::Null);
+        assert_eq!(parse_value("quota_bytes", "\u{a0}null").unwrap(), Value::Null);
         assert_eq!(parse_value("description", "5GB").unwrap(), json!("5GB"));
         assert_eq!(parse_value("holidays", "2d").unwrap(), json!("2d"));
         assert_eq!(parse_value("published", "false").unwrap(), json!(false));
