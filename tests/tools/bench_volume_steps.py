@@ -278,6 +278,9 @@ class Steps:
         second, store = self.second_node, self.stores()[0]["id"]
         self.require_room_for_copy()
         self.report("seeding a replica, s", self.probed("seeding", add_replica))
+        source, copy = (allocated(Path(node.data, f"store-{store}", "bodies")) for node in (self.node, second))
+        if copy < 0.9 * source:
+            raise SystemExit(f"The replica is reported as complete, but has only {copy:,} of {source:,} bytes.")
         command(self.node, "store", "set-replicas", store, 1, "--yes")
         wait_for("the deletion of the replica", lambda: not Path(second.data, f"store-{store}").exists(), 600)
 

@@ -225,13 +225,17 @@ fn replica_view(
     let copies = leader.into_iter().flat_map(|status| &status.snapshots);
     let copy = copies.filter(|copy| copy.sending).find(|copy| copy.peer.0 == node);
     let lag = member.and_then(|member| member.lag);
+    // A new replica lacks no bodies, because its database is still empty.
+    let mut groups = statuses.get(&node).into_iter().flat_map(|status| &status.groups);
+    let has_data = groups.any(|group| group.id.0 == store && group.applied > 0);
     ClusterReplica {
         node,
         voter: member.is_some_and(|member| member.voter),
         reachable: statuses.contains_key(&node),
         lag,
         last_change: member.and_then(|member| member.last_change).map(|at| at.0),
-        complete: replica.is_some_and(|replica| replica.complete)
+        complete: has_data
+            && replica.is_some_and(|replica| replica.complete)
             && lag.is_none_or(|lag| lag < 1000),
         missing_bodies: replica.map(|replica| replica.missing_bodies),
         progress: copy.map(|copy| 100.0 * copy.done as f64 / copy.total.max(1) as f64),
@@ -350,7 +354,24 @@ fn remote_quorum_warning(status: &ClusterStatus, store: &ClusterStore) -> Option
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use posthouse_cluster::GroupStatus;
+
+    use super::{super::status::ReplicaStatus, *};
+
+    #[test]
+    fn a_replica_that_has_received_nothing_is_not_complete() {
+        for (applied, complete) in [(0, false), (7, true)] {
+            let store = GroupId(1);
+            let status = NodeStatus {
+                groups: vec![GroupStatus { id: store, applied, ..Default::default() }],
+                replicas: vec![ReplicaStatus { store, complete: true, ..Default::default() }],
+                ..Default::default()
+            };
+            let statuses = NodeStatuses::from([(2, status)]);
+            let state = GroupState::from_statuses(store, &statuses);
+            assert_eq!(replica_view(store.0, 2, &state, &statuses).complete, complete);
+        }
+    }
 
     #[test]
     fn an_unfinished_membership_change_is_a_warning() {
