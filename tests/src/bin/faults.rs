@@ -86,9 +86,10 @@ fn report(folder: &Path, file: &Path) -> Result<()> {
 
 /// The disks and clock files of one cluster.
 struct ClusterResources {
-    folder: tempfile::TempDir,
     disks: Vec<LoopDisk>,
     clocks: Vec<(usize, PathBuf)>,
+    /// It is dropped last, because it cannot be deleted while the disks are mounted in it.
+    folder: tempfile::TempDir,
 }
 
 impl ClusterResources {

@@ -1,6 +1,6 @@
 //! Sends messages that are held because of an attachment, and releases every second one.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
 use super::{
@@ -81,7 +81,12 @@ impl Workload for Quarantine {
         // An interrupted release can leave a delivered message listed. Repeating the release must
         // not deliver it again.
         for entry in &listed {
-            let outcome = release(client, entry)?;
+            // A node refuses changes for a moment when it returns to the Raft timeouts of a fast
+            // network, which can be some time after the last fault.
+            let outcome = wait(TIMEOUT, || match release(client, entry)? {
+                OpOutcome::Temporary(text) if text.contains("read_only") => bail!(text),
+                outcome => Ok(outcome),
+            })?;
             ensure!(outcome.is_done(), "{entry} cannot be released: {outcome:?}");
         }
         round.cluster.wait_until_delivered()?;
