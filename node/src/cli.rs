@@ -60,6 +60,11 @@ impl Arguments {
     pub(crate) fn is_extract_text(&self) -> bool {
         matches!(self.command, Command::ExtractText)
     }
+
+    /// Returns whether the command is `run`.
+    pub(crate) fn is_run(&self) -> bool {
+        matches!(self.command, Command::Run(_))
+    }
 }
 
 #[derive(Debug, Subcommand)]

@@ -21,9 +21,13 @@ mod start;
 mod text_extraction;
 mod web_ui;
 
-use std::process::ExitCode;
+use std::{process::ExitCode, time::Duration};
 
 use anyhow::Context;
+
+/// How long a stopped node waits for blocking background work. A scrub or an integrity check can
+/// take hours and cannot be cancelled. Abandoning such work is as safe as a crash.
+const BACKGROUND_WORK_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {
     let arguments = cli::Arguments::from_command_line()
@@ -42,7 +46,12 @@ fn main() -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return cli::errors::report(&error, json),
     };
-    match runtime.block_on(cli::dispatch(arguments)) {
+    let is_node = arguments.is_run();
+    let result = runtime.block_on(cli::dispatch(arguments));
+    if is_node {
+        runtime.shutdown_timeout(BACKGROUND_WORK_TIMEOUT);
+    }
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => cli::errors::report(&error, json),
     }
