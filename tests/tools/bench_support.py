@@ -24,8 +24,9 @@ def load_bench() -> ModuleType:
 bench = load_bench()
 
 QUIET_SECONDS = float(os.environ.get("BENCH_QUIET_SECONDS", "10"))
-# The share of one core below which a process counts as idle.
-IDLE_CPU = 0.05
+# The share of one core below which a process counts as idle. It allows for the scrub of
+# message bodies, which is always running in a large store.
+IDLE_CPU = 0.15
 TLS = ssl.create_default_context()
 TLS.check_hostname, TLS.verify_mode = False, ssl.CERT_NONE
 
