@@ -5,6 +5,8 @@ SHELL := bash
 
 # Outside the checkout, so that fresh clones share what was built.
 export CARGO_TARGET_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/posthouse/target
+# Tests run tools such as blkid, which Debian keeps outside the path of ordinary users.
+export PATH := $(PATH):/usr/sbin
 DATA ?= data
 NODE_BIN = $(shell tests/tools/need-node)
 NPM = PATH="$(NODE_BIN):$$PATH" npm
