@@ -17,9 +17,8 @@ use posthouse_store::{
 use crate::BackupError;
 
 /// The number of bodies that are read concurrently from a store that this node leads. Such reads
-/// are CPU-bound and have the priority of clients, so two would occupy both processors of a small
-/// node.
-const CONCURRENT_LOCAL_READS: usize = 1;
+/// are CPU-bound, and more of them would occupy the reader threads and processors that clients need.
+const CONCURRENT_LOCAL_READS: usize = 2;
 /// The number of concurrent reads from any other store, which hides the network latency.
 const CONCURRENT_REMOTE_READS: usize = 8;
 /// The maximum number of read passes for a snapshot of a mailbox that keeps changing. Each pass
