@@ -285,6 +285,11 @@ impl SimCluster {
     /// Describes a difference between the replicas, or returns `None` if all are complete and
     /// identical.
     pub(super) fn find_difference(&self) -> Option<String> {
+        // After a power failure of all nodes, the replicas can agree on an earlier state. They apply
+        // the last acknowledged entries only when a new leader has committed them again.
+        if !self.leader().is_some_and(|(_, running)| running.group.leads()) {
+            return Some("no leader has applied an entry of its term".into());
+        }
         let mut first: Option<(NodeId, u64, Vec<u64>)> = None;
         for node in self.nodes() {
             let Some((_, running)) = self.running(node) else {
