@@ -1,4 +1,5 @@
-//! Tests the exchanges with a CA that Debian's Pebble cannot produce: ARI and rejected keys.
+//! Tests the exchanges with a CA that Debian's Pebble cannot produce reliably: ARI, rejected keys
+//! and validations that fail at once.
 
 use std::{collections::VecDeque, pin::Pin};
 
@@ -177,5 +178,32 @@ async fn key_is_kept_unless_the_ca_rejects_it() {
         let mut placed = order::new_order(&ca.account().await, &names(), None).await.unwrap();
         let key = order::finalize(&mut placed, &names(), Some(&pair)).await;
         assert_eq!(key.ok().map(|key| key.serialize_pem() == *pair.key), is_kept);
+    }
+}
+
+#[tokio::test]
+async fn validation_that_fails_at_once_names_the_host() {
+    let challenge = |status: &str, error: Value| {
+        let url = "https://ca.test/challenge";
+        json!({"type": "tls-alpn-01", "url": url, "token": "t", "status": status, "error": error})
+    };
+    let authorization = |challenge: &Value| {
+        let (name, status) = (json!({"type": "dns", "value": names()[0]}), &challenge["status"]);
+        (200, json!({"identifier": name, "status": status, "challenges": [challenge]}))
+    };
+    let pending = challenge("pending", Value::Null);
+    let failed = challenge("invalid", problem(400, "connection").1);
+    for (response, afterwards, expected) in [
+        ((200, failed.clone()), &failed, "mail.example.test: the CA reported"),
+        (problem(429, "rateLimited"), &pending, "rateLimited"),
+    ] {
+        let mut new_order = ready_order(None);
+        new_order.1["authorizations"] = json!(["https://ca.test/authorization"]);
+        let responses =
+            vec![new_order, authorization(&pending), response, authorization(afterwards)];
+        let ca = ScriptedCa::new(false, responses);
+        let mut placed = order::new_order(&ca.account().await, &names(), None).await.unwrap();
+        let error = order::validate(&mut placed).await.unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
     }
 }

@@ -278,25 +278,36 @@ async fn complete_challenges(
         return Ok(());
     }
     publish.publish(state).await?;
-    let mut authorizations = order.authorizations();
-    while let Some(authorization) = authorizations.next().await {
-        let mut authorization = authorization?;
-        if authorization.status == AuthorizationStatus::Pending
-            && let Some(mut challenge) = authorization.challenge(ChallengeType::TlsAlpn01)
-        {
-            challenge.set_ready().await?;
-        }
-    }
-    match order.poll_ready(&POLL_POLICY).await {
-        Ok(OrderStatus::Ready) => Ok(()),
-        // The error details are in the authorization of each name, not in the order.
-        Ok(_) | Err(Error::Api(_)) => Err(authorization_error(order).await),
-        Err(error) => Err(error.into()),
-    }
+    validate(order).await
 }
 
-/// Collects the validation errors of all authorizations.
-async fn authorization_error(order: &mut Order) -> anyhow::Error {
+/// Asks the CA to validate the pending challenges, and waits for the result.
+pub(super) async fn validate(order: &mut Order) -> Result<()> {
+    let status = async {
+        let mut authorizations = order.authorizations();
+        while let Some(authorization) = authorizations.next().await {
+            let mut authorization = authorization?;
+            if authorization.status == AuthorizationStatus::Pending
+                && let Some(mut challenge) = authorization.challenge(ChallengeType::TlsAlpn01)
+            {
+                // This call already fails if the CA completes the validation before it responds.
+                challenge.set_ready().await?;
+            }
+        }
+        order.poll_ready(&POLL_POLICY).await
+    };
+    let error = match status.await {
+        Ok(OrderStatus::Ready) => return Ok(()),
+        Ok(_) => anyhow!("the CA rejected the order without giving a reason"),
+        Err(error @ Error::Api(_)) => error.into(),
+        Err(error) => return Err(error.into()),
+    };
+    // Only the authorizations show which names have failed.
+    Err(validation_errors(order).await.map_or(error, anyhow::Error::msg))
+}
+
+/// Collects the validation errors of all authorizations, if there are any.
+async fn validation_errors(order: &mut Order) -> Option<ValidationErrors> {
     let mut problems = Vec::new();
     let mut authorizations = order.authorizations();
     while let Some(Ok(mut authorization)) = authorizations.next().await {
@@ -305,10 +316,7 @@ async fn authorization_error(order: &mut Order) -> anyhow::Error {
         let errors = state.challenges.iter().filter_map(|challenge| challenge.error.as_ref());
         problems.extend(errors.map(|problem| (name.clone(), explain_problem(problem))));
     }
-    match problems.is_empty() {
-        true => anyhow!("the CA rejected the order without giving a reason"),
-        false => anyhow::Error::msg(ValidationErrors(problems)),
-    }
+    (!problems.is_empty()).then_some(ValidationErrors(problems))
 }
 
 /// Returns the names to which the subproblems refer (RFC 8555 §6.7.1).
