@@ -54,7 +54,7 @@ pub fn reserve_address() -> Result<SocketAddr> {
 /// Returns a loopback address whose port is free for both TCP and UDP, as a DNS server requires.
 pub fn free_dns_address() -> Result<SocketAddr> {
     loop {
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let address = reserve_address()?;
         match UdpSocket::bind(address) {
             Ok(_) => return Ok(address),
             Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {}

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use posthouse_auth::CertificateInfo;
 use posthouse_tests::{
     cluster::{TestCluster, wait},
@@ -36,9 +36,10 @@ fn start_dns(address: SocketAddr, lost: &[&str]) -> Result<Daemon> {
         .arg("--address=/example.test/127.0.0.1")
         .args(lost.iter().map(|name| format!("--address=/{name}/127.0.0.99")))
         .stdin(Stdio::null())
-        .stderr(Stdio::null())
         .spawn()?;
-    Ok(Daemon(dnsmasq))
+    let dnsmasq = Daemon(dnsmasq);
+    wait(TIMEOUT, || Ok(TcpStream::connect(address)?)).context("dnsmasq did not start")?;
+    Ok(dnsmasq)
 }
 
 /// Starts a CA that validates challenges on `tls_port` and issues certificates that are valid for
@@ -93,6 +94,8 @@ fn start_pebble(
         .args(["-config", &path("pebble.json"), "-dnsserver", &dns.to_string()])
         .env("PEBBLE_VA_NOSLEEP", "1")
         .env("PEBBLE_AUTHZREUSE", "0")
+        // Pebble otherwise rejects valid nonces at random, and three rejections in a row end an order.
+        .env("PEBBLE_WFE_NONCEREJECT", "0")
         .stdin(Stdio::null())
         .stderr(log.try_clone()?)
         .stdout(log)
@@ -119,9 +122,9 @@ fn one_acme_order_serves_all_nodes_and_failures_are_explained() -> Result<()> {
     set("tls.acme.directory", &directory)?;
     set("tls.acme.names", "lost.example.test")?;
     set("tls.acme.agreed", "true")?;
-    let context = || {
+    let with_logs = |error: anyhow::Error| {
         let pebble = fs::read_to_string(folder.path().join("pebble.log")).unwrap_or_default();
-        format!("{}\n{pebble}", cluster.logs())
+        anyhow!("{error:#}\n{pebble}\n{}", cluster.logs())
     };
 
     wait(TIMEOUT, || {
@@ -130,7 +133,7 @@ fn one_acme_order_serves_all_nodes_and_failures_are_explained() -> Result<()> {
         ensure!(problem.contains("lost.example.test") && problem.contains("port 443"), "{seen}");
         Ok(())
     })
-    .with_context(context)?;
+    .map_err(with_logs)?;
 
     // Changing the names starts a new order without waiting for the backoff of the failed one.
     set("tls.acme.names", "mail.example.test, n2.example.test")?;
@@ -142,7 +145,7 @@ fn one_acme_order_serves_all_nodes_and_failures_are_explained() -> Result<()> {
         }
         Ok(())
     })
-    .with_context(context)?;
+    .map_err(with_logs)?;
     let seen = cluster.node(1).json(["certificate", "show"])?;
     ensure!(seen["ordered"] == true && seen["orders"]["problem"] == "", "{seen}");
     ensure!(seen["names"] == serde_json::json!(["mail.example.test", "n2.example.test"]), "{seen}");
