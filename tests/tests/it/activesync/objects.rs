@@ -302,3 +302,21 @@ fn wait_until_delivered(node: &TestNode) -> Result<()> {
             .context("mail is queued")
     })
 }
+
+#[test]
+fn a_deletion_that_overlaps_with_its_repetition_succeeds() -> Result<()> {
+    let node = TestNode::start()?;
+    let mut phone = phone_with(&node, "16.1", "iPhone")?;
+    let book = phone.id(CONTACTS);
+    let ids = (0..30).map(|number| phone.add(&book, [contacts::FirstName.text(number)]));
+    let deletions: Vec<_> = ids.map(|id| Ok(delete(&id?))).collect::<Result<_>>()?;
+    let responses = std::thread::scope(|scope| {
+        let attempt = || phone.clone().sync_once(&book, &deletions);
+        [(); 3].map(|()| scope.spawn(attempt)).map(|one| one.join().unwrap())
+    });
+    for response in responses {
+        assert_eq!(statuses(&response?), [0; 0]);
+    }
+    assert!(phone_with(&node, "14.1", "iPhone")?.sync(&book)?.items.is_empty());
+    Ok(())
+}

@@ -1,7 +1,6 @@
 //! Stores and removes the events, contacts, tasks and notes that a device sends.
 
 use posthouse_calendar::{CalendarService, NotifyScope, PutRequest, are_cheap};
-use posthouse_items::ItemError;
 use posthouse_store::{Object, ObjectId, ObjectSelector};
 
 use super::{Added, server_id};
@@ -78,7 +77,11 @@ pub(super) async fn modify(
     let Position::Objects(position) = target.key.position else { return Err(Error::Malformed) };
     if command.tag == air_sync::Delete && instance_id(command).is_none() {
         target.known.remove(&id.0);
-        return remove(session, folder, id).await;
+        // An earlier attempt may have removed the object, or may do so while this one runs.
+        return match remove(session, folder, id).await {
+            Err(Error::NoSuchItem) => Ok(()),
+            result => result,
+        };
     }
     let object = folder.object(session, id).await?;
     folder.check_writable()?;
@@ -96,10 +99,7 @@ pub(super) async fn modify(
 }
 
 async fn remove(session: &Session, folder: &ObjectFolder, id: ObjectId) -> Result<()> {
-    let object = match folder.object(session, id).await {
-        Err(ItemError::NoSuchItem) => return Ok(()),
-        found => found?,
-    };
+    let object = folder.object(session, id).await?;
     folder.check_writable()?;
     let notify = if sends_messages(session) { NotifyScope::All } else { NotifyScope::Nobody };
     Ok(session
