@@ -202,8 +202,8 @@ pub(super) fn erase(data: &Path) -> Result<()> {
     let Some(record) = Record::load(STATE_DIR.as_ref())? else { return Ok(()) };
     let devices = volume::probe(system::candidate_devices());
     let Some(device) = volume::find(&devices, &record.uuid)? else {
-        return match devices.iter().find(|(_, contents)| *contents == Contents::Unresponsive) {
-            Some((device, _)) => bail!("{device} does not respond, and may be the data disk"),
+        return match devices.iter().find(|(_, contents)| *contents == Contents::Unreadable) {
+            Some((device, _)) => bail!("{device} cannot be read, and may be the data disk"),
             None => Ok(()),
         };
     };

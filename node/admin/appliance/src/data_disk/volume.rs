@@ -30,10 +30,10 @@ pub(super) enum Contents {
     Blank,
     /// It has a file system or a LUKS2 header with this UUID.
     Volume(String),
-    /// It has partitions, unknown data or conflicting signatures, or cannot be read.
+    /// It has partitions, unknown data or conflicting signatures.
     Other,
-    /// It has not responded in time.
-    Unresponsive,
+    /// It has returned an error, or has not responded in time.
+    Unreadable,
 }
 
 impl Contents {
@@ -66,8 +66,9 @@ pub(super) fn probe(devices: Vec<String>) -> Vec<(String, Contents)> {
     let classify = |on_success: fn(&str) -> Contents| {
         move |(device, probe): (String, Option<Probe>)| match probe {
             Some(Probe { status: Some(0), output }) => (device, on_success(&output)),
+            // cmp exits with 1 for a difference, and with 2 for an error.
+            Some(Probe { status: Some(2), .. }) | None => (device, Contents::Unreadable),
             Some(_) => (device, Contents::Other),
-            None => (device, Contents::Unresponsive),
         }
     };
     let recognised = recognised.into_iter().map(classify(Contents::from_tags));
@@ -199,8 +200,8 @@ mod tests {
             ("unknown", Contents::Other),
             ("partitioned", Contents::Other),
             ("volume", Contents::Volume("11111111-1111-1111-1111-111111111111".into())),
-            ("unreadable", Contents::Other),
-            ("missing", Contents::Other),
+            ("unreadable", Contents::Unreadable),
+            ("missing", Contents::Unreadable),
         ] {
             assert_eq!(probe(vec![path(name)]), [(path(name), expected)]);
         }
@@ -212,7 +213,7 @@ mod tests {
         assert!(Contents::Blank.is_disposable(None) && copy.is_disposable(Some("1234")));
         assert!(!copy.is_disposable(None) && !copy.is_disposable(Some("123")));
         assert!(!Contents::from_tags("PTUUID=1234\nPTTYPE=gpt").is_disposable(Some("1234")));
-        assert!(!Contents::Unresponsive.is_disposable(Some("1234")));
+        assert!(!Contents::Unreadable.is_disposable(Some("1234")));
     }
 
     #[test]
