@@ -201,7 +201,8 @@ impl Group {
 
     /// Like [`Self::propose`], but forwards the command if another node is the leader. Follows
     /// leader hints, waits for an election, and returns once the entry is also applied locally.
-    /// Retries for about ten seconds.
+    /// Returns [`ProposeError::NotLeader`] if no leader has accepted the command within five
+    /// seconds, and otherwise retries for about ten seconds.
     ///
     /// The command may be proposed more than once, so it must carry an id that makes it idempotent.
     pub fn submit(&self, command: Bytes) -> BoxFuture<'_, Result<Bytes, ProposeError>> {

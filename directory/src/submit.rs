@@ -14,17 +14,18 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Submits a command from any node. The command's id makes retries idempotent.
 ///
-/// Nothing is submitted until a quorum is known to exist, so [`ChangeError::NoQuorum`] guarantees
-/// that the change has not been and will not be applied. If the quorum is lost after submission,
-/// the result is [`ChangeError::Unavailable`] and the outcome is unknown.
+/// [`ChangeError::NoQuorum`] guarantees that no leader accepted the change, so it has not been and
+/// will not be applied. If the quorum is lost after a leader may have accepted it, the result is
+/// [`ChangeError::Unavailable`] and the outcome is unknown.
 pub(crate) async fn submit(
     group: &Group,
     clock: &dyn Clock,
     network: &dyn Network,
     command: Bytes,
 ) -> Result<Bytes, ChangeError> {
+    let no_quorum = || ChangeError::NoQuorum(describe_unreachable_voters(group, network));
     if !wait_for_quorum(group, clock).await {
-        return Err(ChangeError::NoQuorum(describe_unreachable_voters(group, network)));
+        return Err(no_quorum());
     }
     tokio::select! {
         biased;
@@ -35,7 +36,8 @@ pub(crate) async fn submit(
             }
             ProposeError::Storage(text) => ChangeError::Storage(text),
             ProposeError::DiskFull => ChangeError::DiskFull,
-            ProposeError::NotLeader { .. } | ProposeError::Unavailable | ProposeError::Stopping => {
+            ProposeError::NotLeader { .. } => no_quorum(),
+            ProposeError::Unavailable | ProposeError::Stopping => {
                 ChangeError::Unavailable(error.to_string())
             }
         }),
@@ -72,7 +74,8 @@ async fn wait_for_quorum(group: &Group, clock: &dyn Clock) -> bool {
     }
 }
 
-/// Returns once the quorum has been missing for [`QUORUM_TIMEOUT`].
+/// Returns once the quorum has been missing for [`QUORUM_TIMEOUT`]. The initial delay lets
+/// [`Group::submit`] report first that no leader accepted the command.
 async fn wait_for_quorum_loss(group: &Group, clock: &dyn Clock) {
     loop {
         clock.sleep(QUORUM_TIMEOUT).await;

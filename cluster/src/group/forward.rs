@@ -32,6 +32,9 @@ const STOPPING: u8 = 5;
 
 /// The total time for retries while looking for a responsive leader.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a command is retried while no leader accepts it. A leader without a quorum still sends
+/// heartbeats, so its rejections are the only sign of the lost quorum that its followers get.
+const REJECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout of one request. It exceeds the leader's own timeout for a proposal.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(12);
 /// The delay before a retry, unless the group's state changes first.
@@ -182,8 +185,9 @@ async fn call_leader(
     command: Bytes,
 ) -> Result<(u64, Bytes), ProposeError> {
     let clock = &group.inner.env.clock;
-    let end = clock.monotonic() + RETRY_TIMEOUT;
+    let start = clock.monotonic();
     let mut hint = None;
+    let mut is_in_doubt = false;
     loop {
         let target =
             hint.take().or_else(|| group.leader()).filter(|node| *node != group.inner.node);
@@ -204,8 +208,17 @@ async fn call_leader(
             }
             Err(error) => error,
         };
-        if clock.monotonic() >= end {
-            return Err(error);
+        let is_rejection = matches!(error, ProposeError::NotLeader { .. });
+        is_in_doubt |= !is_rejection;
+        let timeout =
+            if kind == SUBMIT && !is_in_doubt { REJECTION_TIMEOUT } else { RETRY_TIMEOUT };
+        if clock.monotonic() >= start + timeout {
+            // A rejection must not hide that an earlier attempt may have taken effect.
+            return Err(if is_rejection && is_in_doubt {
+                ProposeError::Unavailable
+            } else {
+                error
+            });
         }
         if let ProposeError::NotLeader { leader: Some(leader) } = error
             && Some(leader) != target

@@ -149,6 +149,20 @@ async fn accepted_commands_replicate_to_all_members() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn command_whose_response_was_lost_is_not_reported_as_rejected() {
+    let (switch, members) = start_voters(3).await;
+    switch.cut(1, 2, true);
+    let disconnect = async {
+        wait_until("the leader has applied it", async || members[0].content().len() == 1).await;
+        switch.fail(2, Some(Failure::Refuses));
+    };
+    let (outcome, ()) = tokio::join!(members[1].group.submit(command("one")), disconnect);
+    assert_eq!(outcome, Err(ProposeError::Unavailable));
+    let outcome = members[1].group.submit(command("two")).await;
+    assert!(matches!(outcome, Err(ProposeError::NotLeader { .. })), "{outcome:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn read_barrier_with_valid_lease_sends_no_requests() {
     let (switch, members) = start_voters(3).await;
     let leader = leader(&members).await;

@@ -183,6 +183,27 @@ async fn any_node_accepts_changes_and_is_read_only_without_quorum() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn follower_of_a_leader_without_quorum_is_read_only() {
+    let cluster = Cluster::with_three_nodes().await;
+    let (leader, follower) = (cluster.directory(1), cluster.directory(3));
+    leader.group().set_voters([1, 2].map(NodeId).into()).await.unwrap();
+    cluster.net.isolated.lock().insert(NodeId(2));
+    wait_until("the leader notices", || !leader.has_quorum()).await;
+    wait_until("the follower hears the leader", || follower.has_quorum()).await;
+
+    let refused = follower.change(actor(), Change::PutDomain(domain("lost.test"))).await;
+    assert!(
+        matches!(&refused, Err(ChangeError::NoQuorum(text)) if text.contains("node 2")),
+        "{refused:?}"
+    );
+
+    cluster.net.isolated.lock().clear();
+    wait_until("the quorum is back", || leader.has_quorum()).await;
+    follower.change(actor(), Change::PutDomain(domain("two.test"))).await.unwrap();
+    assert!(follower.domain_by_name("lost.test").is_none());
+}
+
+#[tokio::test(start_paused = true)]
 async fn single_node_raises_level_and_several_nodes_must_agree() {
     let cluster = Cluster::with_three_nodes().await;
     let directory = cluster.directory(1);

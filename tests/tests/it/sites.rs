@@ -163,13 +163,15 @@ fn check_address_book(cluster: &TestCluster, node: usize) {
 /// Checks that the site without quorum rejects setting changes with a clear error, and that the
 /// other site accepts them.
 fn check_settings_need_quorum(cluster: &TestCluster) {
-    let hamburg = web(cluster, 4);
-    wait(TIMEOUT, || {
-        let (status, text) = hamburg.set(SETTING, 7)?;
-        ensure!(status == 503 && text.contains("settings are read-only"), "{status} {text}");
-        Ok(())
-    })
-    .unwrap();
+    // Each node detects the partition by itself. Until then, the outcome of a change is unknown.
+    for hamburg in [web(cluster, 4), web(cluster, 6)] {
+        wait(TIMEOUT, || {
+            let (status, text) = hamburg.set(SETTING, 7)?;
+            ensure!(status == 503 && text.contains("settings are read-only"), "{status} {text}");
+            Ok(())
+        })
+        .unwrap();
+    }
     let output = cluster.node(6).command(["setting", "set", SETTING, "7"]).unwrap();
     let output_text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(
