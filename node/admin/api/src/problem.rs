@@ -109,7 +109,7 @@ impl From<ChangeError> for Problem {
             ChangeError::Refused(refusal) => refusal.into(),
             ChangeError::Unavailable(text) => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
-                    .remedy("Nothing was changed. Try again in a moment.")
+                    .remedy("Check whether the change was applied, and try again if it was not.")
             }
             ChangeError::Storage(text) => storage_error(&text),
             ChangeError::DiskFull => storage_error("the disk is full"),
