@@ -97,8 +97,10 @@ pub(super) fn problem() -> Option<String> {
 }
 
 fn report_problem(error: &anyhow::Error) {
+    const MAX_CHARS: usize = 600;
     // The errors of tools contain file names that the unprivileged node has chosen.
     let text = format!("{error:#}").replace(char::is_control, " ");
+    let text: String = text.chars().take(MAX_CHARS).collect();
     let _ = fs::write(runtime_file(PROBLEM_FILE), text);
 }
 
