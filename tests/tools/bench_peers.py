@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from bench_stalwart import start_stalwart
 from bench_support import Imap, bench, settle
 
 Figures = dict[str, float]
@@ -55,7 +56,14 @@ def dovecot_mdbox(folder: str) -> Peer:
     return Peer("Dovecot mdbox", ports["imaps"], lambda: bench.postfix(folder, ports["lmtp"]), exact_search=False)
 
 
-PEERS = [other_posthouse, dovecot_maildir, dovecot_mdbox]
+def stalwart(folder: str) -> Peer | None:
+    if not (program := os.environ.get("BENCH_STALWART")):
+        return None
+    process, imaps, smtp = start_stalwart(folder, program)
+    return Peer("Stalwart", imaps, lambda: smtp, lambda: settle(process.pid), exact_search=False)
+
+
+PEERS = [other_posthouse, dovecot_maildir, dovecot_mdbox, stalwart]
 
 
 def start_peers(folder: str, node: Any) -> list[Peer]:
