@@ -212,8 +212,13 @@ fn convert_uuencode(message: &[u8], part: &BodyPart) -> Option<Conversion> {
     }
     let text = message.get(part.body as usize..part.end as usize)?;
     let (mut remainder, mut new_parts, mut copied) = (Vec::new(), Vec::new(), 0);
-    for file in uuencode::files(text).take(MAX_FILES) {
-        let Some(range) = file.intact.filter(|_| file.name.len() <= MAX_NAME) else { continue };
+    let mut kept = Vec::new();
+    for (index, file) in uuencode::files(text).enumerate() {
+        let is_within_limits = index < MAX_FILES && file.name.len() <= MAX_NAME;
+        let Some(range) = file.intact.filter(|_| is_within_limits) else {
+            kept.push((file.name, file.content));
+            continue;
+        };
         let name = file.name.rsplit(['/', '\\']).next()?.to_owned();
         let file = TnefAttachment { name, content: Some(&file.content), ..Default::default() };
         new_parts.extend(file_part(&file, "attachment"));
@@ -221,6 +226,11 @@ fn convert_uuencode(message: &[u8], part: &BodyPart) -> Option<Conversion> {
         copied = range.end;
     }
     remainder.extend(text.get(copied..)?);
+    // The lines before and after a removed file could form or extend another file, which the
+    // attachment policy has not seen.
+    if !uuencode::files(&remainder).map(|file| (file.name, file.content)).eq(kept) {
+        return None;
+    }
     let note = "Uuencoded files were converted into attachments.";
     (!new_parts.is_empty()).then_some(Conversion { remainder: Some(remainder), new_parts, note })
 }

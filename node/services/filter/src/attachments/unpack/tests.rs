@@ -128,6 +128,14 @@ fn intact_uuencoded_files_move_out_of_the_text() {
 }
 
 #[test]
+fn removing_a_uuencoded_file_cannot_form_or_extend_another() {
+    for before in ["begin 644 b.exe\r\n", "begin 644 b\r\n!30``\r\n"] {
+        let original = format!("Subject: s\r\n\r\n{before}{UUENCODED}#86)C\r\n`\r\nend\r\n");
+        assert_eq!(unpack(&original), None, "{original}");
+    }
+}
+
+#[test]
 fn unpacking_holds_its_invariants_on_mutated_input() {
     for seed in fuzz::packed_files() {
         assert!(fuzz::unpack(&seed));
