@@ -155,6 +155,13 @@ fn signed_encrypted_and_machine_readable_mail_is_left_alone() {
 }
 
 #[test]
+fn multipart_whose_header_has_no_blank_line_is_not_changed() {
+    let message = multipart("mixed", &["\r\nHello", "\r\nlog"]).replacen("\r\n\r\n", "\r\n", 1);
+    assert_eq!(MessageStructure::parse(message.as_bytes()).root.children.len(), 2);
+    assert_eq!(add(&message), Err(SkipReason::Malformed));
+}
+
+#[test]
 fn disclaimer_cannot_end_its_part_with_a_delimiter() {
     let rendered = render("Legal\n--mixed--\nnotice", "", &Person::default());
     let message =
