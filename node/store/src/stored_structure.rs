@@ -3,8 +3,9 @@
 
 use crate::MessageStructure;
 
-/// The version must be incremented whenever the output of [`MessageStructure::parse`] changes.
-/// Stored structures are then reparsed on demand.
+/// Increment the version when a change of [`MessageStructure::parse`] must reach stored messages.
+/// All older structures are then reparsed on demand for as long as they exist, which is too costly
+/// for a correction that concerns only rare malformed messages.
 const PARSER_VERSION: u8 = 1;
 
 pub(crate) fn encode(structure: &MessageStructure) -> Result<Vec<u8>, postcard::Error> {

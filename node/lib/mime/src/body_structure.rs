@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{address::MailAddress, decode_words, params};
 pub use decode::base64;
+pub(crate) use header_values::declared_boundary;
 
 /// The data for IMAP's ENVELOPE and BODYSTRUCTURE, with the position of each part in the message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use crate::body_structure::declared_boundary;
+
 /// A header field, including its continuation lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Field<'a> {
@@ -91,18 +93,30 @@ pub(crate) enum LineKind {
 
 /// Finds the end of a header, line by line.
 #[derive(Default)]
-pub(crate) struct HeaderScanner {
+pub(crate) struct HeaderScanner<'a> {
+    /// The input, from the first line that has not been searched for a boundary.
+    unsearched: &'a [u8],
+    /// The boundary, if the header so far declares a multipart.
+    boundary: Option<String>,
     /// At least one field has been seen.
     has_field: bool,
     /// The current value continues on the next line, even if that line is not indented.
     continues: bool,
 }
 
-impl HeaderScanner {
+impl<'a> HeaderScanner<'a> {
+    /// Starts at the header that begins `input`.
+    pub(crate) fn new(input: &'a [u8]) -> Self {
+        Self { unsearched: input, ..Self::default() }
+    }
+
     /// Classifies a line. `rest` is the input that follows it.
     pub(crate) fn next(&mut self, line: &[u8], rest: &[u8]) -> LineKind {
         if is_blank(line) {
             return LineKind::Blank;
+        }
+        if self.is_own_delimiter(line, rest) {
+            return LineKind::Body;
         }
         if self.has_field && is_folded(line) {
             self.continues = self.continues && ends_with_semicolon(line);
@@ -119,6 +133,19 @@ impl HeaderScanner {
         };
         self.continues = self.continues && ends_with_semicolon(line);
         if is_header { LineKind::Header } else { LineKind::Body }
+    }
+
+    /// Returns whether the line is a delimiter of the multipart that this header declares. It would
+    /// otherwise pass as stray text before the fields of the first part, and hide that part.
+    fn is_own_delimiter(&mut self, line: &[u8], rest: &[u8]) -> bool {
+        let Some(delimiter) = line.strip_prefix(b"--") else { return false };
+        if self.boundary.is_none() {
+            let length = self.unsearched.len().saturating_sub(line.len() + rest.len());
+            let (lines, unsearched) = self.unsearched.split_at(length);
+            (self.boundary, self.unsearched) = (declared_boundary(lines), unsearched);
+        }
+        let boundary = self.boundary.as_deref().map(str::as_bytes);
+        boundary.is_some_and(|boundary| delimiter.trim_ascii_end() == boundary.trim_ascii_end())
     }
 }
 
@@ -253,7 +280,7 @@ pub fn unfold(value: &[u8]) -> Cow<'_, [u8]> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Header;
+    use crate::{Header, MessageStructure};
 
     #[test]
     fn fields_end_at_the_blank_line_and_unfold() {
@@ -292,6 +319,12 @@ mod tests {
             // A line was wrapped without indentation.
             ("Subject: a long\r\nstory\r\nTo: a@x\r\n\r\ntext", &["Subject", "To"], "text"),
             ("Content-Type: a/b;\r\nboundary=c;\r\nname=d\r\n\r\ntext", &["Content-Type"], "text"),
+            // Only the header's own delimiter begins the body.
+            (
+                "Content-Type: multipart/mixed; boundary=b\r\n--c\r\nTo: a@x\r\n--b\r\nX-A: 1\r\n\r\n",
+                &["Content-Type", "To"],
+                "--b\r\nX-A: 1\r\n\r\n",
+            ),
             // These messages contain mbox separator lines.
             ("From a@x Mon Nov  2 10:00:00 2026\r\nTo: a@x\r\n\r\ntext", &["To"], "text"),
             (
@@ -316,6 +349,21 @@ mod tests {
                     || header.bytes() == b"\r\n",
                 "{message:?}"
             );
+        }
+    }
+
+    #[test]
+    fn first_part_is_found_without_the_blank_line_before_it() {
+        for (params, boundary) in
+            [("boundary=b", "b"), ("boundary=b;", "b"), ("boundary=\"a:b\"", "a:b")]
+        {
+            let message = format!(
+                "Content-Type: multipart/mixed; {params}\r\n--{boundary}\r\n\
+                 Content-Type: a/b; name=a.exe\r\n\r\nMZ\r\n--{boundary}--\r\n"
+            );
+            let parts = MessageStructure::parse(message.as_bytes()).root.children;
+            let names: Vec<_> = parts.iter().filter_map(|part| part.file_name()).collect();
+            assert_eq!(names, ["a.exe"], "{message:?}");
         }
     }
 

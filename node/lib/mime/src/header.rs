@@ -20,7 +20,7 @@ impl<'a> Header<'a> {
     /// one. The header normally ends at the blank line. If that is missing, the body begins at the
     /// first line that is not a field, or after the last well-known field.
     pub fn parse(message: &'a [u8]) -> Self {
-        let mut lines = HeaderScanner::default();
+        let mut lines = HeaderScanner::new(message);
         let mut at = 0;
         let (length, has_blank_line) = loop {
             let next = line_end(message, at);

@@ -31,6 +31,13 @@ impl TextBudget {
     }
 }
 
+/// Returns the boundary if these header lines declare a multipart.
+pub(crate) fn declared_boundary(header: &[u8]) -> Option<String> {
+    let mut part = BodyPart::default();
+    HeaderValues::new(header, &[], &mut TextBudget::default()).fill_part(&mut part);
+    part.param("boundary").filter(|boundary| part.kind == "multipart" && !boundary.is_empty())
+}
+
 /// Reads the values of one header.
 pub(super) struct HeaderValues<'a> {
     header: &'a [u8],

@@ -188,7 +188,7 @@ impl MimeParser<'_> {
 
     fn parse_header(&mut self) -> HeaderSpan {
         let (start, first) = (self.at, self.line);
-        let mut lines = HeaderScanner::default();
+        let mut lines = HeaderScanner::new(self.bytes.get(start..).unwrap_or_default());
         while self.at < self.bytes.len() {
             let (at, number) = (self.at, self.line);
             if let Some(end) = self.next_line() {
