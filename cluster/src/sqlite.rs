@@ -8,7 +8,9 @@ use std::{
 };
 
 use rusqlite::{
-    Connection, OpenFlags, OptionalExtension, Transaction, backup::Backup, config::DbConfig,
+    Connection, OpenFlags, OptionalExtension, Transaction,
+    backup::{Backup, StepResult},
+    config::DbConfig,
 };
 
 use crate::{AppliedPosition, MachineError, SchemaVersion, SnapshotJob};
@@ -52,6 +54,8 @@ const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of pages after which SQLite checkpoints the WAL by itself if no explicit checkpoint
 /// occurs. This keeps the WAL below about 64 MiB.
 const WAL_AUTOCHECKPOINT_PAGES: u32 = 16_384;
+/// The number of pages (2 MiB) that are written per sync when a whole database is copied.
+const PAGES_PER_SYNC: i32 = 512;
 /// The number of bytes of the database that are read through a memory map.
 const MMAP_BYTES: u64 = 128 << 20;
 /// The single-row table that holds [`AppliedPosition`].
@@ -64,6 +68,9 @@ pub struct Database {
     connection: Connection,
     path: PathBuf,
     migrations: Vec<Migration>,
+    /// A descriptor reports each write error that occurs while it is open. A new one would miss an
+    /// error that [`sync_wal`] has already received.
+    wal: fs::File,
     /// This field is declared last, so that it is dropped after the connection.
     file: SharedFile,
 }
@@ -85,7 +92,9 @@ impl Database {
         migrate(&mut connection, migrations)?;
         let (path, migrations) = (path.to_owned(), migrations.to_vec());
         let file = file_handle::file(&path)?;
-        Ok(Self { connection, path, migrations, file })
+        // SQLite follows a symbolic link and keeps the WAL beside its target.
+        let wal = fs::File::open(wal_path(&path.canonicalize()?))?;
+        Ok(Self { connection, path, migrations, wal, file })
     }
 
     /// Returns the writer connection.
@@ -135,7 +144,7 @@ impl Database {
             }
             _ => {}
         }
-        sync(&wal_path(&self.path))?;
+        self.wal.sync_all()?;
         self.file.sync_all()?;
         sync_parent(&self.path)
     }
@@ -162,7 +171,9 @@ impl Database {
         schema_version(&source)?;
         Ok(Box::new(move || {
             let mut copy = Connection::open(&to)?;
-            Backup::new(&source, &mut copy)?.step(-1)?;
+            // No other process uses the new file, so it does not matter that syncing it through
+            // another descriptor releases its locks.
+            copy_content(&source, &mut copy, &to)?;
             copy.close().map_err(|(_, error)| error)?;
             drop((source, file));
             sync(&to)?;
@@ -186,10 +197,31 @@ impl Database {
         }
         migrate(&mut source, &self.migrations)?;
         self.connection.flush_prepared_statement_cache();
-        // A single backup step is one transaction, so a crash leaves either the old or the new
-        // content.
-        Backup::new(&source, &mut self.connection)?.step(-1)?;
+        copy_content(&source, &mut self.connection, &wal_path(&self.path))?;
         self.checkpoint()
+    }
+}
+
+/// Syncs the WAL of the database at `path` without holding up its writer. This function blocks.
+pub fn sync_wal(path: &Path) -> Result<(), MachineError> {
+    sync(&wal_path(path))
+}
+
+/// Replaces the content of `to` in one transaction, so that a crash leaves either the old or the
+/// new content. `written` is the file that receives the pages. It is synced in pieces, because one
+/// large sync would delay the syncs of all deliveries on the same disk until it ends.
+fn copy_content(
+    from: &Connection,
+    to: &mut Connection,
+    written: &Path,
+) -> Result<(), MachineError> {
+    let backup = Backup::new(from, to)?;
+    loop {
+        match backup.step(PAGES_PER_SYNC)? {
+            StepResult::More => sync(written)?,
+            StepResult::Done => return Ok(()),
+            _ => return Err(MachineError::Storage("the database is locked".into())),
+        }
     }
 }
 

@@ -217,3 +217,33 @@ fn corrupt_page_and_corrupt_header_are_detected() {
     let refused = Database::open(&path, STEPS).map(drop);
     assert!(matches!(refused, Err(MachineError::Damaged(_))), "{refused:?}");
 }
+
+#[test]
+fn snapshot_of_many_pieces_is_consistent_despite_concurrent_writes() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut one = Database::open(&dir.path().join("one"), STEPS).unwrap();
+    let mut two = Database::open(&dir.path().join("two"), STEPS).unwrap();
+    let large = "a".repeat(4 * 4096 * PAGES_PER_SYNC as usize);
+    put(&mut one, 1, &large);
+    let copy = dir.path().join("copy");
+    let job = std::thread::spawn(one.snapshot(&copy).unwrap());
+    for index in (2..).take_while(|_| !job.is_finished()) {
+        put(&mut one, index, &index.to_string());
+    }
+    job.join().unwrap().unwrap();
+    two.install(&copy).unwrap();
+    assert!(names(two.connection()) == [large]);
+    assert_eq!(two.applied().unwrap().unwrap().index, 1);
+}
+
+#[test]
+fn installing_into_a_locked_database_fails() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut database = Database::open(&dir.path().join("db"), STEPS).unwrap();
+    let copy = dir.path().join("copy");
+    database.snapshot(&copy).unwrap()().unwrap();
+    database.connection.busy_timeout(Duration::ZERO).unwrap();
+    let other = Connection::open(database.path()).unwrap();
+    other.execute_batch("BEGIN IMMEDIATE").unwrap();
+    assert!(database.install(&copy).is_err());
+}

@@ -107,7 +107,7 @@ impl SnapshotTransfers {
                         info.name
                     ));
                 }
-                let write = move |_: &dyn Disk| file.write_at(&data, offset);
+                let write = move |_: &dyn Disk| receive::write_chunk(file.as_ref(), &data, offset);
                 io.run(write).await.map_err(failed)?;
                 *received += len;
             }

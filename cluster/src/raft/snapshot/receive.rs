@@ -174,6 +174,13 @@ pub(super) fn open_files(
     Ok((opened, received))
 }
 
+/// Writes and syncs a chunk. One sync for the whole file would delay the syncs of all deliveries on
+/// the same disk until it ends.
+pub(super) fn write_chunk(file: &dyn File, data: &[u8], offset: u64) -> io::Result<()> {
+    file.write_at(data, offset)?;
+    file.sync_data()
+}
+
 async fn handle_chunk(
     transfers: &SnapshotTransfers,
     from: NodeId,
@@ -197,7 +204,7 @@ async fn handle_chunk(
             "the chunk does not continue from the {received} bytes already received"
         ));
     }
-    let write = move |_: &dyn Disk| file.write_at(&chunk.data, chunk.offset);
+    let write = move |_: &dyn Disk| write_chunk(file.as_ref(), &chunk.data, chunk.offset);
     transfers.inner.io.run(write).await.map_err(storage_error)?;
     *received = end.max(*received);
     incoming.last_activity = transfers.inner.io.env.clock.monotonic();
