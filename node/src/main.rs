@@ -25,8 +25,8 @@ use std::{process::ExitCode, time::Duration};
 
 use anyhow::Context;
 
-/// How long a stopped node waits for blocking background work. A scrub or an integrity check can
-/// take hours and cannot be cancelled. Abandoning such work is as safe as a crash.
+/// How long a stopped node waits for blocking background work. An integrity check can take hours
+/// and cannot be cancelled. Abandoning such work is as safe as a crash.
 const BACKGROUND_WORK_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {

@@ -10,6 +10,7 @@ mod dkim_keys;
 mod etrn;
 mod http_proxy;
 mod listeners;
+mod low_priority;
 mod machine_accounts;
 mod mail;
 mod mailbox_provisioner;
@@ -28,6 +29,7 @@ mod tasks;
 #[cfg(test)]
 mod testing;
 mod unattended_setup;
+mod write_back;
 
 use std::{
     path::{Path, PathBuf},

@@ -49,7 +49,8 @@ impl BackupService {
         let restores = restore::run(restores, parts.node, self.layout.data.join("restore-scratch"));
         let runner =
             BackupRunner::new(parts, plans, folder, Arc::new(move |at| self.backup_header(at)));
-        tokio::join!(runner.run(), restores);
+        let backups = super::low_priority::run("backup", async move { runner.run().await });
+        tokio::join!(backups, restores);
     }
 
     async fn export_restore_point(

@@ -26,8 +26,10 @@ use super::{
     backups::BackupService,
     dkim_keys, etrn,
     listeners::{Listeners, local_addresses, write_address_file},
-    machine_accounts, mailbox_provisioner, quarantine, quota_warnings, scrubber, signals, snooze,
+    low_priority, machine_accounts, mailbox_provisioner, quarantine, quota_warnings, scrubber,
+    signals, snooze,
     tasks::ServiceTasks,
+    write_back,
 };
 use crate::{logging, start::OpenNode, text_extraction::ChildProcessExtractor};
 
@@ -145,7 +147,8 @@ fn start_jobs(
     let ServiceComponents { cluster, updates, mta, queue, mail, .. } = components;
     let (parts, stop) = (&node.open.parts, tasks.stop.clone());
     tasks.spawn(mailbox_provisioner::run(parts.clone(), stop.clone()));
-    tasks.spawn_interruptible(scrubber::run(parts.clone()));
+    tasks.spawn_interruptible(low_priority::run("scrub", scrubber::run(parts.clone())));
+    tasks.spawn_interruptible(write_back::run(parts.clone()));
     tasks.spawn_interruptible(parts.stores.index_attachments(Arc::new(ChildProcessExtractor)));
     tasks.spawn_interruptible(snooze::run(parts.clone()));
     tasks.spawn_interruptible(machine_accounts::run(parts.clone()));

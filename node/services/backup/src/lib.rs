@@ -54,19 +54,3 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T> {
     tokio::task::spawn_blocking(work).await.map_err(BackupError::storage)?
 }
-
-/// Like [`blocking`], but with a lower priority than the work of clients. This needs a new thread,
-/// because an unprivileged process cannot raise the priority of a pooled thread again.
-async fn in_background<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T> + Send + 'static,
-) -> Result<T> {
-    const NICE_INCREMENT: i32 = 10;
-    blocking(|| {
-        let thread = std::thread::Builder::new().name("backup".into()).spawn(|| {
-            let _ = rustix::process::nice(NICE_INCREMENT);
-            work()
-        })?;
-        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })
-    .await
-}

@@ -2,7 +2,10 @@
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
-use posthouse_cluster::{env::Clock, sqlite::check_integrity};
+use posthouse_cluster::{
+    env::Clock,
+    sqlite::{check_integrity, sync_wal},
+};
 
 use super::{Store, garbage::GC_INTERVAL};
 use crate::{BodyHash, StoreError, read, schema::DATABASE_FILE, stored_body::load_body};
@@ -47,6 +50,14 @@ impl Store {
             tracing::error!(target: "error", ?hash, "missing message body");
         }
         Ok(scrub)
+    }
+
+    /// Writes the database's WAL to disk, which leaves less for the next checkpoint. Durability does
+    /// not depend on this.
+    pub async fn write_back(&self) -> Result<(), StoreError> {
+        let database = self.inner.folder.join(DATABASE_FILE);
+        let synced = self.inner.env.blocking(move || sync_wal(&database));
+        Ok(synced.await.map_err(StoreError::Unavailable)??)
     }
 
     /// Fetches the corrupt and missing bodies from other replicas.

@@ -249,8 +249,7 @@ impl Repository {
         for _ in 0..pack.copies() {
             let (key, blobs) = (self.inner.key.clone(), blobs.clone());
             let (file, content) =
-                crate::in_background(move || PackFile::build(&key, pack, &blobs, compression))
-                    .await?;
+                blocking(move || PackFile::build(&key, pack, &blobs, compression)).await?;
             self.put(&file.path(), content).await?;
             files.push(file);
         }
