@@ -95,6 +95,8 @@ class Steps:
 
     def probed(self, name: str, work: Callable[[float], object], prepare: Callable[[], None] = lambda: None) -> float:
         """Probes the idle node, and then during `work`, which receives the CPU share that the probe causes."""
+        # The write-back of an earlier step would slow down the idle node and flatter the ratio.
+        os.sync()
         self.settle()
         with probing(self.node.ports, OWNER, self.corpus) as idle:
             load = cpu_share(self.node.process.pid, IDLE_SECONDS)
