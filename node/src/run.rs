@@ -98,7 +98,7 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     signals::stop_on_signal(stop.clone());
     let tls = certificates::prepare(&layout.tls(), &config.host)?;
     let metrics = metrics::install()?;
-    let Some(open) = open_or_set_up(&layout, &mut config, &tls, arguments, &stop).await? else {
+    let Some(mut open) = open_or_set_up(&layout, &mut config, &tls, arguments, &stop).await? else {
         return Ok(());
     };
     // The log files are opened only now, because set-up writes nothing before its last step, and an
@@ -109,6 +109,10 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     let _ = std::fs::remove_file(layout.addresses());
     if !wait_for_directory(&open, &stop).await {
         return close(Some(open)).await;
+    }
+    if let Err(error) = cluster::renew_at_startup(&mut open, &layout) {
+        // The running node tries again.
+        tracing::warn!(target: "warning", "cannot renew the cluster certificate: {error:#}");
     }
     if !is_still_member(&open).await {
         return close(Some(open)).await;

@@ -64,6 +64,7 @@ use crate::{
 use status::NodeStatus;
 
 pub(crate) use ca::CA_SECRET as CLUSTER_CA_SECRET;
+pub(super) use ca::renew_at_startup;
 pub(super) use leave::REMOVED_MESSAGE;
 pub(super) use mailbox_moves::DirectoryMoveLedger;
 pub(super) use sources::ClusterSources;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use posthouse_tests::{
     checker::{CheckReport, check_history},
-    cluster::{ClusterOptions, TestCluster},
+    cluster::{ClusterOptions, TestCluster, wait},
     load::{Load, LoadOptions, NodeEndpoint, read_final_views},
     nemesis::{disk::LoopDisk, faketime_wrapper},
 };
@@ -79,6 +79,28 @@ fn wall_clock_jumps_lose_no_acknowledged_data() {
     load.wait_for(100, TIMEOUT).unwrap();
     let report = finish_and_check(&cluster, load, &options);
     assert!(report.acknowledged > 60, "{report:#?}");
+}
+
+#[test]
+fn node_with_a_certificate_from_the_future_finds_the_quorum_at_startup() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("clock");
+    std::fs::write(&file, "+0").unwrap();
+    let mut options = ClusterOptions::nodes(3);
+    options.wrappers = vec![vec![], vec![], faketime_wrapper(&file)];
+    let mut cluster = TestCluster::with(options).unwrap();
+    std::fs::write(&file, "+1y").unwrap();
+    let renewal = "cluster certificate was renewed";
+    wait(TIMEOUT, || {
+        anyhow::ensure!(cluster.node(3).log().contains(renewal), "the certificate is unchanged");
+        Ok(())
+    })
+    .unwrap();
+    cluster.stop(3).unwrap();
+    std::fs::write(&file, "+0").unwrap();
+    cluster.restart(3).unwrap();
+    let log = cluster.node(3).log();
+    assert!(log.matches(renewal).count() >= 2 && !log.contains("no quorum: serving"), "{log}");
 }
 
 #[test]

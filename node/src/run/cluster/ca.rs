@@ -6,11 +6,12 @@ use posthouse_cluster::{
     NodeId, Timestamp,
     ca::{CertificateAuthority, VALIDITY, fingerprint, issued_by, renewal_due, time_left},
 };
+use posthouse_datadir::DataDirectory;
 use posthouse_directory::Actor;
 use zeroize::Zeroizing;
 
 use super::{Cluster, run_blocking};
-use crate::identity;
+use crate::{identity, start::OpenNode};
 
 /// The name of the secret in the directory.
 pub(crate) const CA_SECRET: &str = "cluster.authority";
@@ -92,6 +93,26 @@ impl ClusterCas {
         let newest = all.next().context("the data contains no CA")?;
         Ok(Self { newest, older: all.next() })
     }
+}
+
+/// Renews this node's certificate if that is due, before startup waits for the other nodes. They
+/// reject an invalid certificate, so the wait would otherwise last until its timeout. The issuer
+/// stays the same, because the local directory may not know the state of a CA rotation yet.
+pub(in crate::run) fn renew_at_startup(open: &mut OpenNode, layout: &DataDirectory) -> Result<()> {
+    let (now, identity) = (open.parts.env.clock.now(), &mut open.identity);
+    let current = &identity.trust.certificate;
+    let Some(bytes) = open.parts.auth.secret(CA_SECRET) else { return Ok(()) };
+    let cas = ClusterCas::from_bytes(&bytes)?;
+    let issuer = cas.issuer_of(current);
+    if !renewal_due(current, now) || !issued_by(current, issuer.certificate_der()) {
+        return Ok(());
+    }
+    let node = NodeId(open.parts.node);
+    let renewed = issuer.issue_certificate(identity.key.public_key(), node, now, VALIDITY)?;
+    open.links.set_certificate(renewed.clone())?;
+    identity.trust.certificate = renewed;
+    tracing::info!(target: "operation", "this node's cluster certificate was renewed");
+    identity.trust.save(&layout.links())
 }
 
 impl Cluster {
