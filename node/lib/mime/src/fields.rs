@@ -145,7 +145,7 @@ impl<'a> HeaderScanner<'a> {
             (self.boundary, self.unsearched) = (declared_boundary(lines), unsearched);
         }
         let boundary = self.boundary.as_deref().map(str::as_bytes);
-        boundary.is_some_and(|boundary| delimiter.trim_ascii_end() == boundary.trim_ascii_end())
+        boundary.is_some_and(|boundary| delimiter.trim_ascii_end() == boundary)
     }
 }
 
@@ -365,6 +365,15 @@ mod tests {
             let names: Vec<_> = parts.iter().filter_map(|part| part.file_name()).collect();
             assert_eq!(names, ["a.exe"], "{message:?}");
         }
+    }
+
+    #[test]
+    fn padded_boundary_is_found_after_many_similar_lines() {
+        let (padding, lines) = (" ".repeat(60_000), "--a:\r\n".repeat(100_000));
+        let message = format!(
+            "Content-Type: multipart/mixed; boundary=\"b{padding}\"\r\n{lines}--b\r\n\r\n{lines}--b--"
+        );
+        assert_eq!(MessageStructure::parse(message.as_bytes()).root.children.len(), 1);
     }
 
     #[test]

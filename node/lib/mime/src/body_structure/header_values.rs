@@ -35,7 +35,8 @@ impl TextBudget {
 pub(crate) fn declared_boundary(header: &[u8]) -> Option<String> {
     let mut part = BodyPart::default();
     HeaderValues::new(header, &[], &mut TextBudget::default()).fill_part(&mut part);
-    part.param("boundary").filter(|boundary| part.kind == "multipart" && !boundary.is_empty())
+    let boundary = part.param("boundary").filter(|boundary| !boundary.is_empty())?;
+    (part.kind == "multipart").then(|| boundary.trim_ascii_end().to_owned())
 }
 
 /// Reads the values of one header.

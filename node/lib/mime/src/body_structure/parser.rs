@@ -84,7 +84,7 @@ impl MimeParser<'_> {
         let mut end = match (part.kind.as_str(), part.subtype.as_str(), boundary) {
             ("multipart", _, Some(boundary)) if may_nest && !boundary.is_empty() => {
                 let digest = part.subtype == "digest";
-                self.parse_multipart(&mut part, boundary, depth, digest)
+                self.parse_multipart(&mut part, &boundary, depth, digest)
             }
             ("message", "rfc822" | "global", _) if may_nest && is_identity(&part.encoding) => {
                 let (message, end) = self.parse_message(depth + 1);
@@ -122,12 +122,13 @@ impl MimeParser<'_> {
     fn parse_multipart(
         &mut self,
         part: &mut BodyPart,
-        boundary: Vec<u8>,
+        boundary: &[u8],
         depth: usize,
         digest: bool,
     ) -> PartEnd {
         let level = self.boundaries.len();
-        self.boundaries.push(boundary);
+        // Trailing whitespace is not part of a boundary (RFC 2046 §5.1.1).
+        self.boundaries.push(boundary.trim_ascii_end().to_vec());
         let mut end = self.skip_to_delimiter();
         while end.level == Some(level) && !end.close {
             if self.parts < MessageStructure::MAX_PARTS {
@@ -178,8 +179,7 @@ impl MimeParser<'_> {
         let line = line.strip_prefix(b"--")?.trim_ascii_end();
         let unclosed = line.strip_suffix(b"--");
         self.boundaries.iter().enumerate().rev().find_map(|(level, boundary)| {
-            // Trailing whitespace is not part of a boundary (RFC 2046 §5.1.1).
-            let boundary = boundary.trim_ascii_end();
+            let boundary = boundary.as_slice();
             (line == boundary)
                 .then_some((level, false))
                 .or_else(|| (unclosed == Some(boundary)).then_some((level, true)))
