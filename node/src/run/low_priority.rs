@@ -1,6 +1,7 @@
 //! Runs long background jobs on threads that yield the processors to the work of clients.
 
 use tokio::runtime::{Builder, Runtime};
+use tokio_util::task::AbortOnDropHandle;
 
 /// The lowest priority is not used, because the jobs take locks that clients need, and must
 /// progress under load.
@@ -27,9 +28,16 @@ pub(super) async fn run(name: &str, job: impl Future<Output = ()> + Send + 'stat
     });
     match builder.build() {
         Ok(runtime) => {
-            let task = runtime.spawn(job);
-            let _runtime = CancelOnDrop(Some(runtime));
-            if let Err(error) = task.await
+            // The task owns the runtime, so that the job is dropped first. It would otherwise report
+            // the shutdown as a failure of its blocking work.
+            let task = runtime.handle().clone().spawn({
+                let runtime = CancelOnDrop(Some(runtime));
+                async move {
+                    let _runtime = runtime;
+                    job.await;
+                }
+            });
+            if let Err(error) = AbortOnDropHandle::new(task).await
                 && let Ok(panic) = error.try_into_panic()
             {
                 std::panic::resume_unwind(panic);
