@@ -37,7 +37,7 @@ impl RenderedDisclaimer {
         let mut body = Body::default();
         check_header(&Header::parse(message))?;
         body.visit(&structure.root, true)?;
-        if !is_complete {
+        if !is_complete || !body.multiparts.iter().all(|part| has_blank_line(message, part)) {
             return Err(SkipReason::Malformed);
         }
         if body.parts.is_empty() {
@@ -160,6 +160,8 @@ fn has_param(part: &BodyPart, name: &str, value: &str) -> bool {
 #[derive(Default)]
 struct Body<'m> {
     parts: Vec<&'m BodyPart>,
+    /// The multiparts that enclose these parts.
+    multiparts: Vec<&'m BodyPart>,
     /// The delimiters of the message's multiparts.
     delimiters: Vec<String>,
 }
@@ -207,8 +209,18 @@ impl<'m> Body<'m> {
             };
             self.visit(child, is_body && may_be_body)?;
         }
+        if self.parts.len() > found_before {
+            self.multiparts.push(part);
+        }
         Ok(())
     }
+}
+
+/// Returns whether a blank line ends the header of a multipart. Without one, a field that is added
+/// to the first part can be read as a field of the multipart, which hides that part.
+fn has_blank_line(message: &[u8], multipart: &BodyPart) -> bool {
+    let header = message.get(..multipart.body as usize).unwrap_or_default();
+    header.ends_with(b"\n\r\n") || header.ends_with(b"\n\n")
 }
 
 /// Returns the header of a text part, if the parser has read the part without any repair.

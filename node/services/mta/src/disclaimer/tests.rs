@@ -155,13 +155,10 @@ fn signed_encrypted_and_machine_readable_mail_is_left_alone() {
 }
 
 #[test]
-fn multipart_whose_header_has_no_blank_line_keeps_its_parts() {
+fn multipart_whose_header_has_no_blank_line_is_not_changed() {
     let message = multipart("mixed", &["\r\nHello", "\r\nlog"]).replacen("\r\n\r\n", "\r\n", 1);
-    let changed = add(&message).unwrap();
-    let parts = MessageStructure::parse(&changed).root.children;
-    let text: String = parts.iter().map(|part| part.text(&changed)).collect();
-    assert_eq!(parts.len(), 2);
-    assert!(text.starts_with("Hello") && text.contains("Sitz: Köln"), "{text}");
+    assert_eq!(MessageStructure::parse(message.as_bytes()).root.children.len(), 2);
+    assert_eq!(add(&message), Err(SkipReason::Malformed));
 }
 
 #[test]
