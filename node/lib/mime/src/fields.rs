@@ -43,7 +43,7 @@ impl<'a> Fields<'a> {
         while continues || matches!(self.rest.get(end), Some(b' ' | b'\t')) {
             let next = line_end(self.rest, end);
             let line = self.rest.get(end..next)?;
-            if is_blank(line) || (continues && !is_folded(line) && name(line).is_some()) {
+            if is_blank(line) || (continues && !is_folded(line) && !may_be_params(line)) {
                 break;
             }
             continues = continues && ends_with_semicolon(line);
@@ -126,6 +126,7 @@ impl<'a> HeaderScanner<'a> {
             (self.has_field, self.continues) = (true, expects_more_params(line));
             return LineKind::Header;
         }
+        self.continues = self.continues && may_be_params(line);
         let is_header = self.continues || is_mbox_from_line(line) || {
             // A wrapped but unindented value, or other stray text, belongs to the header if a
             // well-known field follows it.
@@ -246,6 +247,12 @@ fn expects_more_params(line: &[u8]) -> bool {
         && ends_with_semicolon(line)
 }
 
+/// Returns whether a line that is not indented can continue a list of parameters. A line that
+/// resembles a delimiter cannot, so the search for a boundary never stops within a field.
+fn may_be_params(line: &[u8]) -> bool {
+    name(line).is_none() && !line.starts_with(b"--")
+}
+
 fn ends_with_semicolon(line: &[u8]) -> bool {
     line.trim_ascii_end().ends_with(b";")
 }
@@ -279,6 +286,8 @@ pub fn unfold(value: &[u8]) -> Cow<'_, [u8]> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::{collection::vec, prelude::*, sample::select, test_runner::RngSeed};
+
     use super::*;
     use crate::{Header, MessageStructure};
 
@@ -318,6 +327,7 @@ mod tests {
             (" folded first\r\nTo: a@x\r\n\r\n", &[], " folded first\r\nTo: a@x\r\n\r\n"),
             // A line was wrapped without indentation.
             ("Subject: a long\r\nstory\r\nTo: a@x\r\n\r\ntext", &["Subject", "To"], "text"),
+            ("Content-Type: a/b;\r\n--c;\r\nname=d\r\n", &["Content-Type"], "--c;\r\nname=d\r\n"),
             ("Content-Type: a/b;\r\nboundary=c;\r\nname=d\r\n\r\ntext", &["Content-Type"], "text"),
             // Only the header's own delimiter begins the body.
             (
@@ -364,6 +374,39 @@ mod tests {
             let parts = MessageStructure::parse(message.as_bytes()).root.children;
             let names: Vec<_> = parts.iter().filter_map(|part| part.file_name()).collect();
             assert_eq!(names, ["a.exe"], "{message:?}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: RngSeed::Fixed(7),
+            cases: 4000,
+            ..ProptestConfig::default()
+        })]
+
+        #[test]
+        fn header_of_a_multipart_never_contains_its_first_part(
+            lines in vec(select(&[
+                "Content-Type: multipart/mixed;",
+                "Content-Type: multipart/mixed; boundary=b",
+                "Content-Type: text/plain;",
+                "boundary=b",
+                " boundary=b;",
+                "--x;",
+                "--x; boundary=b",
+                "--x:",
+                "To: a@x",
+                "text",
+            ][..]), 1..5)
+        ) {
+            let part = "--b\r\nContent-Type: a/b; name=a.exe\r\n\r\nMZ\r\n--b--\r\n";
+            let message = format!("{}\r\n{part}", lines.join("\r\n"));
+            let header = Header::parse(message.as_bytes()).bytes();
+            if declared_boundary(header).as_deref() == Some("b") {
+                let parts = MessageStructure::parse(message.as_bytes()).root.children;
+                let names: Vec<_> = parts.iter().filter_map(|part| part.file_name()).collect();
+                prop_assert_eq!(names, ["a.exe"], "{:?}", message);
+            }
         }
     }
 
