@@ -83,13 +83,24 @@ fn wall_clock_jumps_lose_no_acknowledged_data() {
 
 #[test]
 fn node_with_a_certificate_from_the_future_finds_the_quorum_at_startup() {
+    restart_with_certificate_issued_at("+1y");
+}
+
+#[test]
+fn node_with_an_expired_certificate_finds_the_quorum_at_startup() {
+    restart_with_certificate_issued_at("-60d");
+}
+
+/// Has a node renew its certificate under a clock with this offset, and restarts it with the
+/// correct time.
+fn restart_with_certificate_issued_at(offset: &str) {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("clock");
     std::fs::write(&file, "+0").unwrap();
     let mut options = ClusterOptions::nodes(3);
     options.wrappers = vec![vec![], vec![], faketime_wrapper(&file)];
     let mut cluster = TestCluster::with(options).unwrap();
-    std::fs::write(&file, "+1y").unwrap();
+    std::fs::write(&file, offset).unwrap();
     let renewal = "cluster certificate was renewed";
     wait(TIMEOUT, || {
         anyhow::ensure!(cluster.node(3).log().contains(renewal), "the certificate is unchanged");
