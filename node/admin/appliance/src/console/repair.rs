@@ -38,11 +38,10 @@ pub(super) fn recover_cluster(data: &Path) -> Result<()> {
     }
 }
 
-/// Uses an invite code to rejoin a node that was offline for so long that its certificate expired
-/// or it missed a CA rotation.
+/// Uses an invite code to rejoin a node that missed a CA rotation.
 pub(super) fn rejoin(data: &Path) -> Result<()> {
     println!(
-        "Use this if the node's cluster certificate has expired, or if the node missed a\n\
+        "Use this if the other nodes reject this node because it was offline during a\n\
          CA rotation. The node keeps all its data. Create an invite code on another node,\n\
          in the admin console (System > Cluster) or in its appliance console.\n"
     );
