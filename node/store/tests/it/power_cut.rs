@@ -26,23 +26,22 @@ const IMAGE_SIZE: u64 = 256 << 20;
 const CUTS_PER_ROUND: u32 = 10;
 /// The number of file systems.
 const ROUNDS: u32 = 5;
+/// The number of acknowledged operations between two cuts. All cuts of a round fill about half of
+/// the image. With a fixed time instead, the amount of data would depend on the machine.
+const OPERATIONS_PER_CUT: usize = 160;
 
 #[test]
 fn nothing_acknowledged_is_lost_when_the_power_goes() {
     writer::run_if_child();
-    let started = Instant::now();
-    let (mut cuts, mut acknowledged) = (0, 0);
     for _ in 0..ROUNDS {
         let mut machine = Machine::start(None);
-        for _ in 0..CUTS_PER_ROUND {
-            machine.run_for(Duration::from_millis(100));
-            machine.cut_power().unwrap();
-            cuts += 1;
+        let cuts: Vec<_> = (0..CUTS_PER_ROUND).map(|_| machine.run_until_power_cut()).collect();
+        // The writers would fill the image while the copies are verified.
+        drop(machine);
+        for cut in cuts {
+            cut.verify().unwrap();
         }
-        acknowledged += machine.model.acknowledged.len();
     }
-    println!("{cuts} cuts, {acknowledged} acknowledged, {} ms", started.elapsed().as_millis());
-    assert!(acknowledged > 10 * ROUNDS as usize, "the writers hardly came to write");
 }
 
 #[test]
@@ -50,10 +49,7 @@ fn a_missing_sync_of_the_log_or_of_the_body_log_is_found_out() {
     writer::run_if_child();
     for unsynced in [".segment", ".bodies"] {
         let mut machine = Machine::start(Some(unsynced));
-        let lost = (0..CUTS_PER_ROUND).find_map(|_| {
-            machine.run_for(Duration::from_millis(200));
-            machine.cut_power().err()
-        });
+        let lost = (0..CUTS_PER_ROUND).find_map(|_| machine.run_until_power_cut().verify().err());
         println!("without syncs of {unsynced}: {lost:?}");
         assert!(lost.is_some(), "without syncs of {unsynced} nothing was lost: the test is blind");
     }
@@ -66,7 +62,7 @@ struct Machine {
     model: Model,
     _mount: Mount,
     folder: TempDir,
-    cuts: u32,
+    cuts: usize,
 }
 
 impl Machine {
@@ -84,32 +80,23 @@ impl Machine {
         Self { child, output, model, _mount: mount, folder, cuts: 0 }
     }
 
-    fn run_for(&mut self, time: Duration) {
-        std::thread::sleep(time);
-        self.model.record(self.output.drain());
-    }
-
-    /// Copies the image and compares the copy with the operations that were acknowledged before.
-    fn cut_power(&mut self) -> Result<(), String> {
+    /// Waits for further acknowledgements, and copies the image while the writers are busy.
+    fn run_until_power_cut(&mut self) -> PowerCut {
+        self.cuts += 1;
+        while self.model.acknowledged.len() < self.cuts * OPERATIONS_PER_CUT {
+            let Some(report) = self.output.next_report() else {
+                panic!("the writers have stopped: {}", self.output.stderr());
+            };
+            self.model.record([report]);
+        }
         // The child is stopped so that the copy reflects a single instant.
         self.signal("-STOP");
         std::thread::sleep(Duration::from_millis(20));
         self.model.record(self.output.drain());
-        // Each copy gets its own file. The previous copy may still be mounted (see `Mount::drop`),
-        // and its writeback must not reach the new one.
-        self.cuts += 1;
-        let copy = self.folder.path().join(format!("copy-{}", self.cuts));
-        let copied = self.folder.path().join(format!("copied-{}", self.cuts));
-        snapshot_image(&self.folder.path().join("image"), &copy);
+        let cut = PowerCut { folder: tempfile::tempdir().unwrap(), model: self.model.clone() };
+        snapshot_image(&self.folder.path().join("image"), &cut.folder.path().join("image"));
         self.signal("-CONT");
-        if let Some(status) = self.child.try_wait().unwrap() {
-            panic!("the child ended by itself ({status}): {}", self.output.stderr());
-        }
-        // A mount failure panics. If it were returned as an error, a test that expects data loss
-        // would mistake it for one.
-        let mount = Mount::new(&copy, copied).unwrap();
-        std::fs::remove_file(&copy).unwrap();
-        verify(&mount.0, &self.model)
+        cut
     }
 
     fn signal(&self, signal: &str) {
@@ -121,6 +108,22 @@ impl Drop for Machine {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
+    }
+}
+
+/// A copy of the image, with the operations that were acknowledged before it was made.
+struct PowerCut {
+    folder: TempDir,
+    model: Model,
+}
+
+impl PowerCut {
+    fn verify(self) -> Result<(), String> {
+        // A mount failure panics. If it were returned as an error, a test that expects data loss
+        // would mistake it for one.
+        let folder = self.folder.path();
+        let mount = Mount::new(&folder.join("image"), folder.join("mount")).unwrap();
+        verify(&mount.0, &self.model)
     }
 }
 

@@ -191,6 +191,11 @@ impl ChildOutput {
         }
     }
 
+    /// Waits for the next report. Returns `None` if the child exits or times out.
+    pub(crate) fn next_report(&self) -> Option<WriterReport> {
+        self.lines.recv_timeout(Duration::from_secs(120)).ok()
+    }
+
     /// Returns the reports that have arrived so far, without blocking.
     pub(crate) fn drain(&self) -> Vec<WriterReport> {
         self.lines.try_iter().filter(|report| *report != WriterReport::Ready).collect()
