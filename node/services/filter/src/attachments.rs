@@ -7,6 +7,7 @@
 
 mod archive;
 mod file_names;
+mod hidden_parts;
 mod magic;
 mod markup;
 mod office;
@@ -152,7 +153,14 @@ impl Inspector {
         let (structure, is_complete) = MessageStructure::parse_checked(message);
         self.inspect_part(outer, message, &structure.root, depth);
         if !is_complete {
-            self.record(&nested_name(outer, SKIPPED), AttachmentKind::Unchecked);
+            return self.record(&nested_name(outer, SKIPPED), AttachmentKind::Unchecked);
+        }
+        let hidden = hidden_parts::find(message, &structure.root, MAX_FILES + 1);
+        for (index, part) in hidden.into_iter().enumerate() {
+            if index == MAX_FILES || depth >= MAX_DEPTH || Instant::now() > self.deadline {
+                return self.record_limit(&nested_name(outer, SKIPPED));
+            }
+            self.inspect_message(outer, part, depth + 1);
         }
     }
 
