@@ -9,7 +9,7 @@ use tokio::{
         tcp::{ReadHalf, WriteHalf},
     },
     sync::{mpsc, watch},
-    time::{Instant, sleep_until},
+    time::{Instant, sleep_until, timeout_at},
 };
 
 use super::{LinkConditions, LinkState};
@@ -48,33 +48,41 @@ async fn pump(input: ReadHalf<'_>, output: WriteHalf<'_>, link: watch::Receiver<
     tokio::join!(read(input, send, link.clone()), write(output, receive, link));
 }
 
-/// Reads chunks and computes when each is due at the other end. An empty chunk marks the end of the
-/// stream.
+/// Reads chunks and computes when the latency of each has passed. An empty chunk marks the end of
+/// the stream.
 async fn read(
     mut input: ReadHalf<'_>,
     send: mpsc::Sender<(Instant, Vec<u8>)>,
     link: watch::Receiver<LinkState>,
 ) {
-    let mut last = Instant::now();
     loop {
         let mut chunk = vec![0; MAX_CHUNK_SIZE];
         let length = input.read(&mut chunk).await.unwrap_or(0);
         chunk.truncate(length);
-        let state = link.borrow().0;
-        last = last.max(Instant::now() + state.latency(length)) + state.transmission_time(length);
-        if send.send((last, chunk)).await.is_err() || length == 0 {
+        let due = Instant::now() + link.borrow().0.latency(length);
+        if send.send((due, chunk)).await.is_err() || length == 0 {
             return;
         }
     }
 }
 
+/// Writes the chunks in order. The bandwidth limit is applied here, so that a backlog drains as
+/// soon as the limit is lifted.
 async fn write(
     mut output: WriteHalf<'_>,
     mut receive: mpsc::Receiver<(Instant, Vec<u8>)>,
     mut link: watch::Receiver<LinkState>,
 ) {
+    let mut busy_until = Instant::now();
     while let Some((due, chunk)) = receive.recv().await {
         sleep_until(due).await;
+        let rate = link.borrow().0.rate;
+        if rate > 0 {
+            let transmission = Duration::from_secs_f64(chunk.len() as f64 / rate as f64);
+            busy_until = busy_until.max(due) + transmission;
+            let _ = timeout_at(busy_until, link.wait_for(|state| state.0.rate != rate)).await;
+            busy_until = busy_until.min(Instant::now());
+        }
         if link.wait_for(|state| !state.0.blackhole).await.is_err() {
             return;
         }
@@ -95,14 +103,6 @@ impl LinkConditions {
             time += Self::RETRANSMISSION_DELAY;
         }
         time
-    }
-
-    /// Returns how long a chunk occupies the link at its bandwidth.
-    fn transmission_time(&self, length: usize) -> Duration {
-        if self.rate == 0 {
-            return Duration::ZERO;
-        }
-        Duration::from_secs_f64(length as f64 / self.rate as f64)
     }
 }
 

@@ -88,6 +88,18 @@ fn bandwidth_limit_slows_transfer() {
 }
 
 #[test]
+fn backlog_drains_when_bandwidth_limit_is_lifted() {
+    let (proxy, address) = start_proxied_echo(ConnectionSource::Node(0));
+    proxy.set(0, 1, LinkConditions { rate: 10, ..LinkConditions::default() });
+    let mut stream = connect(address, SHORT_TIMEOUT);
+    stream.write_all(&[7; 40_000]).unwrap();
+    assert!(stream.read(&mut [0; 1]).is_err());
+    proxy.heal();
+    stream.set_read_timeout(Some(LONG_TIMEOUT)).unwrap();
+    stream.read_exact(&mut [0; 40_000]).unwrap();
+}
+
+#[test]
 fn blackholed_data_arrives_after_link_heals() {
     for (from, to) in [(0, 1), (1, 0)] {
         let (proxy, address) = start_proxied_echo(ConnectionSource::Node(0));
