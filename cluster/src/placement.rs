@@ -107,6 +107,13 @@ pub struct PlacementRules {
     pub enough_disk: u64,
 }
 
+impl PlacementRules {
+    /// Returns the free bytes that a node needs to receive a replica of a store of this size.
+    pub fn space_for_replica(store_bytes: u64) -> u64 {
+        store_bytes.saturating_add(store_bytes / 4)
+    }
+}
+
 impl Default for PlacementRules {
     fn default() -> Self {
         let log = LogOptions::default().min_free;

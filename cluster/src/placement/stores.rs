@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use super::{
-    ClusterView, GroupView, NodeLoad, PlacementChange, PlannedAction, StoreView, format_nodes,
+    ClusterView, GroupView, NodeLoad, PlacementChange, PlacementRules, PlannedAction, StoreView,
+    format_nodes,
 };
 use crate::NodeId;
 
@@ -147,7 +148,7 @@ impl StorePlanner<'_> {
         if !too_few && !off_site {
             return None;
         }
-        let required_space = store.bytes.saturating_add(store.bytes / 4);
+        let required_space = PlacementRules::space_for_replica(store.bytes);
         let new = view
             .nodes
             .iter()

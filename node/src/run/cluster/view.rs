@@ -283,13 +283,33 @@ pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
         }
         let complete = store.replicas.iter().filter(|replica| replica.complete).count();
         if store.quorum && complete < 2 && status.nodes.len() > 1 {
-            add(kind::REPLICA_MISSING, format!("store {} has only one complete replica", store.id));
+            let cause = lack_of_space(status, store).unwrap_or_default();
+            let message = format!("store {} has only one complete replica{cause}", store.id);
+            add(kind::REPLICA_MISSING, message);
         }
         if let Some(message) = remote_quorum_warning(status, store) {
             add(kind::REMOTE_QUORUM, message);
         }
     }
     all
+}
+
+/// Returns the end of a warning if a store needs another replica, but no node has the space for it.
+fn lack_of_space(status: &ClusterStatus, store: &ClusterStore) -> Option<String> {
+    let reachable = store.replicas.iter().filter(|replica| replica.reachable).count();
+    let candidates = status.nodes.iter().filter(|node| {
+        node.state == ClusterNodeState::Active
+            && store.replicas.iter().all(|replica| replica.node != node.id)
+    });
+    let free = candidates.filter_map(|node| node.disk_free).max()?;
+    let required = PlacementRules::space_for_replica(store.bytes);
+    (reachable < store.wanted as usize && free < required).then(|| {
+        let (required, free) = (required.div_ceil(1 << 20), free >> 20);
+        format!(
+            ": another replica needs {required} MiB of free disk space, but the nodes that could \
+             hold it have at most {free} MiB. Enlarge a disk or add a node"
+        )
+    })
 }
 
 fn node_findings(node: &ClusterNode) -> Vec<Finding> {
@@ -370,6 +390,36 @@ mod tests {
             let statuses = NodeStatuses::from([(2, status)]);
             let state = GroupState::from_statuses(store, &statuses);
             assert_eq!(replica_view(store.0, 2, &state, &statuses).complete, complete);
+        }
+    }
+
+    #[test]
+    fn warning_about_a_single_replica_names_a_lack_of_disk_space() {
+        let node =
+            |id, mib: u64| ClusterNode { id, disk_free: Some(mib << 20), ..Default::default() };
+        let cause = ": another replica needs 1000 MiB of free disk space, but the nodes that could \
+                     hold it have at most 999 MiB. Enlarge a disk or add a node";
+        for (wanted, free, cause) in [(2, 999, cause), (2, 1000, ""), (1, 999, "")] {
+            let replica =
+                ClusterReplica { node: 1, reachable: true, complete: true, ..Default::default() };
+            let store = ClusterStore {
+                id: 7,
+                wanted,
+                replicas: vec![replica],
+                bytes: 800 << 20,
+                quorum: true,
+                ..Default::default()
+            };
+            let status = ClusterStatus {
+                settings_writable: true,
+                nodes: vec![node(1, 5000), node(2, free), node(3, 10)],
+                stores: vec![store],
+                ..Default::default()
+            };
+            assert_eq!(
+                warnings(&status),
+                [format!("store 7 has only one complete replica{cause}")]
+            );
         }
     }
 
