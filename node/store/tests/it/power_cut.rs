@@ -26,9 +26,9 @@ const IMAGE_SIZE: u64 = 256 << 20;
 const CUTS_PER_ROUND: u32 = 10;
 /// The number of file systems.
 const ROUNDS: u32 = 5;
-/// The number of acknowledged operations between two cuts. All cuts of a round fill about half of
-/// the image. With a fixed time instead, the amount of data would depend on the machine.
-const OPERATIONS_PER_CUT: usize = 160;
+/// The number of acknowledged operations between two cuts. The image holds about 3,400 operations.
+/// With a fixed time instead, the amount of data would depend on the machine.
+const OPERATIONS_PER_CUT: usize = 256;
 
 #[test]
 fn nothing_acknowledged_is_lost_when_the_power_goes() {
