@@ -32,6 +32,8 @@ from bench_support import (
 )
 
 BURST = int(os.environ.get("BENCH_VOLUME_BURST", "2000"))
+# The free bytes per byte of mail that a node needs for a new replica: see PlacementRules::space_for_replica.
+REPLICA_SPACE = 1.25
 # The parts of a data directory. Everything else counts as "other".
 DISK_PARTS = {"bodies": "store-*/bodies", "database": "store-*/store.db*", "index": "store-*/words", "Raft log": "log"}
 # What webmail asks for: see HEADER and FOLDER in node/web/src/mail/inbox/data/account.ts.
@@ -109,8 +111,8 @@ class Steps:
             self.report(f"p99 of {request} during {name}, relative to that", p99(latencies) / p99(idle[request]))
         return took
 
-    def require_room_for_copy(self) -> None:
-        needed, free = allocated(Path(self.node.data)) + 1e9, shutil.disk_usage(self.scratch).free
+    def require_room_for_copy(self, at_least: float = 0) -> None:
+        needed, free = max(at_least, allocated(Path(self.node.data))) + 1e9, shutil.disk_usage(self.scratch).free
         if free < needed:
             raise SystemExit(f"A copy of the store needs {needed / 1e9:.1f} GB, but {self.scratch} has {free / 1e9:.1f} GB free.")
 
@@ -278,7 +280,7 @@ class Steps:
             wait_for("the new replica", lambda: sum(replica["complete"] for replica in self.stores()[0]["replicas"]) == 2)
 
         second, store = self.second_node, self.stores()[0]["id"]
-        self.require_room_for_copy()
+        self.require_room_for_copy(REPLICA_SPACE * self.stores()[0]["bytes"])
         self.report("seeding a replica, s", self.probed("seeding", add_replica))
         source, copy = (allocated(Path(node.data, f"store-{store}", "bodies")) for node in (self.node, second))
         if copy < 0.9 * source:
