@@ -72,7 +72,7 @@ impl<'a> Search<'a> {
         })
     }
 
-    /// Adds a part unless it lacks MIME header fields, in which case it can only be text.
+    /// Adds a part if it has MIME header fields. Other parts are text, except in a digest.
     fn add(&mut self, part: Option<&'a [u8]>) {
         let Some(part) = part.filter(|_| self.found.len() < self.limit) else { return };
         if Header::parse(part).fields().any(|field| has_prefix(field.name.as_bytes(), "Content-")) {
