@@ -152,13 +152,13 @@ impl Inspector {
     fn inspect_message(&mut self, outer: &str, message: &[u8], depth: usize) {
         let (structure, is_complete) = MessageStructure::parse_checked(message);
         self.inspect_part(outer, message, &structure.root, depth);
-        if !is_complete {
-            return self.record(&nested_name(outer, SKIPPED), AttachmentKind::Unchecked);
+        let hidden = hidden_parts::find(message, &structure.root, MAX_FILES);
+        if !is_complete || hidden.may_hold_file {
+            self.record(&nested_name(outer, SKIPPED), AttachmentKind::Unchecked);
         }
-        let hidden = hidden_parts::find(message, &structure.root, MAX_FILES + 1);
-        for (index, part) in hidden.into_iter().enumerate() {
-            if index == MAX_FILES || depth >= MAX_DEPTH || Instant::now() > self.deadline {
-                return self.record_limit(&nested_name(outer, SKIPPED));
+        for part in hidden.parts {
+            if depth >= MAX_DEPTH || Instant::now() > self.deadline {
+                return;
             }
             self.inspect_message(outer, part, depth + 1);
         }

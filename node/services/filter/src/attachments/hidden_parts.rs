@@ -6,11 +6,23 @@
 
 use std::ops::Range;
 
-use posthouse_mime::{BodyPart, Header};
+use posthouse_mime::{BodyPart, Field, Header};
 
-/// Returns up to `limit` hidden parts of `message`, each with its header.
-pub(super) fn find<'a>(message: &'a [u8], root: &BodyPart, limit: usize) -> Vec<&'a [u8]> {
-    let mut search = Search { message, limit, boundaries: Vec::new(), found: Vec::new() };
+use super::uuencode;
+
+/// The content that follows the lines at which only a client would split a message.
+#[derive(Default)]
+pub(super) struct Hidden<'a> {
+    /// The parts that begin with MIME header fields, each with its header.
+    pub parts: Vec<&'a [u8]>,
+    /// Whether the content may hold a file. Clients differ in where its parts begin and end, so
+    /// inspecting [`Self::parts`] can find a file, but cannot rule one out.
+    pub may_hold_file: bool,
+}
+
+/// Returns the hidden content of `message`, with up to `limit` parts.
+pub(super) fn find<'a>(message: &'a [u8], root: &BodyPart, limit: usize) -> Hidden<'a> {
+    let mut search = Search { message, limit, boundaries: Vec::new(), found: Hidden::default() };
     search.visit(root);
     search.found
 }
@@ -20,7 +32,7 @@ struct Search<'a> {
     limit: usize,
     /// The boundaries of the enclosing multiparts. An empty one matches every line.
     boundaries: Vec<String>,
-    found: Vec<&'a [u8]>,
+    found: Hidden<'a>,
 }
 
 impl<'a> Search<'a> {
@@ -56,7 +68,7 @@ impl<'a> Search<'a> {
     fn split(&mut self, range: Range<u32>) {
         let text = self.bytes(range);
         let (mut at, mut start) = (0, None);
-        for line in text.split_inclusive(|byte| *byte == b'\n') {
+        for line in lines(text) {
             if self.may_be_delimiter(line) {
                 self.add(start.map(|start| &text[start..at]));
                 start = Some(at + line.len());
@@ -72,17 +84,32 @@ impl<'a> Search<'a> {
         })
     }
 
-    /// Adds a part if it has MIME header fields. Other parts are text, except in a digest.
+    /// Examines the content between two possible delimiters.
     fn add(&mut self, part: Option<&'a [u8]>) {
-        let Some(part) = part.filter(|_| self.found.len() < self.limit) else { return };
-        if Header::parse(part).fields().any(|field| has_prefix(field.name.as_bytes(), "Content-")) {
-            self.found.push(part);
+        let Some(part) = part else { return };
+        self.found.may_hold_file |= may_hold_file(part);
+        let is_mime = |field: Field<'_>| has_prefix(field.name.as_bytes(), "Content-");
+        if self.found.parts.len() < self.limit && Header::parse(part).fields().any(is_mime) {
+            self.found.parts.push(part);
         }
     }
 
     fn bytes(&self, range: Range<u32>) -> &'a [u8] {
         self.message.get(range.start as usize..range.end as usize).unwrap_or_default()
     }
+}
+
+/// Returns whether a client could find a file in `text`. A file is either declared by a MIME header
+/// field or uuencoded.
+fn may_hold_file(text: &[u8]) -> bool {
+    lines(text).any(|line| {
+        has_prefix(line.trim_ascii_start(), "Content-") || uuencode::file_name(line).is_some()
+    })
+}
+
+/// Splits `text` after each line ending. A client may also end a line at a bare CR.
+fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
+    text.chunk_by(|byte, next| *byte != b'\n' && (*byte != b'\r' || *next == b'\n'))
 }
 
 fn has_prefix(text: &[u8], prefix: &str) -> bool {
@@ -126,8 +153,38 @@ mod tests {
             let files = inspect(message.as_bytes());
             let files: Vec<_> =
                 files.iter().map(|file| (file.name.as_str(), file.kind, &file.part)).collect();
-            assert_eq!(files, [("setup.exe", Executable, &None)], "{message}");
-            assert_eq!(worst(&message.replace(".exe", ".txt")), None, "{message}");
+            assert_eq!(files.last(), Some(&("setup.exe", Executable, &None)), "{message}");
+            assert_eq!(worst(&message.replace(".exe", ".txt")), Some(Unchecked), "{message}");
+        }
+    }
+
+    #[test]
+    fn hidden_content_that_clients_may_split_differently_is_unchecked() {
+        let digest = MULTIPART.replace("mixed", "digest");
+        let text = "--b\r\n\r\ntext\r\n";
+        let uuencoded = "begin 644 setup.exe\r\n#35H`\r\n`\r\nend\r\n";
+        let base64 = "Content-Type: a/b\r\nContent-Transfer-Encoding: base64\r\n\r\n";
+        for message in [
+            format!("{MULTIPART}{text}--b x\r\njunk\r\n\r\n{FILE}--b--\r\n"),
+            format!("{digest}{text}--b x\r\n\r\n{FILE}--b--\r\n"),
+            format!("{MULTIPART}{text}--b--\r\n--b\r\n\r\n{uuencoded}"),
+            format!("{MULTIPART}{text}--b--\r\n{uuencoded}"),
+            format!("{MULTIPART}{text}--b x\r\n{base64}--b==\r\nTVqQAA==\r\n--b--\r\n"),
+            format!("{MULTIPART}{text}text\r--b\rContent-Type: a/b\r\rx\r\n--b--\r\n"),
+        ] {
+            assert_eq!(worst(&message), Some(Unchecked), "{message}");
+        }
+    }
+
+    #[test]
+    fn hidden_plain_text_is_harmless() {
+        let footer = "-- \r\nTo leave the list,\r\nbegin by writing to its owner.\r\n";
+        for message in [
+            format!("{MULTIPART}--b\r\n\r\ntext\r\n--b--\r\n{footer}"),
+            format!("{MULTIPART}--b\r\n\r\ntext\r\n--b--\r\n\r\n--b--{footer}"),
+            format!("{MULTIPART}A gateway has removed the parts.\r\n{footer}"),
+        ] {
+            assert_eq!(worst(&message), None, "{message}");
         }
     }
 
@@ -139,9 +196,12 @@ mod tests {
 
     #[test]
     fn hidden_parts_beyond_the_limits_are_unchecked() {
-        let texts = |count| "--b x\r\nContent-Type: text/plain\r\n\r\n".repeat(count);
-        assert_eq!(worst(&format!("{MULTIPART}{}", texts(MAX_FILES))), None);
-        assert_eq!(worst(&format!("{MULTIPART}{}", texts(MAX_FILES + 1))), Some(Unchecked));
+        let after_texts = |count| {
+            let texts = "--b x\r\nContent-Type: text/plain\r\n\r\n".repeat(count);
+            format!("{MULTIPART}{texts}--b x\r\n{FILE}")
+        };
+        assert_eq!(worst(&after_texts(MAX_FILES - 1)), Some(Executable));
+        assert_eq!(worst(&after_texts(MAX_FILES)), Some(Unchecked));
         let hide = |inner: String, level: usize| {
             format!(
                 "Content-Type: multipart/mixed; boundary=b{level}\r\n\r\n\
@@ -153,11 +213,13 @@ mod tests {
     }
 
     #[test]
-    fn hidden_parts_never_overlap() {
+    fn hidden_parts_never_overlap_and_make_the_message_unchecked() {
         for seed in messages_with_hidden_file() {
             for message in crate::fuzz::mutated(seed.as_bytes(), 300) {
                 let root = posthouse_mime::MessageStructure::parse(&message).root;
-                let parts = super::find(&message, &root, MAX_FILES);
+                let super::Hidden { parts, may_hold_file } =
+                    super::find(&message, &root, MAX_FILES);
+                assert!(may_hold_file || parts.is_empty(), "{}", message.escape_ascii());
                 let is_ordered =
                     parts.is_sorted_by(|one, next| one.as_ptr_range().end < next.as_ptr());
                 assert!(is_ordered, "{}", message.escape_ascii());

@@ -171,22 +171,29 @@ fn parts_that_the_parser_skips_are_reported_as_unchecked() {
     let uuencoded =
         "Content-Type: application/zip\r\nContent-Transfer-Encoding: x-uuencode\r\n\r\nx";
     let second = "Content-Type: text/plain\r\nContent-Type: text/plain; name=setup.exe\r\n\r\nx";
+    let much_header_text = multipart(1, &described.repeat(18), &below(1));
+    let harmless = |message: String| message.replace(".exe", ".txt");
+    let encoded = |message: String| in_base64("message/rfc822", &message);
     use AttachmentKind::{Executable, Unchecked};
     for (case, message, want) in [
         ("500 parts", behind(500), Some(Executable)),
-        ("2,100 parts", behind(2_100), Some(Unchecked)),
-        ("as many parts as fit", behind(1_998).replace(".exe", ".txt"), None),
+        ("2,100 parts", behind(2_100), Some(Executable)),
+        ("2,100 harmless parts", harmless(behind(2_100)), Some(Unchecked)),
+        ("as many parts as fit", harmless(behind(1_998)), None),
         ("40 levels", below(40), Some(Executable)),
-        ("70 levels", below(70), Some(Unchecked)),
+        ("70 levels", below(70), Some(Executable)),
+        ("70 harmless levels", harmless(below(70)), Some(Unchecked)),
         ("40 messages", forwarded(40), Some(Executable)),
         // The remainder is opened like an attached file, until the depth limit for those is reached.
         ("70 messages", forwarded(70), Some(Executable)),
         ("500 messages", forwarded(500), Some(Unchecked)),
         ("many parameters", padded(" a=b;".repeat(70)), Some(Unchecked)),
         ("a long field", padded("\r\n ".repeat(30_000)), Some(Unchecked)),
-        ("much header text", multipart(1, &described.repeat(18), &below(1)), Some(Unchecked)),
-        ("an encoded message", in_base64("message/rfc822", &below(1)), Some(Executable)),
-        ("a large encoded message", in_base64("message/rfc822", &below(70)), Some(Unchecked)),
+        ("much header text", much_header_text.clone(), Some(Executable)),
+        ("much harmless header text", harmless(much_header_text), Some(Unchecked)),
+        ("an encoded message", encoded(below(1)), Some(Executable)),
+        ("a large encoded message", encoded(below(70)), Some(Executable)),
+        ("a large harmless message", encoded(harmless(below(70))), Some(Unchecked)),
         ("an encoded multipart", in_base64("multipart/mixed; boundary=b", &parts), Some(Unchecked)),
         (
             "an .eml file",

@@ -46,7 +46,7 @@ pub(super) fn files(text: &[u8]) -> impl Iterator<Item = UuencodedFile> {
 }
 
 /// Parses `begin MODE NAME`.
-fn file_name(line: &[u8]) -> Option<String> {
+pub(super) fn file_name(line: &[u8]) -> Option<String> {
     let rest = line.strip_prefix(b"begin ")?.trim_ascii_start();
     let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let name = rest[digits..].strip_prefix(b" ")?;
