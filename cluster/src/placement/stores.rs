@@ -154,7 +154,8 @@ impl StorePlanner<'_> {
             .iter()
             .filter(|node| node.reachable && !node.draining && !store.replicas.contains(&node.id))
             .filter(|node| too_few || self.is_in_home_site(node.id))
-            .filter(|node| node.disk_free.is_none_or(|free| free >= required_space))
+            // A joining node is reachable before it has reported its free space.
+            .filter(|node| node.disk_free.unwrap_or(0) >= required_space)
             .filter(|node| NodeLoad::count(&load.syncing, node.id) < MAX_SYNCING_REPLICAS)
             .min_by_key(|node| {
                 let replicas = NodeLoad::count(&load.replicas, node.id);

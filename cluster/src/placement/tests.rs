@@ -24,7 +24,7 @@ fn nodes(text: &str) -> Vec<NodeView> {
             draining: rest.contains('-'),
             reachable: !rest.contains(['!', '?']),
             since: if rest.contains('?') { Duration::from_secs(5) } else { long },
-            disk_free: None,
+            disk_free: Some(1 << 40),
         }
     };
     text.split_whitespace().map(node).collect()
@@ -338,10 +338,10 @@ fn new_replicas_prefer_least_loaded_nodes_with_space() {
     assert_eq!(chosen(&view), Some(set(&[1, 4])), "it has none yet");
     view.nodes[3].disk_free = Some(1_100);
     assert_eq!(chosen(&view), Some(set(&[1, 2])), "1,250 bytes of room are needed");
-    for node in &mut view.nodes {
-        node.disk_free = Some(10);
+    for free in [Some(10), None] {
+        view.nodes.iter_mut().for_each(|node| node.disk_free = free);
+        assert_eq!(chosen(&view), None, "{free:?}");
     }
-    assert_eq!(chosen(&view), None);
 }
 
 #[test]
