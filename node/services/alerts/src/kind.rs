@@ -99,7 +99,7 @@ kinds! {
         Critical, Local, QUARTER_HOUR, LOST_NODE_OR_DISK;
     STORE_UNREACHABLE: "store_unreachable", "Mail store unreachable", "/cluster",
         Critical, Local, QUARTER_HOUR, LOST_NODE_OR_DISK;
-    REPLICA_MISSING: "replica_missing", "Mail store has only one replica", "/cluster",
+    REPLICA_MISSING: "replica_missing", "Mail store has too few replicas", "/cluster",
         Warning, Shared, HOUR, LOST_NODE;
     MEMBERSHIP_CHANGE: "membership_change", "Membership change unfinished", "/cluster",
         Warning, Shared, QUARTER_HOUR, LOST_NODE;

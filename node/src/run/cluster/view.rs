@@ -281,10 +281,7 @@ pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
             let message = unfinished_change_warning(&format!("store {}", store.id), change);
             add(kind::MEMBERSHIP_CHANGE, message);
         }
-        let complete = store.replicas.iter().filter(|replica| replica.complete).count();
-        if store.quorum && complete < 2 && status.nodes.len() > 1 {
-            let cause = lack_of_space(status, store).unwrap_or_default();
-            let message = format!("store {} has only one complete replica{cause}", store.id);
+        if let Some(message) = missing_replica_warning(status, store) {
             add(kind::REPLICA_MISSING, message);
         }
         if let Some(message) = remote_quorum_warning(status, store) {
@@ -292,6 +289,21 @@ pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
         }
     }
     all
+}
+
+/// Returns a warning if a store has no second replica, or has fewer than configured for lack of
+/// disk space.
+fn missing_replica_warning(status: &ClusterStatus, store: &ClusterStore) -> Option<String> {
+    if !store.quorum || status.nodes.len() < 2 {
+        return None;
+    }
+    let (id, cause) = (store.id, lack_of_space(status, store));
+    match store.replicas.iter().filter(|replica| replica.complete).count() {
+        ..2 => {
+            Some(format!("store {id} has only one complete replica{}", cause.unwrap_or_default()))
+        }
+        count => Some(format!("store {id} has only {count} complete replicas{}", cause?)),
+    }
 }
 
 /// Returns the end of a warning if a store needs another replica, but no node has the space for it.
@@ -394,32 +406,41 @@ mod tests {
     }
 
     #[test]
-    fn warning_about_a_single_replica_names_a_lack_of_disk_space() {
+    fn warning_about_missing_replicas_names_a_lack_of_disk_space() {
         let node =
             |id, mib: u64| ClusterNode { id, disk_free: Some(mib << 20), ..Default::default() };
         let cause = ": another replica needs 1000 MiB of free disk space, but the nodes that could \
                      hold it have at most 999 MiB. Enlarge a disk or add a node";
-        for (wanted, free, cause) in [(2, 999, cause), (2, 1000, ""), (1, 999, "")] {
-            let replica =
-                ClusterReplica { node: 1, reachable: true, complete: true, ..Default::default() };
+        let one = "store 7 has only one complete replica";
+        for (replicas, wanted, free, expected) in [
+            (1, 2, 999, Some(format!("{one}{cause}"))),
+            (1, 2, 1000, Some(one.to_owned())),
+            (1, 1, 999, Some(one.to_owned())),
+            (2, 3, 999, Some(format!("store 7 has only 2 complete replicas{cause}"))),
+            (2, 3, 1000, None),
+            (2, 2, 999, None),
+        ] {
+            let replica = |node| ClusterReplica {
+                node,
+                reachable: true,
+                complete: true,
+                ..Default::default()
+            };
             let store = ClusterStore {
                 id: 7,
                 wanted,
-                replicas: vec![replica],
+                replicas: (1..=replicas).map(replica).collect(),
                 bytes: 800 << 20,
                 quorum: true,
                 ..Default::default()
             };
             let status = ClusterStatus {
                 settings_writable: true,
-                nodes: vec![node(1, 5000), node(2, free), node(3, 10)],
+                nodes: vec![node(1, 5000), node(2, 10), node(3, free)],
                 stores: vec![store],
                 ..Default::default()
             };
-            assert_eq!(
-                warnings(&status),
-                [format!("store 7 has only one complete replica{cause}")]
-            );
+            assert_eq!(warnings(&status), Vec::from_iter(expected));
         }
     }
 
