@@ -34,9 +34,9 @@ impl<'a> HeaderDecoder<'a> {
     /// Decodes the bytes as UTF-8 if they are valid, then with the declared charset if that
     /// succeeds, and otherwise as Windows-1252.
     pub(crate) fn decode<'t>(&self, bytes: &'t [u8]) -> Cow<'t, str> {
-        let Cow::Owned(lossy) = String::from_utf8_lossy(bytes) else {
-            return String::from_utf8_lossy(bytes);
-        };
+        if let Ok(text) = std::str::from_utf8(bytes) {
+            return Cow::Borrowed(text);
+        }
         let declared = *self
             .declared
             .get_or_init(|| declared_charset(self.header).or_else(|| declared_charset(self.outer)));
@@ -44,7 +44,8 @@ impl<'a> HeaderDecoder<'a> {
         if let Some(text) = text.filter(|text| !text.contains(char::REPLACEMENT_CHARACTER)) {
             return Cow::Owned(text);
         }
-        Cow::Owned(if is_mostly_valid(&lossy) { lossy } else { windows_1252(bytes) })
+        let lossy = String::from_utf8_lossy(bytes);
+        if is_mostly_valid(&lossy) { lossy } else { Cow::Owned(windows_1252(bytes)) }
     }
 }
 

@@ -81,10 +81,18 @@ pub(super) fn push_unaccented(word: &str, plain: &mut String) {
 }
 
 /// Returns the kind of a character, or `None` for a separator.
+#[inline]
 fn kind(c: char) -> Option<RunKind> {
     if c.is_ascii() {
-        return c.is_ascii_alphanumeric().then_some(RunKind::Word);
+        c.is_ascii_alphanumeric().then_some(RunKind::Word)
+    } else {
+        non_ascii_kind(c)
     }
+}
+
+/// This function is separate, so that the test for ASCII is inlined into the loops of [`runs`].
+#[inline(never)]
+fn non_ascii_kind(c: char) -> Option<RunKind> {
     let is_word_char = c.is_alphanumeric() || is_combining_mark(c) || is_accent(c);
     is_word_char.then(|| if uses_bigrams(c) { RunKind::Bigram } else { RunKind::Word })
 }

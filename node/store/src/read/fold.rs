@@ -1,6 +1,9 @@
 //! Folds text for comparison: ignores case, applies compatibility decomposition and collapses white
 //! space.
 
+use std::sync::LazyLock;
+
+use memchr::memmem::Finder;
 use unicode_normalization::char::decompose_compatible;
 
 /// Folds a text for searching or sorting, in time proportional to its length.
@@ -42,32 +45,21 @@ fn as_typed(c: char) -> Option<char> {
 
 /// Folds a text, and applies `replace` to the decomposition of each non-ASCII character.
 fn fold_with(text: &str, replace: impl Fn(char) -> Option<char>, folded: &mut Vec<u8>) {
-    let mut space = false;
-    let mut rest = text.as_bytes();
-    while let Some((&byte, tail)) = rest.split_first() {
-        if byte.is_ascii() {
-            rest = tail;
-            if byte <= b' ' || byte == 0x7f {
-                space = true;
-                continue;
-            }
-            if std::mem::take(&mut space) {
-                folded.push(b' ');
-            }
-            folded.push(byte.to_ascii_lowercase());
-            continue;
-        }
-        let at = text.len() - rest.len();
-        let Some(c) = text.get(at..).and_then(|text| text.chars().next()) else { break };
-        rest = rest.get(c.len_utf8()..).unwrap_or_default();
+    let start = folded.len();
+    let mut rest = text;
+    while let Some((ascii, tail)) = rest.split_at_checked(ascii_prefix_len(rest.as_bytes())) {
+        // Spaces are collapsed afterwards, so that the compiler can vectorise this conversion.
+        folded.extend(ascii.as_bytes().iter().map(|byte| match byte {
+            ..=b' ' | 0x7f => b' ',
+            _ => byte.to_ascii_lowercase(),
+        }));
+        let mut chars = tail.chars();
+        let Some(c) = chars.next() else { break };
+        rest = chars.as_str();
         decompose_compatible(c, |part| {
             let Some(part) = replace(part) else { return };
             if part.is_whitespace() {
-                space = true;
-                return;
-            }
-            if std::mem::take(&mut space) {
-                folded.push(b' ');
+                return folded.push(b' ');
             }
             // Converting to upper case first unifies the two sigmas and expands the sharp s to
             // "ss".
@@ -76,14 +68,56 @@ fn fold_with(text: &str, replace: impl Fn(char) -> Option<char>, folded: &mut Ve
             }
         });
     }
-    if space {
-        folded.push(b' ');
+    collapse_spaces(folded, start);
+}
+
+/// Returns the number of ASCII bytes with which `bytes` begins. Whole blocks are tested at once.
+fn ascii_prefix_len(bytes: &[u8]) -> usize {
+    const BLOCK: usize = 16;
+    let blocks = bytes.as_chunks::<BLOCK>().0.iter().take_while(|block| block.is_ascii());
+    let whole = blocks.count() * BLOCK;
+    whole + bytes.iter().skip(whole).take_while(|byte| byte.is_ascii()).count()
+}
+
+/// Replaces each sequence of spaces after the first `start` bytes with one space.
+fn collapse_spaces(text: &mut Vec<u8>, start: usize) {
+    static PAIR: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(b"  "));
+    let (mut read, mut written) = (start, start);
+    while let Some(rest) = text.get(read..).filter(|rest| !rest.is_empty()) {
+        let kept = PAIR.find(rest).map_or(rest.len(), |at| at + 1);
+        let repeated = rest.iter().skip(kept).take_while(|byte| **byte == b' ').count();
+        text.copy_within(read..read + kept, written);
+        (read, written) = (read + kept + repeated, written + kept);
     }
+    text.truncate(written);
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn white_space_is_collapsed_around_every_kind_of_character() {
+        let long = "Word".repeat(9);
+        let pieces = [
+            ("A", "a"),
+            (long.as_str(), &long.to_lowercase()),
+            ("ß", "ss"),
+            ("\u{ad}", ""),
+            ("\u{a0}", " "),
+            ("\r\n", " "),
+            ("\x7f", " "),
+        ];
+        for number in 0..pieces.len().pow(5) {
+            let chosen =
+                (0..5).map(|place| pieces[number / pieces.len().pow(place) % pieces.len()]);
+            let (text, mut expected): (String, String) = chosen.unzip();
+            while expected.contains("  ") {
+                expected = expected.replace("  ", " ");
+            }
+            assert_eq!(fold(&text), expected, "{text:?}");
+        }
+    }
 
     #[test]
     fn equivalent_texts_fold_to_the_same_string() {

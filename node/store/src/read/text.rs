@@ -191,7 +191,8 @@ fn decode_charset(bytes: &[u8], charset: Option<&str>) -> String {
         return text;
     }
     match (std::str::from_utf8(bytes), charset_decoder(b"windows-1252")) {
+        (Ok(text), _) => text.to_owned(),
         (Err(_), Some(decode)) => decode(bytes),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
+        (Err(_), None) => String::from_utf8_lossy(bytes).into_owned(),
     }
 }
