@@ -281,7 +281,8 @@ async fn imap(
     let store = messages as f64 / timed(&mut imap, "STORE 1:* +FLAGS.SILENT (\\Seen)", 1).await?;
     let search_header = 1.0 / timed(&mut imap, "SEARCH SUBJECT \"number 77\"", 3).await?;
     let search_body = 1.0 / timed(&mut imap, "SEARCH BODY \"word12345 word\"", 2).await?;
-    let search_flags = 1.0 / timed(&mut imap, "SEARCH UNSEEN UNDELETED", 20).await?;
+    // This search takes a fraction of a millisecond, so a short series would measure scheduling.
+    let search_flags = 1.0 / timed(&mut imap, "SEARCH UNSEEN UNDELETED", 2_000).await?;
     Ok(serde_json::json!({
         "append": append, "fetch bodies": bodies, "fetch envelopes": envelopes, "fetch flags": flags,
         "store flags": store, "search subject": search_header, "search body": search_body,
