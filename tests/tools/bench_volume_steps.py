@@ -34,6 +34,8 @@ from bench_support import (
 BURST = int(os.environ.get("BENCH_VOLUME_BURST", "2000"))
 # The free bytes per byte of mail that a node needs for a new replica: see PlacementRules::space_for_replica.
 REPLICA_SPACE = 1.25
+# The step `control` writes at the default rate limit of seeding, and syncs each piece.
+CONTROL_RATE, CONTROL_PIECE = 64 << 20, 1 << 20
 # The parts of a data directory. Everything else counts as "other".
 DISK_PARTS = {"bodies": "store-*/bodies", "database": "store-*/store.db*", "index": "store-*/words", "Raft log": "log"}
 # What webmail asks for: see HEADER and FOLDER in node/web/src/mail/inbox/data/account.ts.
@@ -206,6 +208,21 @@ class Steps:
         self.report("first phone sync of the whole inbox, s", count / rates["first sync, messages"])
         self.report("phone sync without changes, ms", 1000 / rates["sync without changes"])
         self.memory("after the phone sync")
+
+    def control(self) -> None:
+        """Shows how much of a rise in the p99 is due to the machine, because the node itself has no background work."""
+
+        def write(_: float) -> None:
+            piece, begin = os.urandom(CONTROL_PIECE), time.perf_counter()
+            with open(self.scratch / "control", "wb", buffering=0) as file:
+                while (elapsed := time.perf_counter() - begin) < IDLE_SECONDS:
+                    time.sleep(max(0, file.tell() / CONTROL_RATE - elapsed))
+                    file.write(piece)
+                    os.fdatasync(file.fileno())
+
+        self.probed("a second idle period", lambda _: time.sleep(IDLE_SECONDS))
+        self.probed("writes of another process", write)
+        (self.scratch / "control").unlink()
 
     def index(self) -> None:
         def delete_index() -> None:
