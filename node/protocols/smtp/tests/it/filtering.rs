@@ -114,8 +114,9 @@ async fn attachment_policy_depends_on_file_type() {
         assert_eq!(counts(&site).await, found, "{name}");
     }
     let empty_parts = format!("{}hello", "\r\n--b\r\n\r\n".repeat(2_100));
-    let hidden = with_file("setup.exe").replace("hello", &empty_parts);
-    assert!(send(&site, TO, &mail(&hidden)).await.starts_with("250"));
+    let hidden = |name| mail(&with_file(name).replace("hello", &empty_parts));
+    assert!(send(&site, TO, &hidden("setup.exe")).await.starts_with("550"));
+    assert!(send(&site, TO, &hidden("notes.txt")).await.starts_with("250"));
     assert_eq!(counts(&site).await, (1, 2), "a message that was not checked goes into Junk");
     for single_part in [
         "Content-Type: text/plain; name=setup.exe\r\n\r\nx\r\n".to_owned(),
