@@ -40,6 +40,7 @@ pub(crate) mod checkpoint;
 mod divergence;
 mod failover;
 mod forward;
+mod granted_lease;
 mod latency_jump;
 mod membership;
 mod peers;
@@ -51,6 +52,7 @@ pub(crate) use adaptive_timing::{max_round_trip, spawn_maintenance, unpin_log};
 pub(crate) use divergence::DivergenceState;
 pub(crate) use failover::watch_peer_deaths as watch_leader_deaths;
 pub(crate) use forward::GroupService;
+pub(crate) use granted_lease::GrantedLease;
 pub use membership::MembershipError;
 pub(crate) use peers::PeerFactory;
 pub(crate) use registry::{GroupRegistry, WeakGroupRegistry};
@@ -118,8 +120,7 @@ pub(crate) struct GroupInner {
     pub network: Arc<dyn Network>,
     /// The Raft instance, which is restarted when the timings change.
     pub raft: RwLock<Raft>,
-    /// The monotonic time at which the Raft instance started.
-    pub started: RwLock<Duration>,
+    pub granted_lease: Mutex<GrantedLease>,
     pub timing: RwLock<RaftTiming>,
     pub log: RaftLog,
     pub machine: MachineHandle,

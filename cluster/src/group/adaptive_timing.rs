@@ -18,7 +18,10 @@ use super::{Group, GroupInner, latency_jump};
 use crate::{
     NodeId,
     network::Network,
-    raft::{self, LogId, election_timing::RaftTiming},
+    raft::{
+        self, LogId,
+        election_timing::{RaftTiming, TOLERANT_TIMING},
+    },
 };
 
 /// How often the round-trip time is checked.
@@ -49,7 +52,9 @@ async fn maintenance_loop(weak: Weak<GroupInner>) {
         let group = Group { inner };
         let next = group.better_timing();
         let current = *group.inner.timing.read();
-        if let Some(timing) = next.and_then(|next| current.confirm(next, before)) {
+        if let Some(timing) = next.and_then(|next| current.confirm(next, before))
+            && !group.is_replacing_leader()
+        {
             group.log_timing_error(group.change_timing(timing).await);
         }
         before = next;
@@ -75,6 +80,12 @@ impl Group {
             let group = &self.inner.spec.name;
             tracing::warn!(target: "warning", group, reason, "cannot change the Raft timeouts");
         }
+    }
+
+    /// Returns whether an election is probably in progress, which a restart would abort.
+    fn is_replacing_leader(&self) -> bool {
+        let is_recent = |ago| ago < TOLERANT_TIMING.failover_time();
+        !self.has_quorum() && self.last_contact().is_some_and(is_recent)
     }
 
     /// Returns the timings for the measured round-trip time if they differ from the current ones.
@@ -119,6 +130,7 @@ impl Group {
         let old = inner.raft();
         let started = async {
             let _ = old.shutdown().await;
+            inner.granted_lease.lock().on_raft_stopped();
             inner.log.flush().await.map_err(|error| error.to_string())?;
             if let Some(last) = purge {
                 let purged = inner.log.clone().purge(last).await;
@@ -132,7 +144,6 @@ impl Group {
             raft.await.map_err(|error| error.to_string())
         };
         let raft = started.await.inspect_err(|reason| inner.machine.fail(reason))?;
-        *inner.started.write() = inner.env.clock.monotonic();
         *inner.timing.write() = timing;
         *inner.raft.write() = raft;
         Ok(())

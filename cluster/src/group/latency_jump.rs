@@ -7,7 +7,7 @@
 use std::{sync::Weak, time::Duration};
 
 use super::{Group, GroupInner};
-use crate::raft::election_timing::{NO_VOTE_PERIOD, TOLERANT_TIMING};
+use crate::raft::election_timing::{NO_VOTE_PERIOD, RPC_TIMEOUT_FACTOR, TOLERANT_TIMING};
 
 /// The time between the two checks that must both find high latency. It exceeds the ping interval,
 /// so that a fresh measurement supersedes the pings that were queued during an outage.
@@ -48,14 +48,16 @@ impl Group {
         };
         let mut round_trips: Vec<_> = voters.iter().filter_map(measure).collect();
         round_trips.sort_unstable();
-        round_trips.get(voters.len() / 2).is_some_and(|slowest| *slowest > timing.heartbeat)
+        // The limit is below the timeout of a heartbeat, because the measurement excludes jitter.
+        let limit = timing.heartbeat * (RPC_TIMEOUT_FACTOR - 1);
+        round_trips.get(voters.len() / 2).is_some_and(|slowest| *slowest > limit)
     }
 
     /// Changes to tolerant timings, and campaigns without waiting for their election timeout.
     pub(super) async fn tolerate_latency(&self) -> Result<(), String> {
         self.change_timing(TOLERANT_TIMING).await?;
-        let clock = &self.inner.env.clock;
-        clock.sleep(NO_VOTE_PERIOD).await;
+        let silence = self.last_contact().unwrap_or(NO_VOTE_PERIOD);
+        self.inner.env.clock.sleep(NO_VOTE_PERIOD.saturating_sub(silence)).await;
         let heard_leader = self.last_contact().is_some_and(|ago| ago < NO_VOTE_PERIOD);
         if !heard_leader {
             // The election begins with a pre-vote. An error means that the group is stopping.

@@ -1,5 +1,7 @@
 //! The openraft network adapter, through which a group reaches its peers.
 
+mod probe_shortcut;
+
 use std::{future::Future, pin::pin, sync::Arc, time::Duration};
 
 use bytes::Bytes;
@@ -20,11 +22,13 @@ use crate::{
     network::{LinkError, Network, Service},
     raft::{
         Types, Vote,
+        election_timing::RPC_TIMEOUT_FACTOR,
         machine::SnapshotData,
         snapshot::SnapshotTransfers,
         wire::{self, RaftRequest},
     },
 };
+use probe_shortcut::ProbeShortcut;
 
 /// The timeout for a member to write appended entries. A shorter one would cause retries that add
 /// load to a slow disk, and a broken connection is detected sooner anyway.
@@ -44,13 +48,18 @@ pub(crate) struct PeerFactory {
 pub(crate) struct RaftClient {
     peers: PeerFactory,
     to: NodeId,
+    shortcut: ProbeShortcut,
 }
 
 impl RaftNetworkFactory<Types> for PeerFactory {
     type Network = RaftClient;
 
     async fn new_client(&mut self, target: u64, _: &openraft::BasicNode) -> RaftClient {
-        RaftClient { peers: self.clone(), to: NodeId(target) }
+        let shortcut = self
+            .registry
+            .get(self.group)
+            .map_or(ProbeShortcut::Off, |group| ProbeShortcut::new(&group));
+        RaftClient { peers: self.clone(), to: NodeId(target), shortcut }
     }
 }
 
@@ -65,18 +74,40 @@ fn to_rpc_error(error: LinkError) -> RPCError<Types> {
     }
 }
 
-fn codec_error(reason: impl ToString) -> RPCError<Types> {
+fn unreachable_error(reason: impl ToString) -> RPCError<Types> {
     RPCError::Unreachable(Unreachable::from_string(reason))
 }
 
+fn timeout_of(option: &RPCOption) -> Duration {
+    option.hard_ttl() * RPC_TIMEOUT_FACTOR
+}
+
 impl RaftClient {
+    async fn append(
+        &self,
+        request: AppendEntriesRequest<Types>,
+        timeout: Duration,
+    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+        let response = self.call(&RaftRequest::Append(request), timeout).await?;
+        wire::decode_append_response(response).map_err(unreachable_error)
+    }
+
+    async fn wait_until_free_to_vote(
+        &self,
+        request: &VoteRequest<Types>,
+    ) -> Result<(), RPCError<Types>> {
+        let group = self.peers.registry.get(self.peers.group).map_err(unreachable_error)?;
+        group.wait_until_free_to_vote(request).await;
+        Ok(())
+    }
+
     async fn call(
         &self,
         request: &RaftRequest,
         timeout: Duration,
     ) -> Result<Bytes, RPCError<Types>> {
         let PeerFactory { network, group, .. } = &self.peers;
-        let bytes = request.encode(*group).map_err(codec_error)?;
+        let bytes = request.encode(*group).map_err(unreachable_error)?;
         let response = network.request(self.to, Service::RAFT, bytes, timeout).await;
         if response.as_ref().is_err_and(divergence::is_diverged)
             && let Ok(group) = self.peers.registry.get(*group)
@@ -96,11 +127,13 @@ impl RaftNetworkV2<Types> for RaftClient {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
         let timeout = match request.entries.is_empty() {
-            true => option.hard_ttl(),
-            false => APPEND_TIMEOUT.max(option.hard_ttl()),
+            true => timeout_of(&option),
+            false => APPEND_TIMEOUT.max(timeout_of(&option)),
         };
-        let response = self.call(&RaftRequest::Append(request), timeout).await?;
-        wire::decode_append_response(response).map_err(codec_error)
+        match self.shortcut_probe(&request, timeout).await? {
+            Some(response) => Ok(response),
+            None => self.append(request, timeout).await,
+        }
     }
 
     async fn vote(
@@ -108,8 +141,9 @@ impl RaftNetworkV2<Types> for RaftClient {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let response = self.call(&RaftRequest::Vote(request), option.hard_ttl()).await?;
-        wire::decode_vote_response(response).map_err(codec_error)
+        self.wait_until_free_to_vote(&request).await?;
+        let response = self.call(&RaftRequest::Vote(request), timeout_of(&option)).await?;
+        wire::decode_vote_response(response).map_err(unreachable_error)
     }
 
     async fn pre_vote(
@@ -117,8 +151,9 @@ impl RaftNetworkV2<Types> for RaftClient {
         request: VoteRequest<Types>,
         option: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let response = self.call(&RaftRequest::PreVote(request), option.hard_ttl()).await?;
-        wire::decode_vote_response(response).map_err(codec_error)
+        self.wait_until_free_to_vote(&request).await?;
+        let response = self.call(&RaftRequest::PreVote(request), timeout_of(&option)).await?;
+        wire::decode_vote_response(response).map_err(unreachable_error)
     }
 
     async fn transfer_leader(
@@ -126,7 +161,7 @@ impl RaftNetworkV2<Types> for RaftClient {
         request: TransferLeaderRequest<Types>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        self.call(&RaftRequest::Transfer(request), option.hard_ttl()).await?;
+        self.call(&RaftRequest::Transfer(request), timeout_of(&option)).await?;
         Ok(Ok(()))
     }
 

@@ -11,9 +11,7 @@ use crate::{
     env::BoxFuture,
     network::RequestHandler,
     raft::{
-        Raft, Types, Vote,
-        election_timing::NO_VOTE_PERIOD,
-        snapshot,
+        Raft, Types, Vote, snapshot,
         wire::{self, RaftRequest},
     },
     sim::injected_bug::{self, InjectedBug},
@@ -40,7 +38,9 @@ impl RequestHandler for SnapshotService {
         let groups = self.0.clone();
         Box::pin(async move {
             let request = snapshot::SnapshotRequest::decode(request)?;
-            let group = groups.get(request.group())?.inner;
+            let group = groups.get(request.group())?;
+            group.extend_granted_lease();
+            let group = group.inner;
             let next = group.applied.borrow().next;
             group.snapshots.handle_request(&group.raft, next, from, request).await
         })
@@ -65,6 +65,7 @@ async fn handle_raft_request(
                 }
             }
             group.check_divergence(&raft, &request).await?;
+            group.extend_granted_lease();
             let response = raft.append_entries(request).await.map_err(|error| failed(&error))?;
             if !matches!(response, openraft::raft::AppendEntriesResponse::HigherVote(_)) {
                 let now = group.inner.env.clock.monotonic().max(Duration::from_millis(1));
@@ -74,14 +75,16 @@ async fn handle_raft_request(
         }
         RaftRequest::Vote(request) => {
             check_sender(from, &request.vote)?;
-            check_candidate(group, &raft, from, &request)?;
+            check_candidate(&raft, from, &request)?;
+            group.wait_until_free_to_vote(&request).await;
             wait_for_lease_expiry(group, &request).await;
             let response = raft.vote(request).await.map_err(|error| failed(&error))?;
             Ok(wire::encode_vote_response(&response))
         }
         RaftRequest::PreVote(request) => {
             check_sender(from, &request.vote)?;
-            check_candidate(group, &raft, from, &request)?;
+            check_candidate(&raft, from, &request)?;
+            group.wait_until_free_to_vote(&request).await;
             wait_for_lease_expiry(group, &request).await;
             let response = raft.pre_vote(request).await.map_err(|error| failed(&error))?;
             Ok(wire::encode_vote_response(&response))
@@ -125,24 +128,12 @@ fn check_sender(from: NodeId, vote: &Vote) -> Result<(), String> {
 /// Checks that a candidate may request a vote. A node that is not a known voter is accepted only if
 /// its log is newer than the local one, because it may then know a newer membership. This keeps a
 /// removed node that restarts with its old data from raising the term.
-fn check_candidate(
-    group: &Group,
-    raft: &Raft,
-    from: NodeId,
-    request: &VoteRequest<Types>,
-) -> Result<(), String> {
+fn check_candidate(raft: &Raft, from: NodeId, request: &VoteRequest<Types>) -> Result<(), String> {
     let members = raft.server_metrics().borrow_watched().membership_config.clone();
     let last = raft.data_metrics().borrow_watched().last_log;
     let known = members.voter_ids().any(|voter| voter == from.0);
     if !known && last.is_some() && request.last_log_id <= last {
         return Err(format!("{from} is not a voter in the group"));
-    }
-    // This node refuses to vote just after it starts, because it may have granted a lease before
-    // the restart and leases are not stored on disk.
-    let (inner, now) = (&group.inner, group.inner.env.clock.monotonic());
-    let started = *inner.started.read();
-    if !request.leadership_transfer && now.saturating_sub(started) < NO_VOTE_PERIOD {
-        return Err("the group has just started on this node and does not vote yet".into());
     }
     Ok(())
 }

@@ -562,3 +562,23 @@ async fn timings_adapt_to_round_trip_and_distant_group_is_stable() {
     members[1].group.read_barrier().await.unwrap();
     assert_eq!(members[1].content().len(), 13);
 }
+
+#[tokio::test(start_paused = true)]
+async fn new_leader_does_not_search_a_long_log_for_the_match() {
+    let (switch, members) = start_voters(3).await;
+    let commands = (0..2000).map(|_| members[0].group.submit(command("x")));
+    futures_util::future::try_join_all(commands).await.unwrap();
+    members[1].group.read_barrier().await.unwrap();
+    let round_trip = Duration::from_millis(40);
+    switch.delay(round_trip / 2);
+    let elected = async {
+        members[1].group.wait_for_other_leader(&[Some(NodeId(1))]).await;
+        let start = Instant::now();
+        members[1].group.submit(command("y")).await.unwrap();
+        start.elapsed()
+    };
+    let (transferred, took) =
+        tokio::join!(members[0].group.transfer_leadership(NodeId(2)), elected);
+    transferred.unwrap();
+    assert!(took < 5 * round_trip, "{took:?}");
+}

@@ -16,7 +16,7 @@ use tokio::sync::{Semaphore, oneshot};
 use super::Node;
 use crate::{
     Group, GroupId, GroupSpec, NodeId, OpenError, StateMachine,
-    group::{DivergenceState, PeerFactory, WeakGroupRegistry, checkpoint},
+    group::{DivergenceState, GrantedLease, PeerFactory, WeakGroupRegistry, checkpoint},
     log::LogError,
     raft::{
         self,
@@ -89,7 +89,7 @@ impl Node {
                     env: inner.env.clone(),
                     network,
                     raft: RwLock::new(raft),
-                    started: RwLock::new(inner.env.clock.monotonic()),
+                    granted_lease: Mutex::new(GrantedLease::new(inner.env.clock.monotonic())),
                     timing: RwLock::new(timing),
                     leader_heard_ms: AtomicU64::new(0),
                     transfer_term: AtomicU64::new(0),

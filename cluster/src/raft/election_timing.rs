@@ -20,14 +20,18 @@ const fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
-/// All timing classes, in order of increasing latency. The heartbeat interval exceeds the
-/// round-trip time, because a heartbeat times out when the next one is due. The election timeout is
-/// several times the two round trips that a vote takes.
+/// The factor by which openraft's request timeouts are extended. It would otherwise discard the
+/// response to a heartbeat once the next one is due, and a leader would lose its quorum to a
+/// latency that its lease easily covers.
+pub(crate) const RPC_TIMEOUT_FACTOR: u32 = 3;
+
+/// All timing classes, in order of increasing latency. The election timeout exceeds the three round
+/// trips of a pre-vote, a vote and the first heartbeat.
 pub(crate) const TIMING_CLASSES: [RaftTiming; 5] = [
     RaftTiming { round_trip: ms(10), heartbeat: ms(60), election: (ms(220), ms(380)) },
     RaftTiming { round_trip: ms(40), heartbeat: ms(90), election: (ms(400), ms(650)) },
-    RaftTiming { round_trip: ms(100), heartbeat: ms(180), election: (ms(700), ms(1100)) },
-    RaftTiming { round_trip: ms(250), heartbeat: ms(350), election: (ms(1400), ms(2200)) },
+    RaftTiming { round_trip: ms(200), heartbeat: ms(180), election: (ms(700), ms(1100)) },
+    RaftTiming { round_trip: ms(400), heartbeat: ms(350), election: (ms(1400), ms(2200)) },
     RaftTiming { round_trip: Duration::MAX, heartbeat: ms(1200), election: (ms(5000), ms(8000)) },
 ];
 
@@ -36,17 +40,17 @@ pub(crate) const TIMING_CLASSES: [RaftTiming; 5] = [
 /// different classes. The difference is a margin for clock drift.
 pub(crate) const READ_LEASE: Duration = ms(340);
 
-/// How long a member refuses to vote after Raft has started. This covers [`READ_LEASE`], which is
-/// the only promise of the previous instance that a leader relies on.
+/// How long a member refuses to vote after an earlier Raft instance may have acknowledged a
+/// leader. This covers [`READ_LEASE`], which is the only promise that the leader relies on.
 pub(crate) const NO_VOTE_PERIOD: Duration = TIMING_CLASSES[0].election.1;
 
 /// The slowest class that is selected without sustained measurements. It can elect a leader at
-/// several times its round-trip time, and still replaces a failed one within three seconds.
+/// twice its round-trip time, and still replaces a failed one within three seconds.
 pub(crate) const TOLERANT_TIMING: RaftTiming = TIMING_CLASSES[2];
 
-/// A faster class is chosen only if the round-trip time is below its limit by this factor, so that
-/// measurements near the limit do not cause flapping.
-const HYSTERESIS_FACTOR: u32 = 2;
+/// A faster class is chosen only if the round-trip time is at most half of its limit, or below it
+/// by this margin, so that measurements near the limit do not cause flapping.
+const MAX_HYSTERESIS: Duration = ms(40);
 
 impl RaftTiming {
     /// Returns the class for a round-trip time.
@@ -65,7 +69,7 @@ impl RaftTiming {
     pub(crate) fn adapt(self, round_trip: Duration) -> Self {
         let measured = Self::for_round_trip(round_trip);
         let lower = measured.round_trip < self.round_trip;
-        if lower && Self::for_round_trip(round_trip * HYSTERESIS_FACTOR) == self {
+        if lower && Self::for_round_trip(round_trip + round_trip.min(MAX_HYSTERESIS)) == self {
             return self;
         }
         measured
@@ -104,8 +108,11 @@ mod tests {
             assert!(class.lease() >= READ_LEASE * 11 / 10, "{class:?}");
             assert!(class.heartbeat * 3 < class.election.0, "{class:?}");
             let known = class.round_trip < Duration::MAX;
-            assert!(!known || class.round_trip * 5 / 4 < class.heartbeat, "{class:?}");
-            assert!(!known || class.round_trip * 5 < class.election.0, "{class:?}");
+            assert!(
+                !known || class.round_trip * 2 < class.heartbeat * RPC_TIMEOUT_FACTOR,
+                "{class:?}"
+            );
+            assert!(!known || class.round_trip * 3 < class.election.0, "{class:?}");
         }
     }
 
@@ -127,14 +134,16 @@ mod tests {
 
     #[test]
     fn class_does_not_flap_at_round_trip_boundary() {
-        let [near, regional, _, far, _] = TIMING_CLASSES;
+        let [near, regional, tolerant, far, _] = TIMING_CLASSES;
         let cases = [
             (near, 9, near),
             (near, 11, regional),
             (regional, 9, regional),
             (regional, 4, near),
-            (near, 150, far),
-            (far, 150, far),
+            (near, 150, tolerant),
+            (tolerant, 210, far),
+            (far, 190, far),
+            (far, 150, tolerant),
             (far, 1, near),
         ];
         for (now, round_trip, next) in cases {

@@ -5,6 +5,7 @@ use std::{future::Future, time::Duration};
 
 use openraft::{AsyncRuntime, OptionalSend, impls::TokioRuntime};
 
+use super::election_timing::RPC_TIMEOUT_FACTOR;
 use crate::env::seeded_rng::SeedableThreadRng;
 
 #[derive(Debug)]
@@ -44,7 +45,8 @@ impl AsyncRuntime for RaftRuntime {
         duration: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(duration, future)
+        // openraft has no setting for the timeouts of its requests, and applies them here.
+        TokioRuntime::timeout(duration * RPC_TIMEOUT_FACTOR, future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(

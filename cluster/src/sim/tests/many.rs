@@ -20,6 +20,7 @@ mod faults;
 mod injected_bugs;
 mod invariants;
 mod registers;
+mod slow_links;
 
 use clients::Clients;
 use cluster::{SimCluster, ms};

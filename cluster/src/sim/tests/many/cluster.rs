@@ -231,6 +231,13 @@ impl SimCluster {
         }
     }
 
+    pub(super) fn run_for(&mut self, time: Duration) {
+        let deadline = self.world.now() + time;
+        while self.world.now() < deadline {
+            self.step();
+        }
+    }
+
     /// Checks the externally observable invariants.
     fn check_invariants(&mut self) {
         let compare = (self.world.now().as_millis() as u64).is_multiple_of(COMPARE_INTERVAL_MS);

@@ -1,11 +1,17 @@
-//! Tests how quickly a new leader is elected after the leader's process exits.
+//! Tests how quickly a new leader is elected, and that none is elected too early.
 
-use crate::{NodeId, raft::election_timing::TIMING_CLASSES, sim::CrashKind};
+use std::sync::atomic::Ordering;
+
+use crate::{
+    NodeId,
+    raft::election_timing::{NO_VOTE_PERIOD, TIMING_CLASSES},
+    sim::CrashKind,
+};
 
 use super::{SimCluster, ms};
 
 /// Starts three voters with a stable leader, and also returns the leader's id and term.
-fn stable_cluster(seed: u64) -> (SimCluster, NodeId, u64) {
+pub(super) fn stable_cluster(seed: u64) -> (SimCluster, NodeId, u64) {
     let mut cluster = SimCluster::new(seed, 3);
     let settled = |cluster: &SimCluster| {
         cluster.leader().filter(|(_, leader)| leader.group.members().voters.len() == 3)
@@ -13,10 +19,7 @@ fn stable_cluster(seed: u64) -> (SimCluster, NodeId, u64) {
     while settled(&cluster).is_none() {
         cluster.step();
     }
-    let deadline = cluster.world.now() + ms(1_000);
-    while cluster.world.now() < deadline {
-        cluster.step();
-    }
+    cluster.run_for(ms(1_000));
     let (node, leader) = settled(&cluster).unwrap();
     let term = leader.group.status().term;
     drop(leader);
@@ -65,5 +68,34 @@ fn live_leader_survives_refused_connections() {
         }
         let leader = cluster.leader().map(|(node, leader)| (node, leader.group.status().term));
         assert_eq!(leader, Some((node, term)), "seed {seed}");
+    }
+}
+
+/// The leader's lease rests on one follower, whose Raft instance restarts and so forgets the lease.
+/// The other follower would vote for it at once.
+#[test]
+fn restarted_member_is_not_elected_during_the_lease_that_it_granted() {
+    let [near, ..] = TIMING_CLASSES;
+    for seed in 1..=6 {
+        let (mut cluster, old, _) = stable_cluster(seed);
+        let followers: Vec<_> = cluster.nodes().into_iter().filter(|node| *node != old).collect();
+        let restarted = cluster.running(followers[1]).unwrap().1.group;
+        cluster.world.fabric().change(old, followers[0], |link| link.open = false);
+        cluster.run_for(near.lease());
+        let heard = || restarted.inner.leader_heard_ms.load(Ordering::Relaxed);
+        let before = heard();
+        while heard() == before {
+            cluster.step();
+        }
+        let granted = cluster.world.now();
+        cluster.world.fabric().change(old, followers[1], |link| link.open = false);
+        cluster.world.spawn(followers[1], async move {
+            restarted.change_timing(near).await.unwrap();
+        });
+        while cluster.leader().is_none_or(|(node, _)| node == old) {
+            cluster.step();
+        }
+        let took = cluster.world.now() - granted;
+        assert!(took >= NO_VOTE_PERIOD, "seed {seed}: a second leader after {took:?}");
     }
 }
