@@ -14,7 +14,7 @@ from bench_corpus import Corpus
 from bench_support import Imap, timed
 
 IDLE_SECONDS = float(os.environ.get("BENCH_PROBE_SECONDS", "60"))
-INTERVAL = 0.1
+INTERVAL = float(os.environ.get("BENCH_PROBE_INTERVAL", "0.1"))
 # The probe delivers to a mailbox of its own, so that the counts of all others stay the same.
 RECIPIENT = "admin"
 
