@@ -22,7 +22,7 @@ use crate::{
 
 /// An extra wait after the lease expires. It is needed because this module rounds times to
 /// milliseconds, whereas Raft uses a finer resolution.
-const ROUNDING_MARGIN: Duration = Duration::from_millis(2);
+pub(super) const ROUNDING_MARGIN: Duration = Duration::from_millis(2);
 /// The number of consecutive checks in which the leader must be heard before it is considered
 /// alive. One is not enough, because its last messages may arrive after the report of its death.
 const MAX_CHECKS: usize = 3;

@@ -22,6 +22,11 @@ impl GrantedLease {
         Self { by_any_instance: until, by_earlier_instances: until }
     }
 
+    /// Returns whether the running Raft instance has received a request from a leader.
+    pub(super) fn is_known_to_raft(&self) -> bool {
+        self.by_any_instance > self.by_earlier_instances
+    }
+
     /// Records that the Raft instance has stopped, and no longer protects its leases itself.
     pub(super) fn on_raft_stopped(&mut self) {
         self.by_earlier_instances = self.by_any_instance;

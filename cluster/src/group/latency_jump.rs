@@ -6,7 +6,7 @@
 
 use std::{sync::Weak, time::Duration};
 
-use super::{Group, GroupInner};
+use super::{Group, GroupInner, failover::ROUNDING_MARGIN};
 use crate::raft::election_timing::{NO_VOTE_PERIOD, RPC_TIMEOUT_FACTOR, TOLERANT_TIMING};
 
 /// The time between the two checks that must both find high latency. It exceeds the ping interval,
@@ -56,8 +56,9 @@ impl Group {
     /// Changes to tolerant timings, and campaigns without waiting for their election timeout.
     pub(super) async fn tolerate_latency(&self) -> Result<(), String> {
         self.change_timing(TOLERANT_TIMING).await?;
+        // Raft ignores a campaign at the very instant of its start, so the wait is never zero.
         let silence = self.last_contact().unwrap_or(NO_VOTE_PERIOD);
-        self.inner.env.clock.sleep(NO_VOTE_PERIOD.saturating_sub(silence)).await;
+        self.inner.env.clock.sleep(NO_VOTE_PERIOD.saturating_sub(silence) + ROUNDING_MARGIN).await;
         let heard_leader = self.last_contact().is_some_and(|ago| ago < NO_VOTE_PERIOD);
         if !heard_leader {
             // The election begins with a pre-vote. An error means that the group is stopping.

@@ -109,7 +109,9 @@ async fn wait_for_lease_expiry(group: &Group, request: &VoteRequest<Types>) {
     let timing = *inner.timing.read();
     let heard = Duration::from_millis(inner.leader_heard_ms.load(Ordering::Relaxed));
     let left = (heard + timing.lease()).saturating_sub(inner.env.clock.monotonic());
-    if !request.leadership_transfer && !left.is_zero() && left <= timing.heartbeat * 2 {
+    let would_refuse =
+        !request.leadership_transfer && inner.granted_lease.lock().is_known_to_raft();
+    if would_refuse && !left.is_zero() && left <= timing.heartbeat * 2 {
         // The margin covers the rounding to whole milliseconds.
         inner.env.clock.sleep(left + Duration::from_millis(2)).await;
     }
