@@ -29,7 +29,7 @@ const MAX_CONCURRENT_QUERIES: usize = 4;
 /// With less free disk space than this, nothing is indexed, because mail takes priority.
 const MIN_FREE_BYTES: u64 = 16 * Store::MIN_FREE_BYTES;
 /// The nice increment for background work. The lowest priority is not used, because the work holds
-/// locks that clients need, including SQLite's process-wide ones, and must progress under load.
+/// locks that clients need, and must progress under load.
 const NICE_INCREMENT: i32 = 10;
 
 /// The full-text state of a store.
