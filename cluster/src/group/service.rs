@@ -5,7 +5,7 @@ use std::{sync::atomic::Ordering, time::Duration};
 use bytes::Bytes;
 use openraft::{async_runtime::WatchReceiver, raft::VoteRequest};
 
-use super::{Group, WeakGroupRegistry};
+use super::{Group, WeakGroupRegistry, failover::ROUNDING_MARGIN};
 use crate::{
     NodeId,
     env::BoxFuture,
@@ -112,8 +112,7 @@ async fn wait_for_lease_expiry(group: &Group, request: &VoteRequest<Types>) {
     let would_refuse =
         !request.leadership_transfer && inner.granted_lease.lock().is_known_to_raft();
     if would_refuse && !left.is_zero() && left <= timing.heartbeat * 2 {
-        // The margin covers the rounding to whole milliseconds.
-        inner.env.clock.sleep(left + Duration::from_millis(2)).await;
+        inner.env.clock.sleep(left + ROUNDING_MARGIN).await;
     }
 }
 
