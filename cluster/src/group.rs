@@ -330,7 +330,8 @@ impl Group {
         self.inner.snapshots.disable_sending();
     }
 
-    fn failure(&self) -> Option<String> {
+    /// Returns the storage failure that has stopped this member, if any.
+    pub fn failure(&self) -> Option<String> {
         self.inner.machine.failure().or_else(|| self.inner.engine.failure())
     }
 

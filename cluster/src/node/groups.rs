@@ -305,9 +305,20 @@ impl Group {
             let Err(error) = self.transfer_leadership(to).await else { return };
             let group = &self.inner.spec.name;
             tracing::warn!(target: "warning", %error, group,
-                "leadership transfer failed at shutdown");
+                "leadership transfer failed before stopping");
             voters.remove(&to);
         }
+    }
+
+    /// Stops this member until the node restarts, because storage outside its log and its state
+    /// machine has failed. A leader first transfers leadership, which is faster than an election.
+    pub fn fail(&self, reason: String) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.refuse_leadership();
+            self.step_down().await;
+            self.inner.machine.fail(&reason);
+            let _ = self.inner.raft().shutdown().await;
+        })
     }
 
     /// Waits for pending proposals and stops the group. A sole member takes a checkpoint first. If

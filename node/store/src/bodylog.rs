@@ -21,16 +21,13 @@ use std::{
     collections::{BTreeMap, HashMap},
     io,
     path::{Path, PathBuf},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
+    sync::{Arc, atomic::AtomicU64},
     time::Duration,
 };
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use posthouse_cluster::{DirSecret, Environment, MachineError, Timestamp, env::File};
+use posthouse_cluster::{DirSecret, Environment, MachineError, Timestamp, env::File, watch};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -130,8 +127,8 @@ struct Shared {
     /// Serialises the appends of the writer thread and of compaction.
     append_lock: Mutex<()>,
     policy: EncodingPolicy,
-    /// A sync has failed, so no later write can be trusted to be durable.
-    failed: AtomicBool,
+    /// The error of a failed sync, after which no write can be trusted to be durable.
+    failure: watch::Sender<Option<BodyLogError>>,
     opened: Duration,
     /// The size in bytes at which the log rolls over to a new file.
     file_size: AtomicU64,
@@ -159,7 +156,7 @@ impl BodyLog {
             index: RwLock::new(index),
             append_lock: Mutex::default(),
             policy: EncodingPolicy::default(),
-            failed: AtomicBool::new(false),
+            failure: watch::Sender::new(None),
             opened,
             file_size: AtomicU64::new(MAX_FILE_SIZE),
         });
@@ -170,6 +167,16 @@ impl BodyLog {
     /// Returns the policy that decides whether new bodies are compressed.
     pub(crate) fn policy(&self) -> &EncodingPolicy {
         &self.shared.policy
+    }
+
+    /// Returns the error once the log no longer accepts writes, or `None` once it is closed. The
+    /// future does not keep the log open.
+    pub(crate) fn wait_for_failure(&self) -> impl Future<Output = Option<BodyLogError>> + use<> {
+        let mut failure = self.shared.failure.subscribe();
+        async move {
+            failure.wait_for(Option::is_some).await.ok()?;
+            failure.borrow().clone()
+        }
     }
 
     /// Stores a body and returns when it is durable.
@@ -241,7 +248,7 @@ impl BodyLog {
     /// Makes every subsequent write start a new file.
     #[cfg(test)]
     fn force_rollover(&self) {
-        self.shared.file_size.store(0, Ordering::Relaxed);
+        self.shared.file_size.store(0, std::sync::atomic::Ordering::Relaxed);
     }
 }
 
@@ -285,7 +292,7 @@ impl Shared {
     fn fail(&self, error: &io::Error) {
         tracing::error!(target: "error", %error,
             "the body log cannot be synced and no longer accepts writes");
-        self.failed.store(true, Ordering::SeqCst);
+        self.failure.send_replace(Some(BodyLogError::Storage(error.to_string())));
     }
 }
 

@@ -1,5 +1,6 @@
 //! The handle to one store on this node, which the protocols use.
 
+mod disk_failure;
 mod emails;
 mod fetch;
 mod flag_search_cache;
@@ -202,6 +203,7 @@ impl Store {
             damage: OnceLock::new(),
         };
         let store = Self { inner: Arc::new(inner) };
+        disk_failure::start(&store);
         fetch::start(&store);
         maintenance::start(&store);
         sweep::start(&store);

@@ -119,7 +119,7 @@ fn is_stored(shared: &Shared, record: &NewRecord) -> bool {
 
 /// Returns the last file, unless the log no longer accepts writes.
 fn last_file(shared: &Shared) -> Result<Option<(u32, LogFile)>, BodyLogError> {
-    if shared.failed.load(Ordering::SeqCst) {
+    if shared.failure.borrow().is_some() {
         return Err(BodyLogError::Storage("an earlier sync failed; restart the node".into()));
     }
     Ok(shared.index.read().files.last_key_value().map(|(number, file)| (*number, file.clone())))
