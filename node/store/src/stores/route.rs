@@ -159,8 +159,7 @@ impl Stores {
     fn next_target(&self, routing: &RoutingState) -> Option<ReplicaTarget> {
         let local = self.store(routing.store);
         let is_new = |node: &NodeId| !routing.tried.contains(node);
-        let leader = local.as_ref().and_then(|store| store.group().leader());
-        let known = [leader, routing.leader_hint];
+        let known = [local.as_ref().and_then(current_leader), routing.leader_hint];
         let replicas = || self.inner.locator.replicas(routing.store).into_iter();
         let me = local.as_ref().map(Store::node);
         let next = known
@@ -236,7 +235,7 @@ impl Stores {
             if self.inner.peers.is_unreachable(node) {
                 return "the node became unreachable during the request".into();
             }
-            let leader = self.store(store).and_then(|store| store.group().leader());
+            let leader = self.store(store).as_ref().and_then(current_leader);
             if leader.is_some_and(|leader| leader != node) {
                 return "the node is no longer the leader".into();
             }
@@ -244,10 +243,16 @@ impl Stores {
     }
 }
 
-/// Returns when the local replica learns of a leader that is not in `known`. Without a local
-/// replica, it never returns.
+/// Returns the leader that the local replica knows. A failed replica no longer learns of elections,
+/// so its last leader is ignored.
+fn current_leader(local: &Store) -> Option<NodeId> {
+    local.group().leader().filter(|_| local.group().failure().is_none())
+}
+
+/// Returns when the local replica learns of a leader that is not in `known`. Without a working
+/// local replica, it never returns.
 async fn leader_changed(local: Option<&Store>, known: &[Option<NodeId>]) {
-    match local {
+    match local.filter(|local| local.group().failure().is_none()) {
         Some(local) => local.group().wait_for_other_leader(known).await,
         None => std::future::pending().await,
     }
