@@ -33,7 +33,7 @@ mod workloads;
 
 pub use api::ApiClient;
 pub use calendar::{ATTENDEE, ORGANIZER, read_final_meetings};
-pub use content::{body, message};
+pub use content::{LARGE_MARKER, body, message};
 pub use mailbox::{append, view};
 pub use phone::PhoneLoad;
 pub use workloads::{WorkloadKind, Workloads};

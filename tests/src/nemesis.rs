@@ -7,23 +7,20 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
     time::Duration,
 };
 
 use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    cluster::{TestCluster, wait},
-    link_proxy::LinkConditions,
-    load::Load,
-};
+use crate::{cluster::TestCluster, link_proxy::LinkConditions, load::Load};
 
 pub mod disk;
+pub mod io_error;
 pub mod timeline;
 
 use disk::LoopDisk;
+use io_error::{IoErrorInjector, SYNCS};
 use timeline::Timeline;
 
 /// The kinds of faults.
@@ -387,13 +384,19 @@ impl Nemesis<'_> {
     fn read_only(&mut self, node: usize) -> Result<String> {
         self.disk(node)?.set_read_only(true)?;
         self.set_up(node, false);
-        self.sleep_between(400, 1200);
+        self.outlast_gap_target();
         // A failed log write lasts until the process is restarted.
         self.ensure_killed(node)?;
         self.disk(node)?.set_read_only(false)?;
         self.start(node)?;
         self.sleep_between(100, 400);
         Ok(format!("disk of node {node} read-only"))
+    }
+
+    /// Leaves a node with a failed disk running for longer than the target for gaps. An earlier
+    /// restart would hide that no other node takes over.
+    fn outlast_gap_target(&mut self) {
+        self.sleep_between(4000, 5000);
     }
 
     /// Kills a node unless it has already exited.
@@ -406,15 +409,10 @@ impl Nemesis<'_> {
 
     fn sync_error(&mut self, node: usize) -> Result<String> {
         let when = 1 + self.rng.below(20);
-        let mut strace = inject_sync_error(self.cluster.node(node).pid(), when)?;
+        let injector = IoErrorInjector::attach(self.cluster.node(node).pid(), SYNCS, when, None)?;
         self.set_up(node, false);
-        self.sleep_between(500, 1200);
-        // strace exits with the node. If the node still runs, strace has to be terminated.
-        let _ = nix::sys::signal::kill(
-            nix::unistd::Pid::from_raw(strace.id() as i32),
-            nix::sys::signal::Signal::SIGTERM,
-        );
-        let _ = strace.wait();
+        self.outlast_gap_target();
+        injector.detach()?;
         self.ensure_killed(node)?;
         self.start(node)?;
         self.sleep_between(100, 400);
@@ -505,26 +503,6 @@ pub fn faketime_wrapper(file: &Path) -> Vec<String> {
         "FAKETIME_DONT_FAKE_MONOTONIC=1".to_owned(),
     ];
     prefix.to_vec()
-}
-
-/// Makes the `when`th sync call of a process, counted from now, fail.
-fn inject_sync_error(pid: u32, when: usize) -> Result<Child> {
-    let rule = format!("inject=fsync,fdatasync,sync_file_range:error=EIO:when={when}");
-    let child = Command::new("strace")
-        .args(["-f", "-q", "-e", "trace=fsync,fdatasync,sync_file_range", "-e", &rule, "-p"])
-        .arg(pid.to_string())
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .context("strace is missing: install strace")?;
-    let traced = || fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    wait(Duration::from_secs(10), || {
-        let text = traced();
-        ensure!(!text.is_empty() && !text.contains("TracerPid:\t0"), "strace does not attach");
-        Ok(())
-    })?;
-    Ok(child)
 }
 
 /// Flips one bit in a message body file, if there is one.

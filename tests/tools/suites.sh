@@ -23,7 +23,7 @@ mostly_waiting=$(system_tests leavers:: od_user:: od_sources:: ad_join:: ad_sour
 
 # These create namespaces, mount file systems or change their user.
 needs_root="test(/^(power_cut::|netns::tests::packets)/) | $(system_tests \
-    ad_ appliance:: directory_server:: domain_user:: ews_evolution:: ews_thunderbird:: exchange:: explanations:: failover:: kdc_proxy:: kerberos:: \
+    ad_ appliance:: directory_server:: disk_errors:: domain_user:: ews_evolution:: ews_thunderbird:: exchange:: explanations:: failover:: kdc_proxy:: kerberos:: \
     lab:: leavers:: mechanisms:: ntlm:: od_ package:: proxies:: remote_storage:: renamed_branch:: sites:: tickets:: \
     browser::two_colleagues browser::a_new_domain_joins cluster::join_as_root faults::full_disk_moves_store_leadership \
     node::a_full_disk pop3_clients::a_domain_user)"

@@ -2,7 +2,7 @@
 //! be verified.
 
 /// Marks the Message-ID of a message that is too large to be stored inline in the Raft log.
-pub(super) const LARGE_MARKER: &str = "-large";
+pub const LARGE_MARKER: &str = "-large";
 
 /// Builds a complete message as a gateway would relay it from an external sender.
 pub fn message(id: &str) -> String {

@@ -6,7 +6,7 @@ use std::{
     io::{Read, Write},
     net::{SocketAddr, TcpListener},
     path::{Path, PathBuf},
-    process::{Child, Command, Output, Stdio},
+    process::{Command, Output},
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering},
@@ -16,6 +16,7 @@ use std::{
 };
 
 use posthouse_tests::{
+    nemesis::io_error::{IoErrorInjector, SYNCS},
     node::{NodeOptions, PASSWORD, TestNode},
     wire::{Imap, LineStream, Smtp},
 };
@@ -486,51 +487,6 @@ fn canary_secrets_appear_in_no_file_log_or_response() {
     assert!(!files_with(node.data(), "anna").is_empty(), "the test finds what is there");
 }
 
-/// Makes the next fsync of every thread of a running node fail.
-struct SyncFailureInjector(Child);
-
-impl SyncFailureInjector {
-    fn attach(pid: u32, report: &Path) -> Self {
-        let child = Command::new("strace")
-            .args(["-f", "-p", &pid.to_string(), "-e", "trace=fdatasync,fsync"])
-            .args(["-e", "inject=fdatasync,fsync:error=EIO:when=1", "-o"])
-            .arg(report)
-            .stdin(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .expect("strace starts: install strace");
-        let deadline = Instant::now() + Duration::from_secs(10);
-        let traced = || {
-            let tasks = fs::read_dir(format!("/proc/{pid}/task")).unwrap().flatten();
-            tasks.filter_map(|task| fs::read_to_string(task.path().join("status")).ok()).all(
-                |status| {
-                    status.lines().any(|line| {
-                        line.strip_prefix("TracerPid:").is_some_and(|id| id.trim() != "0")
-                    })
-                },
-            )
-        };
-        while !traced() {
-            assert!(Instant::now() < deadline, "strace does not attach: it needs root");
-            std::thread::sleep(Duration::from_millis(5));
-        }
-        Self(child)
-    }
-
-    fn detach(mut self) {
-        let pid = nix::unistd::Pid::from_raw(self.0.id() as i32);
-        nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM).unwrap();
-        self.0.wait().unwrap();
-    }
-}
-
-impl Drop for SyncFailureInjector {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 /// Attack A44.
 #[test]
 fn failed_fsync_is_never_treated_as_durable() {
@@ -540,12 +496,9 @@ fn failed_fsync_is_never_treated_as_durable() {
         client.and_then(|mut smtp| smtp.deliver("anna@example.test", &message(id)))
     };
     assert!(deliver(&node, "before").unwrap().starts_with("250"));
-    let report = node.scratch().join("strace");
-    let disk = SyncFailureInjector::attach(node.pid(), &report);
+    let injector = IoErrorInjector::attach(node.pid(), SYNCS, 1, None).unwrap();
     let failed = deliver(&node, "while the disk fails");
-    disk.detach();
-    let injected = fs::read_to_string(&report).unwrap();
-    assert!(injected.contains("EIO") && injected.contains("INJECTED"), "{injected}");
+    assert!(injector.detach().unwrap() > 0, "no sync has failed");
     if let Ok(reply) = &failed {
         assert!(reply.starts_with('4'), "no 250 without a sync: {reply}");
     }

@@ -30,6 +30,7 @@ mod crate_directions;
 mod diagnostics;
 mod directory_server;
 mod disclaimers;
+mod disk_errors;
 mod domain_user;
 mod ews;
 mod ews_evolution;
