@@ -61,9 +61,11 @@ async function showBuild(context, folder) {
 
 /** Fails if axe finds anything against WCAG 2.2 AA. Frames with mail of strangers are not ours. */
 export async function assertAccessible(page) {
-  const { default: Axe } = await import("@axe-core/playwright");
+  // Loading axe and describing the elements that pass would cost more than the check itself.
+  if (!(await page.evaluate(() => "axe" in globalThis))) await page.evaluate(readFileSync(new URL(import.meta.resolve("axe-core/axe.min.js")), "utf8"));
   const tags = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"];
-  const { violations } = await new Axe({ page }).setLegacyMode().options({ iframes: false }).withTags(tags).analyze();
+  const options = { iframes: false, runOnly: { type: "tag", values: tags }, resultTypes: ["violations"] };
+  const violations = await page.evaluate(async (options) => (await globalThis.axe.run(options)).violations, options);
   assert.deepEqual(violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html.slice(0, 200)} ${node.failureSummary}`)), []);
 }
 

@@ -19,7 +19,7 @@ pub fn install() -> Result<()> {
     let folder = folder();
     let lock = fs::File::open(folder.join("package.json"))?;
     lock.lock()?;
-    if ["playwright-core", "tsdav", "@axe-core/playwright", "oidc-provider", "ews-javascript-api"]
+    if ["playwright-core", "tsdav", "axe-core", "oidc-provider", "ews-javascript-api"]
         .iter()
         .all(|name| folder.join("node_modules").join(name).exists())
     {
