@@ -76,12 +76,12 @@ def timed(work: Callable[[], object]) -> float:
     return time.perf_counter() - begin
 
 
-def wait_for(what: str, holds: Callable[[], object], seconds: float = 7200) -> None:
+def wait_for(what: str, holds: Callable[[], object], seconds: float = 7200, interval: float = 0.5) -> None:
     deadline = time.monotonic() + seconds
     while not holds():
         if time.monotonic() > deadline:
             raise SystemExit(f"Timed out after {seconds:.0f} s while waiting for {what}.")
-        time.sleep(0.5)
+        time.sleep(interval)
 
 
 def cpu_share(pid: int, seconds: float) -> float:

@@ -11,12 +11,13 @@ import statistics
 import subprocess
 import time
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
+from bench_control import compute, write
 from bench_corpus import COMMON_EVERY, COMMON_WORD, MARKERS, Corpus, marker
 from bench_probe import IDLE_SECONDS, p99, probing
 from bench_store import CONNECTIONS, OWNER, allocated, command, contents, largest_inbox
@@ -34,8 +35,8 @@ from bench_support import (
 BURST = int(os.environ.get("BENCH_VOLUME_BURST", "2000"))
 # The free bytes per byte of mail that a node needs for a new replica: see PlacementRules::space_for_replica.
 REPLICA_SPACE = 1.25
-# The step `control` writes at the default rate limit of seeding, and syncs each piece.
-CONTROL_RATE, CONTROL_PIECE = 64 << 20, 1 << 20
+# Each poll starts the command-line client. Frequent polls would overlap with over 1 % of the probe's requests, and decide their p99.
+POLL_SECONDS = 5
 # The parts of a data directory. Everything else counts as "other".
 DISK_PARTS = {"bodies": "store-*/bodies", "database": "store-*/store.db*", "index": "store-*/words", "Raft log": "log"}
 # What webmail asks for: see HEADER and FOLDER in node/web/src/mail/inbox/data/account.ts.
@@ -111,6 +112,8 @@ class Steps:
             bench.say(f"{request}: {len(idle[request])} samples on the idle node, {len(latencies)} during {name}")
             self.report(f"p99 of {request} before {name}, ms", 1000 * p99(idle[request]))
             self.report(f"p99 of {request} during {name}, relative to that", p99(latencies) / p99(idle[request]))
+            medians = statistics.median(latencies) / statistics.median(idle[request])
+            self.report(f"median of {request} during {name}, relative to the idle node", medians)
         return took
 
     def require_room_for_copy(self, at_least: float = 0) -> None:
@@ -212,17 +215,17 @@ class Steps:
     def control(self) -> None:
         """Shows how much of a rise in the p99 is due to the machine, because the node itself has no background work."""
 
-        def write(_: float) -> None:
-            piece, begin = os.urandom(CONTROL_PIECE), time.perf_counter()
-            with open(self.scratch / "control", "wb", buffering=0) as file:
-                while (elapsed := time.perf_counter() - begin) < IDLE_SECONDS:
-                    time.sleep(max(0, file.tell() / CONTROL_RATE - elapsed))
-                    file.write(piece)
-                    os.fdatasync(file.fileno())
+        def beside(name: str, unit: str, work: Callable[[float], float]) -> None:
+            with ProcessPoolExecutor(1) as process:
+                # The first task starts the process, which must not happen during the measurement.
+                process.submit(os.getpid).result()
+                self.probed(name, lambda _: self.report(f"{name}, {unit}", process.submit(work, IDLE_SECONDS).result()))
 
+        file = self.scratch / "control"
         self.probed("a second idle period", lambda _: time.sleep(IDLE_SECONDS))
-        self.probed("writes of another process", write)
-        (self.scratch / "control").unlink()
+        beside("computation of another process", "share of a processor", compute)
+        beside("writes of another process", "MiB/s", partial(write, file))
+        file.unlink()
 
     def index(self) -> None:
         def delete_index() -> None:
@@ -292,9 +295,12 @@ class Steps:
         return sorted(command(self.node, "cluster", "status")["stores"], key=lambda store: store["id"])
 
     def seed(self) -> None:
+        def is_done() -> bool:
+            return sum(replica["complete"] for replica in self.stores()[0]["replicas"]) == 2
+
         def add_replica(_: float) -> None:
             command(self.node, "store", "set-replicas", store, 2, "--yes")
-            wait_for("the new replica", lambda: sum(replica["complete"] for replica in self.stores()[0]["replicas"]) == 2)
+            wait_for("the new replica", is_done, interval=POLL_SECONDS)
 
         second, store = self.second_node, self.stores()[0]["id"]
         self.require_room_for_copy(REPLICA_SPACE * self.stores()[0]["bytes"])
@@ -314,7 +320,7 @@ class Steps:
 
         def move_mailbox(_: float) -> None:
             command(self.node, "store", "move", OWNER, self.stores()[1]["id"], "--yes")
-            wait_for("the mailbox move", is_done)
+            wait_for("the mailbox move", is_done, interval=POLL_SECONDS)
 
         self.settle(self.second_node)
         before = self.inbox().status("MESSAGES")
