@@ -70,7 +70,7 @@ pub(crate) struct AuthTuning {
 
 impl Default for AuthTuning {
     fn default() -> Self {
-        Self { cost: Argon2Cost::default(), min_failure_delay: MIN_FAILURE_DELAY }
+        Self { cost: Argon2Cost::for_this_process(), min_failure_delay: MIN_FAILURE_DELAY }
     }
 }
 

@@ -78,7 +78,7 @@ prune() {
 program() {
     local built=${IMAGE_PROGRAM:-$(builder)}
     # debugging symbols would be most of the image; what is no program of this kind is a test's
-    objcopy --strip-debug "$built" "$TREE/usr/bin/posthouse" 2>/dev/null || cp "$built" "$TREE/usr/bin/posthouse"
+    objcopy --strip-all "$built" "$TREE/usr/bin/posthouse" 2>/dev/null || cp "$built" "$TREE/usr/bin/posthouse"
     chmod 755 "$TREE/usr/bin/posthouse"
     mkdir -p "$TREE/usr/share/posthouse/update-keys" "$TREE/efi"
     cp "$SIGNING_PUBLIC" "$TREE/usr/share/posthouse/update-keys/release.pub"

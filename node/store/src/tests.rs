@@ -82,7 +82,7 @@ impl TestBench {
 
     fn open(folder: TempDir, request_count: u128, store: GroupId) -> Self {
         let bodies = BodyLog::open(Environment::real(), folder.path()).unwrap();
-        let (sender, events) = broadcast::channel(100_000);
+        let (sender, events) = broadcast::channel(crate::store::EVENT_CHANNEL_CAPACITY);
         let mut machine = StoreMachine::open(folder.path(), bodies.clone(), sender, store).unwrap();
         let index = machine.applied().unwrap().map_or(0, |applied| applied.index);
         let reader = Connection::open(machine.path()).unwrap();

@@ -20,6 +20,8 @@ const MAX_QUEUED: usize = 256;
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// A verifier that matches no password, because it is not in PHC format.
 const INVALID_VERIFIER: &str = "!";
+/// The environment variable with which the test suites reduce the cost in debug builds.
+const LOW_COST_ENV_VAR: &str = "POSTHOUSE_TEST_LOW_HASH_COST";
 
 /// The Argon2id cost parameters.
 #[derive(Clone, Copy, Debug)]
@@ -33,6 +35,16 @@ impl Default for Argon2Cost {
     /// 15 to 40 ms.
     fn default() -> Self {
         Self { memory_kib: 19 * 1024, passes: 2 }
+    }
+}
+
+impl Argon2Cost {
+    /// Returns the cost of new verifiers. A release build always uses the default.
+    pub(crate) fn for_this_process() -> Self {
+        if cfg!(debug_assertions) && std::env::var_os(LOW_COST_ENV_VAR).is_some() {
+            return Self { memory_kib: 1024, passes: 1 };
+        }
+        Self::default()
     }
 }
 
