@@ -315,7 +315,11 @@ impl RecordReader {
         if offset >= self.buffer_offset && offset + need as u64 <= end {
             return Ok(());
         }
-        self.buffer.resize(need.max(READ_BLOCK_SIZE), 0);
+        let size = need.max(READ_BLOCK_SIZE);
+        if self.buffer.len() != size {
+            // In debug builds, `resize` writes one byte at a time.
+            self.buffer = vec![0; size];
+        }
         self.buffer_offset = offset;
         let read = self.file.read_at(&mut self.buffer, offset)?;
         self.buffer.truncate(read);

@@ -132,8 +132,7 @@ impl LogWriter {
         let zeros = self.current.zeros_after(batch.bytes.len() as u64);
         failpoint::hit(failpoint::LOG_BEFORE_WRITE);
         if zeros > 0 {
-            let mut padded = batch.bytes.clone();
-            padded.resize(padded.len() + zeros as usize, 0);
+            let padded = [batch.bytes.as_slice(), &vec![0; zeros as usize]].concat();
             self.current.file.write_at(&padded, self.current.tail)?;
         } else {
             self.current.file.write_at(&batch.bytes, self.current.tail)?;

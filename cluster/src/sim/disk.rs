@@ -285,7 +285,7 @@ fn write_torn(content: &mut Vec<u8>, offset: usize, data: &[u8], random: &mut Ch
 fn put(content: &mut Vec<u8>, offset: usize, data: &[u8]) {
     let end = offset + data.len();
     if content.len() < end {
-        content.resize(end, 0);
+        content.append(&mut vec![0; end - content.len()]);
     }
     if let Some(place) = content.get_mut(offset..end) {
         place.copy_from_slice(data);
