@@ -59,6 +59,8 @@ fn appliance_units_stay_within_their_exposure_limits() {
         let score = output_text.lines().last().unwrap_or_default();
         assert!(score.contains("exposure level"), "{unit}: {output:?}");
         assert!(output.status.success(), "{unit} may do more than {limit} tenths: {output_text}");
+        let warnings = String::from_utf8_lossy(&output.stderr);
+        assert!(!warnings.contains("Unknown key"), "systemd ignores a line: {warnings}");
         println!("{score}");
     }
 }
