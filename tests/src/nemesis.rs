@@ -412,11 +412,11 @@ impl Nemesis<'_> {
         let injector = IoErrorInjector::attach(self.cluster.node(node).pid(), SYNCS, when, None)?;
         self.set_up(node, false);
         self.outlast_gap_target();
-        injector.detach()?;
+        let failed = injector.detach()?;
         self.ensure_killed(node)?;
         self.start(node)?;
         self.sleep_between(100, 400);
-        Ok(format!("sync {when} of node {node} failed"))
+        Ok(format!("sync {when} failed in {failed} threads of node {node}"))
     }
 
     fn shift_clock(&mut self) -> Result<String> {

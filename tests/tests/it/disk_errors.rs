@@ -58,6 +58,9 @@ fn other_replicas_take_over(calls: &str, file: &str) -> Result<()> {
     cluster.kill(1)?;
     cluster.restart(1)?;
     cluster.wait_until_healthy()?;
+    if reply.starts_with('2') {
+        cluster.wait_for_inbox(1, "bob", &[&large("during")])?;
+    }
     cluster.wait_for_inbox(1, "anna", &ids)
 }
 
