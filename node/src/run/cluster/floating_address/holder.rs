@@ -23,8 +23,11 @@ const LIFETIME_MARGIN: Duration = Duration::from_secs(1);
 const RENEWAL_INTERVAL: Duration = Duration::from_millis(600);
 /// How long a store may be unavailable before the node is degraded. It outlasts an election.
 const STORE_GRACE: Duration = Duration::from_secs(5);
-/// How long a holder that wants to hand over waits to learn that it has a successor.
+/// How long a stopping holder waits to learn that it has a successor.
 const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(1500);
+/// How long a failover test waits for a successor. The holder serves clients meanwhile, so the test
+/// can outlast an election or a stalled node.
+const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 const HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Takes part in the lease protocol of this node's site until the future is dropped.
@@ -200,7 +203,7 @@ impl<'a> Holder<'a> {
         let Some(started) = self.test_started else { return };
         let elapsed = self.now() - started;
         let is_held = self.lease.remaining(self.now()).is_some();
-        if is_held && (self.lease.is_handing_over() || elapsed < SUCCESSOR_TIMEOUT) {
+        if is_held && (self.lease.is_handing_over() || elapsed < TEST_TIMEOUT) {
             return;
         }
         let successor = match verdict {
