@@ -206,7 +206,9 @@ fn console_configures_the_floating_address_and_alerts() -> Result<()> {
     let node = fixture.cluster.node(1);
     let mut command = scenarios("failover.test.js");
     command.env("POSTHOUSE_URL", address(node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "the floating address and alerts")?;
+    run(&mut command, "the floating address and alerts").with_context(|| {
+        format!("{:?}\n{}", node.json(["floating-address", "status"]), fixture.cluster.logs())
+    })?;
     let status = node.json(["status"])?["problems"].to_string();
     ensure!(!status.contains("has no client host name"), "{status}");
     Ok(())
