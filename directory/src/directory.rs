@@ -237,8 +237,14 @@ impl Directory {
         if self.has_quorum() {
             return None;
         }
-        let missing = submit::describe_unreachable_voters(&self.inner.group, &*self.inner.network);
-        Some(format!("this node cannot reach a quorum of the cluster{missing}"))
+        Some(match submit::read_only_error(&self.inner.group, &*self.inner.network) {
+            ChangeError::NoQuorum(missing) => {
+                format!("this node cannot reach a quorum of the cluster{missing}")
+            }
+            ChangeError::DiskFull => "the disk of this node is full".to_owned(),
+            // Every user can read this text, and the cause may contain file names.
+            _ => "the storage of this node has failed or is full".to_owned(),
+        })
     }
 
     /// Returns whether setup is complete, that is, whether a primary domain exists.

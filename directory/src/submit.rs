@@ -23,9 +23,8 @@ pub(crate) async fn submit(
     network: &dyn Network,
     command: Bytes,
 ) -> Result<Bytes, ChangeError> {
-    let no_quorum = || ChangeError::NoQuorum(describe_unreachable_voters(group, network));
     if !wait_for_quorum(group, clock).await {
-        return Err(no_quorum());
+        return Err(read_only_error(group, network));
     }
     tokio::select! {
         biased;
@@ -36,7 +35,7 @@ pub(crate) async fn submit(
             }
             ProposeError::Storage(text) => ChangeError::Storage(text),
             ProposeError::DiskFull => ChangeError::DiskFull,
-            ProposeError::NotLeader { .. } => no_quorum(),
+            ProposeError::NotLeader { .. } => read_only_error(group, network),
             ProposeError::Unavailable | ProposeError::Stopping => {
                 ChangeError::Unavailable(error.to_string())
             }
@@ -46,6 +45,17 @@ pub(crate) async fn submit(
              change was applied",
             describe_unreachable_voters(group, network)
         ))),
+    }
+}
+
+/// Returns the error for a change that no leader has accepted. A replica that has failed loses
+/// contact with the quorum too, but its remedy is not to wait for the other nodes.
+pub(crate) fn read_only_error(group: &Group, network: &dyn Network) -> ChangeError {
+    let status = group.status();
+    match status.failed {
+        Some(_) if status.stopped_by_full_disk => ChangeError::DiskFull,
+        Some(reason) => ChangeError::Storage(reason),
+        None => ChangeError::NoQuorum(describe_unreachable_voters(group, network)),
     }
 }
 
@@ -87,7 +97,7 @@ async fn wait_for_quorum_loss(group: &Group, clock: &dyn Clock) {
 
 /// Describes the unreachable voters for [`ChangeError::NoQuorum`]. Returns an empty string if none
 /// is known.
-pub(crate) fn describe_unreachable_voters(group: &Group, network: &dyn Network) -> String {
+fn describe_unreachable_voters(group: &Group, network: &dyn Network) -> String {
     let members = group.members();
     let unreachable: Vec<NodeId> = network
         .peers()

@@ -183,6 +183,21 @@ async fn any_node_accepts_changes_and_is_read_only_without_quorum() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn failed_replica_reports_its_storage_instead_of_a_lost_quorum() {
+    let cluster = Cluster::with_three_nodes().await;
+    let failed = cluster.directory(3);
+    failed.group().fail("cannot sync /data/file".to_owned()).await;
+
+    let refused = failed.change(actor(), Change::PutDomain(domain("lost.test"))).await;
+    assert!(
+        matches!(&refused, Err(ChangeError::Storage(text)) if text == "cannot sync /data/file"),
+        "{refused:?}"
+    );
+    let reason = failed.read_only_reason().unwrap();
+    assert!(reason.contains("storage") && !reason.contains("/data"), "{reason}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn follower_of_a_leader_without_quorum_is_read_only() {
     let cluster = Cluster::with_three_nodes().await;
     let (leader, follower) = (cluster.directory(1), cluster.directory(3));

@@ -408,8 +408,11 @@ fn a_full_disk_that_stops_the_directory_is_survived_in_the_same_way() {
     check_full_disk(|node, disk| {
         disk.fill_suddenly();
         let add = |number: u32| node.json(["alias", "add", &format!("alias{number}"), "anna"]);
-        let error = (0..100).find_map(|number| add(number).err()).expect("no change failed");
-        assert!(format!("{error:#}").contains("full"), "{error:#}");
+        let first = (0..100).find_map(|number| add(number).err()).expect("no change failed");
+        let later = add(100).unwrap_err();
+        for error in [first, later].map(|error| format!("{error:#}")) {
+            assert!(error.contains("full") && error.contains("Free up space"), "{error}");
+        }
     });
 }
 

@@ -43,15 +43,19 @@ fn refused(text: String) -> Problem {
     Problem::new(StatusCode::CONFLICT, "refused", text).remedy("Nothing was changed.")
 }
 
-/// Rejects a settings change while this node is cut off from the quorum. The request fails
-/// immediately with the reason instead of timing out.
+/// Rejects a settings change while this node is cut off from the quorum or its replica has failed.
+/// The request fails immediately with the reason instead of timing out.
 pub(crate) fn check_writable(context: &HttpContext) -> Result<(), Problem> {
     context.cluster.writable().map_err(|reason| {
         let message = format!("settings are read-only at the moment: {reason}");
-        Problem::new(StatusCode::SERVICE_UNAVAILABLE, "read_only", message).remedy(
+        let remedy = if context.directory.status().failed.is_some() {
+            "Nothing was changed. Free up space or replace the disk, or make the change on another \
+             node. See the node's error log for details."
+        } else {
             "Nothing was changed. Make the change on a node that is part of the quorum, or wait \
-             until this node can reach the other nodes again.",
-        )
+             until this node can reach the other nodes again."
+        };
+        Problem::new(StatusCode::SERVICE_UNAVAILABLE, "read_only", message).remedy(remedy)
     })
 }
 
