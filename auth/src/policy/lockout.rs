@@ -57,12 +57,19 @@ impl LockoutSubject {
 }
 
 /// The failure counts of the current and previous windows, which approximate a sliding window in
-/// constant space.
+/// constant space. The first window starts at the first failure, so that a burst is counted exactly.
 #[derive(Clone, Copy, Debug)]
 struct WindowCount {
-    window: u64,
+    start: Timestamp,
     current: u32,
     previous: u32,
+}
+
+impl WindowCount {
+    /// Returns the milliseconds since the start of the current window.
+    fn age(&self, now: Timestamp) -> u64 {
+        now.0.saturating_sub(self.start.0)
+    }
 }
 
 struct FailureCounters<K>(HashMap<K, WindowCount>);
@@ -77,26 +84,31 @@ impl<K: Copy + Eq + Hash> FailureCounters<K> {
     /// Counts a failure and returns the number of failures in the sliding window.
     fn record_failure(&mut self, subject: K, at: Timestamp, length: Duration) -> u64 {
         let length = (length.as_millis() as u64).max(1);
-        let window = at.0 / length;
         if self.0.len() >= MAX_TRACKED_SUBJECTS && !self.0.contains_key(&subject) {
-            self.evict(window);
+            self.evict(at, length);
         }
-        let count =
-            self.0.entry(subject).or_insert(WindowCount { window, current: 0, previous: 0 });
-        if count.window != window {
-            let previous = if count.window + 1 == window { count.current } else { 0 };
-            *count = WindowCount { window, current: 0, previous };
-        }
+        let empty = WindowCount { start: at, current: 0, previous: 0 };
+        let count = self.0.entry(subject).or_insert(empty);
+        *count = match count.age(at) / length {
+            // The window must not lie in the future after the clock has been set back.
+            0 => WindowCount { start: count.start.min(at), ..*count },
+            1 => WindowCount {
+                start: Timestamp(count.start.0 + length),
+                current: 0,
+                previous: count.current,
+            },
+            _ => empty,
+        };
         count.current = count.current.saturating_add(1);
-        let rest = length - at.0 % length;
+        let rest = length - count.age(at);
         let slid = u64::from(count.previous) * rest / length;
         u64::from(count.current) + slid
     }
 
     /// Evicts counters older than the previous window. If that frees no space, evicts the half with
     /// the fewest failures.
-    fn evict(&mut self, window: u64) {
-        self.0.retain(|_, count| count.window + 1 >= window);
+    fn evict(&mut self, now: Timestamp, length: u64) {
+        self.0.retain(|_, count| count.age(now) < 2 * length);
         if self.0.len() < MAX_TRACKED_SUBJECTS {
             return;
         }
@@ -305,7 +317,10 @@ mod tests {
             (&[0, 1, 601], 3, false),
             (&[0, 0, 0, 0, 301], 5, false), // The first four failures decay gradually: 3.98 + 1 < 5.
             (&[299, 299, 299, 299, 300], 5, true),
+            (&[299, 299, 301], 3, true),
+            (&[0, 899, 899, 901], 3, true),
             (&[0, 400, 800, 1200], 3, false),
+            (&[9000, 0, 700], 3, false),
         ] {
             let mut counters = FailureCounters::default();
             let mut fail =
