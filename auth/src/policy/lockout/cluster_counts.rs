@@ -110,8 +110,9 @@ impl SharedFailures {
 
     /// Returns the number of failures that all nodes have published for a subject.
     pub(super) fn count(&self, subject: LockoutSubject, now: Timestamp) -> u64 {
-        let written = stored(&*self.directory, subject);
+        // The lock comes first, or an increment whose write completes in between would be missed.
         let mut state = self.state.lock();
+        let written = stored(&*self.directory, subject);
         state.unwritten.retain(|_, increments| {
             increments.retain(|(_, until)| *until > now);
             !increments.is_empty()
@@ -148,8 +149,8 @@ impl SharedFailures {
     /// Resets a subject's failures on this node. Returns the change that resets them on the other
     /// nodes, if any were published.
     pub(super) fn reset(&self, subject: LockoutSubject) -> Option<Change> {
-        let written = stored(&*self.directory, subject);
         let mut state = self.state.lock();
+        let written = stored(&*self.directory, subject);
         state.in_flight.remove(&subject);
         state.unwritten.remove(&subject);
         if state.cancelled.len() + written.len() > MAX_CANCELLED {
