@@ -193,6 +193,27 @@ test("a task from a message links to it, and it repeats with its reminder", asyn
   await page.locator('.mail-frame[data-state="shown"]').waitFor();
 });
 
+test("an event that is created while the reminders are first loading gets its reminder", async () => {
+  await page.goto("about:blank");
+  await page.addInitScript(() => {
+    globalThis.pushes = [];
+    new BroadcastChannel("posthouse-news").addEventListener("message", ({ data }) => globalThis.pushes.push(JSON.stringify(data)));
+  });
+  const pushed = (text) => becomes(() => page.evaluate((part) => globalThis.pushes.some((push) => push.includes(part)), text), true);
+  // The tasks are requested after the events have arrived.
+  const release = await hold(page, /Task\/query/);
+  await Promise.all([page.waitForRequest((request) => request.postData()?.includes("Task/query")), page.goto(`${URL}/contacts`)]);
+  // The event stream announces with `null` that it has connected.
+  await pushed("null");
+  await add({ title: "Short notice", timeZone: "Etc/UTC", start: utc(10 * MINUTE), alerts: { a: { trigger: { offset: "-PT15M" } } } });
+  await pushed("CalendarEvent");
+  release();
+  const titles = () => page.getByRole("region", { name: "Due reminders" }).getByRole("link").allInnerTexts();
+  await becomes(titles, ["Short notice"]);
+  await anna.jmap("CalendarEvent/set", { destroy: [(await first("CalendarEvent", "Short notice")).id] });
+  await becomes(titles, []);
+});
+
 test("reminders appear in every tab, are announced once, and are snoozed and dismissed", async () => {
   // The fake clock starts a timer in every frame, which the sandbox of an open message would report as a blocked script.
   await page.goto("about:blank");

@@ -3,13 +3,14 @@ import "../shared/style.css";
 import "./style.css";
 
 import { MantineProvider } from "@mantine/core";
-import { MutationCache, QueryCache, QueryClient, QueryClientProvider } from "@tanstack/react-query";
+import { MutationCache, QueryCache, type QueryClient, QueryClientProvider } from "@tanstack/react-query";
 import { RouterProvider } from "@tanstack/react-router";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 
 import { Problem } from "../shared/api/client";
 import { contrast, nonce, themeOf } from "../shared/appearance";
+import { ReloadingQueryClient } from "../shared/query-client";
 import { returnFromProvider } from "../shared/start";
 import { loadLanguage } from "./language";
 
@@ -18,7 +19,7 @@ function ended(error: unknown) {
   if (error instanceof Problem && error.code === "not_signed_on") queries.setQueryData(["session"], null);
 }
 
-const queries: QueryClient = new QueryClient({
+const queries: QueryClient = new ReloadingQueryClient({
   queryCache: new QueryCache({ onError: ended }),
   mutationCache: new MutationCache({ onError: ended }),
   defaultOptions: {

@@ -1,9 +1,8 @@
-import { QueryClient } from "@tanstack/react-query";
-
 import { Problem } from "../shared/api/client";
+import { ReloadingQueryClient } from "../shared/query-client";
 
 /** What the server has said, for all areas. */
-export const queries = new QueryClient({
+export const queries = new ReloadingQueryClient({
   defaultOptions: {
     queries: {
       staleTime: 30_000,

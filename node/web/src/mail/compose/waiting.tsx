@@ -9,6 +9,7 @@ import { calls, from, type Got, type Queried } from "../jmap/client";
 import { useNews } from "../jmap/news";
 import { accountsWith, jmapSession } from "../jmap/session";
 import { complain } from "../notices";
+import { queries } from "../queries";
 import { compose } from "./open";
 import { cancel, type Submission } from "./sending";
 
@@ -27,8 +28,8 @@ async function allWaiting(): Promise<Waiting[]> {
 }
 
 export default function WaitingPage() {
-  const { data: all, error, refetch } = useQuery({ queryKey: ["waiting"], queryFn: allWaiting, staleTime: 0 });
-  useNews(["EmailSubmission"], () => void refetch());
+  const { data: all, error } = useQuery({ queryKey: ["waiting"], queryFn: allWaiting, staleTime: 0 });
+  useNews(["EmailSubmission"], () => void queries.invalidateQueries({ queryKey: ["waiting"] }));
   const callBack = useMutation({
     mutationFn: (one: Waiting) => cancel(one.accountId, one),
     onSuccess: (_, { accountId, emailId }) => compose({ kind: "draft", accountId, emailId }),

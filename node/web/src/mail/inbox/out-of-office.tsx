@@ -15,7 +15,7 @@ const load = () => call<Got<VacationResponse>>("VacationResponse/get", { ids: nu
 /** Reminds the user that automatic replies are being sent. */
 export function OutOfOfficeBanner() {
   const { data, refetch } = useQuery({ queryKey: ["vacation-response"], queryFn: load, staleTime: 0 });
-  useNews(["VacationResponse"], () => void refetch());
+  useNews(["VacationResponse"], () => void queries.invalidateQueries({ queryKey: ["vacation-response"] }));
   const reply = data?.list[0];
   const end = reply?.toDate ? Date.parse(reply.toDate) : Infinity;
   if (!reply?.isEnabled || (reply.fromDate && Date.parse(reply.fromDate) > Date.now()) || end <= Date.now()) return null;

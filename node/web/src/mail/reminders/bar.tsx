@@ -13,6 +13,7 @@ import { useNews } from "../jmap/news";
 import { complain } from "../notices";
 import { pushWorker, updatePush } from "../offline/push";
 import { timeZone, usePreferences } from "../preferences";
+import { queries } from "../queries";
 import { history, linkTo } from "../shell/address";
 import { focusContent } from "../shell/focus";
 import { Icon } from "../shell/icon";
@@ -62,8 +63,8 @@ async function announceUnlessPushed(reminder: Reminder): Promise<void> {
 function useDueReminders(): Reminder[][] {
   useInterval(useForceUpdate(), 10_000, { autoInvoke: true });
   const zone = timeZone();
-  const { data = [], refetch } = useQuery({ queryKey: ["reminders", zone], queryFn: () => loadReminders(zone), refetchInterval: 3_600_000, refetchIntervalInBackground: true, refetchOnWindowFocus: false });
-  useNews(["CalendarEvent", "Task"], (accountId = ownAccount()) => accountId === ownAccount() && void refetch());
+  const { data = [] } = useQuery({ queryKey: ["reminders", zone], queryFn: () => loadReminders(zone), refetchInterval: 3_600_000, refetchIntervalInBackground: true, refetchOnWindowFocus: false });
+  useNews(["CalendarEvent", "Task"], (accountId = ownAccount()) => accountId === ownAccount() && void queries.invalidateQueries({ queryKey: ["reminders"] }));
   const known = states.use();
   const time = Date.now();
   const due = data.filter(({ key, triggersAt, expiresAt }) => (known[key]?.hiddenUntil ?? triggersAt) <= time && time < Math.max(expiresAt, known[key]?.expiresAt ?? 0));

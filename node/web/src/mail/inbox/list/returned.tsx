@@ -6,6 +6,7 @@ import { type ReactNode, useEffect } from "react";
 
 import { t } from "../../../shared/language";
 import { call, type Queried } from "../../jmap/client";
+import { queries } from "../../queries";
 import { Icon } from "../../shell/icon";
 import { type Account, folderOf, isUnread } from "../data/account";
 import { BLOCK, needHeaders } from "../data/headers";
@@ -22,8 +23,8 @@ async function findReturned(account: Account, inbox: string): Promise<string[]> 
 }
 
 export default function Returned({ account, inbox, here }: { account: Account; inbox: string; here: Place }): ReactNode {
-  const { data: ids = [], refetch } = useQuery({ queryKey: ["returned", account.id, inbox], queryFn: () => findReturned(account, inbox), staleTime: 0 });
-  useEffect(() => caughtUp.subscribe(() => void refetch()), [refetch]);
+  const { data: ids = [] } = useQuery({ queryKey: ["returned", account.id, inbox], queryFn: () => findReturned(account, inbox), staleTime: 0 });
+  useEffect(() => caughtUp.subscribe(() => void queries.invalidateQueries({ queryKey: ["returned"] })), []);
   const emails = ids.flatMap((id) => account.email(id) ?? []).filter((email) => isUnread(email) && folderOf(email) === inbox);
   return emails.length > 0 && (
     <div className="mail-returned" role="group" aria-label={t("Returned from snooze")}>
