@@ -150,6 +150,10 @@ pub(crate) trait LogEngine: Send + Sync + 'static {
     /// segments are in use.
     fn pinning_groups(&self) -> Vec<GroupId>;
 
+    /// Returns the index from which a group's entries are in the active segment or in the `older`
+    /// segments before it.
+    fn first_recent_index(&self, group: GroupId, older: u64) -> u64;
+
     /// Returns the maximum number of bytes that may be proposed but not yet on disk.
     fn in_flight_limit(&self) -> usize;
 

@@ -22,6 +22,9 @@ const CHECKPOINT_AGE: Duration = Duration::from_secs(30);
 /// The maximum number of already checkpointed entries that a group with several members keeps in
 /// its log, so that a lagging member can catch up without a snapshot.
 const MAX_RETAINED_ENTRIES: u64 = 50_000;
+/// The number of complete segments whose entries are kept when the log has too many segments. Without
+/// them, a member that lags by a single entry at that moment would need a snapshot.
+const MIN_RETAINED_SEGMENTS: u64 = 2;
 /// How long a lagging member may keep the log from being purged.
 const MAX_PINNED_TIME: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 10 });
 /// How often the checkpoint conditions are checked.
@@ -90,13 +93,14 @@ pub(crate) fn is_sole_member(group: &GroupInner) -> bool {
 /// down for minutes catch up without a snapshot. The number of log segments bounds the retention of
 /// all groups together.
 fn purge_before(group: &GroupInner) -> u64 {
-    if is_sole_member(group)
-        || group.engine.pinning_groups().contains(&group.spec.id)
-        || group.engine.is_full()
-    {
+    if is_sole_member(group) || group.engine.is_full() {
         return u64::MAX;
     }
-    group.applied.borrow().next.saturating_sub(MAX_RETAINED_ENTRIES)
+    let by_count = group.applied.borrow().next.saturating_sub(MAX_RETAINED_ENTRIES);
+    if group.engine.pinning_groups().contains(&group.spec.id) {
+        return by_count.max(group.engine.first_recent_index(group.spec.id, MIN_RETAINED_SEGMENTS));
+    }
+    by_count
 }
 
 /// Spawns a task that checkpoints `group` whenever a checkpoint is due, until the group stops.

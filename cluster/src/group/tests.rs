@@ -487,6 +487,21 @@ async fn cached_snapshot_is_not_mistaken_for_newer_checkpoint() {
     assert_eq!(first.group.status().failed, None);
 }
 
+#[tokio::test(start_paused = true)]
+async fn log_keeps_recent_entries_when_it_has_too_many_segments() {
+    let (switch, members) = start_voters(1).await;
+    let small = LogOptions { segment_size: 1 << 20, min_free: 0, cache_size: 1 << 20 };
+    let second = Member::start_with(&switch, 2, tempfile::tempdir().unwrap(), small).await;
+    members[0].group.add_learner(NodeId(2)).await.unwrap();
+    // A segment holds ten blocks, so this fills six segments and half of the seventh.
+    submit_blocks(&members[0].group, 65).await;
+    second.group.read_barrier().await.unwrap();
+
+    let log = || second.group.inner.engine.state(GROUP);
+    wait_until("the log is purged", async || log().first > 10).await;
+    assert_eq!(log().next - log().first, 25);
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn absent_member_does_not_block_log_purge() {
     let (switch, dir) = (Switch::default(), tempfile::tempdir().unwrap());

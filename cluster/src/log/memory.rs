@@ -67,6 +67,12 @@ impl GroupLog {
         self.first + self.slots.len() as u64
     }
 
+    /// Returns the index after the entries that are in segments before `segment`.
+    pub(super) fn first_from_segment(&self, segment: u64) -> u64 {
+        let is_older = |slot: &EntrySlot| slot.location.is_some_and(|at| at.segment < segment);
+        self.first + self.slots.partition_point(is_older) as u64
+    }
+
     pub(super) fn state(&self) -> GroupLogState {
         GroupLogState {
             first: self.first,

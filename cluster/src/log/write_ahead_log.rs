@@ -271,6 +271,12 @@ impl LogEngine for SegmentedLog {
         self.shared.pinning.lock().clone()
     }
 
+    fn first_recent_index(&self, group: GroupId, older: u64) -> u64 {
+        let active = self.shared.files.read().keys().next_back().copied().unwrap_or(0);
+        let segment = active.saturating_sub(older);
+        self.shared.groups.lock().get(&group).map_or(0, |log| log.first_from_segment(segment))
+    }
+
     fn in_flight_limit(&self) -> usize {
         (self.options.segment_size / 4) as usize
     }
