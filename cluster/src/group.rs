@@ -42,6 +42,7 @@ mod failover;
 mod forward;
 mod granted_lease;
 mod latency_jump;
+pub(crate) mod leader_change;
 mod membership;
 mod peers;
 mod registry;
@@ -134,6 +135,8 @@ pub(crate) struct GroupInner {
     /// The monotonic time of the last message from a leader, in milliseconds, or 0 if there was
     /// none.
     pub leader_heard_ms: AtomicU64,
+    /// The monotonic time at which this member was last seen to have a quorum.
+    pub quorum_seen: Mutex<Option<Duration>>,
     /// The term in which this node began a leadership transfer. The node must not rely on its
     /// leader lease for the rest of that term.
     pub transfer_term: AtomicU64,

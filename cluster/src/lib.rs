@@ -85,7 +85,7 @@ pub use env::{Environment, Timestamp};
 pub use error::OpenError;
 pub use group::{
     Group, GroupSpec, GroupState, GroupStatus, LogEnd, MemberStatus, Members, MembershipError,
-    ProposeError,
+    ProposeError, leader_change::LEADER_CHANGE_TIMEOUT,
 };
 pub use ids::{GroupId, NodeId};
 pub use machine::{

@@ -232,9 +232,11 @@ impl Directory {
     }
 
     /// Returns why the directory is currently read-only on this node, as a clause for an error
-    /// message, or `None` if it is writable.
+    /// message, or `None` if it is writable. It remains writable while the leader is changing,
+    /// because a change waits for the new leader.
     pub fn read_only_reason(&self) -> Option<String> {
-        if self.has_quorum() {
+        let status = self.status();
+        if status.quorum || status.changing_leader {
             return None;
         }
         Some(match submit::read_only_error(&self.inner.group, &*self.inner.network) {

@@ -36,6 +36,8 @@ pub struct GroupStatus {
     /// On the leader, whether it is in contact with a quorum. On other members, whether they are in
     /// contact with a leader.
     pub quorum: bool,
+    /// Whether [`Self::quorum`] is probably false only because the leader is changing.
+    pub changing_leader: bool,
     /// The status of all members, including the leader. Empty unless this node is the leader.
     pub members: Vec<MemberStatus>,
     /// The membership as this node knows it, whether or not it is the leader.
@@ -174,6 +176,7 @@ impl Group {
             Err(Fatal::Stopped) | Ok(()) => None,
             Err(fatal) => Some(fatal.to_string()),
         });
+        let quorum = self.has_quorum();
         GroupStatus {
             id: inner.spec.id,
             name: inner.spec.name.clone(),
@@ -182,7 +185,8 @@ impl Group {
             last_log: metrics.last_log_index.unwrap_or(0),
             applied: metrics.last_applied.map_or(0, |log_id| log_id.index),
             checkpoint: metrics.snapshot.map_or(0, |log_id| log_id.index),
-            quorum: self.has_quorum(),
+            quorum,
+            changing_leader: !quorum && failed.is_none() && self.expects_leader(),
             members: self.member_status(),
             known: self.members(),
             snapshots: inner.snapshots.progress(),
@@ -295,6 +299,9 @@ async fn publish_loop(weak: Weak<GroupInner>) {
         let mut server = raft.server_metrics();
         let group = Group { inner };
         let now = group.current_state();
+        if now.quorum {
+            *group.inner.quorum_seen.lock() = Some(clock.monotonic());
+        }
         group.inner.state.send_if_modified(|state| {
             let changed = *state != now;
             if changed {

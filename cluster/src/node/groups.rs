@@ -92,6 +92,7 @@ impl Node {
                     granted_lease: Mutex::new(GrantedLease::new(inner.env.clock.monotonic())),
                     timing: RwLock::new(timing),
                     leader_heard_ms: AtomicU64::new(0),
+                    quorum_seen: None.into(),
                     transfer_term: AtomicU64::new(0),
                     failover_pending: AtomicBool::new(false),
                     leaving: AtomicBool::new(false),

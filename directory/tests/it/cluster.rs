@@ -183,6 +183,33 @@ async fn any_node_accepts_changes_and_is_read_only_without_quorum() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn majority_remains_writable_while_it_elects_a_leader() {
+    let cluster = Cluster::with_three_nodes().await;
+    let (leader, follower) = (cluster.directory(1), cluster.directory(2));
+    wait_until("the follower has a quorum", || follower.group().watch().borrow().quorum).await;
+    cluster.net.isolated.lock().insert(NodeId(1));
+
+    wait_until("the lease expires", || !follower.has_quorum() && !leader.has_quorum()).await;
+    assert_eq!(follower.read_only_reason(), None);
+    assert!(leader.read_only_reason().is_some());
+    follower.change(actor(), Change::PutDomain(domain("two.test"))).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_becomes_read_only_if_reachable_voters_elect_no_leader() {
+    let cluster = Cluster::with_three_nodes().await;
+    let survivor = cluster.directory(1);
+    for node in [2, 3] {
+        cluster.directory(node).group().fail("the disk has failed".to_owned()).await;
+    }
+
+    wait_until("the lease expires", || !survivor.has_quorum()).await;
+    assert_eq!(survivor.read_only_reason(), None);
+    tokio::time::sleep(posthouse_cluster::LEADER_CHANGE_TIMEOUT).await;
+    assert!(survivor.read_only_reason().is_some());
+}
+
+#[tokio::test(start_paused = true)]
 async fn failed_replica_reports_its_storage_instead_of_a_lost_quorum() {
     let cluster = Cluster::with_three_nodes().await;
     let failed = cluster.directory(3);

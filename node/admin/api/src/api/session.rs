@@ -268,7 +268,7 @@ pub(crate) async fn start_session(
 async fn audit(context: &HttpContext, caller: &Caller, text: String) -> Result<(), Problem> {
     let who = crate::api::audit::actor_name(context, &caller.actor);
     tracing::info!(target: "security", %who, what = ?text, "administrative action");
-    if !context.directory.has_quorum() {
+    if context.directory.read_only_reason().is_some() {
         return Ok(());
     }
     match context.directory.change(caller.actor.clone(), Change::Audit(text)).await {
