@@ -411,6 +411,21 @@ fn session_survives_leader_crash_and_voter_is_replaced_later() {
 }
 
 #[test]
+fn status_reports_no_lost_quorum_after_a_leadership_transfer() {
+    let cluster = TestCluster::start(3).unwrap();
+    for _ in 0..6 {
+        // The node that has just given up the leadership has an outdated status of its successor.
+        let leader = cluster.wait_for_leader(1, 1, |_| true).unwrap();
+        let successor = (leader % 3 + 1).to_string();
+        let transfer = ["store", "transfer", "1", &successor, "--yes"];
+        // The cluster controller may be transferring the leadership to the home node.
+        wait(TIMEOUT, || cluster.node(leader).json(transfer)).unwrap();
+        let status = cluster.status(leader).unwrap();
+        assert_eq!(status["stores"][0]["quorum"], true, "{}", status["warnings"]);
+    }
+}
+
+#[test]
 fn mailbox_moves_under_load() {
     let cluster = TestCluster::start(3).unwrap();
     let options = LoadOptions::default();

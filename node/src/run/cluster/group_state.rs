@@ -121,6 +121,19 @@ pub(super) fn leader_status(group: GroupId, statuses: &NodeStatuses) -> Option<&
     led.max_by_key(|status| (status.quorum, status.term))
 }
 
+/// Returns whether a group appears to have no leader, but newer statuses would probably show one.
+pub(super) fn is_any_leader_pending(
+    statuses: &NodeStatuses,
+    is_reachable: impl Fn(u64) -> bool,
+) -> bool {
+    let reachable = statuses.iter().filter(|(node, _)| is_reachable(**node));
+    reachable.flat_map(|(_, status)| &status.groups).any(|member| {
+        let follows = member.quorum && member.leader.is_some_and(|leader| is_reachable(leader.0));
+        (follows || member.changing_leader)
+            && leader_status(member.id, statuses).is_none_or(|leader| !leader.quorum)
+    })
+}
+
 /// Returns the status that a node reports for its replica of a store.
 pub(super) fn replica_status(
     store: u64,
@@ -191,6 +204,27 @@ mod tests {
             let change =
                 GroupState::from_statuses(STORE, &statuses).membership_change(STORE, &statuses);
             assert_eq!(change.as_ref(), unfinished.then_some(&wanted), "node {joint_on}");
+        }
+    }
+
+    #[test]
+    fn leader_is_pending_only_if_newer_statuses_can_show_one() {
+        let lost = || GroupStatus { id: STORE, ..GroupStatus::default() };
+        let changing = || GroupStatus { changing_leader: true, ..lost() };
+        let follows = |node| GroupStatus { leader: Some(NodeId(node)), quorum: true, ..lost() };
+        let leads = |node| GroupStatus { members: vec![MemberStatus::default()], ..follows(node) };
+        // Node 3 is unreachable.
+        for (groups, pending) in [
+            ([follows(2), follows(1), lost()], true),
+            ([changing(), lost(), lost()], true),
+            ([changing(), leads(2), lost()], false),
+            ([follows(2), leads(2), lost()], false),
+            ([lost(), follows(3), lost()], false),
+            ([lost(), lost(), changing()], false),
+        ] {
+            let report = |group| NodeStatus { groups: vec![group], ..NodeStatus::default() };
+            let statuses: NodeStatuses = (1..=3).zip(groups.map(report)).collect();
+            assert_eq!(is_any_leader_pending(&statuses, |node| node != 3), pending, "{statuses:?}");
         }
     }
 

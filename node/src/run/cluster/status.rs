@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use posthouse_cluster::{
-    Group, GroupId, GroupStatus, Timestamp,
+    Group, GroupId, GroupStatus, LEADER_CHANGE_TIMEOUT, Timestamp,
     network::{Network, PeerState},
     placement::PlacementRules,
 };
@@ -12,10 +12,12 @@ use posthouse_jobs::Job;
 use posthouse_store::Store;
 use serde::{Deserialize, Serialize};
 
-use super::{CachedStatus, Cluster, requests::NodeRequest};
+use super::{CachedStatus, Cluster, group_state::is_any_leader_pending, requests::NodeRequest};
 
 /// The interval at which the status of all other nodes is polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval at which they are polled while a request waits for a new leader.
+const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The age at which a cached status is ignored.
 pub(super) const MAX_STATUS_AGE: Duration = Duration::from_secs(5);
 
@@ -215,6 +217,31 @@ impl Cluster {
             nodes.filter_map(|node| Some((node.id, self.peer_status(node.id)?))).collect();
         statuses.insert(self.parts.node, self.local_status().await);
         statuses
+    }
+
+    /// Like [`Self::node_statuses`], but waits briefly for changes of leader to complete. The
+    /// statuses differ in age, so neither the old nor the new leader may report itself as the
+    /// leader, which would look like a lost quorum.
+    pub(super) async fn settled_statuses(&self) -> NodeStatuses {
+        let clock = &self.parts.env.clock;
+        let mut timeout = clock.sleep(LEADER_CHANGE_TIMEOUT);
+        let is_reachable = |node| node == self.parts.node || self.is_reachable(node);
+        loop {
+            let statuses = self.node_statuses().await;
+            if !is_any_leader_pending(&statuses, is_reachable)
+                && !self.parts.directory.status().changing_leader
+            {
+                return statuses;
+            }
+            let refresh = async {
+                clock.sleep(LEADER_POLL_INTERVAL).await;
+                self.poll_all_statuses().await;
+            };
+            tokio::select! {
+                () = &mut timeout => return self.node_statuses().await,
+                () = refresh => {}
+            }
+        }
     }
 
     async fn poll_status(&self, node: u64) {

@@ -26,8 +26,8 @@ const CERTIFICATE_WARNING_DAYS: i64 = 5;
 
 impl Cluster {
     pub(super) async fn cluster_status(&self) -> ClusterStatus {
+        let statuses = self.settled_statuses().await;
         let nodes = self.parts.directory.nodes();
-        let statuses = self.node_statuses().await;
         let writable = self.writable();
         let placement_view = self.placement_view_from(&statuses);
         let mut status = ClusterStatus {
