@@ -81,8 +81,8 @@ impl Workload for Quarantine {
         // An interrupted release can leave a delivered message listed. Repeating the release must
         // not deliver it again.
         for entry in &listed {
-            // A node refuses changes for a moment when it returns to the Raft timeouts of a fast
-            // network, which can be some time after the last fault.
+            // A node refuses changes if an election takes more than three seconds, as it can with
+            // the Raft timeouts of a slow network, which outlast the last fault.
             let outcome = wait(TIMEOUT, || match release(client, entry)? {
                 OpOutcome::Temporary(text) if text.contains("read_only") => bail!(text),
                 outcome => Ok(outcome),
