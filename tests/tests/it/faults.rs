@@ -125,6 +125,8 @@ fn full_disk_moves_store_leadership_until_space_is_freed() {
     cluster.wait_for_leader(2, 1, |leader| leader == 1).unwrap();
     // This leaves less free space than a store needs to accept writes.
     disk.fill_leaving(8).unwrap();
+    // The log checks the free space once a second, so the leadership can move before it has noticed.
+    cluster.node(1).wait_for_log(&["disk full: the Raft log rejects new proposals"]).unwrap();
     cluster.wait_for_leader(2, 1, |leader| leader != 1).unwrap();
     for node in 1..=3 {
         let reply = cluster.deliver(node, "anna", &format!("by-{node}")).unwrap();
