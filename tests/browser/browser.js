@@ -6,6 +6,8 @@ import { join } from "node:path";
 
 import { chromium, firefox } from "playwright-core";
 
+import { adopt, expect, TIMEOUT } from "./scenario.js";
+
 const FLAGS = [
   "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
   "--disable-component-update", "--disable-sync",
@@ -69,7 +71,7 @@ export async function assertAccessible(page) {
   assert.deepEqual(violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html.slice(0, 200)} ${node.failureSummary}`)), []);
 }
 
-/** A page of its own browser profile, with the complaints that it collects. */
+/** A page of its own browser profile, with the complaints that it collects. Those that match a pattern in `expected` are ignored. */
 export async function open(browser, url, viewport = DESK, options = {}) {
   // a worker needs a certificate that the browser trusts: see `launch`
   const context = await browser.newContext({ ignoreHTTPSErrors: true, viewport, reducedMotion: "reduce", serviceWorkers: "block", ...options });
@@ -108,15 +110,28 @@ async function watched(context, url) {
       globalThis.cspViolations.push(`${event.violatedDirective} ${event.blockedURI} ${event.sample}`);
     });
   });
-  page.setDefaultTimeout(20_000);
-  return { context, page, complaints };
+  context.setDefaultTimeout(TIMEOUT);
+  const tab = { context, page, complaints, expected: [] };
+  await adopt(context, () => assertNoComplaints(tab));
+  return tab;
 }
 
-/** Ends a page; fails if it complained. */
-export async function finish({ context, page, complaints }) {
-  const violations = await page.evaluate(() => globalThis.cspViolations ?? []);
-  await context.close();
-  assert.deepEqual([...complaints, ...violations], []);
+async function assertNoComplaints({ page, complaints, expected = [] }) {
+  const violations = page.isClosed() ? [] : await page.evaluate(() => globalThis.cspViolations ?? []);
+  assert.deepEqual([...complaints.filter((text) => !expected.some((pattern) => pattern.test(text))), ...violations], []);
+}
+
+/** Ends a page before its scenario does. If it complained, this fails and leaves it open for the trace. */
+export async function finish(tab) {
+  await assertNoComplaints(tab);
+  await tab.context.close();
+}
+
+/** Returns an HTTP client with its own cookies, which is closed with the scenario. */
+export async function httpClient(browser) {
+  const context = await browser.newContext({ ignoreHTTPSErrors: true });
+  await adopt(context);
+  return context.request;
 }
 
 export async function shot(page, name) {
@@ -134,8 +149,8 @@ export async function loaded(page) {
 export async function assertFits(page) {
   // After a resize, the space for the navigation shrinks in a CSS transition.
   await page.evaluate(() => Promise.allSettled(document.getAnimations().filter((one) => one instanceof CSSTransition).map((one) => one.finished)));
-  const [content, window] = await page.evaluate(() => [document.documentElement.scrollWidth, globalThis.innerWidth]);
-  assert.ok(content <= window, `the page is ${content} wide in a window of ${window}`);
+  const overflow = () => page.evaluate(() => document.documentElement.scrollWidth - globalThis.innerWidth);
+  await expect.poll(overflow, "the page is wider than the window").toBeLessThanOrEqual(0);
 }
 
 export async function signOn(page, url, name, password) {
