@@ -49,19 +49,33 @@ const START_TIME_MS: u64 = 1_767_225_600_000;
 pub const SEED_VAR: &str = "POSTHOUSE_SIM_SEED";
 /// The environment variable that overrides the number of seeds.
 pub const ROUNDS_VAR: &str = "POSTHOUSE_SIM_ROUNDS";
+/// The environment variable in which `make sim` passes the first of its random seeds.
+const FIRST_SEED_VAR: &str = "POSTHOUSE_SIM_FIRST_SEED";
 /// The environment variable that sets for how many minutes random seeds are run.
-pub const MINUTES_VAR: &str = "POSTHOUSE_SIM_MINUTES";
+const MINUTES_VAR: &str = "POSTHOUSE_SIM_MINUTES";
 /// The environment variable that sets on how many threads random seeds are run.
 pub const THREADS_VAR: &str = "POSTHOUSE_SIM_THREADS";
 
 /// Returns the seeds for a test: `default_count` seeds, unless [`SEED_VAR`] or [`ROUNDS_VAR`] is
 /// set.
 pub fn seeds(default_count: u64) -> Range<u64> {
-    let number = |name| std::env::var(name).ok().and_then(|value| value.parse().ok());
-    match number(SEED_VAR) {
+    match parse_var::<u64>(SEED_VAR) {
         Some(seed) => seed..seed + 1,
-        None => 0..number(ROUNDS_VAR).unwrap_or(default_count),
+        None => 0..parse_var(ROUNDS_VAR).unwrap_or(default_count),
     }
+}
+
+/// Returns the `fixed` seeds. Under `make sim`, returns its random seeds until its time is up.
+pub fn further_seeds(fixed: Range<u64>) -> Box<dyn Iterator<Item = u64> + Send> {
+    let Some(first) = parse_var::<u64>(FIRST_SEED_VAR) else { return Box::new(fixed) };
+    let minutes: f64 = parse_var(MINUTES_VAR).unwrap_or(1.0);
+    let clock = Environment::real().clock;
+    let end = clock.monotonic() + Duration::from_secs_f64(minutes * 60.0);
+    Box::new((first..).take_while(move |_| clock.monotonic() < end))
+}
+
+fn parse_var<T: std::str::FromStr>(name: &str) -> Option<T> {
+    std::env::var(name).ok()?.parse().ok()
 }
 
 /// Builds an environment with this disk and clock, and with randomness from `seed`.

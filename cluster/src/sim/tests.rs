@@ -18,8 +18,8 @@ use super::{CrashKind, FakeSync, SimClock, SimDisk, environment};
 use crate::{Group, GroupId, GroupSpec, Node, NodeId, NodeOptions, ProposeError, log::LogOptions};
 
 mod disk_errors;
+mod long;
 mod machine;
-mod many;
 
 use machine::Journal;
 

@@ -7,7 +7,7 @@ mod corrupt_input;
 mod deliveries;
 mod emails;
 mod folders;
-mod mailbox_move;
+mod long;
 mod mailbox_transfer;
 mod model;
 mod objects;

@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn base_subject_takes_linear_time() {
-        let started = std::time::Instant::now();
+        let started = cpu_time::ThreadTime::now();
         for piece in ["[a]", "[", "re:", "[fwd:", "(fwd)", "[a]re:", "re ", "fwd: [fwd: "] {
             base(&piece.repeat(64 * 1024 / piece.len()));
             base(&format!("{}x{}", "[fwd:".repeat(10_000), "]".repeat(10_000)));

@@ -1,6 +1,6 @@
 //! Tests mailbox transfer, in which the mailbox of a removed user becomes a folder of another user.
 
-use super::{mailbox_move::MockCluster, *};
+use super::{long::mailbox_move::MockCluster, *};
 use crate::{
     BodyHash, FolderUse, MoveOutcome, Refusal, machine::TRANSFER_BATCH_SIZE, machine::fuzz,
 };

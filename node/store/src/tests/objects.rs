@@ -1,7 +1,7 @@
 //! Tests calendars and address books: preconditions, change tracking, and mailbox moves and
 //! transfers.
 
-use super::{mailbox_move::MockCluster, *};
+use super::{long::mailbox_move::MockCluster, *};
 use crate::{
     BodyHash, DeliveryId, DeviceId, Envelope, FolderUse, MoveOutcome, Object, ObjectChange,
     ObjectFolder, ObjectKind, ObjectMetadata, ObjectSelector, OutgoingMessage, Precondition,

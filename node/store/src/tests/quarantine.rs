@@ -1,6 +1,6 @@
 //! Tests the quarantine in the state machine.
 
-use super::{mailbox_move::MockCluster, *};
+use super::{long::mailbox_move::MockCluster, *};
 use crate::{
     DeliveryId, HeldMessage, HoldReason, HoldRecord, HoldTarget, MoveOutcome, QuarantineChange,
     QuarantineQuery, Refusal,

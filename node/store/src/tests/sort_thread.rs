@@ -103,8 +103,8 @@ fn search_finds_recipient_beyond_envelope_address_limit() {
     }
 }
 
-/// The folder is as large as one that holds years of mail. The time limit allows for an unoptimised
-/// build on a busy machine and only has to catch quadratic behaviour.
+/// The folder is as large as one that holds years of mail. The limit on CPU time allows for an
+/// unoptimised build and only has to catch quadratic behaviour.
 #[test]
 fn folder_of_20_000_messages_is_sorted_and_threaded_quickly() {
     let mut bench = TestBench::with_ada();
@@ -124,7 +124,7 @@ fn folder_of_20_000_messages_is_sorted_and_threaded_quickly() {
     }
     let folder = bench.folder(ADA, "INBOX").id;
     for _ in 0..2 {
-        let started = std::time::Instant::now();
+        let started = cpu_time::ThreadTime::now();
         assert_eq!(sorted(&mut bench, folder, &[(SortBy::Subject, false)]).len(), 20_000);
         let found = threads(&mut bench, folder);
         assert_eq!(found.iter().filter(|(uid, _)| *uid > 0).count(), 20_000);

@@ -298,7 +298,7 @@ async fn stopped_replica_writes_no_bodies() {
     assert!(before == files(), "and it is not written");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn events_reach_every_node_at_once() {
     let mut cluster = Cluster::new(4).await;
     // The event feed of node 4 may start as soon as a store exists.
@@ -318,8 +318,7 @@ async fn events_reach_every_node_at_once() {
             loop {
                 match events.recv().await.unwrap() {
                     Event::Folder { mailbox: ADA, modseq, .. } if modseq >= number + 2 => break,
-                    // On a busy machine, the feed may restart. A subscriber that receives this
-                    // event checks for changes itself.
+                    // The feed may restart. Its subscribers then check for changes themselves.
                     Event::Missed => break,
                     _ => {}
                 }
@@ -330,7 +329,7 @@ async fn events_reach_every_node_at_once() {
     for (node, times) in times.iter_mut().enumerate().skip(1) {
         times.sort();
         println!("events at node {node}: median {:?}, longest {:?}", times[10], times[19]);
-        // The test checks the median rather than the maximum because the machine may be busy.
+        // A node that polled for events would take longer than this in simulated time.
         assert!(times[10] < Duration::from_millis(200), "node {node}: {times:?}");
     }
 }

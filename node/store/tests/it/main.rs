@@ -3,7 +3,5 @@
 
 mod cluster;
 mod common;
-mod crash;
-mod power_cut;
-mod simulated;
+mod long;
 mod store;

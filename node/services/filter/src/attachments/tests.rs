@@ -88,7 +88,7 @@ fn files_are_classified_by_content_in_nested_archives() {
 
 #[test]
 fn archive_bombs_are_reported_as_unchecked() {
-    let began = Instant::now();
+    let began = cpu_time::ThreadTime::now();
     let zeros = vec![0; 70 << 20];
     let bomb = zipped(&[("zeros", &zeros)]);
     assert!(bomb.len() < 100_000);

@@ -152,7 +152,7 @@ fn crafted_references_are_threaded_in_bounded_time() {
                 references,
             })
             .collect();
-        let started = std::time::Instant::now();
+        let started = cpu_time::ThreadTime::now();
         let found = threads(&messages, ThreadAlgorithm::References);
         let took = started.elapsed();
         println!("{what}: {took:?}");

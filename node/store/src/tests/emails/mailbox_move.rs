@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::{super::mailbox_move::MockCluster, lifecycle::upload, random_user::RandomUser, *};
+use super::{
+    super::long::mailbox_move::MockCluster, lifecycle::upload, random_user::RandomUser, *,
+};
 use crate::MoveOutcome;
 
 #[tokio::test]

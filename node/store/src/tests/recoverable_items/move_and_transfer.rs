@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
-    super::mailbox_move::MockCluster,
+    super::long::mailbox_move::MockCluster,
     objects::{change, put, remove},
     *,
 };

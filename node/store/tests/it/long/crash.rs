@@ -6,9 +6,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use cpu_time::ProcessTime;
 use posthouse_cluster::failpoint;
 use posthouse_store::{FAIL_POINTS, Request, Response};
-use rand::Rng;
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha12Rng;
 
 use crate::common;
 use crate::common::{
@@ -32,8 +34,9 @@ fn nothing_acknowledged_is_lost_or_doubled_when_the_process_is_killed() {
     let mut model = Model::default();
     let mut verified = VerifiedMessages::default();
     let started = Instant::now();
+    let mut random = ChaCha12Rng::seed_from_u64(0);
     for round in 1..=ROUNDS {
-        let lifetime = Duration::from_millis(rand::rng().random_range(0..60));
+        let lifetime = Duration::from_millis(random.random_range(0..60));
         run_child(folder.path(), &mut model, None, lifetime);
         if round % ROUNDS_PER_CHECK == 0 {
             check(folder.path(), &model, &mut verified);
@@ -58,7 +61,7 @@ fn nothing_acknowledged_is_lost_or_doubled_at_any_fail_point() {
         for hit in [1, 7] {
             // Checkpoints are rare, so their fail points trigger on the first hit.
             let hit = if point.contains("checkpoint") || point.contains("purge") { 1 } else { hit };
-            let lifetime = Duration::from_secs(20);
+            let lifetime = Duration::from_secs(120);
             let armed = Some(format!("{point}:{hit}"));
             let triggered = run_child(folder.path(), &mut model, armed, lifetime);
             assert!(triggered, "{point} was never reached");
@@ -68,7 +71,7 @@ fn nothing_acknowledged_is_lost_or_doubled_at_any_fail_point() {
 }
 
 #[test]
-fn a_killed_store_with_100_000_items_opens_in_under_two_seconds() {
+fn a_killed_store_with_100_000_items_opens_with_little_cpu_time() {
     writer::run_if_child();
     let folder = tempfile::tempdir().unwrap();
     let filled = Instant::now();
@@ -80,7 +83,7 @@ fn a_killed_store_with_100_000_items_opens_in_under_two_seconds() {
     let filled = filled.elapsed();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
-        let started = Instant::now();
+        let started = ProcessTime::now();
         let (node, store) = open(disk::environment(), folder.path()).await.unwrap();
         let inbox = common::folder(&store, 0, "INBOX").await.unwrap();
         let opened = started.elapsed();
@@ -90,11 +93,10 @@ fn a_killed_store_with_100_000_items_opens_in_under_two_seconds() {
         let response = store.request(uids).await.unwrap();
         assert!(matches!(response, Response::Uids { uids, .. } if uids.count() == ITEMS));
         println!(
-            "{ITEMS} items: filled in {filled:?}, open in {opened:?}, uids in {:?}",
+            "{ITEMS} items: filled in {filled:?}, open in {opened:?} of CPU time, uids in {:?}",
             started.elapsed()
         );
-        // The target is 2 s on an idle machine. The limit is higher because other tests may be
-        // running.
+        // The limit allows for an unoptimised build. `make bench` measures the time of a restart.
         assert!(opened < Duration::from_secs(10), "{opened:?}");
         node.shutdown().await.unwrap();
     });

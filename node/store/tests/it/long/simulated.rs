@@ -20,9 +20,9 @@
 //! - Settings are linearizable, so they never revert.
 //! - All replicas converge after the faults end.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use posthouse_cluster::sim::{MINUTES_VAR, SEED_VAR, seeds};
+use posthouse_cluster::sim::{SEED_VAR, further_seeds, seeds};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
@@ -102,11 +102,8 @@ fn fixed_seeds_of_faults_preserve_mail_and_settings() {
     check_seeds(seeds(4));
 }
 
-/// Runs for a tenth of the minutes that [`MINUTES_VAR`] specifies, or for five seconds by default.
+/// `make sim` runs this test with new seeds.
 #[test]
-fn new_seeds_of_faults_preserve_mail_and_settings() {
-    let minutes = std::env::var(MINUTES_VAR).ok().and_then(|value| value.parse::<f64>().ok());
-    let end = Instant::now() + Duration::from_secs_f64(minutes.map_or(5.0, |count| count * 6.0));
-    let first = u64::from(rand::random::<u32>()) << 16;
-    check_seeds((first..).take_while(|_| Instant::now() < end));
+fn further_seeds_of_faults_preserve_mail_and_settings() {
+    check_seeds(further_seeds(4..8));
 }

@@ -11,8 +11,7 @@ mod rollback;
 mod runner;
 mod store_loss;
 
-use super::*;
-use crate::{MoveId, MoveStatus, MoveTransition};
+use crate::{MoveId, MoveStatus, MoveTransition, tests::*};
 use client::RandomClient;
 use mock_cluster::Fault;
-pub(super) use mock_cluster::MockCluster;
+pub(crate) use mock_cluster::MockCluster;

@@ -4,10 +4,7 @@
 //! safety. No acknowledged command is lost, no command takes effect twice, and client histories are
 //! linearizable. When the faults end, all nodes make progress again soon.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
 use rand::{Rng, SeedableRng};
@@ -26,7 +23,7 @@ use clients::Clients;
 use cluster::{SimCluster, ms};
 use faults::{FaultInjector, FaultKind};
 
-use crate::sim::{MINUTES_VAR, SEED_VAR, THREADS_VAR, seeds};
+use crate::sim::{SEED_VAR, THREADS_VAR, further_seeds, parse_var, seeds};
 
 /// The simulated time within which the cluster must recover after the faults end.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -181,14 +178,10 @@ fn fixed_seeds_of_faults_break_nothing() {
     run_seeds(seeds(12), 1);
 }
 
-/// Runs for [`MINUTES_VAR`] minutes, or a few seconds by default, on [`THREADS_VAR`] threads.
+/// `make sim` runs this test with new seeds.
 #[test]
-fn new_seeds_of_faults_break_nothing() {
-    let minutes = std::env::var(MINUTES_VAR).ok().and_then(|value| value.parse::<f64>().ok());
-    let end = Instant::now() + Duration::from_secs_f64(minutes.map_or(5.0, |count| count * 60.0));
-    let first = u64::from(rand::random::<u32>());
-    let threads = std::env::var(THREADS_VAR).ok().and_then(|value| value.parse().ok()).unwrap_or(1);
-    run_seeds((first << 16..).take_while(|_| Instant::now() < end), threads);
+fn further_seeds_of_faults_break_nothing() {
+    run_seeds(further_seeds(12..48), parse_var(THREADS_VAR).unwrap_or(1));
 }
 
 #[test]

@@ -1,0 +1,3 @@
+//! Tests that take minutes.
+
+pub(super) mod mailbox_move;

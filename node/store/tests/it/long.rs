@@ -1,0 +1,5 @@
+//! Tests that take minutes.
+
+mod crash;
+mod privileged;
+mod simulated;

@@ -1,0 +1,3 @@
+//! Long tests that need root.
+
+mod power_cut;
