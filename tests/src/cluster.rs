@@ -20,6 +20,8 @@ use crate::{
 
 mod mail;
 
+pub use mail::deliver_during_idle;
+
 /// The port on which nodes connect to each other.
 const NODES_PORT: u16 = 4041;
 /// The port on which a node really listens on loopback, where its proxy occupies `NODES_PORT`.

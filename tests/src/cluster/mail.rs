@@ -1,9 +1,14 @@
 //! Helpers that deliver mail to the users of a test cluster and check their mailboxes.
 
+use std::time::{Duration, Instant};
+
 use anyhow::{Context, Result, ensure};
 
 use super::{TIMEOUT, TestCluster, wait};
-use crate::load::{NodeEndpoint, message};
+use crate::{
+    load::{NodeEndpoint, message},
+    wire::{Imap, Smtp},
+};
 
 impl TestCluster {
     /// Sends one message through a node and returns the final SMTP reply.
@@ -47,4 +52,19 @@ impl TestCluster {
             format!("{:#}\n{}", self.status(node).unwrap_or_default(), self.logs())
         })
     }
+}
+
+/// Delivers a message to Anna while `imap` idles in her INBOX, and waits until IDLE reports it.
+/// Returns the time from the start of the delivery until then.
+pub fn deliver_during_idle(imap: &mut Imap, smtp: &mut Smtp, id: &str) -> Result<Duration> {
+    imap.0.send(b"t IDLE\r\n")?;
+    while !imap.0.line()?.starts_with('+') {}
+    let began = Instant::now();
+    let reply = smtp.deliver("anna@example.test", &message(id))?;
+    ensure!(reply.starts_with("250"), "{reply}");
+    while !imap.0.line()?.contains("EXISTS") {}
+    let took = began.elapsed();
+    imap.0.send(b"DONE\r\n")?;
+    while !imap.0.line()?.starts_with("t OK") {}
+    Ok(took)
 }

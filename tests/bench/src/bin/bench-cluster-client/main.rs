@@ -12,7 +12,7 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 use posthouse_tests::{
-    cluster::{ClusterOptions, TestCluster, wait},
+    cluster::{ClusterOptions, TestCluster, deliver_during_idle, wait},
     history::OpOutcome,
     load::{NodeEndpoint, append, message},
 };
@@ -36,9 +36,10 @@ fn main() -> std::process::ExitCode {
         ["idle", seconds] => idle(seconds),
         ["copies", megabytes] => copies(megabytes),
         ["steady", seconds] => steady(seconds),
+        ["wakeup"] => wakeup(),
         _ => Err(anyhow::anyhow!(
             "usage: bench-cluster-client hold USERS PASSWORD | failover ROUNDS [WAY] | idle SECONDS | copies MEGABYTES | \
-             steady SECONDS"
+             steady SECONDS | wakeup"
         )),
     };
     match done {
@@ -101,6 +102,23 @@ fn idle(seconds: &str) -> Result<Value> {
         "percent of one processor": 100.0 * used.as_secs_f64() / seconds as f64,
         "resident MiB": resident_mib(pid)?,
     }))
+}
+
+/// Measures how soon IDLE reports a delivery, on the node that accepts it and on another one.
+fn wakeup() -> Result<Value> {
+    let cluster = TestCluster::start(3)?;
+    let mut smtp = NodeEndpoint::for_node(&cluster, 1)?.smtp(TIMEOUT)?;
+    let mut median_ms = |node| -> Result<f64> {
+        let mut imap = NodeEndpoint::for_node(&cluster, node)?.imap("anna", TIMEOUT)?;
+        imap.ok("SELECT INBOX")?;
+        let deliver = |round| deliver_during_idle(&mut imap, &mut smtp, &format!("{node}-{round}"));
+        let mut times = (0..21).map(deliver).collect::<Result<Vec<_>>>()?;
+        times.sort();
+        Ok(times[times.len() / 2].as_secs_f64() * 1000.0)
+    };
+    let same = median_ms(1)?;
+    let other = median_ms(3)?;
+    Ok(json!({ "same node, ms": same, "another node, ms": other, "ratio": other / same }))
 }
 
 /// How long a node is frozen, to simulate the migration or snapshot of a virtual machine.

@@ -21,7 +21,7 @@ use posthouse_cluster::{
     sqlite::Database,
 };
 
-#[path = "../../../../cluster/src/group/tests/local.rs"]
+#[path = "../../../../../cluster/src/group/tests/local.rs"]
 mod local;
 mod members;
 mod multi_process;

@@ -48,7 +48,7 @@ async fn main() -> Result<()> {
     )?;
     let stop = CancellationToken::new();
     posthouse_ldap::serve(
-        listener,
+        listener.into(),
         posthouse_ldap::ListenerMode::ImplicitTls,
         Arc::new(context),
         stop,
