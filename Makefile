@@ -7,12 +7,20 @@ SHELL := bash
 export CARGO_TARGET_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/posthouse/target
 # Tests run tools such as blkid, which Debian keeps outside the path of ordinary users.
 export PATH := $(PATH):/usr/sbin
+# The compiler allocates with jemalloc, and has a fifth of the page faults with transparent huge pages.
+build test test-core test-system lint-code: export MALLOC_CONF ?= thp:always,metadata_thp:always
+ifdef CI
+# CI compiles each crate once, without incremental state, and runs clippy in the same pass.
+export CARGO_INCREMENTAL := 0
+export CARGO_PROFILE_DEV_CODEGEN_UNITS := 1
+build test test-core test-system lint-code: export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/tests/tools/rustc-with-clippy
+endif
 DATA ?= data
 NODE_BIN = $(shell tests/tools/need-node)
 NPM = PATH="$(NODE_BIN):$$PATH" npm
 POSTHOUSE = $(CARGO_TARGET_DIR)/debug/posthouse
 
-.PHONY: help run setup test test-system lint bench docs clean web build packages test-packages failover faults fuzz sim image image-packages image-test package
+.PHONY: help run setup test test-core test-system lint lint-code first-build bench docs clean web build packages test-packages failover faults fuzz sim image image-packages image-test package
 
 help: ## This list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -25,11 +33,20 @@ test-packages: packages
 
 web: node/web/dist/index.html ## Build the front end
 
-node/web/dist/index.html: $(shell find node/web/src node/web/public node/web/*.html node/web/package-lock.json node/web/vite.config.* docs/SUMMARY.md docs/guide docs/reference docs/webmail -type f 2>/dev/null)
-	@echo "Building the front end"
-	cd node/web && $(NPM) ci --no-audit --no-fund && $(NPM) run build
+%/node_modules/.package-lock.json: %/package-lock.json
+	cd $* && $(NPM) ci --no-audit --no-fund
 
-build: packages web ## Build the server
+# The list includes folders, whose modification times reveal removed files.
+WEB_SOURCES = $(shell find $(addprefix node/web/,src public tools *.html package.json tsconfig.json vite.config.ts) $(addprefix docs/,SUMMARY.md guide reference webmail))
+
+node/web/dist/index.html: node/web/node_modules/.package-lock.json $(WEB_SOURCES)
+	@echo "Building the front end"
+	cd node/web && $(NPM) run build
+
+first-build:
+	@[ -e "$(POSTHOUSE)" ] || echo "The first build takes about 12 minutes on two processors. Later builds compile only what has changed."
+
+build: first-build packages web ## Build the server
 	@tests/tools/build-server >/dev/null
 
 run: build ## Build, start a node on loopback ports, set it up, show that it works, print what to open
@@ -41,8 +58,14 @@ setup: build ## Start an unconfigured node to try the setup wizard
 test: packages web ## Tests of all crates, a directory login, mail clients, a three-node cluster, a browser
 	@tests/tools/test standard
 
-test-system: packages web ## Linters and all other tests: appliance, package, directory labs, backup targets, long scenarios
+test-core: packages web ## The system tests that CI runs: lost data, access rights, one scenario of each class
+	@tests/tools/test core
+
+test-system: packages web $(if $(CLASS)$(TESTS),,lint-code) ## Linters and all system tests, or only some (CLASS=browser, TESTS=regex)
 	@tests/tools/test system
+
+lint-code: packages web ## Formatting and linters
+	@tests/tools/lint quick
 
 lint: packages web ## Formatting, linters, licences and advisories
 	@tests/tools/lint
@@ -56,9 +79,9 @@ faults: test-packages web ## Break a cluster of real nodes 1,000 times and verif
 	@tests/tools/faults
 
 failover: test-packages web ## Measure how long clients wait when the floating address moves (FAILOVER_ROUNDS=50)
-	FAILOVER_ROUNDS=$(or $(FAILOVER_ROUNDS),50) cargo nextest run --locked -p posthouse-tests --tests --profile failover --no-capture failover::client_
+	FAILOVER_ROUNDS=$(or $(FAILOVER_ROUNDS),50) cargo nextest run --locked -p posthouse-tests --tests --profile failover --no-capture lab::failover::client_
 
-sim: packages ## Simulated clusters with new seeds (POSTHOUSE_SIM_MINUTES=5)
+sim: packages web ## Simulated clusters and property tests with new seeds (POSTHOUSE_SIM_MINUTES=5)
 	@tests/tools/sim
 
 fuzz: packages ## Fuzz every parser for a while (FUZZ_SECONDS=60 each)

@@ -1,4 +1,4 @@
-// A scenario for Exchange Web Services with the library ews-javascript-api. tests/tests/it/ews_library.rs prepares the node.
+// A scenario for Exchange Web Services with the library ews-javascript-api. tests/tests/it/node/ews_library.rs prepares the node.
 // The steps run in order, and a failed step prints its last requests and responses.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';

@@ -1,4 +1,4 @@
-"""Reads and posts with Python's nntplib. tests/tests/it/nntp.rs runs it.
+"""Reads and posts with Python's nntplib. tests/tests/it/cluster/nntp.rs runs it.
 
 Arguments: the NNTPS port, the NNTP port, the CA file and the password of anna, who may post to both groups.
 """

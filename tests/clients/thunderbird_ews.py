@@ -1,4 +1,4 @@
-"""Uses an EWS account in Thunderbird, and checks each change over IMAP. tests/tests/it/ews_thunderbird.rs runs it.
+"""Uses an EWS account in Thunderbird, and checks each change over IMAP. tests/tests/it/browser/privileged/ews_thunderbird.rs runs it.
 
 Usage: thunderbird_ews.py LAB CA PASSWORD, where PASSWORD is that of the node's local users.
 """

@@ -313,8 +313,9 @@ fn marked_socket() -> std::io::Result<TcpStream> {
     Ok(TcpStream::from(fd))
 }
 
+/// Tests that need root.
 #[cfg(test)]
-mod tests {
+mod privileged {
     use std::{io::Read, time::Duration};
 
     use super::*;

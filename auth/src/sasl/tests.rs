@@ -1,5 +1,5 @@
 //! Tests of Kerberos exchanges without a KDC: mechanism availability, and rejection before and by
-//! the library. Valid tickets are covered by the lab test (`tests/tests/it/kerberos.rs`).
+//! the library. Valid tickets are covered by the lab test (`tests/tests/it/lab/kerberos.rs`).
 
 use std::sync::Arc;
 

@@ -1,15 +1,16 @@
-//! Tests the web UI in headless browsers against real nodes. The scenarios are in `tests/browser`.
+//! The class `browser`: the web UI in headless browsers, against real nodes. The scenarios are in
+//! `tests/browser`.
+
+mod privileged;
 
 use std::{ffi::OsStr, fs, process::Command};
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
-    clients::wait_for_mapped_user,
-    cluster::{ClusterOptions, TestCluster},
+    cluster::TestCluster,
     fake_ldap::{self, FakeEntry, FakeLdap, READER},
-    lab::{self, AdminOp},
     node::{NodeOptions, PASSWORD, TestNode},
-    npm::{folder, install},
+    npm::folder,
     process::in_own_session,
     sasl::TestCa,
     wire::reserve_address,
@@ -38,19 +39,23 @@ fn address(node: &TestNode) -> Result<String> {
     Ok(format!("https://{address}"))
 }
 
+/// Runs a scenario file against the admin port of a new node.
+fn run_console_scenarios(file: &str) -> Result<()> {
+    let node = TestNode::start()?;
+    let mut command = scenarios(file);
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command.env("POSTHOUSE_SMTP", node.port("smtp").to_string());
+    run(&mut command, file)
+}
+
 #[test]
 fn a_domain_is_administered_in_the_browser() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("admin.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "the administration")
+    run_console_scenarios("admin.test.js")
 }
 
 #[test]
 fn web_ui_sets_up_mail_collection() -> Result<()> {
-    use crate::collection::provider::{self, Provider};
-    install()?;
+    use crate::cluster::collection::provider::{self, Provider};
     let (node, provider) = (TestNode::start()?, Provider::start()?);
     provider.store("all", "X-Envelope-To: sales@old.test\r\nSubject: Order\r\n\r\ntext\r\n")?;
     let mut command = scenarios("collection.test.js");
@@ -61,7 +66,6 @@ fn web_ui_sets_up_mail_collection() -> Result<()> {
 
 #[test]
 fn web_ui_manages_mailing_lists() -> Result<()> {
-    install()?;
     let node = TestNode::start()?;
     let mut command = scenarios("mailing-lists.test.js");
     let url = format!("https://{}", node.port("https"));
@@ -71,16 +75,11 @@ fn web_ui_manages_mailing_lists() -> Result<()> {
 
 #[test]
 fn web_ui_manages_disclaimers_and_notice_languages() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("disclaimers.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "disclaimers and notice languages")
+    run_console_scenarios("disclaimers.test.js")
 }
 
 #[test]
 fn dashboard_shows_health_and_go_live_checklist() -> Result<()> {
-    install()?;
     let node = TestNode::start()?;
     let target = node.scratch().join("backups");
     fs::create_dir(&target)?;
@@ -92,62 +91,36 @@ fn dashboard_shows_health_and_go_live_checklist() -> Result<()> {
 
 #[test]
 fn web_ui_manages_settings_lists_and_appearance() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("house.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "the areas of the administration")
+    run_console_scenarios("house.test.js")
 }
 
 #[test]
 fn console_forms_change_settings_addresses_and_rule_order() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("forms.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    command.env("POSTHOUSE_SMTP", node.port("smtp").to_string());
-    run(&mut command, "the forms of the admin console")
+    run_console_scenarios("forms.test.js")
 }
 
 #[test]
 fn admin_console_has_search_help_and_german_texts() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("nav.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "navigation, search, help and language")
+    run_console_scenarios("nav.test.js")
 }
 
 #[test]
 fn web_ui_manages_inbound_and_outbound_mail() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("mail.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "mail rules and records")
+    run_console_scenarios("mail.test.js")
 }
 
 #[test]
 fn web_ui_restricts_administration_and_installs_certificates() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("access.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "admin networks and certificates")
+    run_console_scenarios("access.test.js")
 }
 
 #[test]
 fn web_ui_shows_logs_and_services_and_creates_a_support_bundle() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("logs.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "logs, services and the support bundle")
+    run_console_scenarios("logs.test.js")
 }
 
 #[test]
 fn web_ui_tracks_messages_and_manages_the_queue() -> Result<()> {
-    install()?;
     let node = TestNode::start()?;
     let mut command = scenarios("flow.test.js");
     command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
@@ -157,17 +130,11 @@ fn web_ui_tracks_messages_and_manages_the_queue() -> Result<()> {
 
 #[test]
 fn the_archive_is_set_up_and_searched_in_the_browser() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("archive.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    command.env("POSTHOUSE_SMTP", node.port("smtp").to_string());
-    run(&mut command, "the archive")
+    run_console_scenarios("archive.test.js")
 }
 
 #[test]
 fn web_ui_lists_and_disconnects_clients() -> Result<()> {
-    install()?;
     let node = TestNode::start()?;
     let mut command = scenarios("connections.test.js");
     command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
@@ -177,16 +144,11 @@ fn web_ui_lists_and_disconnects_clients() -> Result<()> {
 
 #[test]
 fn user_manages_own_account_in_the_browser() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("account.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "the own account")
+    run_console_scenarios("account.test.js")
 }
 
 #[test]
 fn users_sign_in_with_openid_connect_passkeys_and_a_required_second_factor() -> Result<()> {
-    install()?;
     let node = TestNode::start()?;
     let url = format!("https://mail.example.test:{}", node.port("https").port());
     node.json(["setting", "set", "http.public_url", &url])?;
@@ -200,8 +162,7 @@ fn users_sign_in_with_openid_connect_passkeys_and_a_required_second_factor() -> 
 
 #[test]
 fn console_configures_the_floating_address_and_alerts() -> Result<()> {
-    install()?;
-    let fixture = crate::floating_lease::Fixture::start(3)?;
+    let fixture = crate::cluster::floating_lease::Fixture::start(3)?;
     fixture.cluster.wait_until_healthy()?;
     let node = fixture.cluster.node(1);
     let mut command = scenarios("failover.test.js");
@@ -216,25 +177,16 @@ fn console_configures_the_floating_address_and_alerts() -> Result<()> {
 
 #[test]
 fn web_ui_imports_lists_and_exports_mailboxes() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("export.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "import and export")
+    run_console_scenarios("export.test.js")
 }
 
 #[test]
 fn calendars_are_shared_and_imported_in_the_browser() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("calendars.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "calendars")
+    run_console_scenarios("calendars.test.js")
 }
 
 #[test]
 fn webmail_schedules_meetings() -> Result<()> {
-    install()?;
     run(&mut scenarios("webmail-dates.test.js"), "the calendar's arithmetic")?;
     let node = TestNode::start()?;
     node.json(["resource", "add", "pine", "--address", "pine", "--display-name", "Pine room"])?;
@@ -252,26 +204,16 @@ fn webmail_manages_contacts_tasks_and_notes() -> Result<()> {
 
 #[test]
 fn web_ui_manages_rules_templates_and_user_imports() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("people.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "rules, templates and tables")
+    run_console_scenarios("people.test.js")
 }
 
 #[test]
 fn web_ui_manages_users_on_their_own_pages() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("users.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    command.env("POSTHOUSE_SMTP", node.port("smtp").to_string());
-    run(&mut command, "the user page and list")
+    run_console_scenarios("users.test.js")
 }
 
 #[test]
 fn web_ui_manages_service_accounts_and_certificates() -> Result<()> {
-    install()?;
     let node = TestNode::start()?;
     let ca = TestCa::new()?;
     let files = node.scratch().join("certificates");
@@ -293,7 +235,6 @@ fn web_ui_manages_service_accounts_and_certificates() -> Result<()> {
 
 #[test]
 fn web_ui_manages_directory_rooms_and_users() -> Result<()> {
-    install()?;
     let runtime = tokio::runtime::Runtime::new()?;
     let mut room = FakeEntry::group(1, "room12", "room12@example.test", &[]);
     room.set("objectClass", &["room"]);
@@ -322,11 +263,7 @@ fn web_ui_manages_directory_rooms_and_users() -> Result<()> {
 
 #[test]
 fn the_cluster_of_one_node_is_shown_in_the_browser() -> Result<()> {
-    install()?;
-    let node = TestNode::start()?;
-    let mut command = scenarios("cluster.test.js");
-    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
-    run(&mut command, "the cluster of one")
+    run_console_scenarios("cluster.test.js")
 }
 
 /// Runs one scene of `cluster-nodes.test.js` against the running nodes.
@@ -345,7 +282,6 @@ fn scene(cluster: &TestCluster, name: &str, more: &[(&str, String)]) -> Result<(
 
 #[test]
 fn web_ui_shows_healthy_cluster_move_partition_and_dead_node() -> Result<()> {
-    install()?;
     let mut cluster = TestCluster::start(3)?;
     scene(&cluster, "whole", &[])?;
     let moved = [("POSTHOUSE_MOVED", "anna"), ("POSTHOUSE_MOVED_TO", "2")];
@@ -359,34 +295,7 @@ fn web_ui_shows_healthy_cluster_move_partition_and_dead_node() -> Result<()> {
 }
 
 #[test]
-fn two_colleagues_use_webmail_by_keyboard_during_node_failure() -> Result<()> {
-    // The packages are installed first, because the npm registry is unreachable from inside the
-    // lab.
-    install()?;
-    lab::run(|lab| async move {
-        let extra_answers = lab.answers();
-        let cluster =
-            TestCluster::with(ClusterOptions { extra_answers, ..ClusterOptions::nodes(3) })?;
-        for (number, name) in [(1, "alice"), (2, "dave")] {
-            wait_for_mapped_user(cluster.node(number), name).await?;
-            cluster.move_mailbox(name, number as u64)?;
-        }
-        let nodes = [1, 2, 3].map(|number| cluster.node(number));
-        let nodes =
-            nodes.map(|node| json!({ "port": node.port("https").port(), "pid": node.pid() }));
-        let tickets =
-            json!({ "alice": lab.kinit("alice").await?, "dave": lab.kinit("dave").await? });
-        let mut command = scenarios("webmail-day.test.js");
-        command.env("POSTHOUSE_NODES", json!(nodes).to_string());
-        command.env("POSTHOUSE_TICKETS", tickets.to_string());
-        run(&mut command, "the day").with_context(|| cluster.logs())
-    });
-    Ok(())
-}
-
-#[test]
 fn a_fresh_node_joins_in_the_browser() -> Result<()> {
-    install()?;
     let first = TestNode::start()?;
     let invitation = first.json(["cluster", "invite"])?;
     let free = reserve_address()?;
@@ -417,7 +326,6 @@ fn setup_code(node: &TestNode) -> Result<String> {
 
 #[test]
 fn a_fresh_node_is_set_up_in_the_browser() -> Result<()> {
-    install()?;
     let node = TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() })?;
     let mut command = scenarios("setup.test.js");
     command
@@ -434,7 +342,6 @@ fn run_webmail_scenarios(file: &str) -> Result<()> {
 }
 
 fn run_webmail_scenarios_in(browser: &str, file: &str) -> Result<()> {
-    install()?;
     let node = TestNode::start()?;
     let mut command = scenarios(file);
     command
@@ -507,7 +414,6 @@ fn webmail_download_is_small_and_works_offline() -> Result<()> {
 
 #[test]
 fn setup_page_restores_from_a_restore_point() -> Result<()> {
-    install()?;
     let mut node = TestNode::start()?;
     let [target, file] =
         ["place", "passphrase"].map(|name| node.scratch().join(name).display().to_string());
@@ -537,7 +443,6 @@ fn setup_page_restores_from_a_restore_point() -> Result<()> {
 
 #[test]
 fn a_backup_is_taken_and_restored_in_the_browser() -> Result<()> {
-    install()?;
     let node = TestNode::start()?;
     let blank = TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() })?;
     let mut command = scenarios("backup.test.js");
@@ -554,7 +459,6 @@ fn a_backup_is_taken_and_restored_in_the_browser() -> Result<()> {
 
 #[test]
 fn web_ui_creates_backup_plan_and_restores_a_message() -> Result<()> {
-    install()?;
     let node = TestNode::start()?;
     let mut anna =
         posthouse_tests::wire::Imap::login(node.port("imaps"), &node.ca(), "anna", PASSWORD)?;
@@ -577,33 +481,8 @@ fn web_ui_creates_backup_plan_and_restores_a_message() -> Result<()> {
 }
 
 #[test]
-fn a_new_domain_joins_a_directory_in_the_browser() -> Result<()> {
-    // The packages are installed first, because the npm registry is unreachable from inside the
-    // lab.
-    install()?;
-    lab::run(|lab| async move {
-        // The lab's existing mail service account has the SPNs that the cluster needs.
-        let attributes = serde_json::json!({ "servicePrincipalName": null });
-        lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await?;
-        let node = TestNode::with(NodeOptions { no_answers: true, ..NodeOptions::default() })?;
-        let mut command = scenarios("setup-directory.test.js");
-        command
-            .env("POSTHOUSE_SETUP_URL", address(&node)?)
-            .env("POSTHOUSE_SETUP_CODE", setup_code(&node)?)
-            .env("POSTHOUSE_SETUP_ADDRESSES", node.data().join("addresses.json"))
-            .env("POSTHOUSE_AD_DOMAIN", &lab.dns_domain)
-            .env("POSTHOUSE_AD_PASSWORD", &lab.admin_password);
-        run(&mut command, "joining a directory").with_context(|| node.log())?;
-        ensure!(!node.log().contains(&lab.admin_password), "the password is in the log");
-        Ok(())
-    });
-    Ok(())
-}
-
-#[test]
 fn web_ui_runs_a_migration() -> Result<()> {
     use posthouse_tests::wire::{Imap, Smtp};
-    install()?;
     let (old, node) = (TestNode::start()?, TestNode::start()?);
     let mut smtp = Smtp::connect(old.port("smtp"))?;
     for (number, to) in ["anna", "anna", "bob"].into_iter().enumerate() {

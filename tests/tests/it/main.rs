@@ -1,87 +1,13 @@
 //! The system tests, which start the server binary.
+//!
+//! The first module in a test's path is its class, which determines what may run beside it. A test
+//! that needs root belongs to `lab` or `appliance`, or to a module named `privileged`. A test in a
+//! module named `exclusive` runs alone.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
-// The futures nest deeply, down to the consensus library.
-#![recursion_limit = "256"]
 
-mod activesync;
-mod activesync_clients;
-mod ad_join;
-mod ad_sources;
-mod ad_trust;
-mod addressbook;
-mod alerts;
 mod appliance;
-mod appliance_units;
-mod archive;
-mod attacks;
-mod backup;
-mod backup_parts;
-mod backup_plans;
 mod browser;
-mod calendars;
-mod certificate_orders;
-mod certificates;
-mod cli;
 mod cluster;
-mod collection;
-mod connections;
-mod conversations;
-mod crate_directions;
-mod diagnostics;
-mod directory_server;
-mod disclaimers;
-mod disk_errors;
-mod domain_user;
-mod ews;
-mod ews_evolution;
-mod ews_library;
-mod ews_thunderbird;
-mod exchange;
-mod explanations;
-mod failover;
-mod faults;
-mod floating_lease;
-mod http_negotiate;
-mod http_proxy;
-mod imap_clients;
-mod import;
-mod jmap;
-mod kdc_proxy;
-mod kerberos;
 mod lab;
-mod ldap_source_faults;
-mod leavers;
-mod mail_flow_rules;
-mod mailing_lists;
-mod mechanisms;
-mod meetings;
-mod migration;
-mod migration_files;
-mod nntp;
 mod node;
-mod notice_languages;
-mod ntlm;
-mod od_sources;
-mod od_user;
-mod package;
-mod pop3_clients;
-mod prometheus;
-mod proxies;
-mod quarantine;
-mod queue_hold;
-mod recoverable_items;
-mod recovery;
-mod remote_storage;
-mod renamed_branch;
-mod retention;
-mod scheduling_model;
-mod scim;
-mod sites;
-mod smtp_clients;
-mod spam_filter;
-mod text_extraction;
-mod tickets;
-mod updates;
-mod upgrade;
-mod user_data;
-mod workspace;
+mod repository;

@@ -10,7 +10,6 @@ use posthouse_tests::{
 
 #[test]
 fn ews_javascript_api_completes_its_scenario() -> Result<()> {
-    npm::install()?;
     let node = TestNode::start()?;
     node.json(["resource", "add", "pine", "--address", "pine", "--display-name", "Pine room"])?;
     for command in [

@@ -260,7 +260,6 @@ fn invitations_reach_attendees_and_rooms_reply() {
 
 #[test]
 fn tsdav_discovers_writes_and_syncs() {
-    npm::install().unwrap();
     let node = TestNode::start().unwrap();
     let mut command = Command::new("timeout");
     command.args(["120", "node", "tsdav.js"]).current_dir(npm::folder());
@@ -269,6 +268,6 @@ fn tsdav_discovers_writes_and_syncs() {
         command.env("PASSWORD", PASSWORD).env("NODE_EXTRA_CA_CERTS", node.ca()).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let found: Value = serde_json::from_slice(&output.stdout).unwrap();
-    let expected: Value = serde_json::from_str(include_str!("../../data/tsdav.json")).unwrap();
+    let expected: Value = serde_json::from_str(include_str!("../../../data/tsdav.json")).unwrap();
     assert_eq!(found, expected, "{found:#}");
 }

@@ -8,7 +8,7 @@ use posthouse_tests::{
 };
 use serde_json::json;
 
-use crate::user_data::client::Client;
+use crate::cluster::user_data::client::Client;
 
 #[test]
 fn uploaded_language_is_validated_and_falls_back_to_english() -> Result<()> {

@@ -16,7 +16,7 @@ use posthouse_tests::{
 use serde_json::json;
 use tokio::process::Command;
 
-use crate::http_negotiate::KerberosChecks;
+use crate::lab::http_negotiate::KerberosChecks;
 
 const HOST: &str = "mail.example.test";
 
@@ -25,34 +25,6 @@ const HOST: &str = "mail.example.test";
 fn node(lab: &AdLab, options: NodeOptions) -> Result<TestNode> {
     let extra_answers = lab.answers();
     TestNode::with(NodeOptions { extra_answers, listen: Some("standard"), ..options })
-}
-
-#[test]
-fn a_domain_user_with_a_ticket_can_use_mail_web_ui_and_ldap() {
-    lab::run(|lab| async move {
-        let node = node(&lab, NodeOptions::default())?;
-        wait_for_mapped_user(&node, "alice").await?;
-        let ccache = lab.kinit("alice").await?;
-        let (node, ccache, realm) = (&node, ccache.as_str(), lab.realm.as_str());
-        let alice = DirectoryUser { node, host: HOST, name: "alice", realm, ccache };
-        alice.check_imap(&lab.account("alice").password).await?;
-        alice.check_submission().await?;
-        for (mechanism, filter) in [
-            ("GSSAPI", "(cn=*ob*)"),
-            ("GSS-SPNEGO", "(mail=bo*)"),
-            ("GSSAPI", "(telephoneNumber=*30*)"),
-        ] {
-            let found = alice.ldapsearch(mechanism, filter, &["mail"]).await?;
-            ensure!(found.contains("@example.test"), "{mechanism} {filter}: {found}");
-        }
-        let mut anonymous = alice.command("ldapsearch");
-        anonymous.args(["-LLL", "-x", "-ZZ", "-H", &format!("ldap://{HOST}"), "-b", "", "(cn=*)"]);
-        let found = run_with_input(&mut anonymous, "").await?;
-        ensure!(!found.contains("@example.test"), "anonymous search: {found}");
-        alice.web_login().await?;
-        alice.check_browser_login().await?;
-        KerberosChecks { lab: &lab, node, ccache }.run().await
-    });
 }
 
 /// Returns the latest output of `auth explain` for a user.
@@ -285,4 +257,46 @@ fn ticket_maps_to_account_by_sid_not_by_name() {
         checks.check(refused, || "the password of vogel2 opens the mailbox of vogel".to_owned());
         checks.finish()
     });
+}
+
+/// This test starts a browser, which must not run beside a cluster.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn a_domain_user_with_a_ticket_can_use_mail_web_ui_and_ldap() {
+        lab::run(|lab| async move {
+            let node = node(&lab, NodeOptions::default())?;
+            wait_for_mapped_user(&node, "alice").await?;
+            let ccache = lab.kinit("alice").await?;
+            let (node, ccache, realm) = (&node, ccache.as_str(), lab.realm.as_str());
+            let alice = DirectoryUser { node, host: HOST, name: "alice", realm, ccache };
+            alice.check_imap(&lab.account("alice").password).await?;
+            alice.check_submission().await?;
+            for (mechanism, filter) in [
+                ("GSSAPI", "(cn=*ob*)"),
+                ("GSS-SPNEGO", "(mail=bo*)"),
+                ("GSSAPI", "(telephoneNumber=*30*)"),
+            ] {
+                let found = alice.ldapsearch(mechanism, filter, &["mail"]).await?;
+                ensure!(found.contains("@example.test"), "{mechanism} {filter}: {found}");
+            }
+            let mut anonymous = alice.command("ldapsearch");
+            anonymous.args([
+                "-LLL",
+                "-x",
+                "-ZZ",
+                "-H",
+                &format!("ldap://{HOST}"),
+                "-b",
+                "",
+                "(cn=*)",
+            ]);
+            let found = run_with_input(&mut anonymous, "").await?;
+            ensure!(!found.contains("@example.test"), "anonymous search: {found}");
+            alice.web_login().await?;
+            alice.check_browser_login().await?;
+            KerberosChecks { lab: &lab, node, ccache }.run().await
+        });
+    }
 }

@@ -162,54 +162,6 @@ fn carla<'a>(lab: &'a OdLab, node: &'a TestNode, ccache: &'a str) -> DirectoryUs
     DirectoryUser { node, host: &lab.mail_host, name: "carla", realm: &lab.od.realm, ccache }
 }
 
-#[test]
-fn open_directory_ticket_works_for_mail_web_ui_and_ldap() {
-    od::run(|lab| async move {
-        // Groups without a mail address are not in the address book.
-        for group in ["staff", "editors"] {
-            let ldif = format!(
-                "dn: cn={group},cn=groups,{}\nchangetype: modify\nadd: mail\nmail: {group}@example.test\n",
-                lab.od.base
-            );
-            lab.modify(&lab.od, &ldif).await?;
-        }
-        let node = join(&lab).await?;
-        let password = lab.passwords["carla"].clone();
-        let ccache = lab.kinit("carla@OD.EXAMPLE.TEST", &password).await?;
-        let carla = carla(&lab, &node, &ccache);
-        carla.check_imap(&password).await?;
-        carla.check_pop3().await?;
-        carla.check_submission().await?;
-
-        // The nested group and its member are both referenced only by GUID.
-        for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
-            let staff = carla.ldapsearch(mechanism, "(cn=staff)", &["member"]).await?;
-            ensure!(staff.contains("member: cn=editors,ou=groups,"), "{mechanism}: {staff}");
-        }
-        let editors = carla.ldapsearch("GSSAPI", "(cn=editors)", &["member"]).await?;
-        ensure!(editors.contains("member: uid=carla,ou=people,"), "{editors}");
-
-        // In the web UI, a password change goes to the KDC through the kpasswd protocol.
-        let jar = carla.web_login().await?;
-        carla.check_browser_login().await?;
-        let change = |old: &str, new: &str| format!(r#"{{"old": "{old}", "new": "{new}"}}"#);
-        let short = change(&password, "short-1");
-        let (status, output_text) =
-            carla.api_request(&jar, "PUT", "/session/password", &short).await?;
-        ensure!(
-            status == "422" && output_text.contains("at least 10 characters"),
-            "{status} {output_text}"
-        );
-        let good = change(&password, "Changed-Pass-2027");
-        let (status, output_text) =
-            carla.api_request(&jar, "PUT", "/session/password", &good).await?;
-        ensure!(status == "204", "{status} {output_text}");
-        lab.kinit("carla@OD.EXAMPLE.TEST", "Changed-Pass-2027").await?;
-        ensure!(lab.kinit("carla@OD.EXAMPLE.TEST", &password).await.is_err(), "the old one works");
-        Ok(())
-    });
-}
-
 /// Authenticates with a ticket and returns the open connection.
 fn session(
     lab: &OdLab,
@@ -379,4 +331,60 @@ fn mit_kdc_and_cross_realm_failures_are_explained() {
         }
         Ok(())
     });
+}
+
+/// This test starts a browser, which must not run beside a cluster.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn open_directory_ticket_works_for_mail_web_ui_and_ldap() {
+        od::run(|lab| async move {
+            // Groups without a mail address are not in the address book.
+            for group in ["staff", "editors"] {
+                let ldif = format!(
+                    "dn: cn={group},cn=groups,{}\nchangetype: modify\nadd: mail\nmail: {group}@example.test\n",
+                    lab.od.base
+                );
+                lab.modify(&lab.od, &ldif).await?;
+            }
+            let node = join(&lab).await?;
+            let password = lab.passwords["carla"].clone();
+            let ccache = lab.kinit("carla@OD.EXAMPLE.TEST", &password).await?;
+            let carla = carla(&lab, &node, &ccache);
+            carla.check_imap(&password).await?;
+            carla.check_pop3().await?;
+            carla.check_submission().await?;
+
+            // The nested group and its member are both referenced only by GUID.
+            for mechanism in ["GSSAPI", "GSS-SPNEGO"] {
+                let staff = carla.ldapsearch(mechanism, "(cn=staff)", &["member"]).await?;
+                ensure!(staff.contains("member: cn=editors,ou=groups,"), "{mechanism}: {staff}");
+            }
+            let editors = carla.ldapsearch("GSSAPI", "(cn=editors)", &["member"]).await?;
+            ensure!(editors.contains("member: uid=carla,ou=people,"), "{editors}");
+
+            // In the web UI, a password change goes to the KDC through the kpasswd protocol.
+            let jar = carla.web_login().await?;
+            carla.check_browser_login().await?;
+            let change = |old: &str, new: &str| format!(r#"{{"old": "{old}", "new": "{new}"}}"#);
+            let short = change(&password, "short-1");
+            let (status, output_text) =
+                carla.api_request(&jar, "PUT", "/session/password", &short).await?;
+            ensure!(
+                status == "422" && output_text.contains("at least 10 characters"),
+                "{status} {output_text}"
+            );
+            let good = change(&password, "Changed-Pass-2027");
+            let (status, output_text) =
+                carla.api_request(&jar, "PUT", "/session/password", &good).await?;
+            ensure!(status == "204", "{status} {output_text}");
+            lab.kinit("carla@OD.EXAMPLE.TEST", "Changed-Pass-2027").await?;
+            ensure!(
+                lab.kinit("carla@OD.EXAMPLE.TEST", &password).await.is_err(),
+                "the old one works"
+            );
+            Ok(())
+        });
+    }
 }

@@ -16,7 +16,7 @@ use posthouse_tests::{
 use serde_json::json;
 use tokio::process::Command;
 
-use crate::http_negotiate::{Curl, check_ntlm_connection};
+use crate::lab::http_negotiate::{Curl, check_ntlm_connection};
 
 const HOST: &str = "mail.example.test";
 const TIMEOUT: Duration = Duration::from_secs(30);

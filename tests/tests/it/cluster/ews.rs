@@ -8,7 +8,7 @@ use posthouse_tests::{
     dav::DavClient,
 };
 
-use super::{call, create_item, delete_item, find, id_in, item_id, update_item};
+use crate::node::ews::{call, create_item, delete_item, find, id_in, item_id, update_item};
 
 /// The folders whose items are synchronised, each with the class and the fields of a new item.
 const FOLDERS: [(&str, &str, &str); 2] = [

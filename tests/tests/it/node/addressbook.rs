@@ -14,7 +14,7 @@ use posthouse_tests::{
     node::{PASSWORD, TestNode},
 };
 
-#[path = "../../../node/protocols/ldap/tests/it/support/profiles.rs"]
+#[path = "../../../../node/protocols/ldap/tests/it/support/profiles.rs"]
 mod profiles;
 
 fn ldapsearch(node: &TestNode, service: &str, options: &[&str]) -> Output {

@@ -79,3 +79,18 @@ fn upward_dependency_is_detected() {
     assert!(!is_allowed("cluster", "node/store"));
     assert!(!is_allowed("node/store", "directory"));
 }
+
+/// Each of these dependencies would make a small edit rebuild much of the workspace.
+#[test]
+fn widely_used_crates_avoid_the_layers_that_change_most() {
+    let crates = workspace();
+    for (folder, avoided) in [
+        ("node/admin/api-types", "node/services/"),
+        ("tests/kit", PROTOCOLS),
+        ("tests/kit", "node/admin/"),
+    ] {
+        let (_, dependencies) = crates.iter().find(|(name, _)| name == folder).unwrap();
+        let found = dependencies.iter().find(|dependency| dependency.starts_with(avoided));
+        assert_eq!(found, None, "{folder} must not depend on {avoided}");
+    }
+}

@@ -21,7 +21,7 @@ use posthouse_tests::{
 };
 use serde_json::Value;
 
-const GUIDE: &str = include_str!("../../../docs/guide/reverse-proxy.md");
+const GUIDE: &str = include_str!("../../../../docs/guide/reverse-proxy.md");
 
 /// The address to which clients of the load balancer connect.
 const BALANCER: &str = "203.0.113.10";

@@ -10,7 +10,7 @@ use posthouse_tests::{
     load::{Load, LoadOptions},
 };
 
-use super::{commands, ping_result, waiting_ping};
+use crate::node::activesync::{commands, ping_result, waiting_ping};
 
 fn connect_to(phone: &mut Phone, cluster: &TestCluster, number: usize) -> Result<()> {
     let Connection { address, tls, .. } = Connection::new(cluster.node(number), "", "")?;

@@ -114,35 +114,39 @@ fn restart_with_certificate_issued_at(offset: &str) {
     assert!(log.matches(renewal).count() >= 2 && !log.contains("no quorum: serving"), "{log}");
 }
 
-#[test]
-fn full_disk_moves_store_leadership_until_space_is_freed() {
-    assert!(nix::unistd::geteuid().is_root(), "this test needs root to mount a small disk");
-    let folder = tempfile::tempdir().unwrap();
-    let disk = LoopDisk::new(folder.path(), 800).unwrap();
-    let mut options = ClusterOptions::nodes(3);
-    options.data = vec![disk.path().join("data")];
-    let cluster = TestCluster::with(options).unwrap();
-    cluster.wait_for_leader(2, 1, |leader| leader == 1).unwrap();
-    // This leaves less free space than a store needs to accept writes.
-    disk.fill_leaving(8).unwrap();
-    // The log checks the free space once a second, so the leadership can move before it has noticed.
-    cluster.node(1).wait_for_log(&["disk full: the Raft log rejects new proposals"]).unwrap();
-    cluster.wait_for_leader(2, 1, |leader| leader != 1).unwrap();
-    for node in 1..=3 {
-        let reply = cluster.deliver(node, "anna", &format!("by-{node}")).unwrap();
-        assert!(reply.starts_with("250"), "node {node}: {reply}");
+mod privileged {
+    use super::*;
+
+    #[test]
+    fn full_disk_moves_store_leadership_until_space_is_freed() {
+        assert!(nix::unistd::geteuid().is_root(), "this test needs root to mount a small disk");
+        let folder = tempfile::tempdir().unwrap();
+        let disk = LoopDisk::new(folder.path(), 800).unwrap();
+        let mut options = ClusterOptions::nodes(3);
+        options.data = vec![disk.path().join("data")];
+        let cluster = TestCluster::with(options).unwrap();
+        cluster.wait_for_leader(2, 1, |leader| leader == 1).unwrap();
+        // This leaves less free space than a store needs to accept writes.
+        disk.fill_leaving(8).unwrap();
+        // The log checks the free space once a second, so the leadership can move before it has noticed.
+        cluster.node(1).wait_for_log(&["disk full: the Raft log rejects new proposals"]).unwrap();
+        cluster.wait_for_leader(2, 1, |leader| leader != 1).unwrap();
+        for node in 1..=3 {
+            let reply = cluster.deliver(node, "anna", &format!("by-{node}")).unwrap();
+            assert!(reply.starts_with("250"), "node {node}: {reply}");
+        }
+        cluster.wait_for_inbox(2, "anna", &["by-1", "by-2", "by-3"]).unwrap();
+        let host = TestCluster::host(1);
+        let problem = format!("the disk of node 1 ({host}) is full");
+        let metric =
+            |value: u8| format!("posthouse_peer_disk_full{{node=\"1\",host=\"{host}\"}} {value}");
+        cluster.node(2).wait_for_health(&problem, true, &metric(1)).unwrap();
+        let web = NodeEndpoint::for_node(&cluster, 1).unwrap().web(TIMEOUT).unwrap();
+        let (_, _, status) = web.request("GET", "/api/v1/status", None).unwrap();
+        assert!(status.contains("the disk of this node is full"), "{status}");
+        disk.free().unwrap();
+        cluster.node(2).wait_for_health(&problem, false, &metric(0)).unwrap();
+        cluster.wait_for_leader(2, 1, |leader| leader == 1).unwrap();
+        cluster.wait_for_inbox(1, "anna", &["by-1", "by-2", "by-3"]).unwrap();
     }
-    cluster.wait_for_inbox(2, "anna", &["by-1", "by-2", "by-3"]).unwrap();
-    let host = TestCluster::host(1);
-    let problem = format!("the disk of node 1 ({host}) is full");
-    let metric =
-        |value: u8| format!("posthouse_peer_disk_full{{node=\"1\",host=\"{host}\"}} {value}");
-    cluster.node(2).wait_for_health(&problem, true, &metric(1)).unwrap();
-    let web = NodeEndpoint::for_node(&cluster, 1).unwrap().web(TIMEOUT).unwrap();
-    let (_, _, status) = web.request("GET", "/api/v1/status", None).unwrap();
-    assert!(status.contains("the disk of this node is full"), "{status}");
-    disk.free().unwrap();
-    cluster.node(2).wait_for_health(&problem, false, &metric(0)).unwrap();
-    cluster.wait_for_leader(2, 1, |leader| leader == 1).unwrap();
-    cluster.wait_for_inbox(1, "anna", &["by-1", "by-2", "by-3"]).unwrap();
 }

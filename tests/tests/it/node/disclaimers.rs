@@ -7,7 +7,7 @@ use posthouse_tests::{
     node::TestNode,
 };
 
-use crate::user_data::client::Client;
+use crate::cluster::user_data::client::Client;
 
 #[test]
 fn jmap_and_activesync_submissions_get_the_previewed_disclaimer() -> Result<()> {

@@ -1,7 +1,6 @@
 //! Tests EWS on real nodes with plain SOAP requests. The tests in `mechanisms` cover its
 //! authentication.
 
-mod cluster;
 mod events;
 
 use anyhow::{Context, Result, ensure};
@@ -11,7 +10,7 @@ use posthouse_tests::{dav::DavClient, node::TestNode};
 const XML: &str = "Content-Type: text/xml";
 
 /// Sends one operation, and returns its response message if it has succeeded.
-fn call(client: &DavClient, operation: &str) -> Result<Element> {
+pub(crate) fn call(client: &DavClient, operation: &str) -> Result<Element> {
     let request = format!(
         "<s:Envelope xmlns:s='http://schemas.xmlsoap.org/soap/envelope/' \
          xmlns='http://schemas.microsoft.com/exchange/services/2006/messages' \
@@ -28,22 +27,22 @@ fn call(client: &DavClient, operation: &str) -> Result<Element> {
 }
 
 /// Returns the first descendant with this local name.
-fn find<'a>(parent: &'a Element, name: &str) -> Result<&'a Element> {
+pub(crate) fn find<'a>(parent: &'a Element, name: &str) -> Result<&'a Element> {
     let deeper = || parent.children().find_map(|child| find(child, name).ok());
     parent.child_named(name).or_else(deeper).with_context(|| format!("no {name}"))
 }
 
 /// Returns the id in the first descendant with this local name.
-fn id_in(parent: &Element, name: &str) -> Result<String> {
+pub(crate) fn id_in(parent: &Element, name: &str) -> Result<String> {
     Ok(find(parent, name)?.attribute("Id").context("no id")?.to_owned())
 }
 
-fn item_id(id: &str) -> String {
+pub(crate) fn item_id(id: &str) -> String {
     format!("<t:ItemId Id='{id}'/>")
 }
 
 /// Creates an item in a distinguished folder, and returns its id.
-fn create_item(client: &DavClient, folder: &str, item: &str) -> Result<String> {
+pub(crate) fn create_item(client: &DavClient, folder: &str, item: &str) -> Result<String> {
     let request = format!(
         "<CreateItem MessageDisposition='SaveOnly' SendMeetingInvitations='SendOnlyToAll'>\
          <SavedItemFolderId><t:DistinguishedFolderId Id='{folder}'/></SavedItemFolderId>\
@@ -53,7 +52,12 @@ fn create_item(client: &DavClient, folder: &str, item: &str) -> Result<String> {
 }
 
 /// Sets fields of an item, each given by its URI and its content. `id` is an element.
-fn update_item(client: &DavClient, id: &str, class: &str, fields: &[(&str, &str)]) -> Result<()> {
+pub(crate) fn update_item(
+    client: &DavClient,
+    id: &str,
+    class: &str,
+    fields: &[(&str, &str)],
+) -> Result<()> {
     let set = |(uri, content): &(&str, &str)| {
         let name = uri.split_once(':').unwrap().1;
         format!(
@@ -71,7 +75,7 @@ fn update_item(client: &DavClient, id: &str, class: &str, fields: &[(&str, &str)
 }
 
 /// Deletes an item. `id` is an element.
-fn delete_item(client: &DavClient, id: &str) -> Result<()> {
+pub(crate) fn delete_item(client: &DavClient, id: &str) -> Result<()> {
     let request = format!(
         "<DeleteItem DeleteType='HardDelete' SendMeetingCancellations='SendOnlyToAll'>\
          <ItemIds>{id}</ItemIds></DeleteItem>"

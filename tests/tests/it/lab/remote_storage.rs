@@ -263,37 +263,46 @@ fn nfs_backend_works_with_ganesha() {
     });
 }
 
-#[test]
-fn s3_backend_works_with_minio() {
-    let install = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/need-minio");
-    assert!(std::process::Command::new(install).status().unwrap().success());
-    run_isolated(async |lab: &Path| {
-        let mut server = StorageServer::new("s3", lab);
-        let own = rcgen::generate_simple_self_signed(["s3.test".to_owned()]).unwrap();
-        fs::create_dir(lab.join("certs")).unwrap();
-        fs::write(lab.join("certs/public.crt"), own.cert.pem()).unwrap();
-        fs::write(lab.join("certs/private.key"), own.signing_key.serialize_pem()).unwrap();
-        let fingerprint = net::fingerprint(own.cert.der());
-        let bucket = json!({"kind": "s3", "endpoint": "https://s3.test:9000", "bucket": "backups", "path": "mail", "access_key": "posthouse", "fingerprint": fingerprint});
-        server.start(&to_location(&bucket)).await;
-        let location_template =
-            format!("https://posthouse@s3.test:9000/backups/mail/{{}}?fingerprint={fingerprint}");
-        check_backend(&mut server, &to_location(&bucket), &location_template).await;
-        for other in [Value::Null, json!("00".repeat(32))] {
-            let shown = StorageErrorKind::Untrusted { fingerprint: fingerprint.clone() };
-            assert_eq!(
-                error_kind(count_entries(with_field(&bucket, "fingerprint", other)).await),
-                shown
-            );
-        }
-        let other = with_field(&bucket, "bucket", json!("other")).open(SECRET).unwrap();
-        assert_eq!(error_kind(other.read("kept/file", 100).await), StorageErrorKind::Unavailable);
+/// Without MinIO, the suites report the tests in a module of this name as skipped.
+mod minio {
+    use super::*;
 
-        // One page of a listing has 1,000 entries.
-        let by_host = with_field(&bucket, "host_style", json!(true)).open(SECRET).unwrap();
-        let put =
-            async |number| by_host.put(&format!("many/{number}"), Bytes::new()).await.unwrap();
-        stream::iter(0..1010).for_each_concurrent(8, put).await;
-        assert_eq!(by_host.list("many").await.unwrap().len(), 1010);
-    });
+    #[test]
+    fn s3_backend_works_with_minio() {
+        let install = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/need-minio");
+        assert!(std::process::Command::new(install).status().unwrap().success());
+        run_isolated(async |lab: &Path| {
+            let mut server = StorageServer::new("s3", lab);
+            let own = rcgen::generate_simple_self_signed(["s3.test".to_owned()]).unwrap();
+            fs::create_dir(lab.join("certs")).unwrap();
+            fs::write(lab.join("certs/public.crt"), own.cert.pem()).unwrap();
+            fs::write(lab.join("certs/private.key"), own.signing_key.serialize_pem()).unwrap();
+            let fingerprint = net::fingerprint(own.cert.der());
+            let bucket = json!({"kind": "s3", "endpoint": "https://s3.test:9000", "bucket": "backups", "path": "mail", "access_key": "posthouse", "fingerprint": fingerprint});
+            server.start(&to_location(&bucket)).await;
+            let location_template = format!(
+                "https://posthouse@s3.test:9000/backups/mail/{{}}?fingerprint={fingerprint}"
+            );
+            check_backend(&mut server, &to_location(&bucket), &location_template).await;
+            for other in [Value::Null, json!("00".repeat(32))] {
+                let shown = StorageErrorKind::Untrusted { fingerprint: fingerprint.clone() };
+                assert_eq!(
+                    error_kind(count_entries(with_field(&bucket, "fingerprint", other)).await),
+                    shown
+                );
+            }
+            let other = with_field(&bucket, "bucket", json!("other")).open(SECRET).unwrap();
+            assert_eq!(
+                error_kind(other.read("kept/file", 100).await),
+                StorageErrorKind::Unavailable
+            );
+
+            // One page of a listing has 1,000 entries.
+            let by_host = with_field(&bucket, "host_style", json!(true)).open(SECRET).unwrap();
+            let put =
+                async |number| by_host.put(&format!("many/{number}"), Bytes::new()).await.unwrap();
+            stream::iter(0..1010).for_each_concurrent(8, put).await;
+            assert_eq!(by_host.list("many").await.unwrap().len(), 1010);
+        });
+    }
 }

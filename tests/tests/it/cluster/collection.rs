@@ -149,7 +149,7 @@ fn collected_mail_is_external_and_held_instead_of_refused() -> Result<()> {
     provider.store("anna", &forged.replace("eve@remote.example", "bob@example.test"))?;
     let program = message("Content-Type: application/octet-stream; name=setup.exe\r\n", "program");
     provider.store("anna", &program.replace("eve@remote.example>", "bob@example.test>"))?;
-    crate::quarantine::start_scanner(&node)?;
+    crate::cluster::quarantine::start_scanner(&node)?;
     provider.store("anna", &message("", "known-virus"))?;
     add(&node, &provider, 1, "anna", "--deliver-to anna@example.test")?;
     assert_eq!(run(&node, "anna")?, [4, 4, 0, 0]);

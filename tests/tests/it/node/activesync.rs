@@ -1,6 +1,5 @@
 //! Tests ActiveSync on real nodes with the simulated phone.
 
-mod cluster;
 mod devices;
 mod folders;
 mod mail;
@@ -40,7 +39,7 @@ fn phone_with(node: &TestNode, version: &'static str, device_type: &str) -> Resu
 }
 
 /// Returns the tags of the commands in a Sync response's collection.
-fn commands(collection: &Element) -> Vec<Tag> {
+pub(crate) fn commands(collection: &Element) -> Vec<Tag> {
     let all = collection.child(air_sync::Commands).map_or(&[][..], Element::children);
     all.iter().map(|command| command.tag).collect()
 }
@@ -64,7 +63,7 @@ fn move_item(phone: &Phone, item: &str, from: &str, to: &str) -> Result<String> 
 }
 
 /// Reads the response to a Ping: its status and its folders.
-fn ping_result(stream: LineStream) -> Result<(u16, Vec<String>)> {
+pub(crate) fn ping_result(stream: LineStream) -> Result<(u16, Vec<String>)> {
     let response = HttpResponse::read(stream)?.document()?.context("no body")?;
     let folders = response.child(ping::Folders).map_or(&[][..], Element::children);
     let folders = folders.iter().map(|folder| folder.as_text().to_owned()).collect();
@@ -72,7 +71,12 @@ fn ping_result(stream: LineStream) -> Result<(u16, Vec<String>)> {
 }
 
 /// Starts a Ping, and returns once the node has that many waiting requests.
-fn waiting_ping(node: &TestNode, phone: &Phone, ids: &[&str], count: usize) -> Result<LineStream> {
+pub(crate) fn waiting_ping(
+    node: &TestNode,
+    phone: &Phone,
+    ids: &[&str],
+    count: usize,
+) -> Result<LineStream> {
     let stream = phone.connection.start_command(&Phone::ping_request(ids, 900))?;
     wait_for_waiting(node, count)?;
     Ok(stream)

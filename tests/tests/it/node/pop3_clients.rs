@@ -250,14 +250,6 @@ fn node_in(lab: &AdLab) -> Result<TestNode> {
     }
 }
 
-#[test]
-fn a_domain_user_fetches_mail_with_a_ticket() {
-    lab::run(|lab| async move {
-        let ccache = lab.kinit("alice").await?;
-        tokio::task::spawn_blocking(move || with_ticket(&lab, &ccache)).await?
-    });
-}
-
 fn with_ticket(lab: &AdLab, ccache: &str) -> Result<()> {
     let node = node_in(lab)?;
     deliver(&node, "alice@example.test", 2)?;
@@ -297,4 +289,16 @@ fn with_ticket(lab: &AdLab, ccache: &str) -> Result<()> {
     let printed = text(&run(fetchmail(&node, &rc).env("KRB5CCNAME", ccache), "")?);
     ensure!(count_fetched(&out)? == 2, "fetchmail: {printed}\n{}", node.log());
     Ok(())
+}
+
+mod privileged {
+    use super::*;
+
+    #[test]
+    fn a_domain_user_fetches_mail_with_a_ticket() {
+        lab::run(|lab| async move {
+            let ccache = lab.kinit("alice").await?;
+            tokio::task::spawn_blocking(move || with_ticket(&lab, &ccache)).await?
+        });
+    }
 }

@@ -140,7 +140,7 @@ fn operations_keep_the_kinds_of_data_that_the_table_lists() -> Result<()> {
 
 #[test]
 fn manual_contains_the_table() {
-    let manual = include_str!("../../../docs/reference/accounts.md");
+    let manual = include_str!("../../../../docs/reference/accounts.md");
     for kind in KINDS {
         // The manual has one column for the operations that keep everything.
         let columns = [
