@@ -803,7 +803,7 @@ settings! {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
 
@@ -885,8 +885,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(16), ..ProptestConfig::default() })]
-
         #[test]
         fn accepted_origin_has_no_markup_and_parses_to_itself(
             text in "https://[a-cA-Cü]{1,4}[-.@<\"/ ]?[a-c]{0,4}(:[0-9]{0,5})?/?"

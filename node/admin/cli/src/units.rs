@@ -135,7 +135,7 @@ pub(super) fn parse_days(text: &str) -> Result<u32, String> {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
 
@@ -201,8 +201,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(26), ..ProptestConfig::default() })]
-
         #[test]
         fn sizes_are_scaled_exactly(number in 0_u64..1 << 24, power in 0_usize..5) {
             let text = format!("{number}{}", ["B", "KB", "MB", "GB", "TB"][power]);

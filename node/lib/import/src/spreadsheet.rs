@@ -32,7 +32,7 @@ pub fn unescape_formulas(cell: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
 
@@ -53,8 +53,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1236), ..ProptestConfig::default() })]
-
         #[test]
         fn escaping_is_reversible_and_leaves_no_formula(text in "[-=+@＝'\" ,;\t\r\na]{0,12}") {
             let escaped = escape_formulas(&text);

@@ -286,7 +286,7 @@ pub fn unfold(value: &[u8]) -> Cow<'_, [u8]> {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{collection::vec, prelude::*, sample::select, test_runner::RngSeed};
+    use proptest::{collection::vec, prelude::*, sample::select};
 
     use super::*;
     use crate::{Header, MessageStructure};
@@ -379,7 +379,6 @@ mod tests {
 
     proptest! {
         #![proptest_config(ProptestConfig {
-            rng_seed: RngSeed::Fixed(7),
             cases: 4000,
             ..ProptestConfig::default()
         })]

@@ -271,7 +271,7 @@ pub(crate) fn code_page(number: i32) -> Option<&'static Encoding> {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
 
@@ -308,8 +308,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(191), ..ProptestConfig::default() })]
-
         #[test]
         fn any_text_survives_encoding_and_nesting(text in "\\PC{0,40}", depth in 0..2 * MAX_DEPTH) {
             let units: Vec<_> =

@@ -132,7 +132,7 @@ pub fn fuzz_proxy_header(input: &[u8]) {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use proptest::{collection::vec, prelude::*, test_runner::RngSeed};
+    use proptest::{collection::vec, prelude::*};
 
     use super::*;
 
@@ -192,8 +192,6 @@ pub(crate) mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(2), ..ProptestConfig::default() })]
-
         #[test]
         fn header_round_trips_and_leaves_the_client_data(
             ips in prop_oneof![

@@ -100,13 +100,11 @@ pub(crate) fn encode_name(text: &str) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..Default::default() })]
-
         #[test]
         fn any_name_round_trips(front in any::<Vec<u8>>(), c in ESCAPE_BASE..ESCAPE_BASE + 256) {
             let name = [front, char::from_u32(c).unwrap().to_string().into_bytes()].concat();

@@ -69,7 +69,7 @@ fn check_opaque<T: Opaque + Debug + PartialEq>(text: &str) {
 mod tests {
     use posthouse_directory::AccountId;
     use posthouse_store::FolderId;
-    use proptest::{prelude::*, sample::Index, test_runner::RngSeed};
+    use proptest::{prelude::*, sample::Index};
 
     use super::*;
 
@@ -82,8 +82,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(28), ..ProptestConfig::default() })]
-
         #[test]
         fn requests_with_other_values_are_parsed_without_a_panic(
             seed in prop::sample::select(&FUZZ_SEEDS[..]),

@@ -63,7 +63,7 @@ pub fn fuzz_forwarded_for(forged: &[u8]) {
 #[cfg(test)]
 mod tests {
     use posthouse_net::Route;
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
 
@@ -112,8 +112,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(7239), ..ProptestConfig::default() })]
-
         #[test]
         fn forged_entries_do_not_change_the_client(
             forged in r"((127\.0\.0\.1|10\.0\.0\.5|::1|\[::1\]:1|[ -~ä]{0,6}), ?){0,20}",

@@ -1,6 +1,6 @@
 use jiff::civil::date;
 use posthouse_groupware::TimeZones;
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 
 use super::*;
 
@@ -64,7 +64,6 @@ fn the_organizer_cannot_respond_and_another_organizers_invitation_is_refused() {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        rng_seed: RngSeed::Fixed(1),
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

@@ -1,4 +1,4 @@
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 
 use super::{BodyFormat::*, *};
 
@@ -243,8 +243,6 @@ fn an_invitation_that_was_only_saved_again_has_the_same_fingerprint() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
     #[test]
     fn any_category_round_trips_through_an_imap_atom(name in "Junk|[ -~ü€]{1,12}") {
         let patch = StatePatch { categories: Some(vec![name.clone()]), ..StatePatch::default() };

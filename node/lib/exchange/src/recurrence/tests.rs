@@ -5,7 +5,7 @@ use posthouse_groupware::{
     js::{CalendarEntry, new_entry},
 };
 use posthouse_mime::ObjectKind;
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 
 use super::*;
 
@@ -97,7 +97,6 @@ fn any_recurrence() -> impl Strategy<Value = Recurrence> {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        rng_seed: RngSeed::Fixed(1),
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

@@ -53,14 +53,12 @@ fn identifier(href: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
     use crate::acl::AclSubject;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(6638), ..ProptestConfig::default() })]
-
         #[test]
         fn a_sharee_is_always_a_named_user_or_group(
             href in "(mailto:|principal:|/|users/|groups/|anyone|owner|[-#$%+ü]|%2D){0,5}",

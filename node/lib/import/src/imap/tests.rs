@@ -404,8 +404,6 @@ const WORDS: &[&str] = &[
 ];
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(28), ..ProptestConfig::default() })]
-
     #[test]
     fn parsing_is_independent_of_chunking(
         words in prop::collection::vec(prop::sample::select(WORDS), 0..120),

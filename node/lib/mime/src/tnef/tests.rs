@@ -1,4 +1,4 @@
-use proptest::{collection::vec, prelude::*, test_runner::RngSeed};
+use proptest::{collection::vec, prelude::*};
 
 use super::{
     TnefBodyFormat::{Html, Plain, Rtf},
@@ -89,8 +89,6 @@ fn number_of_attachments_is_limited() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(23), ..ProptestConfig::default() })]
-
     #[test]
     fn files_survive_encoding(files in vec(("[a-zäж日]{1,40}", vec(any::<u8>(), 0..50)), 0..5)) {
         let encoded: Vec<_> = files.iter().map(|(name, data)| file(name, data, &[])).collect();

@@ -71,13 +71,11 @@ fn url_decode(key: String) -> String {
 #[cfg(test)]
 mod tests {
     use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(3), ..Default::default() })]
-
         #[test]
         fn keys_round_trip_and_incomplete_pages_fail(
             key in "[a-c +%&<ü/]{1,12}",

@@ -195,7 +195,7 @@ fn write_integer(value: usize, out: &mut Vec<u8>) {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
     use crate::wbxml::tags::{air_sync, base, email, email2, folders};
@@ -258,7 +258,6 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig {
             cases: 200,
-            rng_seed: RngSeed::Fixed(1),
             failure_persistence: None,
             ..ProptestConfig::default()
         })]

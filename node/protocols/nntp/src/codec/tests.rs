@@ -1,4 +1,4 @@
-use proptest::{prelude::*, test_runner::RngSeed};
+use proptest::prelude::*;
 
 use super::*;
 
@@ -94,7 +94,6 @@ fn matches_by_definition(pattern: &[char], text: &[char]) -> bool {
 proptest! {
     #![proptest_config(ProptestConfig {
         cases: 2_000,
-        rng_seed: RngSeed::Fixed(3977),
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

@@ -164,14 +164,12 @@ pub(crate) fn hash_of(bytes: &[u8]) -> BodyHash {
 
 #[cfg(test)]
 mod tests {
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
     use crate::repository::keys::WrappedKey;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..Default::default() })]
-
         #[test]
         fn flipped_bit_damages_one_blob_or_the_index(
             bodies in prop::collection::hash_set(any::<Vec<u8>>(), 1..5),

@@ -104,7 +104,7 @@ fn term(token: &str) -> EmailFilter {
 #[cfg(test)]
 mod tests {
     use EmailFilter::{And, Not, Or};
-    use proptest::{prelude::*, test_runner::RngSeed};
+    use proptest::prelude::*;
 
     use super::*;
 
@@ -128,8 +128,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
         #[test]
         fn tokens_keep_everything_but_white_space(text in "[a-c()\" :ü\u{2003}]{0,60}") {
             let visible = |text: &str| text.replace(char::is_whitespace, "");
