@@ -309,3 +309,24 @@ pub(crate) fn own_rights(account: &Account) -> Rights {
         AccountKind::Contact(_) | AccountKind::Alias(_) | AccountKind::Resource(_) => Rights::None,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::AccountState;
+
+    /// Stored accounts are recognised by these texts. Rewording the first one would turn every
+    /// existing shared mailbox into a disabled user.
+    #[test]
+    fn stored_disable_reasons_never_change() {
+        for (reason, stored) in [
+            (AccountState::SHARED, "a shared mailbox: nobody signs on as it"),
+            (AccountState::LINKED, "its owner signs on with an account of another domain"),
+            (AccountState::PUBLIC, "the public folders of its domain: nobody signs on as it"),
+            (AccountState::DISABLED_IN_SOURCE, "disabled in the directory"),
+            (AccountState::REMOVED_FROM_SOURCE, "no longer in the directory"),
+            (AccountState::NOT_SELECTED, "not chosen from the directory"),
+        ] {
+            assert_eq!(reason, stored);
+        }
+    }
+}
