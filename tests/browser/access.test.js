@@ -7,9 +7,11 @@ import { request } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertAccessible, assertFits, DESK, go, launch, need, PHONE, shot } from "./browser.js";
+import { api, openConsole, resetAfterwards, signedIn } from "./console.js";
+import { defer, expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
@@ -20,18 +22,16 @@ const NEW_CERTIFICATE = "req -x509 -nodes -days 90 -newkey ec -pkeyopt ec_paramg
 const folder = mkdtempSync(join(tmpdir(), "certificates-"));
 const openssl = (words) => execFileSync("openssl", words.split(" "), { cwd: folder, stdio: "pipe" });
 
-let browser, tab, page;
+let browser;
+/** The page of the running scenario. */
+let page;
 before(async () => {
   openssl(`${NEW_CERTIFICATE} -subj /CN=Company -keyout ca.key -out ca.pem`);
   browser = await launch();
-  tab = await open(browser, URL);
-  page = tab.page;
-  await signOn(page, URL, "admin", PASSWORD);
-  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
 });
 after(async () => {
   rmSync(folder, { recursive: true });
-  try { await finish(tab); } finally { await browser?.close(); }
+  await browser?.close();
 });
 
 /** Calls the API as the administrator, over a new connection from the given address. */
@@ -42,10 +42,22 @@ async function callFrom(localAddress, method, path, body) {
   return { status: response.statusCode, names: response.socket.getPeerCertificate().subjectaltname, body: await json(response) };
 }
 
+const presentedNames = async () => (await api("GET", "/tls")).presented.names;
+
+/** Opens the certificate page. The node returns to its built-in certificate when the scenario ends. */
+async function openCertificate() {
+  defer(async () => {
+    const tls = await api("GET", "/tls");
+    if (tls.request) await api("DELETE", "/tls/request");
+    if (tls.given) await api("DELETE", "/tls");
+  });
+  ({ page } = await openConsole(browser, { path: "/certificate", title: "TLS certificate" }));
+}
+
 /** Waits until the node has loaded the certificate, and checks that a new connection receives it. */
 async function assertServed(name) {
   await page.getByText(`Valid for ${name}`).waitFor();
-  await page.waitForResponse(async (response) => response.url().endsWith("/api/v1/tls") && (await response.json()).presented.names.includes(name));
+  await expect.poll(presentedNames).toContain(name);
   assert.equal((await callFrom("127.0.0.1", "GET", "session")).names, `DNS:${name}`);
 }
 
@@ -79,7 +91,9 @@ async function chooseFile(label, name) {
 const click = (name) => page.getByRole("button", { name, exact: true }).click();
 const issue = (name) => openssl(`${NEW_CERTIFICATE} -subj /CN=${name} -addext subjectAltName=DNS:${name} -CA ca.pem -CAkey ca.key -keyout leaf.key -out leaf.pem`);
 
-test("administration is restricted to networks without locking the administrator out", async () => {
+scenario("administration is restricted to networks without locking the administrator out", async () => {
+  ({ page } = await openConsole(browser));
+  resetAfterwards("admin.networks");
   await go(page, "Admin access");
   await page.getByLabel("Allowed networks").fill("10.0.0.0/8");
   await click("Save");
@@ -101,13 +115,15 @@ test("administration is restricted to networks without locking the administrator
   assert.equal((await callFrom(ELSEWHERE, "GET", "users")).status, 200);
 });
 
-test("an administrator outside the networks is told why the admin pages are missing", async () => {
+scenario("an administrator outside the networks is told why the admin pages are missing", async () => {
+  ({ page } = await signedIn(browser));
   const restrict = async (value) => assert.equal((await callFrom(ELSEWHERE, "PUT", "settings/admin.networks", { value })).status, 200);
   await restrict(ELSEWHERE);
   try {
     await page.goto(`${URL}/admin/`);
     await page.getByText("Administration is not allowed from your IP address 127.0.0.1").waitFor();
-    assert.equal(await page.getByRole("navigation", { name: "Main menu" }).getByRole("link", { name: "Accounts" }).count(), 0);
+    await page.getByRole("navigation", { name: "Main menu" }).getByRole("link", { name: "Dashboard" }).waitFor();
+    await expect(page.getByRole("navigation", { name: "Main menu" }).getByRole("link", { name: "Accounts" })).toHaveCount(0);
     await assertUsable("admin-access-outside");
   } finally {
     await restrict("");
@@ -116,13 +132,15 @@ test("an administrator outside the networks is told why the admin pages are miss
   await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
 });
 
-test("the built-in certificate is shown with its names and expiry", async () => {
+scenario("the built-in certificate is shown with its names and expiry", async () => {
+  ({ page } = await openConsole(browser));
   await go(page, "TLS certificate");
   await page.getByText(/The certificate of node \S+ covers .*localhost and is valid until .*\d{4}/).waitFor();
   await assertUsable("certificate");
 });
 
-test("a PFX file is imported", async () => {
+scenario("a PFX file is imported", async () => {
+  await openCertificate();
   issue("pfx.example.test");
   openssl("pkcs12 -export -legacy -in leaf.pem -inkey leaf.key -certfile ca.pem -passout pass:secret -out mail.pfx");
   await click("Import a PFX file");
@@ -136,7 +154,8 @@ test("a PFX file is imported", async () => {
   await assertServed("pfx.example.test");
 });
 
-test("PEM files are uploaded", async () => {
+scenario("PEM files are uploaded", async () => {
+  await openCertificate();
   issue("pem.example.test");
   await click("Upload PEM files");
   await chooseFile("Certificate chain", "leaf.pem");
@@ -146,7 +165,9 @@ test("PEM files are uploaded", async () => {
   await assertServed("pem.example.test");
 });
 
-test("a signing request is created, signed and completed", async () => {
+scenario("a signing request is created, signed and completed", async () => {
+  await openCertificate();
+  issue("other.example.test");
   await click("Create a signing request (CSR)");
   await page.getByRole("dialog").getByLabel("Host names").fill("csr.example.test");
   await page.getByLabel("Key type").selectOption("ECDSA P-256");
@@ -168,14 +189,15 @@ test("a signing request is created, signed and completed", async () => {
   await chooseFile("Intermediate certificates, if they are in a separate file", "ca.pem");
   await click("Install certificate");
   await assertServed("csr.example.test");
-  assert.equal(await page.getByRole("region", { name: "Pending signing request" }).count(), 0);
+  await expect(page.getByRole("region", { name: "Pending signing request" })).toHaveCount(0);
 });
 
-test("a signing request is deleted", async () => {
+scenario("a signing request is deleted", async () => {
+  await openCertificate();
   await click("Create a signing request (CSR)");
   await click("Create request");
   await click("Delete");
   await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
   await page.getByRole("region", { name: "Pending signing request" }).waitFor({ state: "detached" });
-  assert.equal((await callFrom("127.0.0.1", "GET", "tls")).body.request, null);
+  await expect.poll(async () => (await api("GET", "/tls")).request).toBeNull();
 });

@@ -1,8 +1,10 @@
 // The administration, against a running node. Makes and removes its own accounts.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertFits, DESK, finish, go, httpClient, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { api, openConsole, resetAfterwards } from "./console.js";
+import { defer, expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const NAME = process.env.POSTHOUSE_ADMIN ?? "admin";
@@ -16,22 +18,8 @@ let browser;
 before(async () => { browser = await launch(); });
 after(async () => { await browser?.close(); });
 
-async function administrator(viewport = DESK) {
-  const tab = await open(browser, URL, viewport);
-  await signOn(tab.page, URL, NAME, PASSWORD);
-  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  return tab;
-}
-
 async function search(page, text) {
   await page.getByPlaceholder("Search name, address, phone").fill(text);
-}
-
-/** Calls the API in the session of a tab and returns the body of the response. */
-async function callApi(tab, method, path, data) {
-  const response = await tab.context.request.fetch(`${URL}/api/v1${path}`, { method, data, headers: { "x-posthouse-request": "1" } });
-  assert.ok(response.ok(), `${method} ${path}: ${response.status()}`);
-  return response.status() === 204 ? undefined : response.json();
 }
 
 /** Makes the page refetch its data, as it does when the user returns to the browser tab later, and waits for the response for `path`. */
@@ -47,12 +35,12 @@ async function removeOpened(page, label) {
   await page.getByRole("dialog", { name: new RegExp(`^${label} .*\\?$`) }).getByRole("button", { name: label, exact: true }).click();
 }
 
-test("a wrong password is refused in plain words, and the right one opens the start page", async () => {
+scenario("a wrong password is refused in plain words, and the right one opens the start page", async () => {
   const tab = await open(browser, URL);
   await signOn(tab.page, URL, NAME, "wrong password");
   const alert = tab.page.getByRole("alert");
   await alert.waitFor();
-  assert.match(await alert.innerText(), /authentication failed/i);
+  await expect(alert).toHaveText(/authentication failed/i, { useInnerText: true });
   await shot(tab.page, "sign-on-refused");
   await tab.page.getByLabel("Password", { exact: true }).fill(PASSWORD);
   await tab.page.getByRole("button", { name: "Sign in", exact: true }).click();
@@ -63,10 +51,9 @@ test("a wrong password is refused in plain words, and the right one opens the st
     cookies.map(({ name, httpOnly, secure, sameSite }) => ({ name, httpOnly, secure, sameSite })),
     [{ name: "__Host-posthouse", httpOnly: true, secure: true, sameSite: "Strict" }],
   );
-  await finish(tab);
 });
 
-test("sign-on works with the keyboard alone", async () => {
+scenario("sign-on works with the keyboard alone", async () => {
   const tab = await open(browser, URL);
   await tab.page.goto(`${URL}/`);
   await tab.page.getByLabel("Name or address").waitFor();
@@ -75,10 +62,9 @@ test("sign-on works with the keyboard alone", async () => {
   await tab.page.keyboard.type(PASSWORD);
   await tab.page.keyboard.press("Enter");
   await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  await finish(tab);
 });
 
-test("whoever is not signed on gets the sign-on page, and after signing off too", async () => {
+scenario("whoever is not signed on gets the sign-on page, and after signing off too", async () => {
   const tab = await open(browser, URL);
   await tab.page.goto(`${URL}/users`);
   await tab.page.getByRole("heading", { name: "Sign in" }).waitFor();
@@ -88,11 +74,10 @@ test("whoever is not signed on gets the sign-on page, and after signing off too"
   await tab.page.getByRole("heading", { name: "Sign in" }).waitFor();
   await tab.page.goto(`${URL}/users`);
   await tab.page.getByRole("heading", { name: "Sign in" }).waitFor();
-  await finish(tab);
 });
 
-test("a session that ends on the server leads back to the sign-on page", async () => {
-  const tab = await administrator();
+scenario("a session that ends on the server leads back to the sign-on page", async () => {
+  const tab = await openConsole(browser);
   const link = tab.page.getByRole("link", { name: "Mail flow", exact: true });
   await link.waitFor();
   const answer = await tab.context.request.delete(`${URL}/api/v1/session`, {
@@ -102,12 +87,10 @@ test("a session that ends on the server leads back to the sign-on page", async (
   // A background request may lead to the sign-in page first, and the link is then gone.
   await link.evaluateAll((links) => links[0]?.click());
   await tab.page.getByRole("heading", { name: "Sign in" }).waitFor();
-  await finish(tab);
 });
 
-test("a user can be added, found, changed and removed", async () => {
-  const tab = await administrator();
-  const { page } = tab;
+scenario("a user can be added, found, changed and removed", async () => {
+  const { page } = await openConsole(browser);
   const name = `anna-${RUN}`;
   await go(page, "Users");
   await page.getByRole("row").nth(1).waitFor();
@@ -119,7 +102,7 @@ test("a user can be added, found, changed and removed", async () => {
   await dialog.getByLabel("Password", { exact: true }).fill("short");
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.getByRole("alert").first().waitFor();
-  assert.match(await dialog.innerText(), /at least 10 characters/i);
+  await expect(dialog).toHaveText(/at least 10 characters/i, { useInnerText: true });
   await shot(page, "user-add-refused");
   await dialog.getByLabel("Password", { exact: true }).fill("a better password 7");
   await dialog.getByRole("tab", { name: "Contact" }).click();
@@ -158,14 +141,12 @@ test("a user can be added, found, changed and removed", async () => {
   await dialog.getByRole("button", { name: "Delete user" }).click();
   await search(page, name);
   await page.getByText("Nothing matches").waitFor();
-  await finish(tab);
 });
 
-test("Save and Enter store every tab of the user page, and a refusal keeps the input", async () => {
-  const tab = await administrator();
-  const { page } = tab;
+scenario("Save and Enter store every tab of the user page, and a refusal keeps the input", async () => {
+  const { page } = await openConsole(browser);
   const [name, oldPassword, newPassword] = [`gerd-${RUN}`, "the old password 1", "the new password 2"];
-  const path = `/users/${(await callApi(tab, "POST", "/users", { name, password: oldPassword })).id}`;
+  const path = `/users/${(await api("POST", "/users", { name, password: oldPassword })).id}`;
   const form = page.getByRole("main");
   const openTab = (title) => form.getByRole("tab", { name: title }).click();
   const password = form.getByLabel("Password", { exact: true });
@@ -176,10 +157,9 @@ test("Save and Enter store every tab of the user page, and a refusal keeps the i
   await password.fill(newPassword);
   await password.press("Enter");
   await form.getByText("All changes have been saved.").waitFor();
-  const other = await browser.newContext({ ignoreHTTPSErrors: true });
-  const signIn = async (password) => (await other.request.post(`${URL}/api/v1/session`, { data: { name, password }, headers: { "x-posthouse-request": "1" } })).status();
+  const other = await httpClient(browser);
+  const signIn = async (password) => (await other.post(`${URL}/api/v1/session`, { data: { name, password }, headers: { "x-posthouse-request": "1" } })).status();
   assert.deepEqual([await signIn(newPassword), await signIn(oldPassword)], [200, 401]);
-  await other.close();
 
   await openTab("Account");
   await form.getByLabel("Description").fill("has left");
@@ -204,31 +184,31 @@ test("Save and Enter store every tab of the user page, and a refusal keeps the i
   await form.getByRole("button", { name: "Save", exact: true }).click();
   await form.getByRole("alert").getByText(/at least 10 characters/i).waitFor();
   await openTab("Sign-in");
-  assert.equal(await password.inputValue(), "short");
+  await expect(password).toHaveValue("short");
   await shot(page, "user-sign-on-refused");
   await password.fill("a third password 3");
   await password.press("Enter");
   await page.getByRole("button", { name: "Save policy" }).click();
   await form.getByText("All changes have been saved.").waitFor();
-  const [user, leaver, folders, keeping] = await Promise.all(["", "/leaver-mail", "/folders", "/keeping"].map((part) => callApi(tab, "GET", path + part)));
+  const [user, leaver, folders, keeping] = await Promise.all(["", "/leaver-mail", "/folders", "/keeping"].map((part) => api("GET", path + part)));
   assert.deepEqual([user.description, user.enabled, leaver.mail, folders.deputies.length, keeping.set.trash], ["has left", false, "forward", 1, 14]);
 
   // A concurrent change is not overwritten.
   await openTab("Account");
   await form.getByLabel("Description").fill("mine");
-  await callApi(tab, "PATCH", path, { quota_items: 5 });
+  await api("PATCH", path, { quota_items: 5 });
   await form.getByRole("button", { name: "Save", exact: true }).click();
   await form.getByRole("alert").waitFor();
-  assert.deepEqual([await form.getByLabel("Description").inputValue(), (await callApi(tab, "GET", path)).quota_items], ["mine", 5]);
-  await callApi(tab, "DELETE", `${path}?remove_mailbox=true`);
-  await finish(tab);
+  await expect(form.getByLabel("Description")).toHaveValue("mine");
+  assert.equal((await api("GET", path)).quota_items, 5);
+  await api("DELETE", `${path}?remove_mailbox=true`);
 });
 
-test("Save stores the lists and the script of a domain, and shows why an entry is refused", async () => {
-  const tab = await administrator();
-  const { page } = tab;
+scenario("Save stores the lists and the script of a domain, and shows why an entry is refused", async () => {
+  const { page } = await openConsole(browser);
   const name = `branch-${RUN}.test`;
-  const path = `/domains/${(await callApi(tab, "POST", "/domains", { name })).id}`;
+  const path = `/domains/${(await api("POST", "/domains", { name })).id}`;
+  defer(() => api("DELETE", path));
   const dialog = page.getByRole("dialog");
   await go(page, "Domains");
   await page.getByRole("button", { name }).click();
@@ -241,17 +221,14 @@ test("Save stores the lists and the script of a domain, and shows why an entry i
   await dialog.getByLabel("Blocked senders").fill("spam.example");
   await dialog.getByRole("button", { name: "Save", exact: true }).click();
   await dialog.waitFor({ state: "hidden" });
-  const [domains, senders, script] = await Promise.all(["/domains", `${path}/senders`, `${path}/script`].map((one) => callApi(tab, "GET", one)));
+  const [domains, senders, script] = await Promise.all(["/domains", `${path}/senders`, `${path}/script`].map((one) => api("GET", one)));
   assert.deepEqual([domains.find((one) => one.name === name).description, senders.block, script.text], ["branch office", ["spam.example"], "keep;"]);
-  await callApi(tab, "DELETE", path);
-  await finish(tab);
 });
 
-test("a name that was typed but not selected prevents saving, and a refetch keeps the input", async () => {
-  const tab = await administrator();
-  const { page } = tab;
+scenario("a name that was typed but not selected prevents saving, and a refetch keeps the input", async () => {
+  const { page } = await openConsole(browser);
   const name = `crew-${RUN}`;
-  const path = `/groups/${(await callApi(tab, "POST", "/groups", { name })).id}`;
+  const path = `/groups/${(await api("POST", "/groups", { name })).id}`;
   const dialog = page.getByRole("dialog");
   const save = dialog.getByRole("button", { name: "Save", exact: true });
   await go(page, "Groups");
@@ -260,11 +237,11 @@ test("a name that was typed but not selected prevents saving, and a refetch keep
   await dialog.getByLabel("Add a member").press("Enter");
   await dialog.getByRole("alert").getByText("no entry was selected").waitFor();
   await page.getByRole("option").first().click();
-  await callApi(tab, "PUT", path, { name, description: "changed elsewhere" });
+  await api("PUT", path, { name, description: "changed elsewhere" });
   await refetch(page, path);
   await save.click();
   await dialog.getByRole("alert").filter({ hasNotText: "no entry was selected" }).waitFor();
-  assert.equal(await dialog.getByRole("list", { name: "Members" }).getByRole("button").count(), 1);
+  await expect(dialog.getByRole("list", { name: "Members" }).getByRole("button")).toHaveCount(1);
   await dialog.getByRole("button", { name: "Cancel" }).click();
 
   // Without its group, this rule would apply to everybody.
@@ -273,24 +250,17 @@ test("a name that was typed but not selected prevents saving, and a refetch keep
   await dialog.getByLabel("Applies to group").fill(name);
   await save.click();
   await dialog.getByRole("alert").getByText(`contains “${name}”`).waitFor();
-  await callApi(tab, "DELETE", path);
-  await finish(tab);
+  await api("DELETE", path);
 });
 
-test("several users are changed at once, and who could not be is named", async () => {
-  const tab = await administrator();
-  const { page } = tab;
-  const call = async (method, path, data) => {
-    const answer = await tab.context.request.fetch(`${URL}/api/v1${path}`, { method, data, headers: { "x-posthouse-request": "1" } });
-    assert.ok(answer.ok(), `${method} ${path}: ${answer.status()}`);
-    return answer.status() === 204 ? undefined : answer.json();
-  };
+scenario("several users are changed at once, and who could not be is named", async () => {
+  const { page } = await openConsole(browser);
   const word = `many${RUN}`;
   const users = [];
   for (const name of ["dora", "emil", "fritz"]) {
-    users.push(await call("POST", "/users", { name: `${word}-${name}`, quota_items: 77, person: { title: "Nurse", department: "Day" } }));
+    users.push(await api("POST", "/users", { name: `${word}-${name}`, quota_items: 77, person: { title: "Nurse", department: "Day" } }));
   }
-  const group = await call("POST", "/groups", { name: `${word}-group`, members: [users[0].id] });
+  const group = await api("POST", "/groups", { name: `${word}-group`, members: [users[0].id] });
 
   await go(page, "Users");
   await search(page, word);
@@ -311,17 +281,18 @@ test("several users are changed at once, and who could not be is named", async (
   await shot(page, "users-several");
   await dialog.getByRole("button", { name: "Save" }).click();
   await page.getByText("2 selected").waitFor({ state: "hidden" });
-  const now = await Promise.all(users.map((user) => call("GET", `/users/${user.id}`)));
+  const now = await Promise.all(users.map((user) => api("GET", `/users/${user.id}`)));
   assert.deepEqual(
     now.map((user) => [user.person.title, user.person.department, user.quota_bytes, user.quota_items, user.disabled_because]),
     [["Nurse", "Night", 314572800, 77, "on leave"], ["Nurse", "Night", 314572800, 77, "on leave"], ["Nurse", "Day", users[2].quota_bytes, 77, ""]],
   );
-  const members = (await call("GET", `/groups/${group.id}`)).members.map((member) => member.id);
+  const members = (await api("GET", `/groups/${group.id}`)).members.map((member) => member.id);
   assert.deepEqual(members.sort(), [users[0].id, users[1].id].sort());
 
   // the last administrator stays one, and the others are changed all the same
   await page.getByRole("checkbox", { name: `Select ${word}-fritz` }).check();
   await search(page, NAME);
+  await page.getByRole("row").filter({ hasText: `${NAME.split("@")[0]}@` }).waitFor();
   await page.getByRole("checkbox", { name: "Select all on this page" }).check();
   await page.getByRole("button", { name: "Edit selected" }).click();
   const other = page.getByRole("dialog", { name: /^Edit \d+ users?$/ });
@@ -333,15 +304,13 @@ test("several users are changed at once, and who could not be is named", async (
   await other.getByText(/last full administrator/i).waitFor();
   await shot(page, "users-several-left");
   await other.getByRole("button", { name: "Cancel" }).click();
-  assert.equal((await call("GET", `/users/${users[2].id}`)).description, "changed with others");
-  for (const user of users) await call("DELETE", `/users/${user.id}?remove_mailbox=true`);
-  await call("DELETE", `/groups/${group.id}`);
-  await finish(tab);
+  assert.equal((await api("GET", `/users/${users[2].id}`)).description, "changed with others");
+  for (const user of users) await api("DELETE", `/users/${user.id}?remove_mailbox=true`);
+  await api("DELETE", `/groups/${group.id}`);
 });
 
-test("a group and an alias can be added, changed and removed, and an address be checked", async () => {
-  const tab = await administrator();
-  const { page } = tab;
+scenario("a group and an alias can be added, changed and removed, and an address be checked", async () => {
+  const { page } = await openConsole(browser);
   const [group, alias] = [`team-${RUN}`, `info-${RUN}*`];
   const dialog = page.getByRole("dialog");
   await go(page, "Groups");
@@ -391,10 +360,9 @@ test("a group and an alias can be added, changed and removed, and an address be 
   await page.getByRole("button", { name: group }).click();
   await removeOpened(page, "Delete group");
   await page.getByText("Nothing matches").waitFor();
-  await finish(tab);
 });
 
-test("every page of the administration shows itself, on a desk and on a phone", async () => {
+scenario("every page of the administration shows itself, on a desk and on a phone", async () => {
   const pages = [
     ["Users", "/users"], ["Groups", "/groups"], ["Aliases", "/aliases"], ["Contacts", "/contacts"],
     ["Rooms and equipment", "/resources"], ["Address lookup", "/check"], ["Domains", "/domains"], ["Queue", "/queue"], ["Directories", "/sources"],
@@ -403,21 +371,20 @@ test("every page of the administration shows itself, on a desk and on a phone", 
     ["Shared mailboxes", "/shared-mailboxes"], ["Public folders", "/public-folders"], ["Your account", "/account"],
   ];
   for (const [size, viewport] of [["desk", DESK], ["phone", PHONE]]) {
-    const tab = await administrator(viewport);
+    const tab = await openConsole(browser, { viewport });
     await shot(tab.page, `${size}-start`);
     await assertFits(tab.page);
     for (const [title, path] of pages) {
       await tab.page.goto(`${URL}${path}`);
       await tab.page.getByRole("heading", { name: title, level: 1 }).waitFor();
       await loaded(tab.page);
-      assert.match(await tab.page.title(), new RegExp(`^${title}`));
+      await expect(tab.page).toHaveTitle(new RegExp(`^${title}`));
       await assertFits(tab.page);
       await shot(tab.page, `${size}${path.replace("/", "-")}`);
     }
     if (size === "phone") {
       await tab.page.getByRole("button", { name: "Menu" }).click();
-      await tab.page.getByRole("link", { name: "System", exact: true }).waitFor();
-      await tab.page.waitForTimeout(300);
+      await expect(tab.page.getByRole("link", { name: "System", exact: true })).toBeInViewport({ ratio: 1 });
       await shot(tab.page, "phone-menu");
       await tab.page.getByRole("link", { name: "Accounts", exact: true }).click();
       await tab.page.getByRole("button", { name: "Add a user" }).click();
@@ -430,9 +397,8 @@ test("every page of the administration shows itself, on a desk and on a phone", 
   }
 });
 
-test("a setting can be changed and goes back to its default", async () => {
-  const tab = await administrator();
-  const { page } = tab;
+scenario("a setting can be changed and goes back to its default", async () => {
+  const { page } = await openConsole(browser);
   await go(page, "All settings");
   const form = page.getByRole("form", { name: "Search limits" });
   const field = form.getByRole("textbox", { name: "Search timeout" });
@@ -441,13 +407,14 @@ test("a setting can be changed and goes back to its default", async () => {
     await form.getByText("Saved", { exact: true }).waitFor();
     await page.reload();
   };
+  resetAfterwards("ldap.time_limit_seconds");
   await field.fill("44");
   await save();
-  assert.equal(await field.inputValue(), "44");
+  await expect(field).toHaveValue("44");
   await form.getByRole("button", { name: "Reset to default" }).click();
   await save();
-  assert.equal(await field.inputValue(), "30");
-  assert.equal(await form.getByRole("button", { name: "Reset to default" }).count(), 0);
+  await expect(field).toHaveValue("30");
+  await expect(form.getByRole("button", { name: "Reset to default" })).toHaveCount(0);
   await go(page, "Audit log");
   await page.getByText(/ldap.time_limit_seconds/).first().waitFor();
   await page.getByRole("searchbox").fill("LDAP.TIME");
@@ -458,12 +425,10 @@ test("a setting can be changed and goes back to its default", async () => {
   await shot(page, "audit-search");
   await page.getByRole("searchbox").fill("nobody did this");
   await page.getByText("Nothing matches").waitFor();
-  await finish(tab);
 });
 
-test("the lock-out of an address is ended, and a name that nobody has is refused", async () => {
-  const tab = await administrator();
-  const { page } = tab;
+scenario("the lock-out of an address is ended, and a name that nobody has is refused", async () => {
+  const { page } = await openConsole(browser);
   const dialog = page.getByRole("dialog");
   await go(page, "Failed sign-ins");
   await page.getByRole("button", { name: "Clear a lockout" }).click();
@@ -474,10 +439,9 @@ test("the lock-out of an address is ended, and a name that nobody has is refused
   await dialog.getByRole("button", { name: "Unlock" }).click();
   await dialog.getByText("192.0.2.7 is not locked out").waitFor();
   await shot(page, "unlock");
-  await finish(tab);
 });
 
-test("another origin can neither frame the pages nor send a form to the API", async () => {
+scenario("another origin can neither frame the pages nor send a form to the API", async () => {
   const tab = await open(browser, URL);
   const answer = await tab.page.goto(`${URL}/`);
   const policy = (await answer.allHeaders())["content-security-policy"];
@@ -489,11 +453,10 @@ test("another origin can neither frame the pages nor send a form to the API", as
     ignoreHTTPSErrors: true,
   });
   assert.equal(status.status(), 403);
-  await finish(tab);
 });
 
-test("whoever has fewer rights sees fewer pages, and no rights only the own account", async () => {
-  const tab = await administrator();
+scenario("whoever has fewer rights sees fewer pages, and no rights only the own account", async () => {
+  const tab = await openConsole(browser);
   const made = [];
   for (const rights of ["own_domain", "none"]) {
     const name = `${rights.replace("_", "-")}-${RUN}`;
@@ -505,18 +468,18 @@ test("whoever has fewer rights sees fewer pages, and no rights only the own acco
     const other = await open(browser, URL);
     await signOn(other.page, URL, name, "a test password 5");
     await other.page.getByText("You are signed in as").waitFor();
-    const links = await other.page.getByRole("navigation").getByRole("link").allInnerTexts();
+    const links = other.page.getByRole("navigation").getByRole("link");
     const expected = rights === "none" ? ["Dashboard", "Open webmail"] : ["Dashboard", "Accounts", "Mail flow", "Webmail", "System", "Open webmail"];
-    assert.deepEqual(links, expected);
+    await expect(links).toHaveText(expected);
     if (rights !== "none") {
       await go(other.page, "Domains");
-      const tabs = await other.page.getByRole("navigation", { name: "Mail flow", exact: true }).getByRole("link").allInnerTexts();
-      assert.deepEqual(tabs, ["Domains", "DNS records", "Address lookup", "Quarantine", "Disclaimers", "Retention"]);
+      const tabs = other.page.getByRole("navigation", { name: "Mail flow", exact: true }).getByRole("link");
+      await expect(tabs).toHaveText(["Domains", "DNS records", "Address lookup", "Quarantine", "Disclaimers", "Retention"]);
     }
     await shot(other.page, `rights-${rights}`);
     await other.page.goto(`${URL}/settings`);
     await other.page.getByRole("alert").waitFor();
-    assert.match(await other.page.getByRole("alert").innerText(), /do not have permission/);
+    await expect(other.page.getByRole("alert")).toHaveText(/do not have permission/, { useInnerText: true });
     await finish(other);
   }
   for (const id of made) {
@@ -524,5 +487,4 @@ test("whoever has fewer rights sees fewer pages, and no rights only the own acco
       headers: { "x-posthouse-request": "1" }, ignoreHTTPSErrors: true,
     });
   }
-  await finish(tab);
 });

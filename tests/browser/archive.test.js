@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
 import { assertFits, DESK, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { openConsole } from "./console.js";
+import { expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
@@ -25,11 +27,9 @@ async function deliver(to, message) {
   socket.destroy();
 }
 
-test("mail is archived, held, checked, and found by the one who may", async () => {
-  const admin = await open(browser, URL, DESK);
+scenario("mail is archived, held, checked, and found by the one who may", async () => {
+  const admin = await openConsole(browser);
   let { page } = admin;
-  await signOn(page, URL, "admin", PASSWORD);
-  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await go(page, "Rules and legal holds");
   await page.getByText("Nothing is archived.").waitFor();
   const fill = async (button, fields) => {
@@ -44,7 +44,7 @@ test("mail is archived, held, checked, and found by the one who may", async () =
   await fill("Add a legal hold", { Address: "anna@example.test", Reason: "case 17" });
   await fill("Grant access", { "Name or address": "chen" });
   for (const text of ["Incoming, Outgoing, Internal, Relayed", "2190 days", "Archive and mailbox", "chen@example.test"]) await page.getByRole("cell", { name: text }).waitFor();
-  assert.equal(await page.getByRole("link", { name: "Archive search" }).count(), 0);
+  await expect(page.getByRole("link", { name: "Archive search" })).toHaveCount(0);
   await shot(page, "archive-rules");
   await deliver("info1@example.test", "From: sender@remote.example\r\nSubject: <b>Offer</b>\r\n\r\nA centrifugal pump.");
   await deliver("bob@example.test", "From: sender@remote.example\r\nSubject: Lunch\r\n\r\nAt noon?");
@@ -75,5 +75,4 @@ test("mail is archived, held, checked, and found by the one who may", async () =
 
   await go(admin.page, "Audit log");
   await admin.page.getByText('searched the archive for words "pump"').waitFor();
-  await finish(admin);
 });

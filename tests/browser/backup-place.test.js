@@ -2,16 +2,16 @@
 //
 // POSTHOUSE_PLACE, POSTHOUSE_PASSPHRASE       a folder with two restore points, the second with one mailbox more
 // POSTHOUSE_SETUP_URL, POSTHOUSE_SETUP_CODE   as for setup.test.js
-import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertFits, finish, launch, need, open, PHONE, shot } from "./browser.js";
+import { assertFits, launch, need, open, PHONE, shot } from "./browser.js";
+import { expect, scenario } from "./scenario.js";
 
 let browser;
 before(async () => { browser = await launch(); });
 after(async () => { await browser?.close(); });
 
-test("a blank node fetches the point that was chosen", async () => {
+scenario("a blank node fetches the point that was chosen", async () => {
   const blank = await open(browser, need("POSTHOUSE_SETUP_URL"), PHONE);
   const { page } = blank;
   const press = (name) => page.getByRole("button", { name }).click();
@@ -29,11 +29,10 @@ test("a blank node fetches the point that was chosen", async () => {
   await press("Find restore points");
   const points = page.getByRole("combobox", { name: "Restore point" });
   await points.selectOption({ index: 1 });
-  assert.equal(await points.getByRole("option").count(), 2);
+  await expect(points.getByRole("option")).toHaveCount(2);
   await assertFits(page);
   await shot(page, "restore-place");
   await press("Restore now");
   await page.getByText(/Take over the backup jobs/).waitFor({ timeout: 60_000 });
-  blank.complaints.length = 0; // the node takes its services up anew
-  await finish(blank);
+  blank.expected.push(/Failed to load resource/); // the node takes its services up anew
 });

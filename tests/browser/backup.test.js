@@ -3,9 +3,10 @@
 // POSTHOUSE_URL, POSTHOUSE_PASSWORD                                      a node with the user admin
 // POSTHOUSE_SETUP_URL, POSTHOUSE_SETUP_CODE, POSTHOUSE_SETUP_ADDRESSES   as for setup.test.js
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
 import { assertFits, DESK, finish, go, launch, need, open, PHONE, servesAt, shot, signOn } from "./browser.js";
+import { scenario } from "./scenario.js";
 
 const PASSPHRASE = "canary of a backup";
 
@@ -21,7 +22,7 @@ async function restore(page, file, passphrase) {
   await page.getByRole("button", { name: "Restore now" }).click();
 }
 
-test("what one node gives, a blank one takes", async () => {
+scenario("what one node gives, a blank one takes", async () => {
   const url = need("POSTHOUSE_URL");
   const tab = await open(browser, url, DESK);
   await signOn(tab.page, url, "admin", need("POSTHOUSE_PASSWORD"));
@@ -69,6 +70,4 @@ test("what one node gives, a blank one takes", async () => {
   const second = await open(browser, restored, DESK);
   await signOn(second.page, restored, "admin", need("POSTHOUSE_PASSWORD"));
   await second.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  await finish(second);
-  await finish(tab);
 });

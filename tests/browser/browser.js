@@ -185,17 +185,10 @@ export async function go(page, name) {
 
 /** A node with free ports writes where it listens into a file, anew when its services start. */
 export async function servesAt(browser) {
-  const context = await browser.newContext({ ignoreHTTPSErrors: true });
-  for (const deadline = Date.now() + 60_000; Date.now() < deadline; ) {
-    try {
-      const url = `https://${JSON.parse(readFileSync(need("POSTHOUSE_SETUP_ADDRESSES"), "utf8")).admin}`;
-      // the set-up pages, which are there for another moment, know no sessions
-      const answer = await context.request.get(`${url}/api/v1/session`);
-      if (answer.status() === 401) return url;
-    } catch {
-      // not there yet
-    }
-    await new Promise((resolve) => setTimeout(resolve, 200));
-  }
-  return assert.fail("the node does not serve");
+  const client = await httpClient(browser);
+  const url = () => `https://${JSON.parse(readFileSync(need("POSTHOUSE_SETUP_ADDRESSES"), "utf8")).admin}`;
+  // the set-up pages, which are there for another moment, know no sessions
+  const status = async () => (await client.get(`${url()}/api/v1/session`)).status();
+  await expect.poll(() => status().catch(String), { message: "the node does not serve", timeout: 60_000, intervals: [200] }).toBe(401);
+  return url();
 }

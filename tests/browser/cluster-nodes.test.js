@@ -7,10 +7,10 @@
 //   move                  as whole; the mailbox of POSTHOUSE_MOVED is moved to store POSTHOUSE_MOVED_TO
 // POSTHOUSE_NODE_URLS     admin addresses, separated by commas
 // POSTHOUSE_NODES         how many nodes the cluster has, if not as many as addresses
-import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
 import { assertFits, DESK, finish, go, launch, need, open, shot, signOn } from "./browser.js";
+import { expect, scenario } from "./scenario.js";
 
 const SCENE = process.env.POSTHOUSE_SCENE ?? "whole";
 const URLS = need("POSTHOUSE_NODE_URLS").split(",").map((url) => url.trim().replace(/\/$/, ""));
@@ -26,7 +26,7 @@ after(async () => { await browser?.close(); });
 
 /** Only the test of the present scene is there: a skipped one would look like one that was left out. */
 function scene(name, title, body) {
-  if (SCENE === name) test(title, body);
+  if (SCENE === name) scenario(title, body);
 }
 
 async function administrator(url) {
@@ -42,8 +42,7 @@ const row = (page, id) => page.getByRole("table", { name: "Nodes" }).getByRole("
 /** Waits until `count` rows of the table have this text. */
 async function rows(page, table, text, count) {
   const found = page.getByRole("table", { name: table }).getByRole("row").filter({ hasText: text });
-  await found.nth(count - 1).waitFor({ timeout: SETTLES });
-  assert.equal(await found.count(), count, `rows of ${table} with ${text}`);
+  await expect(found, `rows of ${table} with ${text}`).toHaveCount(count, { timeout: SETTLES });
 }
 
 scene("whole", "every node shows all nodes, stores and round trips", async () => {
@@ -66,8 +65,7 @@ scene("whole", "every node shows all nodes, stores and round trips", async () =>
 
 scene("dead", "a node that is away stands out, and its replacement is offered with the dry run first", async () => {
   const away = need("POSTHOUSE_AWAY");
-  const tab = await administrator(URLS[0]);
-  const { page } = tab;
+  const { page } = await administrator(URLS[0]);
   await page.getByRole("region", { name: "Health" }).getByText(new RegExp(`^Node ${away} .* is unreachable`)).waitFor({ timeout: SETTLES });
   await page.getByRole("link", { name: `${COUNT - 1} of ${COUNT} online` }).getByRole("img", { name: "Critical" }).waitFor({ timeout: SETTLES });
   await shot(page, "nodes-dead-dashboard");
@@ -86,13 +84,12 @@ scene("dead", "a node that is away stands out, and its replacement is offered wi
   await dialog.getByText("Planned steps").waitFor();
   await shot(page, "nodes-dead-replace");
   await dialog.getByRole("button", { name: "Cancel" }).click();
-  await finish(tab);
 });
 
 scene("cut", "on a node that is cut off every page says that settings are read-only, and a change is refused with the reason", async () => {
   const url = need("POSTHOUSE_CUT_URL").replace(/\/$/, "");
   const tab = await administrator(url);
-  const { page, complaints } = tab;
+  const { page } = tab;
   const banner = page.getByRole("alert").filter({ hasText: "Settings are read-only on this node" });
   await banner.waitFor({ timeout: SETTLES });
   for (const name of ["Users", "Groups", "Domains", "All settings", "Cluster"]) {
@@ -109,20 +106,17 @@ scene("cut", "on a node that is cut off every page says that settings are read-o
   await dialog.getByRole("button", { name: "Save" }).click();
   const refusal = dialog.getByRole("alert");
   await refusal.waitFor();
-  assert.match(await refusal.innerText(), /Nothing was changed/);
+  await expect(refusal).toHaveText(/Nothing was changed/, { useInnerText: true });
   await shot(page, "nodes-cut-refused");
   // The refusal is a 503, which the browser notes as a failed request.
-  const kept = complaints.filter((text) => !/status of 503/.test(text));
-  complaints.splice(0, complaints.length, ...kept);
-  await finish(tab);
+  tab.expected.push(/status of 503/);
 });
 
 /** Opens the mailbox of a user. */
 async function mailbox(page, name) {
   await go(page, "Users");
   await page.getByPlaceholder("Search name, address, phone").fill(name);
-  // the first of those that are found, not of those that were shown before
-  await page.getByRole("table").locator("tbody").getByRole("button").first().click();
+  await page.getByRole("row").filter({ hasText: `${name}@` }).getByRole("button").first().click();
   const user = page.getByRole("main");
   await user.getByRole("tab", { name: "Mailbox" }).click();
   return user;
@@ -130,8 +124,7 @@ async function mailbox(page, name) {
 
 scene("move", "a mailbox is moved from the page of its user, and page and queue show it until it is done", async () => {
   const [name, to] = [need("POSTHOUSE_MOVED"), need("POSTHOUSE_MOVED_TO")];
-  const tab = await administrator(URLS[0]);
-  const { page } = tab;
+  const { page } = await administrator(URLS[0]);
   const user = await mailbox(page, name);
   await user.getByLabel("Target store").first().click();
   await page.getByRole("option", { name: new RegExp(`^Store ${to}:`) }).click();
@@ -153,6 +146,4 @@ scene("move", "a mailbox is moved from the page of its user, and page and queue 
   const other = await administrator(URLS[1]);
   const there = await mailbox(other.page, name);
   await there.getByText(new RegExp(`^Store ${to}:`)).first().waitFor({ timeout: SETTLES });
-  await finish(other);
-  await finish(tab);
 });

@@ -1,27 +1,21 @@
 // Adding, testing and running a provider mailbox.
-import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, finish, go, launch, need, open, shot, signOn } from "./browser.js";
+import { assertAccessible, go, launch, need, shot } from "./browser.js";
+import { openConsole } from "./console.js";
+import { expect, scenario } from "./scenario.js";
 
-const BASE = need("POSTHOUSE_URL").replace(/\/$/, "");
-
-let browser, tab, page;
-before(async () => {
-  browser = await launch();
-  tab = await open(browser, BASE);
-  page = tab.page;
-  await signOn(page, BASE, "admin", need("POSTHOUSE_PASSWORD"));
-  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-});
-after(async () => {
-  try { await finish(tab); } finally { await browser?.close(); }
-});
+let browser;
+/** The page of the running scenario. */
+let page;
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
 
 /** @param {string} name */
 const button = (name) => page.getByRole("button", { name, exact: true });
 
-test("a catch-all mailbox is set up from a sample message and collected", async () => {
+scenario("a catch-all mailbox is set up from a sample message and collected", async () => {
+  ({ page } = await openConsole(browser));
   await go(page, "Mail collection");
   await button("Add a provider mailbox").click();
   await page.getByLabel(/^Server/).fill("127.0.0.1");
@@ -44,8 +38,8 @@ test("a catch-all mailbox is set up from a sample message and collected", async 
   await assertAccessible(page);
   await shot(page, "collection");
   await page.getByText("all (127.0.0.1)").click();
-  assert.equal(await page.getByLabel(/^Envelope field/).inputValue(), "X-Envelope-To");
-  assert.equal(await page.getByLabel("Password").inputValue(), "");
+  await expect(page.getByLabel(/^Envelope field/)).toHaveValue("X-Envelope-To");
+  await expect(page.getByLabel("Password")).toHaveValue("");
   await button("Save").click();
   await page.getByRole("dialog").waitFor({ state: "hidden" });
 });

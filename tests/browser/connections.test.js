@@ -3,11 +3,13 @@
 // POSTHOUSE_URL, POSTHOUSE_PASSWORD   a node with the users admin, anna and bob
 // POSTHOUSE_IMAPS                     its IMAP port with implicit TLS, as host:port
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 import { createInterface } from "node:readline";
 import { connect } from "node:tls";
 
-import { assertAccessible, assertFits, DESK, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertAccessible, assertFits, DESK, go, httpClient, launch, need, PHONE, shot } from "./browser.js";
+import { openConsole } from "./console.js";
+import { scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
@@ -30,9 +32,7 @@ async function imapClient(context, user) {
 }
 
 async function openConnections(viewport) {
-  const tab = await open(browser, URL, viewport);
-  await signOn(tab.page, URL, "admin", PASSWORD);
-  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
+  const tab = await openConsole(browser, { viewport });
   await go(tab.page, "Connections");
   return tab;
 }
@@ -41,11 +41,10 @@ async function confirm(page) {
   await page.getByRole("dialog").getByRole("button", { name: "Disconnect", exact: true }).click();
 }
 
-test("a mail client is found and disconnected", async (context) => {
+scenario("a mail client is found and disconnected", async (context) => {
   const readLine = await imapClient(context, "anna");
   await imapClient(context, "bob");
-  const tab = await openConnections(DESK);
-  const { page } = tab;
+  const { page } = await openConnections(DESK);
   await page.getByRole("row", { name: /bob@example\.test IMAP 127\.0\.0\.1 Yes/ }).waitFor();
   await assertAccessible(page);
   await shot(page, "connections");
@@ -61,17 +60,15 @@ test("a mail client is found and disconnected", async (context) => {
   assert.equal(await readLine(), "* BYE disconnected by an administrator");
   assert.equal(await readLine(), undefined);
   await page.getByText("No connections match").waitFor();
-  await finish(tab);
 });
 
-test("a web session is ended on a phone, and so is the administrator's own", async () => {
-  const { request } = await browser.newContext({ ignoreHTTPSErrors: true });
+scenario("a web session is ended on a phone, and so is the administrator's own", async () => {
+  const request = await httpClient(browser);
   const session = `${URL}/api/v1/session`;
   await request.post(session, { headers: { "X-Posthouse-Request": "1" }, data: { name: "bob", password: PASSWORD } });
   assert.equal((await request.get(session)).status(), 200);
 
-  const tab = await openConnections(PHONE);
-  const { page } = tab;
+  const { page } = await openConnections(PHONE);
   await page.getByLabel("Show", { exact: true }).selectOption("Web sessions");
   await assertFits(page);
   await assertAccessible(page);
@@ -85,5 +82,4 @@ test("a web session is ended on a phone, and so is the administrator's own", asy
   await page.getByText("This is your own session.").waitFor();
   await confirm(page);
   await page.getByRole("button", { name: "Sign in", exact: true }).waitFor();
-  await finish(tab);
 });

@@ -1,37 +1,25 @@
 // The dashboard and the statistics of a new node.
 //
-// POSTHOUSE_URL, POSTHOUSE_PASSWORD   a node with the users admin and anna
+// POSTHOUSE_URL, POSTHOUSE_PASSWORD   a node with the users admin, anna, bob and chen
 // POSTHOUSE_SMTP                      its SMTP address
 // POSTHOUSE_PLACE                     an empty folder of that node, for backups
 import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
-import { after, before, test } from "node:test";
-import { setTimeout } from "node:timers/promises";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertAccessible, assertFits, DESK, go, launch, loaded, need, PHONE, shot } from "./browser.js";
+import { api, openConsole, signedIn } from "./console.js";
+import { defer, expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL");
 
 let browser;
-let tab;
+/** The page of the running scenario. */
 let page;
-before(async () => {
-  browser = await launch();
-  tab = await open(browser, URL, DESK);
-  ({ page } = tab);
-  await page.clock.install();
-  await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
-  await region("Health").waitFor();
-});
-after(async () => {
-  try {
-    await finish(tab);
-  } finally {
-    await browser?.close();
-  }
-});
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
 
 const region = (name) => page.getByRole("region", { name, exact: true });
 const card = (title) => page.getByRole("main").getByRole("link", { name: new RegExp(`^${title}`) });
@@ -65,52 +53,64 @@ async function deliver(to, body) {
   socket.destroy();
 }
 
-/** The node writes its statistics in batches, and a page that opens earlier is refreshed only after a minute. */
-async function waitUntilCounted(messages) {
-  for (const deadline = Date.now() + 20_000; Date.now() < deadline; await setTimeout(100)) {
-    const { items } = await (await page.request.get(`${URL}/api/v1/messages/counts?days=30`)).json();
-    const accepted = items.filter((count) => count.what === "accepted");
-    if (accepted.reduce((sum, count) => sum + count.messages, 0) >= messages) return;
-  }
-  assert.fail(`the node has not counted ${messages} messages`);
+async function acceptedCount() {
+  const { items } = await api("GET", "/messages/counts?days=30");
+  return items.filter((count) => count.what === "accepted").reduce((sum, count) => sum + count.messages, 0);
 }
 
-test("a new server shows the go-live checklist and does not claim to be healthy", async () => {
+/** Delivers a message to each recipient, and returns how many the node has accepted since it was set up. */
+async function deliverAndCount(bodies) {
+  const total = (await acceptedCount()) + Object.keys(bodies).length;
+  for (const [to, body] of Object.entries(bodies)) await deliver(to, body);
+  // The node writes its statistics in batches, and a page that opens earlier is refreshed only after a minute.
+  await expect.poll(acceptedCount).toBe(total);
+  return total;
+}
+
+scenario("a new server shows the go-live checklist and does not claim to be healthy", async () => {
+  ({ page } = await openConsole(browser));
   await task("Add or import users").getByRole("img", { name: "OK" }).waitFor();
   await task("Install a TLS certificate").getByRole("img", { name: "To do" }).waitFor();
   await task("Create and run a backup job").getByRole("img", { name: "To do" }).waitFor();
-  assert.equal(await task("Publish the MX").getByRole("img", { name: "OK" }).count(), 0);
-  assert.equal(await region("Health").getByRole("img", { name: "OK" }).count(), 0);
+  await task("Publish the MX").waitFor();
+  await region("Health").getByRole("heading").first().waitFor();
+  await expect(task("Publish the MX").getByRole("img", { name: "OK" })).toHaveCount(0);
+  await expect(region("Health").getByRole("img", { name: "OK" })).toHaveCount(0);
   await card("Nodes").getByText("1 of 1 online").waitFor();
   await card("Disk usage").getByRole("progressbar").waitFor();
   await card("Last backup").getByText("Never").waitFor();
   await card("TLS certificate").getByText(/\d+ days left/).waitFor();
 });
 
-test("received mail appears in the charts and in the fullest mailboxes", async () => {
-  await deliver("anna@example.test", "A line of text.\r\n".repeat(4000));
-  await deliver("bob@example.test", "Short.");
-  await waitUntilCounted(2);
+scenario("received mail appears in the charts and in the fullest mailboxes", async () => {
+  const total = await deliverAndCount({ "anna@example.test": "A line of text.\r\n".repeat(4000), "bob@example.test": "Short." });
+  ({ page } = await openConsole(browser));
   await go(page, "Statistics");
   const accepted = region("Accepted");
-  await accepted.getByRole("img", { name: /^Accepted: 2 in 30 days/ }).waitFor();
+  await accepted.getByRole("img", { name: new RegExp(`^Accepted: ${total} in 30 days`) }).waitFor();
   await accepted.getByText("Show as table").click();
   await accepted.getByRole("table").waitFor();
-  const counts = await accepted.getByRole("cell").allInnerTexts();
-  assert.deepEqual([counts.length, counts.reduce((sum, count) => sum + Number(count), 0)], [30, 2]);
+  const cells = accepted.getByRole("cell");
+  await expect(cells).toHaveCount(30);
+  await expect.poll(async () => (await cells.allInnerTexts()).reduce((sum, count) => sum + Number(count), 0)).toBe(total);
   await accepted.getByText("Show as table").click();
   await region("Rejected").getByText("There were no messages in this period.").waitFor();
-  assert.doesNotMatch(await region("Rejected").innerText(), /Peak/);
+  await expect(region("Rejected")).not.toContainText("Peak");
   await checkLayout("statistics");
 
   await openDashboard();
-  await region("Mail in the last 14 days").getByText("Accepted: 2", { exact: true }).waitFor();
-  assert.match(await region("Fullest mailboxes").getByRole("listitem").first().innerText(), /anna@example\.test\s+6\d\.\d KB/);
+  await region("Mail in the last 14 days").getByText(`Accepted: ${total}`, { exact: true }).waitFor();
+  await expect(region("Fullest mailboxes").getByRole("listitem").first()).toHaveText(/anna@example\.test\s+6\d\.\d KB/, { useInnerText: true });
   await checkLayout("dashboard");
 });
 
-test("a backup completes its task, and a failed backup is a finding that leads to its page", async () => {
+scenario("a backup completes its task, and a failed backup is a finding that leads to its page", async () => {
   const target = need("POSTHOUSE_PLACE");
+  const total = await deliverAndCount({ "bob@example.test": "Short.", "chen@example.test": "Short." });
+  defer(async () => {
+    for (const plan of (await api("GET", "/backup-plans")).items) await api("DELETE", `/backup-plans/${plan.id}`);
+  });
+  ({ page } = await openConsole(browser));
   await task("Create and run a backup job").getByRole("link").click();
   await press("Add a backup job");
   const dialog = page.getByRole("dialog");
@@ -119,7 +119,7 @@ test("a backup completes its task, and a failed backup is a finding that leads t
   for (const label of ["Backup passphrase", "Confirm passphrase"]) await dialog.getByLabel(label).fill("passphrase of the job");
   await press("Save");
   await press("Back up now");
-  await region("Nightly").getByText(/4 mailboxes with 2 messages/).waitFor();
+  await region("Nightly").getByText(`4 mailboxes with ${total} messages`).waitFor();
   await openDashboard();
   await task("Create and run a backup job").getByRole("img", { name: "OK" }).waitFor();
   await card("Last backup").getByText("0 min ago").waitFor();
@@ -136,16 +136,20 @@ test("a backup completes its task, and a failed backup is a finding that leads t
   await page.getByRole("heading", { name: "Backup", level: 1 }).waitFor();
 });
 
-test("the Raft counters are on the Cluster page", async () => {
+scenario("the Raft counters are on the Cluster page", async () => {
+  ({ page } = await openConsole(browser));
   await go(page, "Cluster");
   await page.getByRole("tab", { name: "Replication" }).click();
   await page.getByRole("table", { name: "Replication status" }).getByText("leader: node 1").first().waitFor();
 });
 
-test("the health is unknown when the status cannot be refreshed", async () => {
+scenario("the health is unknown when the status cannot be refreshed", async () => {
+  ({ page } = await signedIn(browser));
+  await page.clock.install();
   await openDashboard();
+  await card("Nodes").waitFor();
   await page.route("**/api/v1/status", (route) => route.fulfill({ status: 408 }));
   await page.clock.fastForward(10_000);
   await region("Health").getByRole("heading", { name: "The current status is unknown" }).waitFor();
-  assert.equal(await card("Nodes").count(), 0);
+  await expect(card("Nodes")).toHaveCount(0);
 });

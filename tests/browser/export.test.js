@@ -3,9 +3,11 @@
 // POSTHOUSE_URL, POSTHOUSE_PASSWORD   a node with the user admin
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { DESK, finish, launch, need, open, shot, signOn } from "./browser.js";
+import { launch, need, shot } from "./browser.js";
+import { signedIn } from "./console.js";
+import { scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL");
 const ZIMBRA = `# name erika@example.test
@@ -28,11 +30,8 @@ async function saves(page, link, name, inner) {
   assert.ok(readFileSync(await download.path()).includes(inner), inner);
 }
 
-test("lists come in, and mailboxes go out", async () => {
-  const tab = await open(browser, URL, DESK);
-  const { page } = tab;
-  await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
-  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
+scenario("lists come in, and mailboxes go out", async () => {
+  const { page } = await signedIn(browser);
   await page.goto(`${URL}/import`);
   await page.locator('input[type="file"]').setInputFiles({ name: "zimbra", mimeType: "text/plain", buffer: Buffer.from(ZIMBRA) });
   await page.getByText("Passwords that the old server stores in hashed or encrypted form").waitFor();
@@ -54,5 +53,4 @@ test("lists come in, and mailboxes go out", async () => {
   await page.goto(`${URL}/account`);
   await saves(page, "Export as mbox", "admin@example.test.zip", "admin@example.test/Mail/INBOX.mbox");
   await shot(page, "export-own");
-  await finish(tab);
 });

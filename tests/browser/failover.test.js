@@ -1,27 +1,32 @@
 // The forms for the client host name, the floating address and alerts, on a cluster of three nodes with a mock address service.
-import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, finish, go, launch, need, open, signOn } from "./browser.js";
+import { assertAccessible, go, launch } from "./browser.js";
+import { api, openConsole } from "./console.js";
+import { defer, expect, scenario } from "./scenario.js";
 
-const URL = need("POSTHOUSE_URL");
+let browser;
+/** The page of the running scenario. */
+let page;
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
 
-let browser, tab;
-before(async () => {
-  browser = await launch();
-  tab = await open(browser, URL);
-  await signOn(tab.page, URL, "admin", need("POSTHOUSE_PASSWORD"));
-  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-});
-after(() => browser?.close());
+const click = (name) => page.getByRole("button", { name, exact: true }).click();
 
-const click = (name) => tab.page.getByRole("button", { name, exact: true }).click();
+/** Causes the finding about a missing client host name until the scenario ends. */
+async function clearClientHostName() {
+  const { value } = (await api("GET", "/settings")).find((setting) => setting.name === "clients.host_name");
+  if (!value) return;
+  defer(() => api("PUT", "/settings/clients.host_name", { value }));
+  await api("PUT", "/settings/clients.host_name", { value: null });
+}
 
-test("a finding is silenced, and the test of a channel reaches its webhook", async (t) => {
-  const { page } = tab;
+scenario("a finding is silenced, and the test of a channel reaches its webhook", async (t) => {
+  await clearClientHostName();
+  ({ page } = await openConsole(browser));
   const received = [];
   const webhook = createServer(async (request, response) => {
     received.push(...(await json(request)).alerts.map((alert) => alert.kind));
@@ -44,12 +49,12 @@ test("a finding is silenced, and the test of a channel reaches its webhook", asy
   await click("Save");
   await click("Test Operations");
   await page.getByText("The test was accepted.").waitFor();
-  assert.ok(received.includes("test"));
+  await expect.poll(() => received).toContain("test");
   await assertAccessible(page);
 });
 
-test("one form sets the floating address and the client host name, and a button tests the failover", async () => {
-  const { page } = tab;
+scenario("one form sets the floating address and the client host name, and a button tests the failover", async () => {
+  ({ page } = await openConsole(browser));
   await go(page, "Cluster");
   await page.getByRole("tab", { name: "Floating address" }).click();
   await click("Set up a floating address");
@@ -66,5 +71,4 @@ test("one form sets the floating address and the client host name, and a button 
   await click("Move the address");
   await page.getByText(/The address moved from node .+ in \d+ ms/).waitFor();
   await assertAccessible(page);
-  await finish(tab);
 });

@@ -3,47 +3,40 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { createInterface } from "node:readline";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertAccessible, assertFits, DESK, go, launch, loaded, need, PHONE, shot } from "./browser.js";
+import { api, openConsole, overrideSetting } from "./console.js";
+import { defer, expect, scenario } from "./scenario.js";
 
-const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 /** This is more than one page of the list and more than one batch of the API. */
 const SPAM_COUNT = 120;
 
-let browser, tab, page;
-const smartHost = createServer((socket) => socket.on("error", () => {}).end("421 4.3.2 closed for maintenance\r\n"));
+let browser;
+/** The page of the running scenario. */
+let page;
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
 
-before(async () => {
-  await once(smartHost.listen(0, "127.0.0.1"), "listening");
-  browser = await launch();
-  tab = await open(browser, URL);
-  page = tab.page;
-  await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
-  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-});
+const queue = () => api("GET", "/queue?limit=1000");
+const tracked = (text) => expect.poll(async () => (await api("GET", `/messages?text=${text}`)).items).not.toHaveLength(0);
 
-after(async () => {
-  try {
-    await finish(tab);
-  } finally {
-    smartHost.close();
-    await browser?.close();
-  }
-});
-
-async function api(method, path, data) {
-  const response = await page.request.fetch(`${URL}/api/v1${path}`, { method, data, headers: { "X-Posthouse-Request": "1" } });
-  assert.ok(response.ok(), `${method} ${path}: ${await response.text()}`);
-  return response.status() === 204 ? null : response.json();
+/** Starts a smart host that defers all mail, and returns its port. The queue is emptied before the node stops using it. */
+async function startSmartHost() {
+  const server = createServer((socket) => socket.on("error", () => {}).end("421 4.3.2 closed for maintenance\r\n"));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  defer(() => server.close());
+  defer(async () => {
+    for (const { id } of await queue()) await api("DELETE", `/queue/${id}`);
+    await api("PUT", "/relay", { host: "" });
+  });
+  return server.address().port;
 }
 
-/** Waits for a state that the node reaches in the background. */
-async function eventually(isReached) {
-  for (const deadline = Date.now() + 20_000; !(await isReached()); ) {
-    assert.ok(Date.now() < deadline, `timed out: ${isReached}`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
+/** Lets the scenario send mail to other domains, which then stays in the queue. */
+async function allowRelaying() {
+  await api("PUT", "/relay", { host: "127.0.0.1", port: await startSmartHost(), tls: "none" });
+  await overrideSetting("smtp.relay_networks", "127.0.0.1");
 }
 
 /** Sends one message over SMTP and returns the final reply. */
@@ -82,11 +75,13 @@ async function inspect(name) {
 const button = (name) => page.getByRole("button", { name, exact: true });
 const closeDialog = () => page.getByRole("dialog").getByRole("button", { name: "Close", exact: true }).last().click();
 
-test("a smart host is saved and tested", async () => {
+scenario("a smart host is saved and tested", async () => {
+  ({ page } = await openConsole(browser));
+  const port = await startSmartHost();
   await go(page, "Outbound mail");
   // The first form is the smart host for all domains.
   await page.getByRole("textbox", { name: "Server" }).first().fill("127.0.0.1");
-  await page.getByLabel("Port", { exact: true }).first().fill(String(smartHost.address().port));
+  await page.getByLabel("Port", { exact: true }).first().fill(String(port));
   await page.getByRole("combobox", { name: "Encryption" }).click();
   await page.getByRole("option", { name: /^None \(local/ }).click();
   await button("Save").first().click();
@@ -94,21 +89,22 @@ test("a smart host is saved and tested", async () => {
   await page.getByText("Saved", { exact: true }).waitFor();
   await button("Test connection").click();
   await page.getByText("The test failed").waitFor();
-  assert.match(await page.getByLabel("SMTP transcript").innerText(), /closed for maintenance/);
+  await expect(page.getByLabel("SMTP transcript")).toHaveText(/closed for maintenance/, { useInnerText: true });
   await assertAccessible(page);
 });
 
-test("a message is found by any part of an address or subject, within a date range", async () => {
+scenario("a message is found by any part of an address or subject, within a date range", async () => {
+  ({ page } = await openConsole(browser));
   assert.match(await send("carla@honest.test", "anna@example.test", "Grüße aus Köln"), /^250/);
   assert.match(await send("shop@other.test", "bob@example.test", "100% off"), /^250/);
-  await eventually(async () => (await api("GET", "/messages?text=other.test")).items.length > 0);
+  await tracked("other.test");
   await go(page, "Message tracking");
   await inspect("tracking");
   const [greeting, offer] = ["Grüße aus Köln", "100% off"];
   for (const [text, found, other] of [["HONEST.test", greeting, offer], ["%", offer, greeting], ["KÖLN", greeting, offer], ["bob", offer, greeting], ["ann", greeting, offer]]) {
     await search(text);
     await button(found).waitFor();
-    assert.equal(await button(other).count(), 0, text);
+    await expect(button(other), text).toHaveCount(0);
   }
   await page.getByLabel("End date").fill("2020-01-31");
   await page.getByText("No tracked message matches this search.").waitFor();
@@ -118,11 +114,13 @@ test("a message is found by any part of an address or subject, within a date ran
   await button(greeting).waitFor();
 });
 
-test("tracking explains why an allow list entry was ignored", async () => {
-  await api("PUT", "/settings/smtp.trusted_networks", { value: "127.0.0.1" });
+scenario("tracking explains why an allow list entry was ignored", async () => {
+  await overrideSetting("smtp.trusted_networks", "127.0.0.1");
+  defer(() => api("PUT", "/senders", { allow: [], block: [] }));
   await api("PUT", "/senders", { allow: ["news@shop.test"], block: ["shop.test"] });
   assert.match(await send("news@shop.test", "anna@example.test", "Newsletter"), /^550/);
-  await eventually(async () => (await api("GET", "/messages?text=newsletter")).items.length > 0);
+  await tracked("newsletter");
+  ({ page } = await openConsole(browser, { path: "/messages", title: "Message tracking" }));
   await search("newsl");
   await button("Newsletter").click();
   await page.getByRole("dialog").getByText("The sender is on the allow list, but the entry was ignored").waitFor();
@@ -130,11 +128,11 @@ test("tracking explains why an allow list entry was ignored", async () => {
   await closeDialog();
 });
 
-test("selected messages are retried, and all matches of a search are deleted from the queue", async () => {
-  const queue = () => api("GET", "/queue?limit=1000");
-  await api("PUT", "/settings/smtp.relay_networks", { value: "127.0.0.1" });
+scenario("selected messages are retried, and all matches of a search are deleted from the queue", async () => {
+  ({ page } = await openConsole(browser));
+  await allowRelaying();
   assert.match(await send("anna@example.test", "carla@honest.test", "Angebot für März"), /^250/);
-  await eventually(async () => (await queue())[0].recipients[0].last_error);
+  await expect.poll(async () => (await queue())[0]?.recipients[0].last_error).toBeTruthy();
   for (let number = 0; number < SPAM_COUNT; number += 1) {
     assert.match(await send("bob@example.test", `victim${number}@far.test`, `You have won ${number}`), /^250/);
   }
@@ -150,7 +148,7 @@ test("selected messages are retried, and all matches of a search are deleted fro
   await inspect("queue-confirm");
   await button("Retry now").click();
   await page.getByText("A retry was scheduled for 1 message.").waitFor();
-  assert.notEqual((await queue())[0].due, due);
+  await expect.poll(async () => (await queue())[0].due).not.toBe(due);
   await inspect("queue-result");
   await closeDialog();
 
@@ -158,6 +156,7 @@ test("selected messages are retried, and all matches of a search are deleted fro
   await button(`Select all ${SPAM_COUNT} messages`).click();
   await button("Delete selected").click();
   await button("Cancel").click();
+  await page.getByRole("dialog").waitFor({ state: "hidden" });
   assert.equal((await queue()).length, SPAM_COUNT + 1);
   await button("Delete selected").click();
   await page.getByRole("dialog", { name: `Delete ${SPAM_COUNT} messages?` }).waitFor();
@@ -171,10 +170,14 @@ test("selected messages are retried, and all matches of a search are deleted fro
   await inspect("queue-message");
 });
 
-test("the queue is held, gets a sending window and is flushed", async () => {
+scenario("the queue is held, gets a sending window and is flushed", async () => {
   const waiting = async () => (await api("GET", "/queue")).at(-1).recipients[0];
   await api("PUT", "/schedules/never", { times: "1999-12-31" });
-  await closeDialog();
+  await allowRelaying();
+  const [domain] = await api("GET", "/domains");
+  defer(() => api("PUT", `/domains/${domain.id}/split-domain/forwarding`, { mode: "immediate" }));
+  defer(() => api("PATCH", "/queue/sending", { held: false, schedule: "" }));
+  ({ page } = await openConsole(browser, { path: "/queue", title: "Queue" }));
   await button("Hold the queue").click();
   await page.getByText("The queue is on hold").waitFor();
   assert.match(await send("anna@example.test", "carla@honest.test", "Held"), /^250/);
@@ -190,7 +193,7 @@ test("the queue is held, gets a sending window and is flushed", async () => {
   await page.getByRole("row", { name: /Held/ }).getByText("waiting for the sending window").waitFor();
   assert.equal((await waiting()).attempts, 0);
   await button("Send waiting mail now").click();
-  await eventually(async () => (await waiting()).attempts > 0);
+  await expect.poll(async () => (await waiting()).attempts).toBeGreaterThan(0);
 
   await go(page, "Outbound mail");
   await button("Forwarding options").click();

@@ -2,32 +2,22 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertAccessible, assertFits, DESK, go, launch, loaded, need, PHONE, shot } from "./browser.js";
+import { api, openConsole, overrideSetting, resetAfterwards, signedIn } from "./console.js";
+import { defer, expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 
-let browser, tab, page, dialog;
-before(async () => {
-  browser = await launch();
-  tab = await open(browser, URL);
-  page = tab.page;
-  dialog = page.getByRole("dialog");
-  await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
-  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-});
-after(async () => {
-  try { await finish(tab); } finally { await browser?.close(); }
-});
+let browser;
+/** The page of the running scenario. */
+let page;
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
 
-async function api(method, path, data) {
-  const answer = await tab.context.request[method](`${URL}/api/v1/${path}`, { data, headers: { "x-posthouse-request": "1" } });
-  assert.ok(answer.ok(), await answer.text());
-  return answer.json();
-}
-
-const stored = async (name) => (await api("get", "settings")).find((one) => one.name === name).value;
+const dialog = () => page.getByRole("dialog");
+const stored = async (name) => (await api("GET", "/settings")).find((one) => one.name === name).value;
 const focused = (locator) => locator.and(page.locator(":focus")).waitFor();
 
 /** Starts an SMTP transaction and returns the first reply that rejects it, or else the last reply. */
@@ -56,8 +46,8 @@ async function save(form) {
 }
 
 async function saveDialog(button = "Save") {
-  await dialog.getByRole("button", { name: button, exact: true }).click();
-  await dialog.waitFor({ state: "hidden" });
+  await dialog().getByRole("button", { name: button, exact: true }).click();
+  await dialog().waitFor({ state: "hidden" });
 }
 
 async function assertUsable(name) {
@@ -71,29 +61,33 @@ async function assertUsable(name) {
   await page.setViewportSize(DESK);
 }
 
-test("a scanner is allowed to relay: a list is edited in rows, and a wrong entry is marked", async () => {
+scenario("a scanner is allowed to relay: a list is edited in rows, and a wrong entry is marked", async () => {
+  resetAfterwards("smtp.sending_networks");
+  ({ page } = await signedIn(browser));
   assert.match(await relay(), /^5/);
   await page.goto(`${URL}/admin/sending#smtp.sending_networks`);
   const form = page.getByRole("form", { name: "Sending limits and relaying" });
   const rows = form.getByRole("textbox", { name: "Relay for trusted networks" });
   await focused(rows);
   await loaded(page);
-  assert.ok(await rows.evaluate((field) => field.getBoundingClientRect().bottom < innerHeight), "the field is scrolled into view");
+  await expect.poll(() => rows.evaluate((field) => field.getBoundingClientRect().bottom < innerHeight), "the field is scrolled into view").toBe(true);
   await page.keyboard.type("127.0.0.1\n192.0.2\n\n");
   await form.getByRole("alert").getByText(/^"192.0.2" is not a network such as/).waitFor();
-  assert.deepEqual(await rows.evaluateAll((all) => all.map((row) => row.ariaInvalid)), [null, "true", null]);
-  assert.equal(await stored("smtp.sending_networks"), "");
+  await expect.poll(() => rows.evaluateAll((all) => all.map((row) => row.ariaInvalid))).toEqual([null, "true", null]);
+  await expect.poll(() => stored("smtp.sending_networks")).toEqual("");
   await assertUsable("forms-list");
   await rows.nth(1).fill("192.0.2.0/24");
   await save(form);
-  assert.equal(await stored("smtp.sending_networks"), "127.0.0.1, 192.0.2.0/24");
+  await expect.poll(() => stored("smtp.sending_networks")).toEqual("127.0.0.1, 192.0.2.0/24");
   assert.match(await relay(), /^250/);
   await form.getByRole("button", { name: "Remove 127.0.0.1" }).click();
   await save(form);
   assert.match(await relay(), /^5/);
 });
 
-test("several settings are discarded, saved and reset together", async () => {
+scenario("several settings are discarded, saved and reset together", async () => {
+  resetAfterwards("auth.scram", "auth.scram_plus");
+  ({ page } = await openConsole(browser));
   await go(page, "Passwords");
   const form = page.getByRole("form", { name: "Mail clients" });
   const values = async () => [await stored("auth.scram"), await stored("auth.scram_plus")];
@@ -107,26 +101,27 @@ test("several settings are discarded, saved and reset together", async () => {
   await page.getByRole("link", { name: "Kerberos", exact: true }).click();
   await declined;
   await form.getByRole("button", { name: "Discard" }).click();
-  assert.equal(await form.getByRole("combobox").inputValue(), "auto");
-  assert.deepEqual(await values(), ["auto", false]);
+  await expect(form.getByRole("combobox")).toHaveValue("auto");
+  await expect.poll(values).toEqual(["auto", false]);
   await change();
   await save(form);
-  assert.deepEqual(await values(), ["never", true]);
+  await expect.poll(values).toEqual(["never", true]);
   await assertUsable("forms-passwords");
 
   await go(page, "All settings");
   await page.getByLabel("Only settings that differ from the default").check();
   await page.getByRole("main").getByRole("searchbox").fill("scram");
-  assert.equal(await page.locator(".setting").count(), 2);
+  await expect(page.locator(".setting")).toHaveCount(2);
   await assertUsable("forms-all-settings");
   await form.getByRole("button", { name: "Reset to default" }).last().click();
   await form.getByRole("button", { name: "Reset to default" }).click();
   await form.getByRole("button", { name: "Save" }).click();
   await page.getByText("Nothing matches").waitFor();
-  assert.deepEqual(await values(), ["auto", false]);
+  await expect.poll(values).toEqual(["auto", false]);
 });
 
-test("a new group and a new room receive mail at the prefilled address", async () => {
+scenario("a new group and a new room receive mail at the prefilled address", async () => {
+  ({ page } = await openConsole(browser));
   for (const [title, add, person, name, address] of [
     ["Groups", "Add a group", "Add a member", "Sales", "sales@example.test"],
     ["Rooms and equipment", "Add a room or equipment", "Add a booking delegate", "pine", "pine@example.test"],
@@ -134,9 +129,9 @@ test("a new group and a new room receive mail at the prefilled address", async (
     assert.match(await send(address), /^550/);
     await go(page, title);
     await page.getByRole("button", { name: add }).click();
-    await dialog.getByRole("textbox", { name: "Name", exact: true }).fill(name);
-    await dialog.locator(`input[value="${address}"]`).and(dialog.getByLabel("Email address")).waitFor();
-    await dialog.getByLabel(person).fill("anna");
+    await dialog().getByRole("textbox", { name: "Name", exact: true }).fill(name);
+    await dialog().locator(`input[value="${address}"]`).and(dialog().getByLabel("Email address")).waitFor();
+    await dialog().getByLabel(person).fill("anna");
     await page.getByRole("option", { name: /anna/i }).first().click();
     await assertUsable(`forms-${name.toLowerCase()}`);
     await saveDialog();
@@ -144,55 +139,61 @@ test("a new group and a new room receive mail at the prefilled address", async (
   }
 });
 
-test("the address of a group is derived from any name, and can be changed or left out", async () => {
+scenario("the address of a group is derived from any name, and can be changed or left out", async () => {
+  await api("POST", "/groups", { name: "export", addresses: ["export@example.test"] });
+  ({ page } = await openConsole(browser));
   await go(page, "Groups");
   await page.getByRole("button", { name: "Add a group" }).click();
-  const email = dialog.getByLabel("Email address");
-  await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("Büro Café (2)");
-  assert.equal(await email.inputValue(), "buero-cafe-2@example.test");
+  const email = dialog().getByLabel("Email address");
+  await dialog().getByRole("textbox", { name: "Name", exact: true }).fill("Büro Café (2)");
+  await expect(email).toHaveValue("buero-cafe-2@example.test");
   await email.fill("anna@example.test");
-  await dialog.getByRole("button", { name: "Save" }).click();
-  await dialog.getByRole("alert").getByText("already delivered to anna@example.test").waitFor();
-  assert.equal((await api("get", "groups?search=caf")).total, 0);
+  await dialog().getByRole("button", { name: "Save" }).click();
+  await dialog().getByRole("alert").getByText("already delivered to anna@example.test").waitFor();
+  assert.equal((await api("GET", "/groups?search=caf")).total, 0);
   await email.fill("");
   await saveDialog();
-  assert.deepEqual((await api("get", "groups?search=caf")).items.map((group) => group.addresses), [[]]);
+  assert.deepEqual((await api("GET", "/groups?search=caf")).items.map((group) => group.addresses), [[]]);
 
-  await page.getByRole("button", { name: "sales", exact: true }).click();
-  assert.equal(await email.inputValue(), "sales@example.test");
+  await page.getByRole("button", { name: "export", exact: true }).click();
+  await expect(email).toHaveValue("export@example.test");
   await email.fill("vertrieb@example.test");
-  await dialog.getByLabel("Additional addresses").fill("sales");
+  await dialog().getByLabel("Additional addresses").fill("export");
   await saveDialog();
   await page.getByRole("cell", { name: "vertrieb@example.test" }).waitFor();
-  for (const address of ["vertrieb@example.test", "sales@example.test"]) assert.match(await send(address), /^250/);
+  for (const address of ["vertrieb@example.test", "export@example.test"]) assert.match(await send(address), /^250/);
 });
 
-test("a mistyped alias target is flagged before it is saved", async () => {
-  const targetsOf = async (name) => (await api("get", `aliases?search=${name}`)).items.map((alias) => alias.targets);
+scenario("a mistyped alias target is flagged before it is saved", async () => {
+  ({ page } = await openConsole(browser));
+  const targetsOf = async (name) => (await api("GET", `/aliases?search=${name}`)).items.map((alias) => alias.targets);
   const begin = async (name, targets) => {
     await page.getByRole("button", { name: "Add an alias" }).click();
-    await dialog.getByRole("textbox", { name: "Alias", exact: true }).fill(name);
-    await dialog.getByLabel("Delivers to").fill(targets);
-    await dialog.getByRole("button", { name: "Save" }).click();
+    await dialog().getByRole("textbox", { name: "Alias", exact: true }).fill(name);
+    await dialog().getByLabel("Delivers to").fill(targets);
+    await dialog().getByRole("button", { name: "Save" }).click();
   };
   await go(page, "Aliases");
   await begin("orders", "anan\nbob\npartner@remote.example");
-  assert.equal(await dialog.getByRole("alert").innerText(), "anan@example.test does not receive mail. Check the spelling.");
-  assert.deepEqual(await targetsOf("orders"), []);
+  await expect(dialog().getByRole("alert")).toHaveText("anan@example.test does not receive mail. Check the spelling.", { useInnerText: true });
+  await expect.poll(() => targetsOf("orders")).toEqual([]);
   await assertUsable("forms-alias");
-  await dialog.getByLabel("Delivers to").fill("anna");
+  await dialog().getByLabel("Delivers to").fill("anna");
   await saveDialog();
   assert.match(await send("orders@example.test"), /^250/);
   await begin("trainee", "starts.monday");
   await saveDialog("Save anyway");
-  assert.deepEqual(await targetsOf("trainee"), [["starts.monday"]]);
+  await expect.poll(() => targetsOf("trainee")).toEqual([["starts.monday"]]);
 });
 
-test("rules are reordered with the keyboard, and a block entry with a wildcard takes effect", async () => {
+scenario("rules are reordered with the keyboard, and a block entry with a wildcard takes effect", async () => {
+  ({ page } = await openConsole(browser));
   // Mail from a private address is filtered only if that address is a gateway.
-  await api("put", "settings/smtp.trusted_networks", { value: "127.0.0.1" });
+  await overrideSetting("smtp.trusted_networks", "127.0.0.1");
+  defer(() => api("PUT", "/mail-rules", { rules: [] }));
+  defer(() => api("PUT", "/senders", { allow: [], block: [] }));
   const rule = (name, decision, text) => ({ name, decision, conditions: [{ field: "subject", how: "contains", text }] });
-  await api("put", "mail-rules", { rules: [rule("Lottery", "junk", "lottery"), rule("No offers", "refuse", "offer"), rule("Offers", "take", "offer")] });
+  await api("PUT", "/mail-rules", { rules: [rule("Lottery", "junk", "lottery"), rule("No offers", "refuse", "offer"), rule("Offers", "take", "offer")] });
   assert.match(await send("anna@example.test"), /^5/);
   await go(page, "Spam and antivirus");
   const up = page.getByRole("button", { name: "Move Offers up" });
@@ -202,8 +203,8 @@ test("rules are reordered with the keyboard, and a block entry with a wildcard t
     await page.getByText(`Offers is now rule ${position} of 3.`).waitFor({ state: "attached" });
     await focused(up);
   }
-  assert.ok(await up.isDisabled());
-  assert.deepEqual((await api("get", "mail-rules")).rules.map((one) => one.name), ["Offers", "Lottery", "No offers"]);
+  await expect(up).toBeDisabled();
+  await expect.poll(async () => (await api("GET", "/mail-rules")).rules.map((one) => one.name)).toEqual(["Offers", "Lottery", "No offers"]);
   assert.match(await send("anna@example.test"), /^250/);
   await assertUsable("forms-filter");
 
@@ -213,29 +214,34 @@ test("rules are reordered with the keyboard, and a block entry with a wildcard t
   assert.match(await send("anna@example.test", "sender@other.example"), /^250/);
 });
 
-test("the limits of a domain and the HTTP proxy are saved", async () => {
+scenario("the limits of a domain and the HTTP proxy are saved", async () => {
+  ({ page } = await openConsole(browser));
+  const [{ id, name }] = await api("GET", "/domains");
+  defer(() => api("PUT", `/domains/${id}`, { name, primary: true, max_users: 0, max_message_bytes: 0 }));
+  defer(() => api("PUT", "/http-proxy", {}));
   await go(page, "Domains");
   await page.getByRole("main").getByText("example.test", { exact: true }).first().click();
-  await dialog.getByLabel("Maximum number of users").fill("500");
-  await dialog.getByLabel("Maximum outgoing message size (MB)").fill("20");
+  await dialog().getByLabel("Maximum number of users").fill("500");
+  await dialog().getByLabel("Maximum outgoing message size (MB)").fill("20");
   await saveDialog();
-  const [domain] = await api("get", "domains");
+  const [domain] = await api("GET", "/domains");
   assert.deepEqual([domain.max_users, domain.max_message_bytes], [500, 20 * 1048576]);
 
   await go(page, "Networks and schedules");
   await page.getByRole("button", { name: "Configure the proxy" }).click();
-  await dialog.getByLabel("Host name").fill("127.0.0.1");
-  await dialog.getByLabel("Port", { exact: true }).fill(new globalThis.URL(URL).port);
+  await dialog().getByLabel("Host name").fill("127.0.0.1");
+  await dialog().getByLabel("Port", { exact: true }).fill(new globalThis.URL(URL).port);
   await saveDialog();
   await page.getByText("requests through 127.0.0.1 on port").waitFor();
-  assert.match((await api("get", "http-proxy")).bypass_networks, /^127\.0\.0\.0\/8/);
-  await api("put", "http-proxy", {});
+  assert.match((await api("GET", "/http-proxy")).bypass_networks, /^127\.0\.0\.0\/8/);
 });
 
-test("NNTP is enabled, and a newsgroup is opened to anonymous readers", async () => {
-  const [domain] = await api("get", "domains");
-  const { mailbox } = await api("post", `domains/${domain.id}/public-folders`);
-  await api("post", `users/${mailbox}/folders`, { name: "Company News" });
+scenario("NNTP is enabled, and a newsgroup is opened to anonymous readers", async () => {
+  ({ page } = await openConsole(browser));
+  resetAfterwards("nntp.enabled");
+  const [domain] = await api("GET", "/domains");
+  const { mailbox } = await api("POST", `/domains/${domain.id}/public-folders`);
+  await api("POST", `/users/${mailbox}/folders`, { name: "Company News" });
   await go(page, "Newsgroups");
   const notice = page.getByText("NNTP is disabled");
   await notice.waitFor();
@@ -246,6 +252,6 @@ test("NNTP is enabled, and a newsgroup is opened to anonymous readers", async ()
   await page.getByText("Enable NNTP", { exact: true }).click();
   await save(page.getByRole("main"));
   await notice.waitFor({ state: "hidden" });
-  const { enabled, items } = await api("get", "newsgroups");
+  const { enabled, items } = await api("GET", "/newsgroups");
   assert.deepEqual([enabled, items.map((group) => group.anonymous)], [true, [true]]);
 });

@@ -1,47 +1,40 @@
 // The areas of the administration: settings where they are needed, sorted lists, the appearance of a domain, and the idle time.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertAccessible, assertFits, DESK, go, launch, loaded, need, PHONE, shot } from "./browser.js";
+import { api, openConsole, overrideSetting, resetAfterwards, signedIn } from "./console.js";
+import { defer, expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const LOGO = `<svg xmlns="http://www.w3.org/2000/svg" width="40" height="40"><script>document.documentElement.remove()</script>
   <rect width="40" height="40" rx="8" fill="#0b6b3a"/><path d="M10 28 20 10l10 18z" fill="#fff"/></svg>`;
 
-let browser, tab, page;
-before(async () => {
-  browser = await launch();
-  tab = await open(browser, URL);
-  page = tab.page;
-  await signOn(page, URL, "admin", need("POSTHOUSE_PASSWORD"));
-  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-});
-after(async () => {
-  try { await finish(tab); } finally { await browser?.close(); }
-});
-
-async function api(method, path, data) {
-  const answer = await tab.context.request[method](`${URL}/api/v1/${path}`, { data, headers: { "x-posthouse-request": "1" } });
-  assert.ok(answer.ok(), await answer.text());
-  return answer.json();
-}
+let browser;
+/** The page of the running scenario. */
+let page;
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
 
 const amount = async (name) => [await page.getByRole("textbox", { name }).inputValue(), await page.getByLabel(`Unit: ${name}`).locator(":checked").textContent()];
 
-test("an old address leads on, and every setting has a page where it is needed", async () => {
+scenario("an old address leads on, and every setting has a page where it is needed", async () => {
+  ({ page } = await signedIn(browser));
   await page.goto(`${URL}/settings?from=bookmark`);
   await page.getByRole("form", { name: "Lockout" }).waitFor();
-  assert.equal(page.url(), `${URL}/admin/settings?from=bookmark`);
-  const withHome = await page.locator("form", { has: page.getByRole("link", { name: "›" }) }).locator("label[id]").evaluateAll((labels) => labels.map((label) => label.control.id));
-  assert.deepEqual(withHome.toSorted(), (await api("get", "settings")).map((one) => one.name).toSorted(), "give them a home in settings/homes.ts");
+  await expect(page).toHaveURL(`${URL}/admin/settings?from=bookmark`);
+  const withHome = () => page.locator("form", { has: page.getByRole("link", { name: "›" }) }).locator("label[id]").evaluateAll((labels) => labels.map((label) => label.control.id).toSorted());
+  await expect.poll(withHome, "give them a home in settings/homes.ts").toEqual((await api("GET", "/settings")).map((one) => one.name).toSorted());
 });
 
-test("sizes and times are shown and typed in units", async () => {
+scenario("sizes and times are shown and typed in units", async () => {
+  ({ page } = await openConsole(browser));
+  resetAfterwards("smtp.max_message_bytes");
   await go(page, "Limits");
-  assert.deepEqual(await amount("Idle timeout for mail clients"), ["30", "minutes"]);
+  await expect.poll(() => amount("Idle timeout for mail clients")).toEqual(["30", "minutes"]);
   await assertAccessible(page);
   await shot(page, "limits");
-  assert.deepEqual(await amount("Maximum message size"), ["50", "MB"]);
+  await expect.poll(() => amount("Maximum message size")).toEqual(["50", "MB"]);
   await page.getByLabel("Unit: Maximum message size").selectOption("GB");
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByText("Enter a value from 64 KB to 256 MB.").waitFor();
@@ -49,13 +42,13 @@ test("sizes and times are shown and typed in units", async () => {
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByText("Saved", { exact: true }).waitFor();
   await page.reload();
-  assert.deepEqual(await amount("Maximum message size"), ["128", "MB"]);
-  assert.equal((await api("get", "settings")).find((one) => one.name === "smtp.max_message_bytes").value, 128 << 20);
-  await api("put", "settings/smtp.max_message_bytes", { value: null });
+  await expect.poll(() => amount("Maximum message size")).toEqual(["128", "MB"]);
+  assert.equal((await api("GET", "/settings")).find((one) => one.name === "smtp.max_message_bytes").value, 128 << 20);
 });
 
-test("a list of several pages is sorted as a whole, by the keyboard", async () => {
-  for (let number = 10; number < 62; number += 1) await api("post", "contacts", { name: `c${number}`, display_name: `Contact ${99 - number}` });
+scenario("a list of several pages is sorted as a whole, by the keyboard", async () => {
+  ({ page } = await openConsole(browser));
+  for (let number = 10; number < 62; number += 1) await api("POST", "/contacts", { name: `c${number}`, display_name: `Contact ${99 - number}` });
   await go(page, "Contacts");
   await page.getByRole("button", { name: "Name", exact: true }).focus();
   for (const first of ["Contact 38", "Contact 89"]) {
@@ -66,10 +59,12 @@ test("a list of several pages is sorted as a whole, by the keyboard", async () =
   await page.getByLabel("Sort order: Contacts").selectOption("By name");
   await page.getByRole("list", { name: "Contacts" }).locator("> :first-child", { hasText: "Contact 38" }).waitFor();
   await assertFits(page);
-  await page.setViewportSize(DESK);
 });
 
-test("a domain gets its look, and the webmail begins with it", async () => {
+scenario("a domain gets its look, and the webmail begins with it", async () => {
+  ({ page } = await openConsole(browser));
+  const [domain] = await api("GET", "/domains");
+  defer(() => api("PUT", `/domains/${domain.id}/appearance`, {}));
   await go(page, "Appearance");
   await page.getByLabel("Applies to", { exact: true }).selectOption({ index: 1 });
   await page.getByLabel("Host names").waitFor();
@@ -88,7 +83,7 @@ test("a domain gets its look, and the webmail begins with it", async () => {
   await page.getByText("Saved.").waitFor();
   const preview = page.getByRole("region", { name: "Preview" });
   await preview.getByText("Example Mail").waitFor();
-  assert.equal(await preview.getByAltText("Logo").evaluate((image) => image.decode().then(() => image.naturalWidth)), 40);
+  await expect(preview.getByAltText("Logo")).toHaveJSProperty("naturalWidth", 40);
   await assertAccessible(page);
   await page.evaluate(() => scrollTo(0, 0));
   await shot(page, "webmail-appearance");
@@ -100,23 +95,23 @@ test("a domain gets its look, and the webmail begins with it", async () => {
   await page.setViewportSize(DESK);
 
   const link = await page.getByRole("link", { name: "Open webmail" }).evaluate((one) => one.href);
-  const html = await (await tab.context.request.get(link)).text();
+  const html = await (await page.request.get(link)).text();
   const written = await page.evaluate((html) => new DOMParser().parseFromString(html, "text/html").querySelector('meta[name="posthouse"]').content, html);
   const { name, colour, links, allow, maxAttachmentBytes } = JSON.parse(written).appearance;
   assert.deepEqual([name, colour, links, allow.forwardOutside, maxAttachmentBytes], ["Example Mail", "#0b6b3a", [{ label: "Help desk", url: "tel:+49301234" }], false, 20 << 20]);
 });
 
-test("keys keep a session alive, and a page that is left alone notices its end", async () => {
-  await api("put", "settings/http.idle_seconds", { value: 3600 });
+scenario("keys keep a session alive, and a page that is left alone notices its end", async () => {
+  ({ page } = await signedIn(browser));
+  await overrideSetting("http.idle_seconds", 3600);
   await page.clock.install();
   await page.goto(`${URL}/admin/sessions`);
-  assert.deepEqual(await amount("Idle session timeout"), ["1", "hours"]);
+  await expect.poll(() => amount("Idle session timeout")).toEqual(["1", "hours"]);
   await loaded(page);
   const told = page.waitForResponse("**/session/activity");
   await page.keyboard.press("Tab");
   assert.equal((await told).status(), 204);
-  await api("put", "settings/http.idle_seconds", { value: null });
-  await tab.context.clearCookies();
+  await page.context().clearCookies();
   await page.clock.fastForward("01:10:00");
   await page.getByRole("heading", { name: "Sign in" }).waitFor();
 });

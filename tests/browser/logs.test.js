@@ -3,31 +3,20 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertAccessible, assertFits, go, launch, loaded, need, PHONE, shot } from "./browser.js";
+import { api, openConsole, signedIn } from "./console.js";
+import { defer, expect, scenario } from "./scenario.js";
 
 const BASE = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
-const WRITE = { "x-posthouse-request": "1" };
 
-let browser, tab, page;
-before(async () => {
-  browser = await launch();
-  tab = await open(browser, BASE);
-  page = tab.page;
-  await signOn(page, BASE, "admin", PASSWORD);
-  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-});
-after(async () => {
-  try { await finish(tab); } finally { await browser?.close(); }
-});
-
-async function api(method, path, data) {
-  const response = await tab.context.request[method](`${BASE}/api/v1/${path}`, { data, headers: WRITE });
-  assert.ok(response.ok(), await response.text());
-  return response.json();
-}
+let browser;
+/** The page of the running scenario. */
+let page;
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
 
 const button = (name) => page.getByRole("button", { name, exact: true });
 
@@ -48,9 +37,10 @@ async function failHandshake() {
   return address;
 }
 
-const linesAbout = async (text) => (await api("get", `logs?contains=${encodeURIComponent(text)}`)).items;
+const linesAbout = async (text) => (await api("GET", `/logs?contains=${encodeURIComponent(text)}`)).items;
 
-test("the log is searched within a date range and downloaded", async () => {
+scenario("the log is searched within a date range and downloaded", async () => {
+  ({ page } = await openConsole(browser));
   await go(page, "Log");
   await assertAccessible(page);
   await shot(page, "log");
@@ -69,7 +59,9 @@ test("the log is searched within a date range and downloaded", async () => {
   assert.match(file.bytes.toString(), /^\S+Z \S+ info {2}operation: serving host=.*\n$/);
 });
 
-test("a debug topic adds log lines until it is turned off", async () => {
+scenario("a debug topic adds log lines until it is turned off", async () => {
+  ({ page } = await openConsole(browser));
+  defer(() => api("PUT", "/logs/debug", { minutes: 1, topics: [] }));
   await go(page, "Log");
   assert.deepEqual(await linesAbout(await failHandshake()), []);
   await button("Debug logging").click();
@@ -82,21 +74,25 @@ test("a debug topic adds log lines until it is turned off", async () => {
   await dialog.waitFor({ state: "hidden" });
   await assertAccessible(page);
   await shot(page, "log-debugging");
-  assert.deepEqual((await linesAbout(await failHandshake())).map((line) => line.level), ["debug"]);
+  const client = await failHandshake();
+  await expect.poll(async () => (await linesAbout(client)).map((line) => line.level)).toEqual(["debug"]);
   await button("Turn off debug logging").click();
   await page.getByText("Debug logging is on").waitFor({ state: "hidden" });
   assert.deepEqual(await linesAbout(await failHandshake()), []);
-  const audit = await api("get", "audit?search=debug logging");
-  assert.deepEqual(audit.map((line) => line.text), ["disabled debug logging", "enabled debug logging for 60 minutes: clients"]);
+  const audit = async () => (await api("GET", "/audit?search=debug logging")).map((line) => line.text);
+  await expect.poll(audit).toEqual(["disabled debug logging", "enabled debug logging for 60 minutes: clients"]);
 });
 
-test("the port that is shown for a service accepts connections", async () => {
+scenario("the port that is shown for a service accepts connections", async () => {
+  ({ page } = await openConsole(browser));
   await go(page, "Services");
   await assertAccessible(page);
   await shot(page, "services");
   const row = page.getByRole("row").filter({ hasText: "SMTP (inbound mail)" });
-  const [, state, port, tls, ip] = await row.getByRole("cell").allTextContents();
-  assert.deepEqual([state, tls], ["Listening", "STARTTLS"]);
+  const cells = row.getByRole("cell");
+  await expect(cells.nth(1)).toHaveText("Listening");
+  await expect(cells.nth(3)).toHaveText("STARTTLS");
+  const [, , port, , ip] = await cells.allTextContents();
   const socket = connect(Number(port), ip);
   const [greeting] = await once(socket, "data");
   socket.destroy();
@@ -105,36 +101,35 @@ test("the port that is shown for a service accepts connections", async () => {
   await page.getByRole("heading", { name: "Access rules", level: 1 }).waitFor();
 });
 
-test("a node that is not an appliance shows its version and how to update it", async () => {
-  const [node] = (await api("get", "updates")).nodes;
+scenario("a node that is not an appliance shows its version and how to update it", async () => {
+  ({ page } = await openConsole(browser));
+  const [node] = (await api("GET", "/updates")).nodes;
   await go(page, "Updates");
   const row = page.getByRole("row").filter({ hasText: node.host });
   await row.getByRole("cell", { name: node.running, exact: true }).waitFor();
-  assert.match(await row.innerText(), /not an appliance: install the new release/);
+  await expect(row).toHaveText(/not an appliance: install the new release/, { useInnerText: true });
   await assertAccessible(page);
 });
 
-test("a support bundle is downloaded and audited, and only by full administrators", async () => {
+scenario("a support bundle is downloaded and audited, and only by full administrators", async () => {
+  ({ page } = await openConsole(browser));
   await go(page, "Support bundle");
   const file = await download("Download support bundle");
   await page.getByText(`The support bundle ${file.name} was created.`).waitFor();
   await assertAccessible(page);
   await shot(page, "support");
   for (const name of ["status.json", "cluster.json", "updates.json", "services.json", "settings.json", "log.txt"]) assert.ok(file.bytes.includes(name), name);
-  assert.equal((await api("get", "audit?search=support bundle")).length, 1);
+  await expect.poll(() => api("GET", "/audit?search=support bundle")).toHaveLength(1);
 
-  await api("post", "users", { name: "reader", password: PASSWORD, rights: "read_only" });
-  const reader = await open(browser, BASE);
-  await signOn(reader.page, BASE, "reader", PASSWORD);
-  await reader.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
+  await api("POST", "/users", { name: "reader", password: PASSWORD, rights: "read_only" });
+  const reader = await signedIn(browser, { name: "reader" });
   await reader.page.goto(`${BASE}/admin/support`);
   await reader.page.getByText("Only full administrators can download a support bundle").waitFor();
   assert.equal((await reader.context.request.get(`${BASE}/api/v1/support-bundle`)).status(), 403);
-  await finish(reader);
 });
 
-test("the pages fit on a phone", async () => {
-  await page.setViewportSize(PHONE);
+scenario("the pages fit on a phone", async () => {
+  ({ page } = await signedIn(browser, { viewport: PHONE }));
   for (const [path, title] of Object.entries({ log: "Log", services: "Services", support: "Support bundle" })) {
     await page.goto(`${BASE}/admin/${path}`);
     await page.getByRole("heading", { name: title, level: 1 }).waitFor();

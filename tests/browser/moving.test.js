@@ -3,19 +3,18 @@
 // POSTHOUSE_URL, POSTHOUSE_PASSWORD   a node with the users admin, anna, bob and chen
 // POSTHOUSE_OLD_PORT                  IMAP under TLS at 127.0.0.1, with the same users: two messages for anna, one for bob
 // POSTHOUSE_OLD_FILES                 a folder with an mbox of chen and one of somebody unknown
-import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertAccessible, assertFits, DESK, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { expect, scenario } from "./scenario.js";
 
 let browser;
 before(async () => { browser = await launch(); });
 after(async () => { await browser?.close(); });
 
-test("people are found, rehearsed, copied and switched", async () => {
+scenario("people are found, rehearsed, copied and switched", async () => {
   const [url, password] = [need("POSTHOUSE_URL"), need("POSTHOUSE_PASSWORD")];
-  const tab = await open(browser, url, DESK);
-  const { page } = tab;
+  const { page } = await open(browser, url, DESK);
   const dialog = page.getByRole("dialog");
   const press = (name, within = page) => within.getByRole("button", { name, exact: true }).click();
   const save = async (name = "Save") => { await press(name, dialog); await dialog.waitFor({ state: "hidden" }); };
@@ -26,7 +25,7 @@ test("people are found, rehearsed, copied and switched", async () => {
 
   await press("New migration");
   await dialog.getByLabel("Source type").selectOption("Gmail");
-  assert.equal(await dialog.getByRole("textbox", { name: "Server" }).inputValue(), "imap.gmail.com");
+  await expect(dialog.getByRole("textbox", { name: "Server" })).toHaveValue("imap.gmail.com");
   await dialog.getByLabel("Source type").selectOption("Other IMAP server");
   await dialog.getByRole("textbox", { name: "Server" }).fill("127.0.0.1");
   await dialog.getByLabel("Port").fill(need("POSTHOUSE_OLD_PORT"));
@@ -88,5 +87,4 @@ test("people are found, rehearsed, copied and switched", async () => {
   await page.setViewportSize(PHONE);
   await page.getByRole("table").waitFor({ state: "hidden" });
   await assertFits(page);
-  await finish(tab);
 });

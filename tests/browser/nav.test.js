@@ -1,35 +1,20 @@
 // The frame of the admin console: menu, quick find, help and language.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, DESK, finish, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { api, openConsole } from "./console.js";
+import { expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
 const PAGES_WITHOUT_TAB = ["/import", "/templates", "/causes", "/account", "/sorting", "/sharing"].map((path) => `/admin${path}`);
 
-let browser, admin, page;
-before(async () => {
-  browser = await launch();
-  admin = await signedIn("admin");
-  page = admin.page;
-});
-after(async () => {
-  try { await finish(admin); } finally { await browser?.close(); }
-});
+let browser;
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
 
-async function signedIn(name) {
-  const tab = await open(browser, URL);
-  await signOn(tab.page, URL, name, PASSWORD);
-  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  return tab;
-}
-
-async function addUser(data) {
-  const response = await admin.context.request.post(`${URL}/api/v1/users`, { data: { password: PASSWORD, ...data }, headers: { "x-posthouse-request": "1" } });
-  assert.ok(response.ok(), await response.text());
-  return response.json();
-}
+const addUser = (data) => api("POST", "/users", { password: PASSWORD, ...data });
 
 const hrefs = (links) => links.evaluateAll((all) => all.map((link) => link.getAttribute("href")));
 
@@ -55,15 +40,16 @@ async function allPages(page) {
   return [...paths, ...PAGES_WITHOUT_TAB];
 }
 
-/** Types into the open quick find and returns the titles of the results. */
+/** Types into the open quick find, waits for the search to end, and returns a locator for the titles of the results. */
 async function find(page, text) {
   const dialog = page.getByRole("dialog");
   await dialog.getByRole("combobox").fill(text);
   await dialog.getByRole("status").getByText(/result|Treffer/).waitFor();
-  return dialog.getByRole("option").locator("p:first-child").allInnerTexts();
+  return dialog.getByRole("option").locator("p:first-child");
 }
 
-test("quick find knows the usual terms in English and German", async () => {
+scenario("quick find knows the usual terms in English and German", async () => {
+  const { page } = await openConsole(browser);
   const expected = {
     "Outbound mail": ["smart host", "Smarthost", "relay", "Sendeconnector"],
     "Users": ["2FA", "MFA", "out of office", "Abwesenheit"],
@@ -78,17 +64,18 @@ test("quick find knows the usual terms in English and German", async () => {
   };
   await page.keyboard.press("Control+k");
   for (const [title, terms] of Object.entries(expected)) {
-    for (const term of terms) assert.equal((await find(page, term))[0], title, term);
+    for (const term of terms) await expect((await find(page, term)).first(), term).toHaveText(title);
   }
-  assert.deepEqual(await find(page, "no such thing"), []);
-  assert.ok((await find(page, "quota")).includes("Default mailbox quota"));
+  await expect(await find(page, "no such thing")).toHaveCount(0);
+  await expect(await find(page, "quota")).toContainText([/^Default mailbox quota$/]);
   await assertAccessible(page);
   await shot(page, "quick-find");
   await page.keyboard.press("Escape");
   await page.getByRole("dialog").waitFor({ state: "detached" });
 });
 
-test("a result leads to the setting's field or to the user's page", async () => {
+scenario("a result leads to the setting's field or to the user's page", async () => {
+  const { page } = await openConsole(browser);
   await page.getByRole("button", { name: "Quick find" }).click();
   await find(page, "RBL");
   await page.keyboard.press("Enter");
@@ -97,32 +84,32 @@ test("a result leads to the setting's field or to the user's page", async () => 
 
   const user = await addUser({ name: "zoe", display_name: "Zoe <b>Quill</b>" });
   await page.keyboard.press("Control+k");
-  assert.deepEqual(await find(page, "zoe"), ["Zoe <b>Quill</b>"]);
+  await expect(await find(page, "zoe")).toHaveText(["Zoe <b>Quill</b>"]);
   await page.getByRole("dialog").getByRole("option").click();
   await page.waitForURL(`${URL}/admin/users/${user.id}`);
   await page.getByRole("heading", { name: "Zoe <b>Quill</b>", level: 1 }).waitFor();
-  assert.equal(await page.locator('.tabs [aria-current="page"]').innerText(), "Users");
-  assert.equal(await page.getByRole("link", { name: "Help", exact: true }).getAttribute("href"), "/admin/help/guide/users");
+  await expect(page.locator('.tabs [aria-current="page"]')).toHaveText("Users", { useInnerText: true });
+  await expect(page.getByRole("link", { name: "Help", exact: true })).toHaveAttribute("href", "/admin/help/guide/users");
 });
 
-test("quick find offers only what the role may open", async () => {
-  const consoleResults = async (name, rights, terms) => {
+scenario("quick find offers only what the role may open", async () => {
+  await addUser({ name: "yara", display_name: "Yara <b>Quill</b>" });
+  const assertResults = async (name, rights, results) => {
     await addUser({ name, rights });
-    const tab = await signedIn(name);
+    const tab = await openConsole(browser, { name });
     await tab.page.keyboard.press("Control+k");
-    const found = [];
-    for (const term of terms) found.push(await find(tab.page, term));
+    for (const [term, titles] of Object.entries(results)) await expect(await find(tab.page, term), `${rights}: ${term}`).toHaveText(titles);
     await finish(tab);
-    return found;
   };
-  assert.deepEqual(await consoleResults("plain", "none", ["zoe", "RBL", "MFA"]), [[], [], ["Your account"]]);
-  assert.deepEqual(await consoleResults("local", "own_domain", ["zoe", "RBL", "PFX"]), [["Zoe <b>Quill</b>"], [], []]);
-  assert.deepEqual(await consoleResults("auditor", "read_only", ["relayhost", "mynetworks"]), [[], ["Relay for trusted networks"]]);
+  await assertResults("plain", "none", { yara: [], RBL: [], MFA: ["Your account"] });
+  await assertResults("local", "own_domain", { yara: ["Yara <b>Quill</b>"], RBL: [], PFX: [] });
+  await assertResults("auditor", "read_only", { relayhost: [], mynetworks: ["Relay for trusted networks"] });
 });
 
-test("Help opens the section for the page, and links within the manual work", async () => {
+scenario("Help opens the section for the page, and links within the manual work", async () => {
+  const { page } = await openConsole(browser);
   await visit(page, "/admin/queue");
-  const [manual] = await Promise.all([admin.context.waitForEvent("page"), page.getByRole("link", { name: "Help", exact: true }).click()]);
+  const [manual] = await Promise.all([page.context().waitForEvent("page"), page.getByRole("link", { name: "Help", exact: true }).click()]);
   await manual.locator("h2:focus", { hasText: "Manage the mail queue" }).waitFor();
   await manual.close();
 
@@ -134,7 +121,7 @@ test("Help opens the section for the page, and links within the manual work", as
   const href = await link.getAttribute("href");
   await link.click();
   await page.locator(`[id="${href.split("#")[1]}"]:focus`).waitFor();
-  assert.equal(page.url(), `${URL}${href}`);
+  await expect(page).toHaveURL(`${URL}${href}`);
 
   await page.setViewportSize(PHONE);
   await page.getByRole("button", { name: "Table of contents" }).click();
@@ -143,13 +130,15 @@ test("Help opens the section for the page, and links within the manual work", as
   await assertFits(page);
   await assertAccessible(page);
   await shot(page, "manual-phone");
-  await page.setViewportSize(DESK);
 });
 
-test("every help link and every link in the manual reaches a heading, and all images load", async () => {
+scenario("every help link and every link in the manual reaches a heading, and all images load", async () => {
+  const { page } = await openConsole(browser, { path: "/help/guide/users", title: "Users" });
+  const chapters = page.getByRole("navigation", { name: "Table of contents" }).getByRole("link");
+  await chapters.first().waitFor();
   const headings = new Set();
   const links = [];
-  for (const chapter of await hrefs(page.getByRole("navigation", { name: "Table of contents" }).getByRole("link"))) {
+  for (const chapter of await hrefs(chapters)) {
     await visit(page, chapter);
     const ids = await page.locator("article :is(h1, h2, h3, h4)").evaluateAll((all) => all.map((heading) => heading.id));
     for (const target of [chapter, ...ids.map((id) => `${chapter}#${id}`)]) headings.add(target);
@@ -164,13 +153,21 @@ test("every help link and every link in the manual reaches a heading, and all im
   assert.deepEqual(links.filter((href) => !headings.has(href)), []);
 });
 
-test("the account menu switches to German, and every page opens in German", async () => {
+/** Creates an administrator, who chooses German in the account menu. Returns the page. */
+async function switchToGerman(name) {
+  await addUser({ name, rights: "full" });
+  const { page } = await openConsole(browser, { name });
   await page.getByRole("button", { name: "Your account" }).click();
   await page.getByRole("menuitemradio", { name: "Deutsch" }).waitFor();
   await assertAccessible(page);
   await page.getByRole("menuitemradio", { name: "Deutsch" }).click();
   await page.getByRole("navigation", { name: "Hauptmenü" }).waitFor();
-  assert.equal(await page.locator("html").getAttribute("lang"), "de");
+  return page;
+}
+
+scenario("the account menu switches to German, and every page opens in German", async () => {
+  const page = await switchToGerman("greta");
+  await expect(page.locator("html")).toHaveAttribute("lang", "de");
   for (const path of await allPages(page)) {
     await visit(page, path);
     const text = await page.locator("body").innerText();
@@ -181,25 +178,24 @@ test("the account menu switches to German, and every page opens in German", asyn
   }
   await page.setViewportSize(PHONE);
   await page.getByRole("button", { name: "Schnellsuche" }).click();
-  assert.equal((await find(page, "smart host"))[0], "Ausgehende E-Mail");
+  await expect((await find(page, "smart host")).first()).toHaveText("Ausgehende E-Mail");
   await assertFits(page);
   await shot(page, "quick-find-phone");
 });
 
-test("the choice applies after the next sign-in and in webmail, which loads no console texts", async () => {
+scenario("the choice applies after the next sign-in and in webmail, which loads no console texts", async () => {
+  await switchToGerman("hanne");
   const tab = await open(browser, URL);
-  await signOn(tab.page, URL, "admin", PASSWORD);
+  await signOn(tab.page, URL, "hanne", PASSWORD);
   await tab.page.getByRole("navigation", { name: "Hauptmenü" }).waitFor();
   const get = async (path) => (await tab.context.request.get(`${URL}${path}`)).text();
   assert.equal(JSON.parse(await get("/api/v1/start")).preferences.language, "de");
   const cached = JSON.parse(/const FILES = (.*);/.exec(await get("/sw.js"))[1]);
   for (const path of cached) assert.doesNotMatch(await get(path), /Schnellsuche|Go-live checklist/, path);
-  await finish(tab);
 });
 
-test("without a choice, the browser's language applies", async () => {
+scenario("without a choice, the browser's language applies", async () => {
   const tab = await open(browser, URL, DESK, { locale: "de-AT" });
   await tab.page.goto(`${URL}/admin/`);
   await tab.page.getByRole("heading", { name: "Anmelden", level: 1 }).waitFor();
-  await finish(tab);
 });

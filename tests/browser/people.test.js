@@ -1,26 +1,19 @@
 // Access rules, templates, users from a table, and the causes of failed sign-ons, against a node that runs.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertFits, DESK, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertFits, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { api, openConsole } from "./console.js";
+import { expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
-const NAME = process.env.POSTHOUSE_ADMIN ?? "admin";
-const PASSWORD = need("POSTHOUSE_PASSWORD");
 
 let browser;
 before(async () => { browser = await launch(); });
 after(async () => { await browser?.close(); });
 
-async function administrator(path, title, viewport = DESK) {
-  const tab = await open(browser, URL, viewport);
-  await signOn(tab.page, URL, NAME, PASSWORD);
-  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  await tab.page.goto(`${URL}${path}`);
-  await tab.page.getByRole("heading", { name: title, level: 1 }).waitFor();
-  return tab;
-}
+const administrator = (path, title, viewport) => openConsole(browser, { path, title, viewport });
 
 async function chooseGroup(page, dialog, label, name) {
   await dialog.getByRole("combobox", { name: label }).fill(name);
@@ -28,9 +21,8 @@ async function chooseGroup(page, dialog, label, name) {
   await page.keyboard.press("Escape");
 }
 
-test("an access rule for a group is made, changed and removed; one that locks its maker out is refused", async () => {
-  const tab = await administrator("/access", "Access rules");
-  const { page } = tab;
+scenario("an access rule for a group is made, changed and removed; one that locks its maker out is refused", async () => {
+  const { page } = await administrator("/access", "Access rules");
   const dialog = page.getByRole("dialog").first();
   await page.getByText("There are no rules").waitFor();
   await page.getByRole("button", { name: "Add a rule" }).click();
@@ -38,7 +30,7 @@ test("an access rule for a group is made, changed and removed; one that locks it
   await dialog.getByLabel("Allowed networks").fill("10.0.0.0/8");
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.getByRole("alert").waitFor();
-  assert.match(await dialog.getByRole("alert").innerText(), /could lock you out/);
+  await expect(dialog.getByRole("alert")).toHaveText(/could lock you out/, { useInnerText: true });
   await dialog.getByRole("checkbox", { name: "Web and API" }).uncheck();
   await chooseGroup(page, dialog, "Applies to group", "team");
   await shot(page, "access-rule");
@@ -59,7 +51,6 @@ test("an access rule for a group is made, changed and removed; one that locks it
   await dialog.getByRole("button", { name: "Delete rule", exact: true }).click();
   await page.getByRole("dialog", { name: "Delete rule office?" }).getByRole("button", { name: "Delete rule" }).click();
   await page.getByText("There are no rules").waitFor();
-  await finish(tab);
 });
 
 const TABLE = `Name;FullName;Groups;Password;Shoe size
@@ -70,9 +61,8 @@ fritz;Fritz Fox;nowhere;;40
 anna;Anna Once More;;;39
 `;
 
-test("users are made from a table with a template, after a look, and their new passwords are saved once", async () => {
-  const tab = await administrator("/templates", "Templates");
-  const { page } = tab;
+scenario("users are made from a table with a template, after a look, and their new passwords are saved once", async () => {
+  const { page } = await administrator("/templates", "Templates");
   await page.getByRole("button", { name: "Add a template" }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByRole("textbox", { name: "Name" }).fill("staff");
@@ -116,17 +106,14 @@ test("users are made from a table with a template, after a look, and their new p
   const emil = await open(browser, URL);
   await signOn(emil.page, URL, "emil.staff", password);
   await emil.page.getByText("You are signed in as").waitFor();
-  await finish(emil);
-  await finish(tab);
 });
 
-test("a failed sign-on leads to its cause in the guide", async () => {
+scenario("a failed sign-on leads to its cause in the guide", async () => {
   const stranger = await open(browser, URL);
   await signOn(stranger.page, URL, "nobody-here", "whatever it is 1");
   await stranger.page.getByRole("alert").waitFor();
   await finish(stranger);
-  const tab = await administrator("/failures", "Failed sign-ins");
-  const { page } = tab;
+  const { page } = await administrator("/failures", "Failed sign-ins");
   await page.getByRole("button", { name: /nobody-here/ }).click();
   await shot(page, "failure");
   await page.getByRole("link", { name: "unknown-user" }).click();
@@ -135,13 +122,13 @@ test("a failed sign-on leads to its cause in the guide", async () => {
   await cause.getByText("No user has this name.").waitFor();
   await page.waitForFunction(() => document.activeElement?.id === "unknown-user");
   await shot(page, "causes");
-  assert.ok((await page.getByRole("region").count()) > 40);
-  await finish(tab);
+  await expect.poll(() => page.getByRole("region").count()).toBeGreaterThan(40);
 });
 
-test("these pages fit a telephone", async () => {
-  const tab = await administrator("/access", "Access rules", PHONE);
-  const { page } = tab;
+scenario("these pages fit a telephone", async () => {
+  const [team] = (await api("GET", "/groups?search=team")).items;
+  await api("POST", "/templates", { name: "field", addresses: ["{name}.field"], groups: [team.id], quota_bytes: 500 << 20 });
+  const { page } = await administrator("/access", "Access rules", PHONE);
   for (const [path, title] of [["/access", "Access rules"], ["/templates", "Templates"], ["/import", "Import users"], ["/causes", "Causes of failed sign-ins"]]) {
     await page.goto(`${URL}${path}`);
     await page.getByRole("heading", { name: title, level: 1 }).waitFor();
@@ -159,5 +146,4 @@ test("these pages fit a telephone", async () => {
   await page.getByRole("dialog").getByRole("textbox", { name: "Name" }).waitFor();
   await assertFits(page);
   await shot(page, "phone-access-rule");
-  await finish(tab);
 });

@@ -2,20 +2,19 @@
 //
 // POSTHOUSE_URL, POSTHOUSE_PASSWORD   a node with the users admin and anna, who has the messages "offer" and "<b>lunch</b>"
 // POSTHOUSE_PLACE                     an empty folder of that node
-import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertAccessible, assertFits, DESK, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { expect, scenario } from "./scenario.js";
 
 let browser;
 before(async () => { browser = await launch(); });
 after(async () => { await browser?.close(); });
 
-test("a plan is made, runs, and gives a message back", async () => {
+scenario("a plan is made, runs, and gives a message back", async () => {
   const [url, place] = [need("POSTHOUSE_URL"), need("POSTHOUSE_PLACE")];
-  const tab = await open(browser, url, DESK);
-  const { page } = tab;
+  const { page } = await open(browser, url, DESK);
   const dialog = page.getByRole("dialog");
   const press = (name, within = page) => within.getByRole("button", { name, exact: true }).click();
   await signOn(page, url, "admin", need("POSTHOUSE_PASSWORD"));
@@ -57,7 +56,7 @@ test("a plan is made, runs, and gives a message back", async () => {
   await page.keyboard.press("Escape");
   await page.getByLabel("Sender or subject").fill("LUNCH");
   await page.getByRole("cell", { name: "<b>lunch</b>", exact: true }).waitFor();
-  assert.equal(await page.getByRole("cell", { name: "offer", exact: true }).count(), 0);
+  await expect(page.getByRole("cell", { name: "offer", exact: true })).toHaveCount(0);
   await shot(page, "backup-browse");
   await press("Restore <b>lunch</b>");
   await press("Preview");
@@ -80,5 +79,4 @@ test("a plan is made, runs, and gives a message back", async () => {
   await assertFits(page);
   await page.goto(`${url}/admin/`);
   await page.getByRole("region", { name: "Health", exact: true }).getByText(/Nightly/).first().waitFor();
-  await finish(tab);
 });

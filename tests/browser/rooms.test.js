@@ -1,11 +1,11 @@
 // Rooms of a directory, who looks after them, and users who are taken from a directory once, against a node that runs.
-import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertFits, DESK, finish, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertFits, DESK, launch, loaded, need, PHONE, shot } from "./browser.js";
+import { openConsole } from "./console.js";
+import { expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
-const PASSWORD = need("POSTHOUSE_PASSWORD");
 const ROOM = need("POSTHOUSE_ROOM");
 // controller, ca, reader, password
 const DIRECTORY = JSON.parse(need("POSTHOUSE_DIRECTORY"));
@@ -16,18 +16,13 @@ before(async () => { browser = await launch(); });
 after(async () => { await browser?.close(); });
 
 async function administrator(viewport = DESK) {
-  const tab = await open(browser, URL, viewport);
-  await signOn(tab.page, URL, "admin", PASSWORD);
-  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  await tab.page.goto(`${URL}/resources`);
-  await tab.page.getByRole("heading", { name: TITLE, level: 1 }).waitFor();
+  const tab = await openConsole(browser, { path: "/resources", title: TITLE, viewport });
   await loaded(tab.page);
   return tab;
 }
 
-test("who looks after a room is said on its page, and can be nobody again", async () => {
-  const tab = await administrator();
-  const { page } = tab;
+scenario("who looks after a room is said on its page, and can be nobody again", async () => {
+  const { page } = await administrator();
   const dialog = page.getByRole("dialog");
   const row = page.getByRole("row", { name: new RegExp(`^${ROOM}`) });
   const openRoom = () => row.getByRole("button").click();
@@ -47,12 +42,10 @@ test("who looks after a room is said on its page, and can be nobody again", asyn
   for (const name of ["anna", "team"]) await dialog.getByRole("button", { name: new RegExp(`^Remove ${name}`, "i") }).click();
   await dialog.getByRole("button", { name: "Save" }).click();
   await row.getByText("None", { exact: true }).waitFor();
-  await finish(tab);
 });
 
-test("a room is made, changed and removed", async () => {
-  const tab = await administrator();
-  const { page } = tab;
+scenario("a room is made, changed and removed", async () => {
+  const { page } = await administrator();
   const dialog = page.getByRole("dialog");
   await page.getByRole("button", { name: "Add a room or equipment" }).click();
   await dialog.getByRole("textbox", { name: "Name", exact: true }).fill("pine");
@@ -74,12 +67,10 @@ test("a room is made, changed and removed", async () => {
   await dialog.getByRole("button", { name: "Delete resource", exact: true }).click();
   await page.getByRole("dialog", { name: "Delete resource pine?" }).getByRole("button", { name: "Delete resource" }).click();
   await row.waitFor({ state: "hidden" });
-  await finish(tab);
 });
 
-test("the users of a directory are taken once, after a look", async () => {
-  const tab = await administrator();
-  const { page } = tab;
+scenario("the users of a directory are taken once, after a look", async () => {
+  const { page } = await administrator();
   const dialog = page.getByRole("dialog");
   await page.goto(`${URL}/import`);
   await page.getByRole("button", { name: "From a directory" }).click();
@@ -97,18 +88,15 @@ test("the users of a directory are taken once, after a look", async () => {
   await page.getByRole("switch", { name: /^Generate passwords/ }).click();
   await page.getByRole("button", { name: "Create 1 user" }).click();
   await page.getByText("1 user was created").waitFor();
-  await finish(tab);
 });
 
-test("the page fits a telephone", async () => {
-  const tab = await administrator(PHONE);
-  const { page } = tab;
+scenario("the page fits a telephone", async () => {
+  const { page } = await administrator(PHONE);
   await assertFits(page);
   await shot(page, "phone-rooms");
   await page.getByRole("list", { name: TITLE }).getByRole("button").first().click();
   await page.getByRole("dialog").getByLabel("Add a booking delegate").waitFor();
   await assertFits(page);
   await shot(page, "phone-room");
-  assert.match(await page.title(), new RegExp(`^${TITLE}`));
-  await finish(tab);
+  await expect(page).toHaveTitle(new RegExp(`^${TITLE}`));
 });

@@ -2,10 +2,10 @@
 //
 // POSTHOUSE_SETUP_URL, POSTHOUSE_SETUP_CODE, POSTHOUSE_SETUP_ADDRESSES   as for setup.test.js
 // POSTHOUSE_AD_DOMAIN, POSTHOUSE_AD_PASSWORD   the directory and the password of its Administrator
-import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertFits, DESK, finish, go, launch, need, open, servesAt, shot, signOn } from "./browser.js";
+import { assertFits, DESK, finish, go, launch, loaded, need, open, servesAt, shot, signOn } from "./browser.js";
+import { expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_SETUP_URL").replace(/\/$/, "");
 const DOMAIN = need("POSTHOUSE_AD_DOMAIN");
@@ -18,7 +18,7 @@ after(async () => { await browser?.close(); });
 const next = (page) => page.getByRole("button", { name: "Continue" }).click();
 const step = (page, title) => page.getByRole("heading", { name: title, level: 1 }).waitFor();
 
-test("a new domain joins a directory by its name, an administrator and the password", async () => {
+scenario("a new domain joins a directory by its name, an administrator and the password", async () => {
   const tab = await open(browser, URL, DESK);
   const { page } = tab;
   await page.goto(`${URL}/`);
@@ -71,7 +71,7 @@ test("a new domain joins a directory by its name, an administrator and the passw
   await go(admin.page, "Active Directory join");
   await admin.page.getByRole("heading", { name: DOMAIN }).waitFor();
   await admin.page.getByText("POSTHOUSE$", { exact: true }).waitFor();
+  await loaded(admin.page);
   await shot(admin.page, "setup-directory-4-membership");
-  assert.equal(await admin.page.getByText("Service principal names (SPNs) are missing").count(), 0);
-  await finish(admin);
+  await expect(admin.page.getByText("Service principal names (SPNs) are missing")).toHaveCount(0);
 });

@@ -4,9 +4,10 @@
 // POSTHOUSE_SETUP_URL, POSTHOUSE_SETUP_CODE, POSTHOUSE_SETUP_ADDRESSES   as for setup.test.js
 // POSTHOUSE_INVITATION     the code of the invitation
 // POSTHOUSE_LINK           where other nodes reach the fresh one
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
 import { assertFits, DESK, finish, go, launch, need, open, servesAt, shot, signOn } from "./browser.js";
+import { scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_SETUP_URL").replace(/\/$/, "");
 const NAME = process.env.POSTHOUSE_ADMIN ?? "admin";
@@ -18,7 +19,7 @@ after(async () => { await browser?.close(); });
 const next = (page) => page.getByRole("button", { name: "Continue" }).click();
 const step = (page, title) => page.getByRole("heading", { name: title, level: 1 }).waitFor();
 
-test("a fresh node joins by the code of an invitation", async () => {
+scenario("a fresh node joins by the code of an invitation", async () => {
   const tab = await open(browser, URL, DESK);
   const { page } = tab;
   await page.goto(`${URL}/`);
@@ -55,5 +56,4 @@ test("a fresh node joins by the code of an invitation", async () => {
   await rows.nth(1).waitFor({ timeout: 60_000 });
   await second.page.getByText("second.example.test").first().waitFor();
   await shot(second.page, "join-3-cluster");
-  await finish(second);
 });

@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertFits, DESK, finish, launch, need, open, PHONE, shot } from "./browser.js";
+import { assertFits, DESK, finish, httpClient, launch, need, open, PHONE, shot } from "./browser.js";
+import { expect, scenario, step } from "./scenario.js";
 
 const URL = process.env.POSTHOUSE_SETUP_URL?.replace(/\/$/, "");
 const PASSWORD = "a first password 7";
@@ -31,25 +32,21 @@ function addressAfterwards() {
 
 /** The node takes its services up after the set-up: for a moment nobody listens. */
 async function cameBack() {
-  const context = await browser.newContext({ ignoreHTTPSErrors: true });
-  for (const deadline = Date.now() + 60_000; Date.now() < deadline; ) {
-    const url = addressAfterwards();
-    // the set-up pages, which are there for another moment, know no sessions
-    const status = await context.request.get(`${url}/api/v1/session`).then((answer) => answer.status()).catch(() => 0);
-    if (status === 401) return url;
-    await new Promise((resolve) => setTimeout(resolve, 200));
-  }
-  return assert.fail("the node did not come back");
+  const client = await httpClient(browser);
+  // the set-up pages, which are there for another moment, know no sessions
+  const status = () => client.get(`${addressAfterwards()}/api/v1/session`).then((answer) => answer.status(), String);
+  await expect.poll(status, { message: "the node did not come back", timeout: 60_000, intervals: [200] }).toBe(401);
+  return addressAfterwards();
 }
 
 const next = (page) => page.getByRole("button", { name: "Continue" }).click();
-const step = (page, title) => page.getByRole("heading", { name: title, level: 1 }).waitFor();
+const heading = (page, title) => page.getByRole("heading", { name: title, level: 1 }).waitFor();
 
 /** The door for joining: what is wrong is said before anything is sent; a cluster that is not there changes nothing. */
 async function joinDoor(page) {
   await page.getByRole("radio", { name: "Join an existing cluster" }).check();
   await next(page);
-  await step(page, "Invitation");
+  await heading(page, "Invitation");
   await next(page);
   await page.getByText("Enter the invite code.").waitFor();
   const code = page.getByRole("textbox", { name: "Invite code" });
@@ -71,29 +68,29 @@ async function joinDoor(page) {
   await assertFits(page);
   await shot(page, "setup-1-join");
   await next(page);
-  await step(page, "Checks");
+  await heading(page, "Checks");
   await page.getByRole("button", { name: "Check again" }).waitFor();
   await page.getByRole("status").waitFor({ state: "detached" });
   await next(page);
-  await step(page, "Summary");
+  await heading(page, "Summary");
   await page.getByText("127.0.0.1:1", { exact: true }).waitFor();
   await page.getByRole("button", { name: "Join now" }).click();
   await page.getByRole("alert").waitFor({ timeout: 60_000 });
   await shot(page, "setup-1-join-refused");
   for (const title of ["Checks", "Invitation", "Setup type"]) {
     await page.getByRole("button", { name: "Back" }).click();
-    await step(page, title);
+    await heading(page, title);
   }
   await page.getByRole("radio", { name: "New installation" }).check();
 }
 
-test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh node is given" }, async () => {
+async function completeWizard() {
   const code = need("POSTHOUSE_SETUP_CODE");
   const tab = await open(browser, URL, PHONE);
   const { page } = tab;
   await page.goto(`${URL}/`);
-  await step(page, "Set up this node");
-  assert.match(page.url(), /\/setup$/);
+  await heading(page, "Set up this node");
+  await expect(page).toHaveURL(/\/setup$/);
   await page.getByRole("textbox", { name: "Setup code" }).fill("wrong-code-0000");
   await page.getByRole("button", { name: "Start setup" }).click();
   await page.getByRole("alert").waitFor();
@@ -102,7 +99,7 @@ test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh no
   await page.getByRole("textbox", { name: "Setup code" }).fill(code);
   await page.keyboard.press("Enter");
 
-  await step(page, "Setup type");
+  await heading(page, "Setup type");
   await shot(page, "setup-1-choice");
 
   const second = await open(browser, URL);
@@ -116,7 +113,7 @@ test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh no
   await joinDoor(page);
 
   await next(page);
-  await step(page, "Domain and host name");
+  await heading(page, "Domain and host name");
   await page.getByLabel("Mail domain").fill("not a domain");
   await next(page);
   await page.getByRole("alert").waitFor();
@@ -124,19 +121,19 @@ test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh no
   const host = page.getByLabel("Host name of this node");
   await host.fill("");
   await page.getByLabel("Mail domain").fill("browser.test");
-  assert.match(await host.inputValue(), /^[a-z0-9-]+\.browser\.test$/);
+  await expect(host).toHaveValue(/^[a-z0-9-]+\.browser\.test$/);
   await host.fill("mail.browser.test");
   await shot(page, "setup-2-names");
   await next(page);
 
-  await step(page, "Checks");
+  await heading(page, "Checks");
   await page.getByRole("button", { name: "Check again" }).waitFor();
   await page.getByRole("status").waitFor({ state: "detached" });
   await assertFits(page);
   await shot(page, "setup-3-checks");
   await next(page);
 
-  await step(page, "First administrator");
+  await heading(page, "First administrator");
   await page.getByLabel("Full name").fill("Ada Admin");
   await page.getByLabel("Password", { exact: false }).first().fill("short");
   await next(page);
@@ -149,7 +146,7 @@ test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh no
   await shot(page, "setup-4-administrator");
   await next(page);
 
-  await step(page, "Directory");
+  await heading(page, "Directory");
   await page.getByRole("radio", { name: "Join Active Directory now" }).check();
   await page.getByLabel("Active Directory domain").fill("ad.browser.test");
   await page.getByLabel("Password", { exact: false }).first().fill(CANARY);
@@ -171,7 +168,7 @@ test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh no
   await page.getByRole("radio", { name: "No directory" }).check();
   await next(page);
 
-  await step(page, "Summary");
+  await heading(page, "Summary");
   await page.getByText("admin@browser.test").waitFor();
   await shot(page, "setup-6-summary");
   await page.getByRole("button", { name: "Set up now" }).click();
@@ -180,11 +177,11 @@ test("a fresh node is set up in the browser", { skip: URL ? false : "no fresh no
   const kept = await page.evaluate(() => JSON.stringify([{ ...localStorage }, { ...sessionStorage }, location.href]));
   assert.doesNotMatch(kept, /canary|first password/, "nothing secret stays in the browser");
   // how far it is may have been asked for once more when these pages were gone
-  const complaints = tab.complaints.filter((text) => !text.startsWith("Failed to load resource: net::ERR_"));
-  await finish({ ...tab, complaints });
-});
+  tab.expected.push(/^Failed to load resource: net::ERR_/);
+  await finish(tab);
+}
 
-test("afterwards the set-up is closed and the administrator signs on", { skip: URL ? false : "no fresh node is given" }, async () => {
+async function signOnAfterwards() {
   const url = await cameBack();
   const tab = await open(browser, url, DESK);
   await tab.page.goto(`${url}/setup`);
@@ -200,10 +197,9 @@ test("afterwards the set-up is closed and the administrator signs on", { skip: U
   await tab.page.keyboard.press("Enter");
   await tab.page.getByRole("heading", { name: "This node" }).waitFor();
   await shot(tab.page, "setup-8-start");
-  await finish(tab);
-});
+}
 
-test("no secret that was typed is in any file of the node, its log included", { skip: process.env.POSTHOUSE_SETUP_ADDRESSES ? false : "the folder of the node is not known" }, () => {
+function assertNoSecretInFiles() {
   const folder = process.env.POSTHOUSE_SETUP_FOLDER ?? dirname(process.env.POSTHOUSE_SETUP_ADDRESSES);
   const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
   assert.ok(files.length > 5, `${files.length} files in ${folder}`);
@@ -214,4 +210,11 @@ test("no secret that was typed is in any file of the node, its log included", { 
       assert.ok(known || !content.includes(secret), `${file.name} contains a secret`);
     }
   }
+}
+
+scenario("a fresh node is set up in the browser", { skip: URL ? false : "no fresh node is given" }, async (t) => {
+  await step("the wizard is completed", completeWizard);
+  await step("afterwards the set-up is closed and the administrator signs on", signOnAfterwards);
+  if (!process.env.POSTHOUSE_SETUP_ADDRESSES) return t.skip("the folder of the node is not known, so it was not searched for secrets");
+  await step("no secret that was typed is in any file of the node, its log included", assertNoSecretInFiles);
 });

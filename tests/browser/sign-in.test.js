@@ -1,14 +1,15 @@
-// OpenID Connect, required two-factor authentication and passkeys. The tests build on each other.
-// They need the users anna, bob and chen in the group team, with POSTHOUSE_PASSWORD, and POSTHOUSE_URL must be the node's public URL.
+// OpenID Connect, required two-factor authentication and passkeys.
+// The scenarios need the users anna, bob and chen in the group team, with POSTHOUSE_PASSWORD, and POSTHOUSE_URL must be the node's public URL.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 import { connect } from "node:tls";
 
 import { codeOf } from "./authenticator.js";
 import { assertAccessible, finish, launch, need, open, signOn } from "./browser.js";
 import { CLIENT, MAIL, startProvider } from "./identity-provider.js";
+import { defer, expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
@@ -20,13 +21,12 @@ const PROTOCOLS = {
   submissions: { hello: "EHLO client.test\r\n", command: "AUTH", challenge: /^334 /, accepted: /^235 /, refused: /^[45]/ },
 };
 
-let browser, provider, admin;
+let browser, provider;
+/** The administrator's tab of the running scenario. */
+let admin;
 before(async () => {
   browser = await launch([`--host-resolver-rules=MAP ${new globalThis.URL(URL).hostname} 127.0.0.1`]);
   provider = await startProvider([`${URL}/`, `${URL}/admin/`]);
-  admin = await open(browser, URL);
-  await signOn(admin.page, `${URL}/admin`, "admin", PASSWORD);
-  await heading(admin.page, "Dashboard").waitFor();
 });
 after(async () => {
   await browser?.close();
@@ -47,8 +47,38 @@ function call(page, method, path, body) {
 
 const failures = async () => JSON.stringify((await call(admin.page, "GET", "/failures")).body);
 
-/** Ends a page that may have visited the provider. */
-const close = (tab) => finish({ ...tab, complaints: tab.complaints.filter((text) => !text.startsWith(`request to ${provider.issuer}/`)) });
+/** Opens a page that may visit the provider. */
+async function openTab() {
+  const tab = await open(browser, URL);
+  tab.expected.push(new RegExp(`^request to ${provider.issuer.replaceAll(".", "\\.")}/`));
+  return tab;
+}
+
+/** Calls the API from the administrator's page, because only the browser can resolve the node's public name. */
+async function api(method, path, data) {
+  const { status, body } = await call(admin.page, method, path, data);
+  assert.ok(status < 300, `${method} ${path}: ${status} ${JSON.stringify(body)}`);
+  return body;
+}
+
+/** Signs the administrator in. The provider and the two-factor policy are removed when the scenario ends. */
+async function openAdmin() {
+  admin = await openTab();
+  await signOn(admin.page, `${URL}/admin`, "admin", PASSWORD);
+  await heading(admin.page, "Dashboard").waitFor();
+  defer(async () => {
+    await api("PUT", "/two-factor-policy", { groups: [], grace_days: 0 });
+    if ((await api("GET", "/oidc")).configured) await api("DELETE", "/oidc");
+  });
+}
+
+async function enableProvider() {
+  const settings = {
+    enabled: true, name: "Microsoft Entra ID", issuer: provider.issuer, ca: provider.ca, client_id: CLIENT.id,
+    subject_claim: "oid", login_claim: "upn", mail_audience: MAIL.audience, mail_scope: MAIL.scope,
+  };
+  await api("PUT", "/oidc", { settings, client_secret: CLIENT.secret });
+}
 
 async function atProvider(page, user, methods = "pwd") {
   await page.getByLabel("User", { exact: true }).fill(user);
@@ -57,7 +87,7 @@ async function atProvider(page, user, methods = "pwd") {
 }
 
 async function byProvider(path, user, methods) {
-  const tab = await open(browser, URL);
+  const tab = await openTab();
   await tab.page.goto(`${URL}${path}`);
   await click(tab.page, "Sign in with Microsoft Entra ID");
   await atProvider(tab.page, user, methods);
@@ -87,7 +117,8 @@ async function accepts(protocol, mechanism, message) {
   }
 }
 
-test("an administrator configures the provider, sees the claims of a trial and links the own account", async () => {
+scenario("an administrator configures the provider, sees the claims of a trial and links the own account", async () => {
+  await openAdmin();
   const { page } = admin;
   await page.goto(`${URL}/admin/oidc`);
   await click(page, "Set up a provider");
@@ -103,7 +134,7 @@ test("an administrator configures the provider, sees the claims of a trial and l
   await click(page, "Trial sign-in");
   await atProvider(page, "admin");
   await page.getByText("the privileged account admin@example.test has not been linked").waitFor();
-  assert.equal(JSON.parse(await page.getByLabel("Claims").innerText()).oid, "oid-admin");
+  await expect.poll(async () => JSON.parse(await page.getByLabel("Claims").innerText()).oid).toBe("oid-admin");
   await click(page, "Link this user to my account");
   await page.getByText("This user can now sign in to your account.").waitFor();
   assert.equal((await call(page, "POST", "/session/oidc", {})).body.code, "not_available");
@@ -116,12 +147,12 @@ test("an administrator configures the provider, sees the claims of a trial and l
 
   const tab = await byProvider("/admin/", "admin");
   await heading(tab.page, "Dashboard").waitFor();
-  await close(tab);
 });
 
-test("a user reaches the requested page of webmail, and the response cannot be replayed", async () => {
-  const tab = await open(browser, URL);
-  const { page } = tab;
+scenario("a user reaches the requested page of webmail, and the response cannot be replayed", async () => {
+  await openAdmin();
+  await enableProvider();
+  const { page } = await openTab();
   await page.goto(`${URL}/settings/account`);
   await click(page, "Sign in with Microsoft Entra ID");
   const finishing = page.waitForRequest((request) => request.method() === "PUT");
@@ -137,19 +168,22 @@ test("a user reaches the requested page of webmail, and the response cannot be r
 
   assert.match((await call(page, "PUT", "/session/oidc", response)).body.message, /already used/);
   assert.match((await call(admin.page, "PUT", "/session/oidc", response)).body.message, /not started in this browser/);
-  assert.match(await failures(), /not started in this browser.*already used/);
-  await close(tab);
+  await expect.poll(failures).toMatch(/not started in this browser.*already used/);
 });
 
-test("a refusal by the provider or by the node is explained", async () => {
+scenario("a refusal by the provider or by the node is explained", async () => {
+  await openAdmin();
+  await enableProvider();
   for (const [user, text] of [["denied", "<b>Not assigned</b>"], ["nobody", "no account has the name nobody@example.test (oid oid-nobody)"]]) {
     const tab = await byProvider("/", user);
     await tab.page.getByRole("alert").getByText(text).waitFor();
-    await close(tab);
+    await finish(tab);
   }
 });
 
-test("IMAP, POP3 and SMTP accept the provider's access tokens", async () => {
+scenario("IMAP, POP3 and SMTP accept the provider's access tokens", async () => {
+  await openAdmin();
+  await enableProvider();
   const [valid, foreign] = [await provider.accessToken("anna"), await provider.accessToken("anna", "urn:other")];
   for (const protocol of Object.keys(PROTOCOLS)) {
     for (const [mechanism, header] of [["XOAUTH2", "user=anna@example.test"], ["OAUTHBEARER", "n,a=anna@example.test,"]]) {
@@ -157,7 +191,7 @@ test("IMAP, POP3 and SMTP accept the provider's access tokens", async () => {
       assert.equal(await accepts(protocol, mechanism, `${header}\x01auth=Bearer ${foreign}\x01\x01`), false, `${protocol} ${mechanism}`);
     }
   }
-  assert.match(await failures(), /another audience: urn:other/);
+  await expect.poll(failures).toMatch(/another audience: urn:other/);
 });
 
 async function requireOfGroup(days) {
@@ -173,12 +207,13 @@ async function requireOfGroup(days) {
   await page.getByRole("dialog").waitFor({ state: "hidden" });
 }
 
-test("a passkey that is added during the grace period is the only way in afterwards", async () => {
+scenario("a passkey that is added during the grace period is the only way in afterwards", async () => {
+  await openAdmin();
   await requireOfGroup(7);
   await admin.page.getByText("Users without a second factor: 3").waitFor();
   await assertAccessible(admin.page);
 
-  const tab = await open(browser, URL);
+  const tab = await openTab();
   const { page } = tab;
   const devtools = await tab.context.newCDPSession(page);
   await devtools.send("WebAuthn.enable");
@@ -209,16 +244,21 @@ test("a passkey that is added during the grace period is the only way in afterwa
   const assertion = (await asserting).postDataJSON();
   await inbox(page).waitFor();
   assert.equal((await call(page, "PUT", "/session/passkey", assertion)).status, 401);
-  assert.match(await failures(), /the challenge was replayed/);
+  await expect.poll(failures).toMatch(/the challenge was replayed/);
   const [passkey] = (await call(page, "GET", "/session/credentials")).body.passkeys;
   assert.equal((await call(page, "DELETE", `/session/passkeys/${passkey.id}`)).status, 409);
-  await close(tab);
 });
 
-test("a user without a second factor must set one up, and needs it after the provider too", async () => {
-  const tab = await open(browser, URL);
+scenario("a user without a second factor must set one up, and needs it after the provider too", async () => {
+  await openAdmin();
+  await enableProvider();
+  const members = [];
+  for (const name of ["dora", "emil"]) members.push((await api("POST", "/users", { name, password: PASSWORD })).id);
+  const group = await api("POST", "/groups", { name: "finance", members });
+  await api("PUT", "/two-factor-policy", { groups: [group.id], grace_days: 0 });
+  const tab = await openTab();
   const { page } = tab;
-  await signOn(page, URL, "bob", PASSWORD);
+  await signOn(page, URL, "dora", PASSWORD);
   const key = await page.getByLabel("Key", { exact: true }).innerText();
   assert.equal((await call(page, "GET", "/session")).status, 401);
   await assertAccessible(page);
@@ -227,9 +267,9 @@ test("a user without a second factor must set one up, and needs it after the pro
   await page.getByLabel("Recovery codes").waitFor();
   await click(page, "Continue");
   await inbox(page).waitFor();
-  await close(tab);
+  await finish(tab);
 
-  const single = await byProvider("/", "bob");
+  const single = await byProvider("/", "dora");
   const code = single.page.getByLabel("Verification code or recovery code");
   await code.fill("wrong");
   await click(single.page, "Sign in");
@@ -237,10 +277,8 @@ test("a user without a second factor must set one up, and needs it after the pro
   await code.fill(codeOf(key, 1));
   await click(single.page, "Sign in");
   await inbox(single.page).waitFor();
-  await close(single);
+  await finish(single);
 
-  const multiple = await byProvider("/", "anna", "pwd mfa");
+  const multiple = await byProvider("/", "emil", "pwd mfa");
   await inbox(multiple.page).waitFor();
-  await close(multiple);
-  await close(admin);
 });

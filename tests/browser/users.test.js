@@ -2,44 +2,22 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, finish, go, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertAccessible, assertFits, go, httpClient, launch, loaded, need, PHONE, shot } from "./browser.js";
+import { api, openConsole, overrideSetting, signedIn } from "./console.js";
+import { expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
 const RUN = Date.now().toString(36);
 const HEADERS = { "x-posthouse-request": "1" };
 
-let browser, admin, page;
-before(async () => {
-  browser = await launch();
-  admin = await open(browser, URL);
-  page = admin.page;
-  await signOn(page, URL, "admin", PASSWORD);
-  await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-});
-after(async () => {
-  try {
-    await finish(admin);
-  } finally {
-    await browser.close();
-  }
-});
-
-async function api(method, path, data) {
-  const response = await admin.context.request.fetch(`${URL}/api/v1${path}`, { method, data, headers: HEADERS });
-  assert.ok(response.ok(), `${method} ${path}: ${await response.text()}`);
-  return response.status() === 204 ? undefined : response.json();
-}
-
-/** Waits for something that the server does in the background. */
-async function until(what, condition) {
-  for (const deadline = Date.now() + 20_000; !(await condition()); ) {
-    assert.ok(Date.now() < deadline, what);
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-}
+let browser;
+/** The page of the running scenario. */
+let page;
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
 
 async function deliver(to, lineCount = 1) {
   const [host, port] = need("POSTHOUSE_SMTP").split(":");
@@ -55,7 +33,7 @@ async function deliver(to, lineCount = 1) {
 }
 
 const addUser = (name, fields) => api("POST", "/users", { name: `${name}-${RUN}`, ...fields });
-const receives = (user, count) => until(`${user.name} has ${count} messages`, async () => (await api("GET", `/users/${user.id}`)).used_items === count);
+const receives = (user, count) => expect.poll(async () => (await api("GET", `/users/${user.id}`)).used_items, `messages of ${user.name}`).toBe(count);
 const button = (name) => page.getByRole("button", { name, exact: true });
 const openTab = (name) => page.getByRole("tab", { name, exact: true }).click();
 const search = (text) => page.getByPlaceholder("Search name, address, phone").fill(text);
@@ -70,11 +48,12 @@ async function save() {
   await page.getByText("All changes have been saved.").waitFor();
 }
 
-test("a new user gets a group and a generated password that satisfies the policy", async () => {
+scenario("a new user gets a group and a generated password that satisfies the policy", async () => {
   const name = `dora-${RUN}`;
   const group = await api("POST", "/groups", { name: `sales-${RUN}` });
-  await api("PUT", "/settings/auth.password.min_length", { value: 40 });
-  await api("PUT", "/settings/auth.password.classes", { value: 4 });
+  await overrideSetting("auth.password.min_length", 40);
+  await overrideSetting("auth.password.classes", 4);
+  ({ page } = await openConsole(browser));
   await go(page, "Users");
   await button("Add a user").click();
   const dialog = page.getByRole("dialog");
@@ -90,32 +69,31 @@ test("a new user gets a group and a generated password that satisfies the policy
   await button("Save").click();
   await dialog.waitFor({ state: "hidden" });
   assert.deepEqual((await api("GET", `/groups/${group.id}`)).members.map((member) => member.name), [name]);
-  const other = await browser.newContext({ ignoreHTTPSErrors: true });
-  assert.equal((await other.request.post(`${URL}/api/v1/session`, { data: { name, password }, headers: HEADERS })).status(), 200);
-  await other.close();
-  await api("PUT", "/settings/auth.password.min_length", { value: 10 });
-  await api("PUT", "/settings/auth.password.classes", { value: 1 });
+  const other = await httpClient(browser);
+  assert.equal((await other.post(`${URL}/api/v1/session`, { data: { name, password }, headers: HEADERS })).status(), 200);
 });
 
-test("an additional address receives mail and does not become the primary address", async () => {
+scenario("an additional address receives mail and does not become the primary address", async () => {
+  ({ page } = await signedIn(browser));
   const user = await addUser("gita");
   const [second, third] = ["second", "third"].map((name) => user.mail.replace("gita", name));
   const primary = async () => (await api("GET", `/users/${user.id}`)).mail;
   await openUser(user, "account");
   await page.getByLabel("Additional addresses").fill(second);
   await save();
-  assert.equal(await primary(), user.mail);
+  await expect.poll(primary).toEqual(user.mail);
   await deliver(second);
   await receives(user, 1);
 
   await page.getByLabel("Primary address").fill(third);
   await save();
-  assert.equal(await primary(), third);
+  await expect.poll(primary).toEqual(third);
   await deliver(second);
   await receives(user, 2);
 });
 
-test("an administrator sets forwarding and out of office, and the user's rules stay", async () => {
+scenario("an administrator sets forwarding and out of office, and the user's rules stay", async () => {
+  ({ page } = await signedIn(browser));
   const [user, colleague] = [await addUser("emil"), await addUser("fay")];
   const rulesPath = `/users/${user.id}/rules`;
   await openUser(user, "forwarding");
@@ -136,10 +114,11 @@ test("an administrator sets forwarding and out of office, and the user's rules s
 
   await page.getByLabel("Forward a copy to").fill("");
   await save();
-  assert.deepEqual((await api("GET", rulesPath)).rules.rules.map((rule) => rule.name), ["Added meanwhile"]);
+  await expect.poll(async () => (await api("GET", rulesPath)).rules.rules.map((rule) => rule.name)).toEqual(["Added meanwhile"]);
 });
 
-test("an administrator's save keeps the name of the forwarding rule and a rule that the user has just added", async () => {
+scenario("an administrator's save keeps the name of the forwarding rule and a rule that the user has just added", async () => {
+  ({ page } = await signedIn(browser));
   const [user, colleague] = [await addUser("kai"), await addUser("lea")];
   const rulesPath = `/users/${user.id}/rules`;
   const names = async () => (await api("GET", rulesPath)).rules.rules.map((rule) => rule.name);
@@ -150,17 +129,18 @@ test("an administrator's save keeps the name of the forwarding rule and a rule t
   await button("Obsolete").click();
   await button("Remove").click();
   await page.getByRole("dialog").waitFor({ state: "hidden" });
-  assert.deepEqual(await names(), ["To Lea", "Old"]);
+  await expect.poll(names).toEqual(["To Lea", "Old"]);
 
   await button("Old").click();
   await api("PUT", rulesPath, { rules: [forwarding, flag("Old"), flag("New")] });
   await button("Remove").click();
   await page.getByText("The rules have been changed since this page was loaded.").waitFor();
-  assert.deepEqual(await names(), ["To Lea", "Old", "New"]);
+  await expect.poll(names).toEqual(["To Lea", "Old", "New"]);
   await button("Cancel").click();
 });
 
-test("input on any tab survives a change of tabs, and leaving the page asks first", async () => {
+scenario("input on any tab survives a change of tabs, and leaving the page asks first", async () => {
+  ({ page } = await signedIn(browser));
   const user = await addUser("gil");
   const groups = page.getByRole("link", { name: "Groups", exact: true });
   await openUser(user, "sign-in");
@@ -171,7 +151,7 @@ test("input on any tab survives a change of tabs, and leaving the page asks firs
   await groups.click();
   await asked;
   await openTab("Sign-in");
-  assert.equal(await page.getByLabel("Password", { exact: true }).inputValue(), "not saved yet 12");
+  await expect(page.getByLabel("Password", { exact: true })).toHaveValue("not saved yet 12");
   await button("Discard").click();
   await page.getByText("Unsaved changes").waitFor({ state: "hidden" });
   await groups.click();
@@ -179,7 +159,8 @@ test("input on any tab survives a change of tabs, and leaving the page asks firs
   assert.equal((await api("GET", `/users/${user.id}`)).has_password, false);
 });
 
-test("the list is sorted by mailbox size and by quota usage, and Back returns to it", async () => {
+scenario("the list is sorted by mailbox size and by quota usage, and Back returns to it", async () => {
+  ({ page } = await openConsole(browser));
   const [large, full] = [await addUser("size-large", { quota_bytes: 10_000_000 }), await addUser("size-full", { quota_bytes: 100_000 })];
   await deliver(large.mail, 2000);
   await deliver(full.mail, 920);
@@ -192,7 +173,7 @@ test("the list is sorted by mailbox size and by quota usage, and Back returns to
     await button(column).click();
     await page.locator('[aria-busy="false"] tbody tr').first().getByText(first.mail).waitFor();
   }
-  assert.match(await firstRow.getByRole("progressbar").getAttribute("aria-valuenow"), /^9\d$/);
+  await expect(firstRow.getByRole("progressbar")).toHaveAttribute("aria-valuenow", /^9\d$/);
   await assertAccessible(page);
   await shot(page, "users-usage");
   await button(full.name).click();
@@ -202,10 +183,11 @@ test("the list is sorted by mailbox size and by quota usage, and Back returns to
   await page.getByText(/^\d% of 1\.0 MB$/).waitFor();
   await page.goBack();
   await page.getByRole("columnheader", { name: "Quota" }).and(page.locator('[aria-sort="descending"]')).waitFor();
-  assert.equal(await page.getByPlaceholder("Search name, address, phone").inputValue(), "size-");
+  await expect(page.getByPlaceholder("Search name, address, phone")).toHaveValue("size-");
 });
 
-test("the address of a deleted user can stay as an alias of the recipient", async () => {
+scenario("the address of a deleted user can stay as an alias of the recipient", async () => {
+  ({ page } = await signedIn(browser));
   const [leaver, manager] = [await addUser("hana"), await addUser("ivo")];
   await deliver(leaver.mail);
   await receives(leaver, 1);
@@ -220,14 +202,15 @@ test("the address of a deleted user can stay as an alias of the recipient", asyn
   await shot(page, "user-delete");
   await dialog.getByRole("button", { name: "Delete user" }).click();
   await page.getByRole("heading", { name: "Users", level: 1 }).waitFor();
-  await until("the account is deleted", async () => (await api("GET", `/users?search=${leaver.name}`)).total === 0);
+  await expect.poll(async () => (await api("GET", `/users?search=${leaver.name}`)).total, "the account is deleted").toBe(0);
   await deliver(leaver.mail);
   await receives(manager, 2);
   await page.goto(`${URL}/admin/users/${leaver.id}`);
   await page.getByText("This user does not exist").waitFor();
 });
 
-test("selected users are deleted together, and their mailboxes are retained", async () => {
+scenario("selected users are deleted together, and their mailboxes are retained", async () => {
+  ({ page } = await signedIn(browser));
   for (const name of ["temp-a", "temp-b"]) await addUser(name);
   await page.goto(`${URL}/admin/users`);
   await search("temp-");
@@ -239,10 +222,11 @@ test("selected users are deleted together, and their mailboxes are retained", as
   await shot(page, "users-delete");
   await button("Delete users").click();
   await page.getByText("Nothing matches").waitFor();
-  assert.equal((await api("GET", `/retained-mailboxes?search=${RUN}`)).items.filter((one) => one.name.startsWith("temp-")).length, 2);
+  await expect.poll(async () => (await api("GET", `/retained-mailboxes?search=${RUN}`)).items.filter((one) => one.name.startsWith("temp-"))).toHaveLength(2);
 });
 
-test("deleting all users on the last page shows the previous page", async () => {
+scenario("deleting all users on the last page shows the previous page", async () => {
+  ({ page } = await signedIn(browser));
   for (let number = 0; number < 51; number++) await addUser(`paged-${number}`);
   await page.goto(`${URL}/admin/users`);
   await search("paged-");
@@ -255,13 +239,13 @@ test("deleting all users on the last page shows the previous page", async () => 
   await page.locator("tbody tr").nth(49).waitFor();
 });
 
-test("every tab is accessible, fits a phone and has Save in sight", async () => {
+scenario("every tab is accessible, fits a phone and has Save in sight", async () => {
+  ({ page } = await signedIn(browser));
   const user = await addUser("jo", { password: PASSWORD, quota_bytes: 1 << 30 });
-  const other = await browser.newContext({ ignoreHTTPSErrors: true });
-  await other.request.post(`${URL}/api/v1/session`, { data: { name: user.name, password: PASSWORD }, headers: HEADERS });
+  const other = await httpClient(browser);
+  await other.post(`${URL}/api/v1/session`, { data: { name: user.name, password: PASSWORD }, headers: HEADERS });
   await openUser(user, "sessions");
   await page.getByRole("tabpanel").getByRole("row").nth(1).waitFor();
-  await other.close();
   const names = await page.getByRole("tablist", { name: "User settings" }).getByRole("tab").allInnerTexts();
   const show = async (name) => {
     await openTab(name);
@@ -280,7 +264,6 @@ test("every tab is accessible, fits a phone and has Save in sight", async () => 
   for (const name of names) {
     await show(name);
     await assertFits(page);
-    const { y, height } = await button("Save").boundingBox();
-    assert.ok(y >= 0 && y + height <= PHONE.height, `Save is out of sight on the tab ${name}`);
+    await expect(button("Save"), `Save on the tab ${name}`).toBeInViewport({ ratio: 1 });
   }
 });

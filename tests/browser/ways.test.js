@@ -2,10 +2,12 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertFits, DESK, finish, launch, loaded, need, open, PHONE, shot, signOn } from "./browser.js";
+import { assertFits, launch, loaded, need, PHONE, shot } from "./browser.js";
+import { api, openConsole, overrideSetting, resetAfterwards, signedIn } from "./console.js";
 import { authenticate } from "./imap.js";
+import { defer, expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const NAME = process.env.POSTHOUSE_ADMIN ?? "admin";
@@ -18,14 +20,7 @@ let browser;
 before(async () => { browser = await launch(); });
 after(async () => { await browser?.close(); });
 
-async function administrator(path, title, viewport = DESK) {
-  const tab = await open(browser, URL, viewport);
-  await signOn(tab.page, URL, NAME, PASSWORD);
-  await tab.page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-  await tab.page.goto(`${URL}${path}`);
-  await tab.page.getByRole("heading", { name: title, level: 1 }).waitFor();
-  return tab;
-}
+const administrator = (path, title, viewport) => openConsole(browser, { path, title, viewport });
 
 async function choose(page, dialog, label, name) {
   await dialog.getByLabel(label).fill(name);
@@ -34,15 +29,10 @@ async function choose(page, dialog, label, name) {
 
 /** Until it answers as expected: what is decided at one place is known everywhere within moments. */
 async function becomes(expected, attempt) {
-  let answer = "";
-  for (const deadline = Date.now() + 15_000; Date.now() < deadline; await new Promise((resolve) => setTimeout(resolve, 200))) {
-    answer = await attempt();
-    if (answer.startsWith(expected)) return;
-  }
-  assert.fail(`${answer} and not ${expected}`);
+  await expect.poll(attempt).toMatch(new RegExp(`^${expected}`));
 }
 
-test("a service account opens the mailboxes that it may open, and no others, until the right is withdrawn", async () => {
+scenario("a service account opens the mailboxes that it may open, and no others, until the right is withdrawn", async () => {
   const tab = await administrator("/service-accounts", "Service accounts");
   const { page } = tab;
   const dialog = page.getByRole("dialog").first();
@@ -91,7 +81,6 @@ test("a service account opens the mailboxes that it may open, and no others, unt
   await page.getByRole("dialog", { name: /^Revoke/ }).last().getByRole("button", { name: "Revoke" }).click();
   await page.getByText("There are no service accounts").waitFor();
   await becomes("NO", () => as("bob"));
-  await finish(tab);
 });
 
 const file = (name) => join(FILES, name);
@@ -100,9 +89,9 @@ const external = (name) =>
     // without being asked for one, the client shows none, and EXTERNAL is not there
     .catch((error) => `NO ${error.message}`);
 
-test("certificates of a trusted authority sign on, and so do those that are registered", async () => {
-  const tab = await administrator("/client-certificates", "Client certificates");
-  const { page } = tab;
+scenario("certificates of a trusted authority sign on, and so do those that are registered", async () => {
+  resetAfterwards("auth.certificates.ask");
+  const { page } = await administrator("/client-certificates", "Client certificates");
   const dialog = page.getByRole("dialog").first();
   assert.match(await external("anna"), /^(NO|BAD)/);
   await page.getByRole("switch", { name: "Request client certificates" }).click();
@@ -146,14 +135,11 @@ test("certificates of a trusted authority sign on, and so do those that are regi
   await page.getByText("There are no trusted CAs").waitFor();
   await becomes("NO", () => external("anna"));
   await becomes("OK", () => external("bob"));
-  await finish(tab);
 });
 
-test("users register a certificate for themselves, with their password, and take it back", async () => {
-  const tab = await open(browser, URL);
-  const { page } = tab;
-  await signOn(page, URL, "chen", PASSWORD);
-  await page.getByText("You are signed in as").waitFor();
+scenario("users register a certificate for themselves, with their password, and take it back", async () => {
+  await overrideSetting("auth.certificates.ask", true);
+  const { page } = await signedIn(browser, { name: "chen" });
   await page.goto(`${URL}/account`);
   await page.getByRole("heading", { name: "Certificates" }).waitFor();
   await page.getByRole("button", { name: "Add a certificate" }).click();
@@ -174,12 +160,14 @@ test("users register a certificate for themselves, with their password, and take
   await page.getByRole("dialog").getByRole("button", { name: "Remove" }).click();
   await certificate.waitFor({ state: "detached" });
   await becomes("NO", () => external("chen"));
-  await finish(tab);
 });
 
-test("these pages fit a telephone", async () => {
-  const tab = await administrator("/service-accounts", "Service accounts", PHONE);
-  const { page } = tab;
+scenario("these pages fit a telephone", async () => {
+  await overrideSetting("auth.certificates.ask", true);
+  const { id } = await api("POST", "/users", { name: "copier" });
+  const certificate = await api("POST", `/users/${id}/certificates`, { label: "copier", certificate: readFileSync(file("anna.pem"), "utf8") });
+  defer(() => api("DELETE", `/users/${id}/certificates?certificate=${certificate.id}`));
+  const { page } = await administrator("/service-accounts", "Service accounts", PHONE);
   for (const [path, title] of [["/service-accounts", "Service accounts"], ["/client-certificates", "Client certificates"], ["/account", "Your account"]]) {
     await page.goto(`${URL}${path}`);
     await page.getByRole("heading", { name: title, level: 1 }).waitFor();
@@ -192,5 +180,4 @@ test("these pages fit a telephone", async () => {
   await page.getByRole("dialog").getByLabel("Username").waitFor();
   await assertFits(page);
   await shot(page, "phone-service-account-add");
-  await finish(tab);
 });
