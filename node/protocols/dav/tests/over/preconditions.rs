@@ -24,7 +24,7 @@ async fn an_object_is_never_replaced_by_one_with_another_uid() {
     {
         let (path, other) = (format!("{collection}{index}a"), format!("{collection}{index}b"));
         assert_eq!(anna.put(&path, &first).await.status, 201);
-        let before = (anna.get(&path).await.text, site.queued_messages().await);
+        let before = (anna.get(&path).await.text, site.spooled_invitations().await);
         let mut refused = vec![anna.put(&path, &second).await];
         anna.put(&other, &second).await;
         for method in ["MOVE", "COPY"] {
@@ -37,7 +37,7 @@ async fn an_object_is_never_replaced_by_one_with_another_uid() {
             );
             assert_eq!(response.element_texts("href"), [path.as_str()]);
         }
-        assert_eq!((anna.get(&path).await.text, site.queued_messages().await), before);
+        assert_eq!((anna.get(&path).await.text, site.spooled_invitations().await), before);
         assert_eq!(anna.get(&other).await.text, second);
     }
 }

@@ -18,14 +18,14 @@ async fn only_delegates_send_on_behalf_and_appear_in_sent_by() {
     for (path, text) in &changes {
         assert!(ben.put(path, text).await.has_element("schedule-send"));
     }
-    assert_eq!(site.queued_messages().await, []);
+    assert_eq!(site.spooled_invitations().await, []);
     site.change(Delegate { owner: anna.id, delegate: ben.id }.set(true)).await;
     for (path, text) in &changes {
         assert!(ben.put(path, text).await.status < 300);
     }
     assert_eq!(ben.send("DELETE", &changes[0].0, &[], "").await.status, 204);
     anna.put_event("own", &meeting("anna", "chen", "NEEDS-ACTION")).await;
-    let sent = site.queued_messages().await;
+    let sent = site.spooled_invitations().await;
     assert_eq!(sent.len(), 4);
     for ((head, text), name) in sent.iter().zip(["ORGANIZER", "ATTENDEE", "ORGANIZER"]) {
         assert!(head.contains("From: <anna@example.test>\r\nSender: <ben@example.test>"), "{head}");
@@ -46,7 +46,7 @@ async fn only_delegates_send_on_behalf_and_appear_in_sent_by() {
     anna.put_event("own", &format!("CLASS:PRIVATE\n{}", meeting("anna", "chen", "NEEDS-ACTION")))
         .await;
     assert_eq!(anna.send("DELETE", &own, &[], "").await.status, 204);
-    let (_, text) = site.queued_messages().await.pop().unwrap();
+    let (_, text) = site.spooled_invitations().await.pop().unwrap();
     assert!(text.contains("METHOD:CANCEL") && text.contains("CLASS:PRIVATE"), "{text}");
 }
 
@@ -65,7 +65,7 @@ async fn first_reply_keeps_schedule_tag_and_survives_a_stale_put() {
     let text = ben.get(&path).await.text;
     assert!(text.contains("PARTSTAT=ACCEPTED") && text.contains("Red"), "{text}");
     assert_eq!(ben.send("PUT", &path, &tag, &with_status("DECLINED")).await.status, 412);
-    assert_eq!(site.queued_messages().await.len(), 1);
+    assert_eq!(site.spooled_invitations().await.len(), 1);
 }
 
 #[tokio::test]
@@ -89,7 +89,7 @@ async fn messages_of_one_second_have_increasing_dtstamps() {
     assert_eq!(ben.send("DELETE", &his, &[], "").await.status, 204);
     ben.put_event("m", &meeting("anna", "ben", "ACCEPTED")).await;
 
-    let sent = site.queued_messages().await;
+    let sent = site.spooled_invitations().await;
     let lines = sent.iter().flat_map(|(_, text)| text.lines());
     let stamps: Vec<_> = lines.filter(|line| line.starts_with("DTSTAMP")).collect();
     assert_eq!(stamps.len(), 9);
@@ -113,7 +113,7 @@ async fn deleting_a_calendar_cancels_and_declines_its_meetings() {
     }
     anna.put_event("moved", &meeting("anna", "ben", "NEEDS-ACTION")).await;
     assert_eq!(anna.send("DELETE", &project, &[], "").await.status, 204);
-    let [_, _, _, (_, cancel), (_, reply)] = &site.queued_messages().await[..] else {
+    let [_, _, _, (_, cancel), (_, reply)] = &site.spooled_invitations().await[..] else {
         panic!("expected five messages")
     };
     assert!(cancel.contains("METHOD:CANCEL") && cancel.contains("UID:hers"), "{cancel}");
@@ -127,7 +127,7 @@ async fn meeting_that_is_deleted_and_stored_again_outranks_its_cancellation() {
     anna.put_event("m", &meeting("anna", "ben", "NEEDS-ACTION")).await;
     assert_eq!(anna.send("DELETE", &path, &[], "").await.status, 204);
     anna.put_event("m", &meeting("anna", "ben", "ACCEPTED")).await;
-    let sent = site.queued_messages().await;
+    let sent = site.spooled_invitations().await;
     assert!(sent[1].1.contains("SEQUENCE:1"), "{sent:?}");
     for text in [&sent[2].1, &anna.get(&path).await.text] {
         assert!(text.contains("SEQUENCE:2") && text.contains("NEEDS-ACTION"), "{text}");
@@ -178,7 +178,7 @@ async fn room_manager_can_reply_but_cannot_double_book() {
     };
     reply("a", "TENTATIVE").await;
     assert_eq!(reply("a", "ACCEPTED").await.status, 204);
-    let (head, text) = site.queued_messages().await.pop().unwrap();
+    let (head, text) = site.spooled_invitations().await.pop().unwrap();
     assert!(head.contains("From: <room@example.test>") && head.contains("To: <anna@"), "{head}");
     assert!(text.contains("METHOD:REPLY") && text.contains("PARTSTAT=ACCEPTED"), "{text}");
 

@@ -1,44 +1,28 @@
 //! An in-process DAV router, backed by a real directory and store.
 
-use std::sync::Arc;
+use std::{ops::Deref, sync::Arc};
 
 use axum::{
     Router,
     body::{Body, to_bytes},
     http::{HeaderMap, Request as HttpRequest},
 };
-use posthouse_auth::{
-    AuthOptions, Authenticator, Identity, LoginOrigin as AuthOrigin, Service, Step,
-};
-use posthouse_cluster::{
-    Environment, GroupId, Node, NodeId, NodeOptions, Timestamp,
-    env::{BoxFuture, Clock},
-};
-use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, Share, ShareAccess, User, new_id,
-};
-use posthouse_groupware::TimeZones;
-use posthouse_store::{
-    FolderUse, MailboxId, Quota, Request, Response, SpoolId, Store, StoreOptions, Stores,
-};
+use posthouse_auth::{Identity, Service};
+use posthouse_directory::{AccountId, Rights, Share, ShareAccess, User, new_id};
+use posthouse_store::{FolderUse, MailboxId};
+use posthouse_testkit::{TestNode, allow_all_recipients};
 use tower::ServiceExt;
 
-const PASSWORD: &str = "correct horse battery";
 pub const NAMESPACES: &str = "xmlns='DAV:' xmlns:C='urn:ietf:params:xml:ns:caldav' \
      xmlns:S='http://calendarserver.org/ns/' xmlns:A='http://apple.com/ns/ical/' \
      xmlns:V='urn:ietf:params:xml:ns:carddav'";
 
 pub struct TestServer {
-    pub directory: Directory,
-    pub stores: Stores,
-    pub domain: DomainId,
+    node: TestNode,
     pub anna: TestClient,
     pub ben: TestClient,
     /// An unauthenticated client.
     pub anonymous: TestClient,
-    _node: Node,
-    _folder: tempfile::TempDir,
 }
 
 #[derive(Clone)]
@@ -79,131 +63,37 @@ impl TestResponse {
     }
 }
 
-pub fn account(domain: DomainId, name: &str, kind: AccountKind, state: AccountState) -> Account {
-    Account {
-        id: AccountId(new_id()),
-        domain,
-        name: name.into(),
-        display_name: name.to_uppercase(),
-        addresses: if matches!(kind, AccountKind::User(_)) {
-            Vec::new()
-        } else {
-            vec![name.into()]
-        },
-        origin: AccountOrigin::Local,
-        state,
-        published: true,
-        description: String::new(),
-        kind,
-        created: Timestamp(0),
-        changed: Timestamp(0),
-    }
-}
+impl Deref for TestServer {
+    type Target = TestNode;
 
-/// A wall clock that does not advance. Timers and the monotonic clock are real.
-struct FixedClock(Arc<dyn Clock>, Timestamp);
-
-impl Clock for FixedClock {
-    fn now(&self) -> Timestamp {
-        self.1
-    }
-
-    fn monotonic(&self) -> std::time::Duration {
-        self.0.monotonic()
-    }
-
-    fn sleep(&self, duration: std::time::Duration) -> BoxFuture<()> {
-        self.0.sleep(duration)
+    fn deref(&self) -> &TestNode {
+        &self.node
     }
 }
 
 impl TestServer {
     pub async fn new() -> Self {
-        Self::with_environment(Environment::real()).await
+        Self::on(TestNode::builder().start().await).await
     }
 
     /// Returns a server on which everything happens in the same millisecond.
     pub async fn with_fixed_clock() -> Self {
-        let env = Environment::real();
-        let clock = Arc::new(FixedClock(env.clock.clone(), env.clock.now()));
-        Self::with_environment(Environment { clock, ..env }).await
+        Self::on(TestNode::builder().fixed_clock().start().await).await
     }
 
-    async fn with_environment(env: Environment) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
-        let node =
-            Node::open(env.clone(), NodeOptions::standalone(NodeId(1), at("log"))).await.unwrap();
-        let options = DirectoryOptions { folder: at("domain"), bootstrap: true };
-        let directory = Directory::open(&node, options).await.unwrap();
-        let options =
-            StoreOptions { group: GroupId(1), folder: at("store"), bootstrap: true, readers: 2 };
-        let stores = Stores::single(Store::open(&node, options).await.unwrap());
-        let host = "mail.example.test".to_owned();
-        let options = AuthOptions { folder: at("auth"), host: host.clone() };
-        let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-        let service = Arc::new(posthouse_calendar::CalendarService {
-            directory: directory.clone(),
-            stores: stores.clone(),
-            env,
-            host,
-            zones: TimeZones::default(),
-            send_policy: Box::new(|_, _| Box::pin(async { Ok(()) })),
-            state: posthouse_calendar::CalendarServiceState::default(),
-        });
+    async fn on(node: TestNode) -> Self {
+        let service = node.calendar_service(allow_all_recipients());
         let shared = posthouse_dav::DavState::default();
         let router = posthouse_dav::router(Arc::new(posthouse_dav::DavContext { service, shared }));
         let anonymous = TestClient { id: AccountId(new_id()), identity: None, router };
-        let (anna, ben, domain) = (anonymous.clone(), anonymous.clone(), DomainId(new_id()));
-        let mut site =
-            Self { directory, stores, domain, anna, ben, anonymous, _node: node, _folder: folder };
-        site.change(Change::PutDomain(Domain {
-            id: domain,
-            name: "example.test".into(),
-            aliases: Vec::new(),
-            primary: true,
-            description: String::new(),
-        }))
-        .await;
-        let password = Some(auth.hash_password(PASSWORD).await);
-        let user = User { password, rights: posthouse_directory::Rights::Full, ..User::default() };
-        for name in ["anna", "ben"] {
-            let id = site
-                .add_account(name, AccountKind::User(user.clone()), AccountState::Enabled)
-                .await;
-            site.create_mailbox(id, None).await;
-            let mut from = AuthOrigin::new(Service::Dav, [127, 0, 0, 1].into());
-            from.tls = true;
-            let mut exchange = auth.start("Basic", from).unwrap();
-            let message = format!("{name}@example.test:{PASSWORD}");
-            let Step::Done { identity, .. } = exchange.step(message.as_bytes()).await else {
-                panic!("{name} does not get in")
-            };
-            let client = TestClient { id, identity: Some(identity), ..site.anonymous.clone() };
-            *if name == "anna" { &mut site.anna } else { &mut site.ben } = client;
-        }
-        site
-    }
-
-    pub async fn change(&self, change: Change) {
-        self.directory.change(Actor::System("test".into()), change).await.unwrap();
-    }
-
-    pub async fn add_account(
-        &self,
-        name: &str,
-        kind: AccountKind,
-        state: AccountState,
-    ) -> AccountId {
-        let account = account(self.domain, name, kind, state);
-        let id = account.id;
-        self.change(Change::PutAccount(Box::new(account))).await;
-        id
-    }
-
-    pub async fn create_mailbox(&self, id: AccountId, bytes: Option<u64>) {
-        let (mailbox, quota) = (MailboxId(id.0), Quota { bytes, items: None });
-        self.stores.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
+        let add_user = async |name| TestClient {
+            id: node.add_user(name, User { rights: Rights::Full, ..User::default() }).await,
+            identity: Some(node.sign_in(name, Service::Dav).await),
+            ..anonymous.clone()
+        };
+        let anna = add_user("anna").await;
+        let ben = add_user("ben").await;
+        Self { node, anna, ben, anonymous }
     }
 
     /// Returns the ID of a default folder.
@@ -217,24 +107,6 @@ impl TestServer {
         let folder = self.folder_id(self.anna.id, FolderUse::Calendar).await;
         self.change(Share::set(self.anna.id, folder, self.ben.id, access)).await;
         self.ben.path(&format!("shared-{folder}/"))
-    }
-
-    /// Returns all queued messages, each as its header section and its unfolded calendar part.
-    pub async fn queued_messages(&self) -> Vec<(String, String)> {
-        let request = Request::Spool { after: SpoolId(0), limit: 1000, due: None };
-        let Ok(Response::Spool(entries)) = self.stores.request_in(GroupId(1), request).await else {
-            panic!()
-        };
-        let mut all = Vec::new();
-        for entry in entries {
-            let request = Request::SpoolBody { id: entry.id };
-            let Ok(Response::Body(body)) = self.stores.request_in(GroupId(1), request).await else {
-                panic!()
-            };
-            let head = String::from_utf8_lossy(&body).split("\r\n\r\n").next().unwrap().to_owned();
-            all.push((head, posthouse_mime::calendar_part(&body).unwrap().replace("\r\n ", "")));
-        }
-        all
     }
 }
 

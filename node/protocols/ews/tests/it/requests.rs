@@ -84,7 +84,7 @@ async fn first_request_of_thunderbird_succeeds_despite_an_unknown_field() {
 
 #[tokio::test]
 async fn unreachable_store_is_a_temporary_error() {
-    let server = TestServer::new().await;
+    let mut server = TestServer::new().await;
     let anna = server.stop_store().await;
     let ids = "<t:DistinguishedFolderId Id='inbox'/>".repeat(2);
     let request = format!("<GetFolder><FolderIds>{ids}</FolderIds></GetFolder>");

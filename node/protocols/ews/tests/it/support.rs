@@ -1,6 +1,6 @@
 //! An in-process EWS router with a real directory and store.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::IpAddr, ops::Deref, sync::Arc};
 
 use axum::{
     Router,
@@ -8,44 +8,33 @@ use axum::{
     http::Request as HttpRequest,
     response::Response as HttpResponse,
 };
-use posthouse_auth::{AuthOptions, Authenticator, Identity, LoginOrigin, Service};
-use posthouse_calendar::{CalendarService, CalendarServiceState, PutRequest};
-use posthouse_cluster::{
-    Environment, GroupId, Node, NodeId, NodeOptions, Timestamp, env::BoxFuture,
-};
+use posthouse_auth::Service;
+use posthouse_calendar::PutRequest;
+use posthouse_cluster::{Environment, Timestamp};
 use posthouse_devices::DeviceService;
-use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, User, new_id,
-};
+use posthouse_directory::AccountId;
 use posthouse_ews::Ews;
-use posthouse_groupware::TimeZones;
 use posthouse_items::{Class, ItemService, ItemSession, ObjectFolder};
 use posthouse_net::xml::Element;
 use posthouse_store::{
-    DeliveryId, Flags, MailboxId, Message, NewItem, ObjectSelector, OutgoingMessage, Quota,
-    Request, Response, SpoolId, Store, StoreOptions, Stores, Submission, SubmissionChange,
-    SubmissionError, SubmissionRequest, SubmissionService, Uid,
+    DeliveryId, Flags, MailboxId, Message, NewItem, ObjectSelector, OutgoingMessage, Request,
+    Response, Stores, Submission, SubmissionChange, SubmissionError, SubmissionRequest,
+    SubmissionService, Uid,
 };
-use tokio_util::sync::CancellationToken;
+pub use posthouse_testkit::account;
+use posthouse_testkit::{STORE, TestNode, allow_all_recipients};
 use tower::ServiceExt;
 
-const PASSWORD: &str = "correct horse battery";
 const CLIENT_IP: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 /// If this variable names a directory, every response is saved there for validation against the
 /// schema.
 const RESPONSES_VARIABLE: &str = "POSTHOUSE_EWS_RESPONSES";
 
 pub struct TestServer {
-    pub directory: Directory,
-    pub stores: Stores,
-    pub domain: DomainId,
+    node: TestNode,
     pub devices: Arc<DeviceService>,
-    pub auth: Authenticator,
     pub anna: TestUser,
     pub ben: TestUser,
-    _node: Node,
-    _data_dir: tempfile::TempDir,
 }
 
 #[derive(Clone)]
@@ -84,126 +73,55 @@ impl SubmissionService for Spooler {
     fn record_cancellation(&self, _: &Submission) {}
 }
 
-pub fn account(domain: DomainId, name: &str, kind: AccountKind) -> Account {
-    let is_user = matches!(kind, AccountKind::User(_));
-    Account {
-        id: AccountId(new_id()),
-        domain,
-        name: name.into(),
-        display_name: name.to_uppercase(),
-        addresses: if is_user { Vec::new() } else { vec![name.into()] },
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
-        description: String::new(),
-        kind,
-        created: Timestamp(0),
-        changed: Timestamp(0),
-    }
+fn item_service(node: &TestNode) -> Arc<ItemService> {
+    let calendar = node.calendar_service(allow_all_recipients());
+    node.item_service(calendar, Arc::new(Spooler(node.stores.clone())))
 }
 
-fn item_service(directory: &Directory, stores: &Stores, env: Environment) -> Arc<ItemService> {
-    let host = "mail.example.test".to_owned();
-    let calendar = Arc::new(CalendarService {
-        directory: directory.clone(),
-        stores: stores.clone(),
-        env: env.clone(),
-        host: host.clone(),
-        zones: TimeZones::default(),
-        send_policy: Box::new(|_, _| -> BoxFuture<_> { Box::pin(async { Ok(()) }) }),
-        state: CalendarServiceState::default(),
-    });
-    let (directory, stores) = (directory.clone(), stores.clone());
-    let (submission, shutdown) = (Arc::new(Spooler(stores.clone())), CancellationToken::new());
-    let watchers = Default::default();
-    ItemService { directory, stores, env, host, calendar, submission, shutdown, watchers }.start()
+impl Deref for TestServer {
+    type Target = TestNode;
+
+    fn deref(&self) -> &TestNode {
+        &self.node
+    }
 }
 
 impl TestServer {
     /// Starts a server with the users Anna and Ben in the domain `example.test`.
     pub async fn new() -> Self {
-        let (env, data_dir) = (Environment::real(), tempfile::tempdir().unwrap());
-        let at = |name: &str| data_dir.path().join(name);
-        let node =
-            Node::open(env.clone(), NodeOptions::standalone(NodeId(1), at("log"))).await.unwrap();
-        let options = DirectoryOptions { folder: at("domain"), bootstrap: true };
-        let directory = Directory::open(&node, options).await.unwrap();
-        let options =
-            StoreOptions { group: GroupId(1), folder: at("store"), bootstrap: true, readers: 2 };
-        let stores = Stores::single(Store::open(&node, options).await.unwrap());
-        let options = AuthOptions { folder: at("auth"), host: "mail.example.test".into() };
-        let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-        let service = item_service(&directory, &stores, env);
-        let devices = DeviceService::start(&node, directory.clone(), auth.clone());
-        let ews = Ews::new(service.clone(), devices.clone(), auth.clone());
+        let node = TestNode::builder().users(&["anna", "ben"]).start().await;
+        let service = item_service(&node);
+        let devices = DeviceService::start(node.raft(), node.directory.clone(), node.auth.clone());
+        let ews = Ews::new(service.clone(), devices.clone(), node.auth.clone());
         let router = posthouse_ews::router(Arc::new(ews));
-
-        let (domain, name) = (DomainId(new_id()), "example.test".into());
-        let (aliases, description) = Default::default();
-        let mut changes = vec![Change::PutDomain(Domain {
-            id: domain,
-            name,
-            aliases,
-            primary: true,
-            description,
-        })];
-        let user = User { password: Some(auth.hash_password(PASSWORD).await), ..User::default() };
-        for name in ["anna", "ben"] {
-            let account = account(domain, name, AccountKind::User(user.clone()));
-            changes.push(Change::PutAccount(Box::new(account)));
-        }
-        directory.change(Actor::System("test".into()), Change::All(changes)).await.unwrap();
         let sign_in = async |name| {
-            let mut origin = LoginOrigin::new(Service::Ews, CLIENT_IP);
-            origin.tls = true;
-            let identity: Identity = auth.verify_password(name, PASSWORD, &origin).await.unwrap();
-            let (id, service, salt) = (identity.account.id, service.clone(), Default::default());
-            let (mailbox, quota) = (MailboxId(id.0), Quota::default());
-            stores.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
-            let session = ItemSession { service, identity, client: CLIENT_IP, salt };
-            TestUser { id, session, router: router.clone() }
+            let session = ItemSession {
+                service: service.clone(),
+                identity: node.sign_in(name, Service::Ews).await,
+                client: CLIENT_IP,
+                salt: Default::default(),
+            };
+            TestUser { id: session.identity.account.id, session, router: router.clone() }
         };
-        let (anna, ben) = (sign_in("anna").await, sign_in("ben").await);
-        Self {
-            directory,
-            stores,
-            domain,
-            devices,
-            auth,
-            anna,
-            ben,
-            _node: node,
-            _data_dir: data_dir,
-        }
-    }
-
-    pub fn data_dir(&self) -> &std::path::Path {
-        self._data_dir.path()
+        let anna = sign_in("anna").await;
+        let ben = sign_in("ben").await;
+        Self { node, devices, anna, ben }
     }
 
     /// Stops the store, and returns Anna with a router that does not wait for it.
-    pub async fn stop_store(&self) -> TestUser {
-        self._node.stop_group(GroupId(1)).await.unwrap();
-        let stores = self.stores.with_timeout(std::time::Duration::ZERO);
-        let service = item_service(&self.directory, &stores, Environment::real());
-        let ews = Ews::new(service, self.devices.clone(), self.auth.clone());
+    pub async fn stop_store(&mut self) -> TestUser {
+        self.raft().stop_group(STORE).await.unwrap();
+        self.node.stores = self.stores.with_timeout(std::time::Duration::ZERO);
+        let ews = Ews::new(item_service(self), self.devices.clone(), self.auth.clone());
         TestUser { router: posthouse_ews::router(Arc::new(ews)), ..self.anna.clone() }
-    }
-
-    pub async fn change(&self, change: Change) {
-        self.directory.change(Actor::System("test".into()), change).await.unwrap();
     }
 
     /// Returns the recipients and the text of each message that has been sent.
     pub async fn spool(&self) -> Vec<(Vec<String>, String)> {
-        let request = Request::Spool { after: SpoolId(0), limit: 100, due: None };
-        let Ok(Response::Spool(entries)) = self.stores.request(request).await else { panic!() };
         let mut all = Vec::new();
-        for entry in entries {
-            let body = self.stores.request(Request::SpoolBody { id: entry.id }).await;
-            let Ok(Response::Body(body)) = body else { panic!("{body:?}") };
+        for entry in self.node.spool().await {
             let to = entry.recipients.into_iter().map(|one| one.recipient.address).collect();
-            all.push((to, String::from_utf8_lossy(&body).into_owned()));
+            all.push((to, self.spooled_message(entry.id).await));
         }
         all
     }

@@ -39,7 +39,7 @@ async fn start(router: Router, per_address: u64) -> Server {
         limits: Arc::new(move || ConnectionLimits { total: 100, per_address }),
         is_reverse_proxy: Arc::new(|_| false),
     };
-    let task = tokio::spawn(serve(listener, options, router, stop.clone()));
+    let task = tokio::spawn(serve(listener.into(), options, router, stop.clone()));
     Server { port, stop, task }
 }
 

@@ -1,12 +1,13 @@
 //! Tests for the attacks in the reliability catalogue that apply to IMAP.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cpu_time::ProcessTime;
 use posthouse_imap::codec::limits::Timeouts;
+use posthouse_testkit::eventually;
 use tokio::net::TcpStream;
 
-use crate::support::{TEST_TIMEOUT, TestServer};
+use crate::support::TestServer;
 
 /// A3: Plaintext sent before the TLS handshake is never treated as input from the TLS session.
 #[tokio::test(flavor = "multi_thread")]
@@ -184,11 +185,7 @@ async fn clients_that_are_too_slow_are_disconnected() {
 }
 
 async fn wait_until_disconnected(server: &TestServer) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while server.limiter.connections() > 0 {
-        assert!(Instant::now() < deadline, "{} connections", server.limiter.connections());
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    eventually("no connections", async || server.limiter.connections(), |open| *open == 0).await;
 }
 
 /// Returns the resident memory of this process in bytes.

@@ -2,7 +2,7 @@
 
 mod clients;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use cpu_time::ProcessTime;
 
@@ -76,23 +76,16 @@ async fn append_fetch_store_copy_move_and_expunge_work_end_to_end() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn idle_wakes_within_100_ms_of_a_delivery() {
-    let server = TestServer::start().await;
+async fn idle_reports_a_delivery_without_any_timer() {
+    let (server, _guard) = TestServer::without_timers().await;
     let mut c = server.login("ada").await;
     assert!(c.command("SELECT INBOX").await.is_ok());
     c.send(b"i IDLE\r\n").await;
     assert_eq!(c.read_line().await.as_deref(), Some("+ idling"));
-    let mut delays = Vec::new();
     for count in 1..=20 {
         server.deliver(server.ada, MESSAGE).await;
-        let delivered = Instant::now();
         assert_eq!(c.read_line().await, Some(format!("* {count} EXISTS")));
-        delays.push(delivered.elapsed());
     }
-    // A session that polls is late for nearly every delivery, whereas a stall of the machine
-    // affects only one.
-    delays.sort();
-    assert!(delays[delays.len() / 2] < Duration::from_millis(100), "{delays:?}");
     c.send(b"DONE\r\n").await;
     assert!(c.read_response("i").await.is_ok());
 }
@@ -172,16 +165,13 @@ async fn condstore_and_qresync_rfc7162() {
 async fn a_select_of_a_large_folder_reads_only_its_counters() {
     let server = TestServer::start().await;
     let mut c = server.login("ada").await;
-    // Set `MESSAGES` higher for a benchmark. The limit on processor time stays the same.
-    let count = std::env::var("MESSAGES").ok().and_then(|n| n.parse().ok()).unwrap_or(20_000);
+    let count = 20_000;
     server.fill(server.ada, "Archive", count).await;
     let started = ProcessTime::now();
     let selected = c.command("SELECT Archive").await;
     let select = started.elapsed();
     assert!(selected.contains(&format!("* {count} EXISTS")), "{selected}");
-    let started = ProcessTime::now();
     assert!(c.command(&format!("FETCH {count} UID")).await.contains(&format!("(UID {count})")));
-    println!("{count} messages: SELECT {select:?}, first FETCH {:?}", started.elapsed());
     assert!(select < Duration::from_millis(200), "{select:?}");
 }
 

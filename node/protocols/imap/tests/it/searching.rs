@@ -1,6 +1,8 @@
 //! Tests SEARCH, SORT and THREAD with the commands that real clients send.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use cpu_time::ProcessTime;
 
 use crate::support::{TestClient, TestServer};
 
@@ -231,7 +233,7 @@ async fn large_folder_is_sorted_quickly() {
         "UID FETCH 1:* (FLAGS)",
         "SEARCH SUBJECT y",
     ] {
-        let started = Instant::now();
+        let started = ProcessTime::now();
         assert!(c.command(command).await.is_ok());
         let elapsed = started.elapsed();
         println!("{command}: {elapsed:?}");

@@ -1,8 +1,8 @@
 //! Tests folders shared by other users, shared mailboxes and public folders.
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountState, Actor, Change, Delegate, Share, ShareAccess,
-    User, new_id,
+    Account, AccountId, AccountKind, AccountState, Change, Delegate, Share, ShareAccess, User,
+    new_id,
 };
 use posthouse_store::{MailboxId, Quota, Request};
 
@@ -10,17 +10,13 @@ use crate::support::{TestClient, TestServer};
 
 const OFFER: &[u8] = b"Subject: =?utf-8?q?Angebot_f=C3=BCr_Sie?=\r\n\r\nsecret text\r\n";
 
-async fn change(server: &TestServer, change: Change) {
-    server.directory.change(Actor::System("test".into()), change).await.unwrap();
-}
-
 /// Creates an account that cannot log in, together with its mailbox.
 async fn create_disabled_account(server: &TestServer, name: &str, reason: &str) -> AccountId {
     let ada = server.directory.account(AccountId(server.ada.0)).unwrap();
     let (id, kind) = (AccountId(new_id()), AccountKind::User(User::default()));
     let (name, state) = (name.to_owned(), AccountState::Disabled(reason.into()));
     let account = Account { id, name, state, kind, ..Account::clone(&ada) };
-    change(server, Change::PutAccount(Box::new(account))).await;
+    server.change(Change::PutAccount(Box::new(account))).await;
     let request = Request::CreateMailbox { mailbox: MailboxId(id.0), quota: Quota::default() };
     server.stores.request(request).await.unwrap();
     id
@@ -205,7 +201,7 @@ async fn shared_mailbox_audit_folder_is_visible_and_read_only() {
     let server = TestServer::start().await;
     let info = create_disabled_account(&server, "info", AccountState::SHARED).await;
     for member in [server.ada, server.bob] {
-        change(&server, Delegate { owner: info, delegate: AccountId(member.0) }.set(true)).await;
+        server.change(Delegate { owner: info, delegate: AccountId(member.0) }.set(true)).await;
     }
     server.deliver(MailboxId(info.0), OFFER).await;
     let mut ada = server.login("ada").await;
@@ -255,11 +251,9 @@ async fn managers_create_public_folders_without_hiding_personal_ones() {
     let (mut ada, mut bob) = (server.login("ada").await, server.login("bob").await);
     run_script(&mut bob, &[("CREATE Public/Archive", " OK")]).await;
     bob.append("Public/Archive", b"Subject: mine\r\n\r\n").await;
-    change(
-        &server,
-        Share::set(public, Share::ALL, AccountId(server.ada.0), Some(ShareAccess::Own)),
-    )
-    .await;
+    server
+        .change(Share::set(public, Share::ALL, AccountId(server.ada.0), Some(ShareAccess::Own)))
+        .await;
     run_script(
         &mut ada,
         &[

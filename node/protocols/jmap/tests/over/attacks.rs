@@ -412,9 +412,7 @@ async fn a34_remote_images_are_fetched_from_public_hosts_only() {
     }
 
     let allow = UserPermissions { remote_pictures: Some(false), ..UserPermissions::default() };
-    server
-        .change_directory(Appearance { allow, ..Appearance::default() }.set(Some(server.domain)))
-        .await;
+    server.change(Appearance { allow, ..Appearance::default() }.set(Some(server.domain))).await;
     assert_eq!(anna.get(paths[0]).await.status, 404);
     assert!(
         image_sources(&anna.get(&format!("/jmap/view/me/{id}?remote=1")).await.text).is_empty()

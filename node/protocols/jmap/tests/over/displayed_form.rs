@@ -126,7 +126,7 @@ async fn signed_messages_are_displayed_and_verified_with_the_configured_cas() {
 
     let pem = fs::read_to_string(directory.join("pem")).unwrap();
     let (name, value) = (key::CLIENT_CAS.to_owned(), Some(json!(pem).to_string()));
-    server.change_directory(Change::Set(SettingChange { name, value })).await;
+    server.change(Change::Set(SettingChange { name, value })).await;
     for id in ids {
         let properties = ["smimeStatus", "smimeErrors", "smimeVerifiedAt", "smimeSignature"];
         let email = anna.get_email(&id, &properties).await;

@@ -98,13 +98,8 @@ impl TestServer {
 
     /// Shares one of Anna's folders with Ben, or removes the share.
     pub async fn share_folder(&self, folder: &str, access: Option<ShareAccess>) {
-        self.change_directory(Share::set(
-            self.anna.id,
-            folder[1..].parse().unwrap(),
-            self.ben.id,
-            access,
-        ))
-        .await;
+        self.change(Share::set(self.anna.id, folder[1..].parse().unwrap(), self.ben.id, access))
+            .await;
     }
 }
 

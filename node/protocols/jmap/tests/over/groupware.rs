@@ -8,37 +8,21 @@ mod proposals;
 mod round_trip;
 mod sharing;
 
-use std::sync::Arc;
-
-use posthouse_calendar::{CalendarService, CalendarServiceState};
-use posthouse_cluster::{Environment, GroupId};
-use posthouse_directory::Directory;
+use posthouse_calendar::SendPolicy;
 use posthouse_groupware::{Calendar, Card, TimeZones, extract_metadata};
 use posthouse_store::{
     FolderId, MailboxId, Message, ObjectChange, ObjectId, ObjectSelector, Precondition, Request,
-    Response, SpoolId, Stores,
+    Response,
 };
 use serde_json::{Value, json};
 
 use crate::support::{TestServer, TestUser};
 
-/// Returns a calendar service that forbids sending to `closed.test`.
-pub fn calendar_service(
-    directory: &Directory,
-    stores: &Stores,
-    env: &Environment,
-) -> Arc<CalendarService> {
-    Arc::new(CalendarService {
-        directory: directory.clone(),
-        stores: stores.clone(),
-        env: env.clone(),
-        host: "mail.example.test".to_owned(),
-        zones: TimeZones::default(),
-        send_policy: Box::new(|_, to| {
-            let is_closed = to.iter().any(|to| to.ends_with("@closed.test"));
-            Box::pin(async move { if is_closed { Err("Not there.".to_owned()) } else { Ok(()) } })
-        }),
-        state: CalendarServiceState::default(),
+/// Returns a policy that forbids sending to `closed.test`.
+pub fn send_policy() -> SendPolicy {
+    Box::new(|_, to| {
+        let is_closed = to.iter().any(|to| to.ends_with("@closed.test"));
+        Box::pin(async move { if is_closed { Err("Not there.".to_owned()) } else { Ok(()) } })
     })
 }
 
@@ -206,22 +190,6 @@ async fn stored_content(
     let text = std::str::from_utf8(objects[0].content.as_ref().unwrap()).unwrap();
     let is_stamp = |line: &&str| line.starts_with("LAST-MODIFIED:") || line.starts_with("REV:");
     text.split_inclusive('\n').filter(|line| !is_stamp(line)).collect()
-}
-
-/// Returns the header and the unfolded calendar part of each message in the spool.
-async fn spooled_messages(server: &TestServer) -> Vec<(String, String)> {
-    let send = async |request| server.stores.request_in(GroupId(1), request).await.unwrap();
-    let request = Request::Spool { after: SpoolId(0), limit: 1000, due: None };
-    let Response::Spool(entries) = send(request).await else { panic!() };
-    let mut all = Vec::new();
-    for entry in entries {
-        let Response::Body(body) = send(Request::SpoolBody { id: entry.id }).await else {
-            panic!()
-        };
-        let head = String::from_utf8_lossy(&body).split("\r\n\r\n").next().unwrap().to_owned();
-        all.push((head, posthouse_mime::calendar_part(&body).unwrap().replace("\r\n ", "")));
-    }
-    all
 }
 
 async fn upload(user: &TestUser, bytes: impl Into<axum::body::Body>) -> String {

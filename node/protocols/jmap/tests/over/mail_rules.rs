@@ -16,14 +16,14 @@ async fn rules_follow_a_renamed_folder() {
         let text = UserRules { rules: vec![rule], ..UserRules::default() }.to_script().unwrap();
         StoredScript { name: WEB_UI_SCRIPT.into(), text, active: true }
     };
-    server.change_directory(script("Bills").put(anna.id.0)).await;
+    server.change(script("Bills").put(anna.id.0)).await;
     let response =
         anna.call("Mailbox/set", json!({ "create": { "x": { "name": "Bills" } } })).await;
     let id = response["created"]["x"]["id"].as_str().unwrap();
     anna.call("Mailbox/set", json!({ "update": { id: { "name": "Invoices" } } })).await;
     assert_eq!(active_script(&server.directory, anna.id.0), Some(script("Invoices")));
 
-    server.change_directory(script("Invoices/2026").put(anna.id.0)).await;
+    server.change(script("Invoices/2026").put(anna.id.0)).await;
     let parent = anna.folder_with_role("archive").await;
     anna.call("Mailbox/set", json!({ "update": { id: { "parentId": parent } } })).await;
     assert_eq!(active_script(&server.directory, anna.id.0), Some(script("Archive/Invoices/2026")));

@@ -217,9 +217,7 @@ async fn shared_mailbox_keeps_activity_log_and_public_folders_have_no_inbox() {
             )
             .await;
         server.create_mailbox(id, None).await;
-        server
-            .change_directory(Share::set(id, Share::ALL, server.ben.id, Some(ShareAccess::Own)))
-            .await;
+        server.change(Share::set(id, Share::ALL, server.ben.id, Some(ShareAccess::Own))).await;
         owners.push(id);
     }
     let call_shared = async |owner: usize, name: &str, mut arguments: Value| {

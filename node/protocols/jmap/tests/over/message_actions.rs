@@ -169,7 +169,7 @@ async fn one_click_request_needs_signed_fields_and_a_public_host() {
 
     let allow = UserPermissions { remote_pictures: Some(false), ..UserPermissions::default() };
     let appearance = Appearance { allow, ..Appearance::default() };
-    server.change_directory(appearance.set(Some(server.domain))).await;
+    server.change(appearance.set(Some(server.domain))).await;
     assert_eq!(anna.get_email(&id, &[property]).await[property], Value::Null);
     assert_eq!(anna.call("Email/unsubscribe", arguments).await["type"], "forbidden");
 }

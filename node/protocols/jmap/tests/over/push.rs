@@ -66,7 +66,7 @@ struct Device {
 
 impl Device {
     fn new() -> Self {
-        Self { seed: rand::random(), auth: rand::random() }
+        Self { seed: [1; 32], auth: [2; 16] }
     }
 
     // A private key of ring can be used only once, so the same key is derived for each message.
@@ -112,7 +112,7 @@ async fn next_request(server: &TestServer) -> Posted {
 
 async fn enable(server: &TestServer) {
     let setting = SettingChange { name: key::WEB_PUSH.into(), value: Some("true".into()) };
-    server.change_directory(Change::Set(setting)).await;
+    server.change(Change::Set(setting)).await;
 }
 
 /// Calls a method without an `accountId`.

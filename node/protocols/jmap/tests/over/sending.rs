@@ -8,7 +8,7 @@ use posthouse_directory::{
 };
 use posthouse_filter::rules::{UserRules, active_script};
 use posthouse_store::{
-    DeliveryId, OutgoingMessage, Request, Response, SpoolId, Stores, Submission, SubmissionChange,
+    DeliveryId, OutgoingMessage, Request, Response, Stores, Submission, SubmissionChange,
     SubmissionError, SubmissionRequest, SubmissionService,
 };
 use serde_json::{Value, json};
@@ -61,9 +61,7 @@ impl SubmissionService for MockSubmissionService {
 
 /// Returns the recipients of each spool entry.
 async fn spooled_recipients(server: &TestServer) -> Vec<Vec<String>> {
-    let request = Request::Spool { after: SpoolId(0), limit: 100, due: None };
-    let Ok(Response::Spool(all)) = server.stores.request(request).await else { panic!() };
-    let names = all.into_iter().map(|entry| entry.recipients.into_iter());
+    let names = server.spool().await.into_iter().map(|entry| entry.recipients.into_iter());
     names.map(|all| all.map(|one| one.recipient.address).collect()).collect()
 }
 
@@ -128,9 +126,9 @@ async fn submission_is_held_cancelled_and_deduplicated() {
     let unknown = submit(with(Value::Null, "nobody@example.test")).await;
     assert_eq!(unknown["invalidRecipients"], json!(["nobody@example.test"]), "{unknown}");
     let limit = |max| Appearance { max_attachment_bytes: Some(max), ..Appearance::default() };
-    server.change_directory(limit(1900).set(None)).await;
+    server.change(limit(1900).set(None)).await;
     assert_eq!(submit(plain.clone()).await["type"], "tooLarge");
-    server.change_directory(limit(2000).set(None)).await;
+    server.change(limit(2000).set(None)).await;
 
     let before = anna.call("EmailSubmission/get", json!({})).await["state"].take();
     let later = with(json!({ "HOLDFOR": "2592000" }), "ben@example.test");
@@ -200,7 +198,7 @@ async fn each_permitted_sender_address_has_an_identity() {
     let group = || AccountKind::Group(GroupInfo { members: vec![anna.id], ..GroupInfo::default() });
     server.add_account("closed", group(), AccountState::Enabled).await;
     let team = server.add_account("team", group(), AccountState::Enabled).await;
-    server.change_directory(SendAs { members: true }.set(team)).await;
+    server.change(SendAs { members: true }.set(team)).await;
     let info = server
         .add_account(
             "info",
@@ -209,14 +207,10 @@ async fn each_permitted_sender_address_has_an_identity() {
         )
         .await;
     for owner in [info, ben.id] {
-        server.change_directory(Delegate { owner, delegate: anna.id }.set(true)).await;
+        server.change(Delegate { owner, delegate: anna.id }.set(true)).await;
     }
     let signature = Some("{name}\nPhone {phone}\n{mail}".to_owned());
-    server
-        .change_directory(
-            Appearance { signature, ..Appearance::default() }.set(Some(server.domain)),
-        )
-        .await;
+    server.change(Appearance { signature, ..Appearance::default() }.set(Some(server.domain))).await;
     let all = list(anna, "Identity").await;
     assert_eq!(pluck(&all, "name"), json!(["ANNA", "BEN", "INFO", "TEAM"]));
     assert_eq!(all[2]["textSignature"], "ANNA\ninfo@example.test");
@@ -271,7 +265,7 @@ async fn each_permitted_sender_address_has_an_identity() {
     assert_eq!(pluck(&list(anna, "Identity").await, "name")[4], "Office");
     let destroyed = anna.call("Identity/set", json!({ "destroy": [id] })).await;
     assert_eq!(destroyed["notDestroyed"][id.as_str().unwrap()]["type"], "forbidden");
-    server.change_directory(Delegate { owner: ben.id, delegate: anna.id }.set(false)).await;
+    server.change(Delegate { owner: ben.id, delegate: anna.id }.set(false)).await;
     assert_eq!(pluck(&list(anna, "Identity").await, "name"), json!(["ANNA", "INFO", "TEAM"]));
 }
 
@@ -333,12 +327,12 @@ async fn preferences_quota_and_principals() {
     assert_eq!(list(&server.ben, "Preferences").await, json!([{ "id": one }]));
 
     let user = AccountKind::User(User { quota_items: Some(7), ..User::default() });
-    let mut hidden = account(server.domain, "bernd", user, AccountState::Enabled);
+    let mut hidden = account(server.domain, "bernd", user);
     hidden.published = false;
     let id = |id: AccountId| format!("a{}", id.0.simple());
     let bernd = hidden.id;
     server.create_mailbox(bernd, None).await;
-    server.change_directory(Change::PutAccount(Box::new(hidden.clone()))).await;
+    server.change(Change::PutAccount(Box::new(hidden.clone()))).await;
     let team = server
         .add_account("bees", AccountKind::Group(GroupInfo::default()), AccountState::Enabled)
         .await;
@@ -355,8 +349,8 @@ async fn preferences_quota_and_principals() {
     );
 
     hidden.state = AccountState::Disabled(AccountState::SHARED.into());
-    server.change_directory(Change::PutAccount(Box::new(hidden))).await;
-    server.change_directory(Delegate { owner: bernd, delegate: anna.id }.set(true)).await;
+    server.change(Change::PutAccount(Box::new(hidden))).await;
+    server.change(Delegate { owner: bernd, delegate: anna.id }.set(true)).await;
     let got = anna.call("Principal/get", both).await;
     assert_eq!(got["list"][1]["accounts"][id(bernd)]["isPersonal"], false, "{got}");
     let quota = anna.call("Quota/get", json!({ "accountId": id(bernd), "ids": ["count"] })).await;

@@ -4,10 +4,11 @@ use std::{net::SocketAddr, time::Duration};
 
 use posthouse_directory::{AccountKind, key};
 use posthouse_ldap::LdapTimeouts;
+use posthouse_testkit::eventually_within;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
-    time::{Instant, timeout},
+    time::timeout,
 };
 
 use crate::support;
@@ -51,11 +52,8 @@ async fn assert_is_served(address: SocketAddr) {
 
 /// Waits until at most `count` connections are open.
 async fn wait_for_connections(server: &TestServer, count: usize) {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while server.connection_limiter.connections() > count {
-        assert!(Instant::now() < deadline, "{} left", server.connection_limiter.connections());
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    let connections = async || server.limiter.connections();
+    eventually_within(TEST_TIMEOUT, "fewer connections", connections, |open| *open <= count).await;
 }
 
 fn contains(bytes: &[u8], part: &[u8]) -> bool {
@@ -232,7 +230,7 @@ async fn client_that_does_not_read_times_out() {
         if let AccountKind::User(user) = &mut account.kind {
             user.person.photo = Some(vec![7; 100 * 1024]);
         }
-        server.put(account).await;
+        server.put_account(account).await;
     }
     let settings = ldap3::LdapConnSettings::new().set_no_tls_verify(true);
     let url = format!("ldaps://localhost:{}", server.tls.port());
@@ -290,7 +288,7 @@ async fn disabled_user_is_disconnected_at_the_next_request() {
     let anna = server.directory.user_by_login("anna").unwrap().id;
     let state = posthouse_directory::AccountState::Disabled("test".into());
     let change = posthouse_directory::Change::SetState { account: anna, state };
-    server.directory.change(support::actor(), change).await.unwrap();
+    server.change(change).await;
     let found = ldap.search("", ldap3::Scope::Subtree, "(cn=*)", vec!["cn"]).await;
     assert!(found.is_err() || found.is_ok_and(|found| found.0.is_empty()));
 }
@@ -319,7 +317,7 @@ async fn expensive_search_ends_with_admin_limit_exceeded() {
         changes.push(posthouse_directory::Change::PutAccount(Box::new(group)));
     }
     let all = posthouse_directory::Change::All(changes);
-    server.directory.change(support::actor(), all).await.unwrap();
+    server.change(all).await;
     let mut ldap = bind_as_anna(&server).await;
     let crowd = "(&(objectClass=groupOfNames)(cn=crowd))";
     let costly = format!("(&{crowd}(|{}))", "(memberUid=*x*)".repeat(1_000));

@@ -15,7 +15,7 @@ async fn start_server() -> TestServer {
     let person =
         Person { given_name: "René".into(), surname: "Côté".into(), ..Person::default() };
     let user = AccountKind::User(User { person, ..User::default() });
-    server.put(support::account(server.domain, "rene", "René Côté", user)).await;
+    server.put_account(support::account(server.domain, "rene", "René Côté", user)).await;
     server
 }
 

@@ -3,6 +3,7 @@
 
 use ldap3::{Ldap, ResultEntry, Scope, SearchEntry, controls::RawControl};
 use posthouse_directory::{AccountKind, Person, ResourceInfo, ResourceKind, User, key};
+use posthouse_testkit::eventually;
 
 use crate::support;
 use crate::support::{TestServer, bind_as, bind_as_anna, element, integer};
@@ -58,7 +59,7 @@ async fn add(server: &TestServer, names: &[&str]) {
         let person = Person { title: "listed".into(), ..Person::default() };
         let user = AccountKind::User(User { person, ..User::default() });
         let name = posthouse_directory::new_id().to_string();
-        server.put(support::account(server.domain, &name, display_name, user)).await;
+        server.put_account(support::account(server.domain, &name, display_name, user)).await;
     }
 }
 
@@ -147,9 +148,9 @@ async fn paging_evicts_vlv_lists_and_is_limited_per_user() {
     let server = TestServer::with_context(|context| context.with_pool_size(40)).await;
     let names: Vec<String> = (0..38).map(|number| format!("P{number}")).collect();
     add(&server, &names.iter().map(String::as_str).collect::<Vec<_>>()).await;
-    let password = Some(server.authenticator.hash_password(support::PASSWORD).await);
+    let password = Some(server.auth.hash_password(support::PASSWORD).await);
     let user = AccountKind::User(User { password, ..User::default() });
-    server.put(support::account(server.domain, "carl", "Carl", user)).await;
+    server.put_account(support::account(server.domain, "carl", "Carl", user)).await;
     let (mut anna, mut again) = (bind_as_anna(&server).await, bind_as_anna(&server).await);
     let mut carl = bind_as(&server, "carl").await;
     let controls = vec![sort("cn", "", false), vlv(0, 1, offset(1, 0))];
@@ -165,10 +166,8 @@ async fn paging_evicts_vlv_lists_and_is_limited_per_user() {
         assert_eq!(code, want, "{who}");
     }
     drop(anna);
-    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(10);
-    while search(&mut again, "(title=listed)", vec![page.clone()], "").await.1 != 0 {
-        assert!(std::time::Instant::now() < deadline, "what a connection had is free after it");
-    }
+    let code = async || search(&mut again, "(title=listed)", vec![page.clone()], "").await.1;
+    eventually("the release of the closed connection's results", code, |code| *code == 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -215,7 +214,7 @@ async fn members_of_large_groups_come_in_ranges() {
     changes.push(posthouse_directory::Change::PutAccount(Box::new(group)));
     for some in changes.chunks(500) {
         let all = posthouse_directory::Change::All(some.to_vec());
-        server.directory.change(support::actor(), all).await.unwrap();
+        server.change(all).await;
     }
     let mut ldap = bind_as_anna(&server).await;
     let mut get = async |attribute: &str| {
@@ -271,13 +270,13 @@ async fn rooms_and_equipment_are_searchable() {
         })
     };
     let room = resource(ResourceKind::Room, "2nd floor");
-    server.put(support::account(server.domain, "aquarium", "The Aquarium", room)).await;
+    server.put_account(support::account(server.domain, "aquarium", "The Aquarium", room)).await;
     let van = resource(ResourceKind::Equipment, "garage");
-    server.put(support::account(server.domain, "van", "Van", van)).await;
+    server.put_account(support::account(server.domain, "van", "Van", van)).await;
     let mut hidden =
         support::account(server.domain, "lair", "Lair", resource(ResourceKind::Room, ""));
     hidden.published = false;
-    server.put(hidden).await;
+    server.put_account(hidden).await;
     let mut ldap = bind_as_anna(&server).await;
     for (base, filter, want) in [
         ("", "(objectClass=room)", "The Aquarium"),

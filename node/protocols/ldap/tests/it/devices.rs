@@ -11,12 +11,14 @@ async fn start_server() -> TestServer {
     let server = TestServer::start().await;
     let team = server.directory.entries_by_name(server.domain, "team")[0].id();
     let staff = GroupInfo { members: vec![team], ..GroupInfo::default() };
-    server.put(account(server.domain, "staff", "All Staff", AccountKind::Group(staff))).await;
+    server
+        .put_account(account(server.domain, "staff", "All Staff", AccountKind::Group(staff)))
+        .await;
     let desk = GroupInfo { members: Vec::new(), rights: Rights::ReadOnly };
-    server.put(account(server.domain, "desk", "Help Desk", AccountKind::Group(desk))).await;
+    server.put_account(account(server.domain, "desk", "Help Desk", AccountKind::Group(desk))).await;
     for (name, kind) in [("aquarium", ResourceKind::Room), ("projector", ResourceKind::Equipment)] {
         let info = ResourceInfo { kind, ..ResourceInfo::default() };
-        server.put(account(server.domain, name, name, AccountKind::Resource(info))).await;
+        server.put_account(account(server.domain, name, name, AccountKind::Resource(info))).await;
     }
     server
 }
@@ -260,12 +262,12 @@ async fn active_directory_search_bases_resolve() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn active_directory_bind_names_are_accepted() {
     let server = start_server().await;
-    let verifier = server.authenticator.hash_password(PASSWORD).await;
+    let verifier = server.auth.hash_password(PASSWORD).await;
     let user = posthouse_directory::User { password: Some(verifier), ..Default::default() };
     let mut scanner =
         account(server.domain, "scanner", "Scanner, 2nd floor", AccountKind::User(user));
     scanner.published = false;
-    server.put(scanner).await;
+    server.put_account(scanner).await;
     for (name, want) in [
         ("EXAMPLE\\scanner", 0),
         ("example.test\\Scanner", 0),

@@ -7,7 +7,7 @@ use tokio::process::Command;
 use crate::support::{PASSWORD, TestServer};
 
 async fn ldapsearch(server: &TestServer, url: &str, arguments: &[&str]) -> Output {
-    let ca = server.folder.path().join("ca.pem");
+    let ca = server.data_dir().join("ca.pem");
     std::fs::write(&ca, &server.ca).unwrap();
     let mut command = Command::new("ldapsearch");
     command.env("LDAPTLS_CACERT", ca).env("LDAPRC", "none").args([

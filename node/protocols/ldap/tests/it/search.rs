@@ -203,7 +203,7 @@ async fn paging_returns_each_entry_once_and_size_limit_truncates() {
         let kind = posthouse_directory::AccountKind::User(Default::default());
         let display_name = format!("Clone {n:03}");
         server
-            .put(support::account(server.domain, &format!("clone{n}"), &display_name, kind))
+            .put_account(support::account(server.domain, &format!("clone{n}"), &display_name, kind))
             .await;
     }
     server.set(posthouse_directory::key::LDAP_SIZE_LIMIT, "20").await;

@@ -3,36 +3,30 @@
 
 pub(crate) mod profiles;
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{net::SocketAddr, ops::Deref, sync::Arc};
 
-use posthouse_auth::{AuthOptions, Authenticator, ConnectionLimiter, ServerTls};
-use posthouse_cluster::{Environment, Node, NodeId, NodeOptions, Timestamp};
+use posthouse_auth::ServerTls;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, GroupInfo, Person, SettingChange, User, new_id,
+    Account, AccountKind, AccountState, DomainId, GroupInfo, Person, User, new_id,
 };
 use posthouse_ldap::{LdapContext, LdapTimeouts, ListenerMode, serve};
-use tempfile::TempDir;
+pub(crate) use posthouse_testkit::PASSWORD;
+use posthouse_testkit::TestNode;
 use tokio::net::TcpListener;
-use tokio_util::sync::CancellationToken;
-
-pub(crate) const PASSWORD: &str = "correct horse battery";
 
 pub(crate) struct TestServer {
-    pub(crate) folder: TempDir,
-    pub(crate) directory: Directory,
-    pub(crate) authenticator: Authenticator,
-    pub(crate) domain: DomainId,
+    node: TestNode,
     pub(crate) plain: SocketAddr,
     pub(crate) tls: SocketAddr,
     pub(crate) ca: String,
-    pub(crate) stop: CancellationToken,
-    pub(crate) node: Node,
-    pub(crate) connection_limiter: ConnectionLimiter,
 }
 
-pub(crate) fn actor() -> Actor {
-    Actor::System("test".into())
+impl Deref for TestServer {
+    type Target = TestNode;
+
+    fn deref(&self) -> &TestNode {
+        &self.node
+    }
 }
 
 pub(crate) fn account(
@@ -42,18 +36,10 @@ pub(crate) fn account(
     kind: AccountKind,
 ) -> Account {
     Account {
-        id: AccountId(new_id()),
-        domain,
-        name: name.into(),
         display_name: display_name.into(),
         addresses: Vec::new(),
-        origin: AccountOrigin::Local,
-        state: AccountState::Enabled,
-        published: true,
         description: "secret remark".into(),
-        kind,
-        created: Timestamp(0),
-        changed: Timestamp(0),
+        ..posthouse_testkit::account(domain, name, kind)
     }
 }
 
@@ -112,68 +98,26 @@ impl TestServer {
     }
 
     pub(crate) async fn with_context(change: impl FnOnce(LdapContext) -> LdapContext) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let options = NodeOptions::standalone(NodeId(1), folder.path().join("log"));
-        let node = Node::open(Environment::real(), options).await.unwrap();
-        let options = DirectoryOptions { folder: folder.path().join("directory"), bootstrap: true };
-        let directory = Directory::open(&node, options).await.unwrap();
-        let domain = DomainId(new_id());
+        let node = TestNode::builder().start().await;
         let other = DomainId(new_id());
-        for (id, name, primary) in [(domain, "example.test", true), (other, "other.test", false)] {
-            let aliases = Vec::new();
-            let description = String::new();
-            let domain = Domain { id, name: name.into(), aliases, primary, description };
-            directory.change(actor(), Change::PutDomain(domain)).await.unwrap();
-        }
-        let options =
-            AuthOptions { folder: folder.path().join("auth"), host: "mail.example.test".into() };
-        let authenticator = Authenticator::open(directory.clone(), options).await.unwrap();
+        node.put_domain(other, "other.test", &[]).await;
         let (ca, tls) = certificates();
-        let connection_limiter = ConnectionLimiter::new();
-        let context = LdapContext::new(
-            directory.clone(),
-            authenticator.clone(),
-            tls,
-            connection_limiter.clone(),
-        );
+        let context =
+            LdapContext::new(node.directory.clone(), node.auth.clone(), tls, node.limiter.clone());
         let context = Arc::new(change(context));
-        let stop = CancellationToken::new();
         let mut addresses = Vec::new();
         for mode in [ListenerMode::StartTls, ListenerMode::ImplicitTls] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             addresses.push(listener.local_addr().unwrap());
-            tokio::spawn(serve(listener, mode, context.clone(), stop.clone()));
+            tokio::spawn(serve(listener.into(), mode, context.clone(), node.stop.clone()));
         }
-        let (plain, tls) = (addresses[0], addresses[1]);
-        let server = Self {
-            folder,
-            directory,
-            authenticator,
-            domain,
-            plain,
-            tls,
-            ca,
-            stop,
-            node,
-            connection_limiter,
-        };
+        let server = Self { node, plain: addresses[0], tls: addresses[1], ca };
         server.create_accounts(other).await;
         server
     }
 
-    pub(crate) async fn put(&self, account: Account) -> AccountId {
-        let id = account.id;
-        self.directory.change(actor(), Change::PutAccount(Box::new(account))).await.unwrap();
-        id
-    }
-
-    pub(crate) async fn set(&self, name: &str, value: &str) {
-        let change = SettingChange { name: name.into(), value: Some(value.into()) };
-        self.directory.change(actor(), Change::Set(change)).await.unwrap();
-    }
-
     async fn create_accounts(&self, other: DomainId) {
-        let verifier = self.authenticator.hash_password(PASSWORD).await;
+        let verifier = self.auth.hash_password(PASSWORD).await;
         let person = |given: &str, surname: &str, phone: &str| Person {
             given_name: given.into(),
             surname: surname.into(),
@@ -201,10 +145,11 @@ impl TestServer {
         if let AccountKind::User(user) = &mut anna.kind {
             user.password = Some(verifier);
         }
-        let anna = self.put(anna).await;
+        let anna = self.put_account(anna).await;
         let bob = account(self.domain, "bob", "Bob Smith-Jones", user(person("Bob", "", "")));
-        let bob = self.put(bob).await;
-        self.put(account(other, "anna", "Anna Other", user(person("Anna", "Other", "")))).await;
+        let bob = self.put_account(bob).await;
+        self.put_account(account(other, "anna", "Anna Other", user(person("Anna", "Other", ""))))
+            .await;
         let mut pat = account(
             self.domain,
             "pat, partner",
@@ -212,7 +157,7 @@ impl TestServer {
             AccountKind::Contact(person("Pat", "Partner", "")),
         );
         pat.addresses = vec!["pat@remote.test".into()];
-        let pat = self.put(pat).await;
+        let pat = self.put_account(pat).await;
         let mut team = account(
             self.domain,
             "team",
@@ -220,12 +165,12 @@ impl TestServer {
             AccountKind::Group(GroupInfo { members: vec![anna, bob, pat], ..GroupInfo::default() }),
         );
         team.addresses = vec!["team".into()];
-        self.put(team).await;
+        self.put_account(team).await;
         let mut hidden = account(self.domain, "hidden", "Hidden Person", user(Person::default()));
         hidden.published = false;
-        self.put(hidden).await;
+        self.put_account(hidden).await;
         let mut gone = account(self.domain, "gone", "Gone Person", user(Person::default()));
         gone.state = AccountState::Disabled("test".into());
-        self.put(gone).await;
+        self.put_account(gone).await;
     }
 }

@@ -1,13 +1,10 @@
 //! Tests for the attacks in the reliability catalogue that apply to POP3.
 
-use std::{
-    collections::BTreeSet,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use posthouse_pop3::{codec::limits::Timeouts, server::LockConfig};
+use posthouse_testkit::eventually;
 
-use crate::support;
 use crate::support::TestServer;
 
 /// A3: Plaintext sent before the TLS handshake is never treated as input from the TLS session.
@@ -65,7 +62,6 @@ async fn concurrent_sessions_get_each_message_exactly_once() {
     for number in 0..20 {
         server.deliver(server.ada, format!("Subject: {number}\r\n\r\n").as_bytes()).await;
     }
-    let started = Instant::now();
     let mut tasks = tokio::task::JoinSet::new();
     for _ in 0..100 {
         let server = server.clone();
@@ -90,7 +86,6 @@ async fn concurrent_sessions_get_each_message_exactly_once() {
         total += ids.len();
         seen.extend(ids);
     }
-    println!("100 sessions: {:?}", started.elapsed());
     assert_eq!((total, seen.len()), (20, 20));
     assert!(server.uids(server.ada).await.is_empty());
 }
@@ -149,10 +144,8 @@ async fn connections_per_address_are_limited() {
     assert!(refused.greeting.starts_with("-ERR [SYS/TEMP] too many"), "{}", refused.greeting);
     assert_eq!(refused.read_to_end().await, "");
     open.clear();
-    let deadline = Instant::now() + support::TEST_TIMEOUT;
-    while !server.connect_plaintext().await.greeting.starts_with("+OK") {
-        assert!(Instant::now() < deadline);
-    }
+    let greeting = async || server.connect_plaintext().await.greeting.clone();
+    eventually("a free connection", greeting, |line| line.starts_with("+OK")).await;
 }
 
 /// A50: Clients that send nothing or read nothing time out. The lock is released, and nothing is
@@ -181,13 +174,9 @@ async fn idle_and_slow_clients_time_out() {
     assert_eq!(silent.read_to_end().await, "");
     assert_eq!(half.read_to_end().await, "");
     assert_eq!(authenticated.read_to_end().await, "");
-    let deadline = Instant::now() + support::TEST_TIMEOUT;
-    for server in [&pre_login_server, &idle_server, &write_server] {
-        while server.limiter.connections() > 0 {
-            assert!(Instant::now() < deadline, "{} are left", server.limiter.connections());
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    }
+    let servers = [&pre_login_server, &idle_server, &write_server];
+    let connections = async || servers.map(|server| server.limiter.connections());
+    eventually("no connections", connections, |open| *open == [0; 3]).await;
     // A login on another node proves that the idle session has released its lock.
     let other = idle_server.second_node("other.example.test").await;
     assert!(idle_server.connect_to(other).await.login("bob").await.starts_with("+OK"));

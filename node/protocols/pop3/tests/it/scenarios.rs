@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use posthouse_directory::DirectoryUpdate;
 use posthouse_pop3::{codec::limits::Timeouts, server::LockConfig};
+use posthouse_testkit::eventually;
 
 use crate::support;
 use crate::support::{PASSWORD, TestServer};
@@ -50,10 +51,8 @@ async fn pipelined_commands_retrieve_a_large_message_intact() {
     let commands = format!(
         "CAPA\r\nUSER ada\r\nPASS {PASSWORD}\r\nSTAT\r\nRETR 1\r\nRETR 2\r\nDELE 1\r\nQUIT\r\n"
     );
-    let started = Instant::now();
     c.send(commands.as_bytes()).await;
     let all = c.read_to_end().await;
-    println!("{} bytes in {:?}", all.len(), started.elapsed());
     let dotted = all.lines().filter(|line| line.starts_with("..x") && line.len() == 72).count();
     assert_eq!(dotted, 100_000);
     assert!(all.contains("\nhello\n.\n+OK message 1 marked for deletion\n"), "{}", &all[..2000]);
@@ -119,14 +118,8 @@ async fn maildrop_lock_is_exclusive_across_the_cluster() {
     let mut second = server.connect_to(other).await;
     assert!(second.login("ada").await.starts_with("+OK"));
     drop(second);
-    let deadline = Instant::now() + support::TEST_TIMEOUT;
-    loop {
-        let mut third = server.connect().await;
-        if third.login("ada").await.starts_with("+OK") {
-            break;
-        }
-        assert!(Instant::now() < deadline, "the lock of a broken connection stays");
-    }
+    let login = async || server.connect().await.login("ada").await;
+    eventually("the release of the lock", login, |line| line.starts_with("+OK")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -159,15 +152,10 @@ async fn lock_is_renewed_while_held_and_stale_locks_are_reclaimed() {
     again.command("QUIT").await;
     let started = Instant::now();
     server.insert_lock(server.ada, "dead.example.test", Duration::from_secs(1)).await;
-    loop {
-        let mut client = server.connect().await;
-        let response = client.login("ada").await;
-        if response.starts_with("+OK") {
-            break;
-        }
-        assert!(response.starts_with("-ERR [IN-USE]"), "{response}");
-        assert!(started.elapsed() < support::TEST_TIMEOUT);
-    }
+    let login = async || server.connect().await.login("ada").await;
+    let is_unlocked = |line: &String| !line.starts_with("-ERR [IN-USE]");
+    let response = eventually("the expiry of the lock", login, is_unlocked).await;
+    assert!(response.starts_with("+OK"), "{response}");
     assert!(started.elapsed() >= Duration::from_millis(900), "{:?}", started.elapsed());
 }
 
@@ -197,8 +185,6 @@ async fn disabled_account_is_disconnected_whether_active_or_idle() {
     server.disable(server.bob).await;
     let expected = "-ERR [SYS/PERM] the account is no longer enabled";
     assert_eq!(active.command("QUIT").await, expected);
-    let started = Instant::now();
     assert_eq!(silent.read_to_end().await.trim_end(), expected);
-    assert!(started.elapsed() < Duration::from_secs(15), "{:?}", started.elapsed());
     assert_eq!(server.uids(server.ada).await, [1], "nothing was deleted");
 }

@@ -1,55 +1,57 @@
-//! An in-process server with a real store, directory and authenticator, and a line-based client.
-#![allow(dead_code, unreachable_pub, clippy::unwrap_used)] // Each test file uses only part of this module.
+//! A POP3 server on a test node, and a client.
+#![allow(unreachable_pub, clippy::unwrap_used)]
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
-
-use bytes::Bytes;
-use posthouse_auth::{AuthOptions, Authenticator, ConnectionLimiter, ServerTls};
-use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timestamp};
-use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
-    DirectoryOptions, Domain, DomainId, SettingChange, User, new_id,
+use std::{
+    net::SocketAddr,
+    ops::{Deref, DerefMut},
+    sync::Arc,
+    time::Duration,
 };
+
+use posthouse_auth::ConnectionLimiter;
+use posthouse_directory::Change;
 use posthouse_pop3::{
     Pop3Context, Pop3Services, TlsMode, codec::limits::Timeouts, serve, server::LockConfig,
 };
-use posthouse_store::{
-    Envelope, LocalRecipient, MailboxId, Message, Quota, Request, Response, Store, StoreOptions,
-    Stores,
-};
-use rustls::{ClientConfig, RootCertStore, pki_types::ServerName};
-use tokio::{
-    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
-    net::{TcpListener, TcpStream},
-    time::timeout,
-};
-use tokio_rustls::TlsConnector;
-use tokio_util::sync::CancellationToken;
-
-pub const HOST: &str = "mail.example.test";
-pub const PASSWORD: &str = "correct horse";
-/// A timeout that is longer than any operation in these tests.
-pub const TEST_TIMEOUT: Duration = Duration::from_secs(20);
+use posthouse_store::{MailboxId, Request, Response};
+use posthouse_testkit::{HOST, LineConnection, TestNode};
+pub use posthouse_testkit::{PASSWORD, TEST_TIMEOUT};
+use tokio::net::TcpListener;
 
 pub struct TestServer {
-    pub directory: Directory,
-    pub stores: Stores,
-    pub auth: Authenticator,
+    node: TestNode,
     pub ada: MailboxId,
     pub bob: MailboxId,
     pub plaintext: SocketAddr,
     pub tls: SocketAddr,
-    pub stop: CancellationToken,
-    pub limiter: ConnectionLimiter,
-    server_tls: ServerTls,
     lock_config: LockConfig,
-    connector: TlsConnector,
-    _node: Node,
-    _temp_dir: tempfile::TempDir,
 }
 
-fn actor() -> Actor {
-    Actor::System("test".into())
+impl Deref for TestServer {
+    type Target = TestNode;
+
+    fn deref(&self) -> &TestNode {
+        &self.node
+    }
+}
+
+fn services(node: &TestNode) -> Pop3Services {
+    Pop3Services {
+        directory: node.directory.clone(),
+        auth: node.auth.clone(),
+        stores: node.stores.clone(),
+        tls: node.certificate.server.clone(),
+        limiter: node.limiter.clone(),
+        env: node.env.clone(),
+        host: HOST.into(),
+    }
+}
+
+async fn listen(node: &TestNode, mode: TlsMode, context: Arc<Pop3Context>) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(serve(listener.into(), mode, context, node.stop.clone()));
+    address
 }
 
 impl TestServer {
@@ -58,135 +60,16 @@ impl TestServer {
     }
 
     pub async fn with_timeouts(timeouts: Timeouts, lock_config: LockConfig) -> Self {
-        let temp_dir = tempfile::tempdir().unwrap();
-        let env = Environment::real();
-        let options = NodeOptions::standalone(NodeId(1), temp_dir.path().join("log"));
-        let node = Node::open(env.clone(), options).await.unwrap();
-        let options = DirectoryOptions { folder: temp_dir.path().join("domain"), bootstrap: true };
-        let directory = Directory::open(&node, options).await.unwrap();
-        let options = StoreOptions {
-            group: GroupId(1),
-            folder: temp_dir.path().join("store"),
-            bootstrap: true,
-            readers: 2,
-        };
-        let stores = Stores::single(Store::open(&node, options).await.unwrap());
-        let options = AuthOptions { folder: temp_dir.path().join("auth"), host: HOST.into() };
-        let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-
-        let key = rcgen::KeyPair::generate().unwrap();
-        let params = rcgen::CertificateParams::new(vec![HOST.to_owned()]).unwrap();
-        let certificate = params.self_signed(&key).unwrap();
-        let tls = ServerTls::new(certificate.pem().as_bytes(), key.serialize_pem().as_bytes());
-        let tls = tls.unwrap();
-        let mut roots = RootCertStore::empty();
-        roots.add(certificate.der().clone()).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .unwrap()
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-
-        let domain = DomainId(new_id());
-        let change = Change::PutDomain(Domain {
-            id: domain,
-            name: "example.test".into(),
-            aliases: vec![],
-            primary: true,
-            description: String::new(),
-        });
-        directory.change(actor(), change).await.unwrap();
-        let verifier = auth.hash_password(PASSWORD).await;
-        let mut ids = Vec::new();
-        for name in ["ada", "bob"] {
-            let account = Account {
-                id: AccountId(new_id()),
-                domain,
-                name: name.into(),
-                display_name: name.into(),
-                addresses: vec![],
-                origin: AccountOrigin::Local,
-                state: AccountState::Enabled,
-                published: true,
-                description: String::new(),
-                kind: AccountKind::User(User {
-                    password: Some(verifier.clone()),
-                    ..User::default()
-                }),
-                created: Timestamp(0),
-                changed: Timestamp(0),
-            };
-            let mailbox = MailboxId(account.id.0);
-            ids.push(mailbox);
-            let quota = Quota::default();
-            stores.request(Request::CreateMailbox { mailbox, quota }).await.unwrap();
-            directory.change(actor(), Change::PutAccount(Box::new(account))).await.unwrap();
-        }
-
-        let limiter = ConnectionLimiter::new();
-        let services = Pop3Services {
-            directory: directory.clone(),
-            auth: auth.clone(),
-            stores: stores.clone(),
-            tls: tls.clone(),
-            limiter: limiter.clone(),
-            env,
-            host: HOST.into(),
-        };
-        let context = Pop3Context::with_timeouts(services, timeouts, lock_config);
-        let stop = CancellationToken::new();
-        let mut addresses = Vec::new();
-        for mode in [TlsMode::StartTls, TlsMode::Implicit] {
-            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            addresses.push(listener.local_addr().unwrap());
-            tokio::spawn(serve(listener, mode, context.clone(), stop.clone()));
-        }
+        let node = TestNode::builder().users(&["ada", "bob"]).start().await;
+        let context = Pop3Context::with_timeouts(services(&node), timeouts, lock_config);
         Self {
-            directory,
-            stores,
-            auth,
-            ada: ids[0],
-            bob: ids[1],
-            plaintext: addresses[0],
-            tls: addresses[1],
-            stop,
-            limiter,
-            server_tls: tls,
+            ada: node.mailbox("ada"),
+            bob: node.mailbox("bob"),
+            plaintext: listen(&node, TlsMode::StartTls, context.clone()).await,
+            tls: listen(&node, TlsMode::Implicit, context).await,
             lock_config,
-            connector: TlsConnector::from(Arc::new(config)),
-            _node: node,
-            _temp_dir: temp_dir,
+            node,
         }
-    }
-
-    pub async fn set(&self, name: &str, value: &str) {
-        let change = SettingChange { name: name.into(), value: Some(value.into()) };
-        self.directory.change(actor(), Change::Set(change)).await.unwrap();
-    }
-
-    pub async fn disable(&self, mailbox: MailboxId) {
-        let state = AccountState::Disabled("left the company".into());
-        let change = Change::SetState { account: AccountId(mailbox.0), state };
-        self.directory.change(actor(), change).await.unwrap();
-    }
-
-    /// Delivers a message to the INBOX in the same way as SMTP.
-    pub async fn deliver(&self, mailbox: MailboxId, message: &[u8]) {
-        let request = Request::Deliver {
-            envelope: Envelope {
-                sender: "x@example.org".into(),
-                envelope_id: None,
-                return_full: false,
-                eight_bit: true,
-                utf8: false,
-            },
-            local: vec![LocalRecipient { mailbox, address: "ada@example.test".into() }],
-            relay: vec![],
-            message: Message(Bytes::copy_from_slice(message)),
-        };
-        let response = self.stores.request(request).await.unwrap();
-        assert!(matches!(response, Response::Accepted { .. }), "{response:?}");
     }
 
     /// Returns the UIDs in the INBOX.
@@ -208,34 +91,23 @@ impl TestServer {
             space: "pop3".into(),
             key: mailbox.0.as_bytes().to_vec(),
             value: Some(format!("{host} {:032x}", 1).into_bytes()),
-            expires: Environment::real().clock.now().after(ttl),
+            expires: self.env.clock.now().after(ttl),
             only_new: false,
         };
-        self.directory.change(actor(), change).await.unwrap();
+        self.change(change).await;
     }
 
     /// Starts a second listener that acts as another node for logins and locks. It shares the
     /// directory and the mailboxes.
     pub async fn second_node(&self, host: &str) -> SocketAddr {
-        let services = Pop3Services {
-            directory: self.directory.clone(),
-            auth: self.auth.clone(),
-            stores: self.stores.clone(),
-            tls: self.server_tls.clone(),
-            limiter: ConnectionLimiter::new(),
-            env: Environment::real(),
-            host: host.into(),
-        };
+        let services =
+            Pop3Services { limiter: ConnectionLimiter::new(), host: host.into(), ..services(self) };
         let context = Pop3Context::with_timeouts(services, Timeouts::DEFAULT, self.lock_config);
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        tokio::spawn(serve(listener, TlsMode::Implicit, context, self.stop.clone()));
-        address
+        listen(self, TlsMode::Implicit, context).await
     }
 
     pub async fn connect_plaintext(&self) -> TestClient {
-        let stream = TcpStream::connect(self.plaintext).await.unwrap();
-        TestClient::new(stream).await
+        TestClient(LineConnection::open(self.plaintext, None).await)
     }
 
     pub async fn connect(&self) -> TestClient {
@@ -243,10 +115,7 @@ impl TestServer {
     }
 
     pub async fn connect_to(&self, address: SocketAddr) -> TestClient {
-        let stream = TcpStream::connect(address).await.unwrap();
-        stream.set_nodelay(true).unwrap();
-        let name = ServerName::try_from(HOST).unwrap();
-        TestClient::new(self.connector.connect(name, stream).await.unwrap()).await
+        TestClient(LineConnection::open(address, Some(&self.certificate)).await)
     }
 
     pub async fn login(&self, name: &str) -> TestClient {
@@ -258,53 +127,27 @@ impl TestServer {
 
     /// Performs the TLS handshake after STLS has succeeded.
     pub async fn upgrade(&self, client: TestClient) -> TestClient {
-        let name = ServerName::try_from(HOST).unwrap();
-        let stream = self.connector.connect(name, client.stream).await.unwrap();
-        TestClient { stream: Box::new(stream), ..TestClient::empty() }
+        TestClient(client.0.start_tls(&self.certificate).await)
     }
 }
 
-pub trait Io: AsyncRead + AsyncWrite + Unpin + Send {}
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Io for T {}
+pub struct TestClient(LineConnection);
 
-pub struct TestClient {
-    pub stream: Box<dyn Io>,
-    pub greeting: String,
-    buffer: Vec<u8>,
+impl Deref for TestClient {
+    type Target = LineConnection;
+
+    fn deref(&self) -> &LineConnection {
+        &self.0
+    }
+}
+
+impl DerefMut for TestClient {
+    fn deref_mut(&mut self) -> &mut LineConnection {
+        &mut self.0
+    }
 }
 
 impl TestClient {
-    fn empty() -> Self {
-        Self { stream: Box::new(tokio::io::empty()), greeting: String::new(), buffer: vec![] }
-    }
-
-    async fn new(stream: impl Io + 'static) -> Self {
-        let mut client = Self { stream: Box::new(stream), ..Self::empty() };
-        client.greeting = client.read_line().await.unwrap_or_default();
-        client
-    }
-
-    pub async fn send(&mut self, bytes: &[u8]) {
-        self.stream.write_all(bytes).await.unwrap();
-        self.stream.flush().await.unwrap();
-    }
-
-    /// Returns the next line without its CRLF, or `None` when the connection is closed.
-    pub async fn read_line(&mut self) -> Option<String> {
-        loop {
-            if let Some(at) = self.buffer.windows(2).position(|pair| pair == b"\r\n") {
-                let line: Vec<u8> = self.buffer.drain(..at + 2).collect();
-                return Some(String::from_utf8_lossy(&line[..at]).into_owned());
-            }
-            let mut chunk = vec![0; 64 * 1024];
-            let read = timeout(TEST_TIMEOUT, self.stream.read(&mut chunk)).await;
-            match read.expect("the server says nothing") {
-                Ok(count) if count > 0 => self.buffer.extend_from_slice(&chunk[..count]),
-                _ => return None,
-            }
-        }
-    }
-
     /// Sends a command and reads a single-line response.
     pub async fn command(&mut self, line: &str) -> String {
         self.send(format!("{line}\r\n").as_bytes()).await;
@@ -329,15 +172,5 @@ impl TestClient {
         let response = self.command(&format!("USER {name}")).await;
         assert!(response.starts_with("+OK"), "{response}");
         self.command(&format!("PASS {PASSWORD}")).await
-    }
-
-    /// Reads until the connection is closed.
-    pub async fn read_to_end(&mut self) -> String {
-        let mut all = String::new();
-        while let Some(line) = self.read_line().await {
-            all.push_str(&line);
-            all.push('\n');
-        }
-        all
     }
 }

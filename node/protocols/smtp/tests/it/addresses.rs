@@ -1,8 +1,7 @@
 //! Tests for subaddresses, role addresses and sending as a group.
 
 use posthouse_directory::{
-    AccountId, AccountKind, Actor, Change, DocumentSpace, SendAs, SenderRestrictions,
-    UnreadableDocument,
+    AccountId, AccountKind, Change, DocumentSpace, SendAs, SenderRestrictions, UnreadableDocument,
 };
 
 use crate::support::TestServer;
@@ -11,10 +10,6 @@ const MESSAGE: &str = "Subject: hello\r\n\r\nHow are you?\r\n";
 
 fn id(site: &TestServer, name: &str) -> AccountId {
     site.directory.entries_by_name(site.directory.domains()[0].id, name)[0].id()
-}
-
-async fn change(site: &TestServer, change: Change) {
-    site.directory.change(Actor::System("test".into()), change).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -51,7 +46,7 @@ async fn members_can_send_as_their_group_when_permitted() {
                 team@example.test; an administrator can allow the members of the group team \
                 to send as this address\r\n";
     assert_eq!(refused, want);
-    change(&site, SendAs { members: true }.set(id(&site, "team"))).await;
+    site.change(SendAs { members: true }.set(id(&site, "team"))).await;
     for sender in [own, team] {
         let reply = ben.transaction(sender, &["anna@example.test"], &message).await;
         assert!(reply.starts_with("250"), "{sender}: {reply}");
@@ -73,7 +68,7 @@ async fn zero_quota_means_unlimited() {
     if let AccountKind::User(user) = &mut full.kind {
         (user.quota_bytes, user.quota_items) = (Some(0), Some(0));
     }
-    change(&site, Change::PutAccount(Box::new(full))).await;
+    site.change(Change::PutAccount(Box::new(full))).await;
     let reply = external.transaction("bob@sender.test", &["full@example.test"], MESSAGE).await;
     assert!(reply.starts_with("250"), "{reply}");
 }
@@ -83,7 +78,7 @@ async fn internal_list_rejects_external_senders() {
     let site = TestServer::new().await;
     let team = id(&site, "team");
     let inside = SenderRestrictions { authenticated_only: true, ..SenderRestrictions::default() };
-    change(&site, SenderRestrictions::set(team, Some(&inside))).await;
+    site.change(SenderRestrictions::set(team, Some(&inside))).await;
     let mut external = site.transfer().await;
     external.expect("EHLO sender.test", 250).await;
     let list = "RCPT TO:<team@example.test>";
@@ -98,7 +93,7 @@ async fn internal_list_rejects_external_senders() {
     ben.expect(list, 250).await;
     let anna =
         SenderRestrictions { only: Some(vec![id(&site, "anna")]), ..SenderRestrictions::default() };
-    change(&site, SenderRestrictions::set(team, Some(&anna))).await;
+    site.change(SenderRestrictions::set(team, Some(&anna))).await;
     let reply = ben.command(list).await;
     assert!(reply.starts_with("550 5.7.1 you are not allowed to send to"), "{reply}");
 }
@@ -108,13 +103,13 @@ async fn unreadable_sender_restrictions_defer_the_recipient() {
     let site = TestServer::new().await;
     let team = id(&site, "team");
     let (space, key) = (DocumentSpace::SenderRestrictions, team.0.as_bytes().to_vec());
-    change(&site, Change::PutDocument { space, key: key.clone(), value: Some("{".into()) }).await;
+    site.change(Change::PutDocument { space, key: key.clone(), value: Some("{".into()) }).await;
     let mut external = site.transfer().await;
     external.expect("EHLO sender.test", 250).await;
     external.expect("MAIL FROM:<bob@sender.test>", 250).await;
     let reply = external.command("RCPT TO:<team@example.test>").await;
     assert!(reply.starts_with("451 4.3.5"), "{reply}");
     assert_eq!(site.directory.unreadable_documents(), [UnreadableDocument { space, key }]);
-    change(&site, SenderRestrictions::set(team, None)).await;
+    site.change(SenderRestrictions::set(team, None)).await;
     external.expect("RCPT TO:<team@example.test>", 250).await;
 }

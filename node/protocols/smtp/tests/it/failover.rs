@@ -9,12 +9,13 @@ use posthouse_cluster::{Environment, GroupId, NodeId};
 use posthouse_mta::{QueueContext, run_queue};
 use posthouse_net::dns::Resolver;
 use posthouse_store::{Request, Response, SpoolEntry, SpoolId};
+use posthouse_testkit::eventually;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     cluster::Cluster,
-    support::{self, NextHop, Script, TEST_TIMEOUT, TestServer, enqueue, next_hop::WELL_BEHAVED},
+    support::{self, NextHop, Script, TestServer, enqueue, next_hop::WELL_BEHAVED},
 };
 
 /// Three nodes that share a store, each with a queue runner. A separate test server provides the
@@ -41,16 +42,10 @@ impl Fixture {
     }
 
     async fn wait_for_spool(&self, wanted: impl Fn(&[SpoolEntry]) -> bool) {
-        let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
-        loop {
-            let request = Request::Spool { after: SpoolId(0), limit: 100, due: None };
-            let answer = self.cluster.stores(3).request_in(GroupId(1), request).await.unwrap();
-            match answer {
-                Response::Spool(entries) if wanted(&entries) => return,
-                other => assert!(tokio::time::Instant::now() < deadline, "{other:?}"),
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let request = Request::Spool { after: SpoolId(0), limit: 100, due: None };
+        let spool = || self.cluster.stores(3).request_in(GroupId(1), request.clone());
+        let is_wanted = |response: &_| matches!(response, Response::Spool(all) if wanted(all));
+        eventually("the spool", async || spool().await.unwrap(), is_wanted).await;
     }
 }
 

@@ -1,5 +1,7 @@
 //! Tests that legitimate mail which resembles spoofing or abuse is not lost.
 
+use std::sync::atomic::{AtomicU32, Ordering};
+
 use posthouse_directory::{Change, key};
 use posthouse_filter::dkim::{DkimKeys, DomainSigner};
 
@@ -55,10 +57,11 @@ impl Receiver {
 }
 
 fn mail(from: &str, fields: &str) -> String {
+    static NEXT_ID: AtomicU32 = AtomicU32::new(1);
     format!(
         "From: {from}\r\nDate: Thu, 24 Dec 2026 10:00:00 +0000\r\nMessage-ID: <{}@good.test>\r\n\
          Content-Type: text/html\r\n{fields}\r\n<p>How are you?</p>\r\n",
-        uuid::Uuid::new_v4()
+        NEXT_ID.fetch_add(1, Ordering::Relaxed)
     )
 }
 

@@ -1,7 +1,5 @@
 //! Tests for subject tags, the external mark, attachment removal and the optional filter actions.
 
-use std::time::Duration;
-
 use base64::{Engine, engine::general_purpose::STANDARD};
 use mail_parser::MessageParser;
 use posthouse_directory::key;
@@ -11,6 +9,7 @@ use posthouse_filter::{
 };
 use posthouse_mta::Quarantine;
 use posthouse_store::HoldReason;
+use posthouse_testkit::eventually;
 
 use crate::{
     filtering::Clamd,
@@ -186,7 +185,7 @@ async fn attachments_are_removed_held_or_rejected_by_name_and_class() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn infected_attachment_is_removed_only_if_the_rest_is_clean() {
     let server = start_server().await;
-    let socket = server.scratch().join("clamd/socket");
+    let socket = server.data_dir().join("clamd/socket");
     let _clamd = Clamd::start(&socket).await;
     server.set(key::FILTER_SCANNERS, &format!("\"clamd:{}\"", socket.display())).await;
     server.set(key::ATTACHMENTS_REMOVE_INFECTED, "true").await;
@@ -280,11 +279,6 @@ async fn last_use_is_recorded_only_for_the_rules_that_matched() {
     let own = message(ANNA[0], &files);
     server.authenticated("anna").await.mail(ANNA[0], &["ben@example.test"], &own).await;
     let names = || Vec::from_iter(server.tracker.rule_use().into_iter().map(|(name, _)| name));
-    let recorded = async {
-        while !names().contains(&"a.*".to_owned()) {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), recorded).await.unwrap();
+    eventually("the last rule", async || names(), |all| all.contains(&"a.*".to_owned())).await;
     assert_eq!(names(), ["*.txt", "a.*", "fil", "files"]);
 }

@@ -12,13 +12,14 @@ use posthouse_filter::rules::{
 };
 use posthouse_mta::tracking::{EventKind, TrackingQuery};
 use posthouse_smtp::Timeouts;
+use posthouse_testkit::{eventually, eventually_within};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpListener,
 };
 use uuid::Uuid;
 
-use crate::support::{self, NextHop, TestOptions, TestServer, next_hop::WELL_BEHAVED};
+use crate::support::{NextHop, TestOptions, TestServer, next_hop::WELL_BEHAVED};
 
 const TO: &[&str] = &["anna@example.test"];
 
@@ -337,15 +338,8 @@ async fn tracking_records_acceptance_rejection_and_filing() {
     assert!(rcpt_reply(&site, "nobody@example.test").await.starts_with("550"));
     let search =
         TrackingQuery { text: "anna@example.test".into(), limit: 10, ..TrackingQuery::default() };
-    let deadline = tokio::time::Instant::now() + support::TEST_TIMEOUT;
-    let found = loop {
-        let found = site.tracker.find(&search);
-        if found.len() >= 2 {
-            break found;
-        }
-        assert!(tokio::time::Instant::now() < deadline, "{found:?}");
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    };
+    let events = async || site.tracker.find(&search);
+    let found = eventually("two events", events, |found| found.len() >= 2).await;
     let [refused, accepted] = found.as_slice() else { panic!("{found:?}") };
     assert_eq!((accepted.what, accepted.subject.as_str()), (EventKind::Accepted, "Grüße"));
     assert_eq!(refused.by, "The message fails the DMARC policy of bank.test.");
@@ -502,10 +496,11 @@ impl Clamd {
         let mut command = Command::new(format!("{}/clamd", mail_checks_folder()));
         command.arg("-c").arg(folder.join("clamd.conf")).stdout(Stdio::null());
         let mut clamd = Self(command.spawn().unwrap());
-        while tokio::net::UnixStream::connect(socket).await.is_err() {
+        let connect = async || {
             assert_eq!(clamd.0.try_wait().unwrap(), None);
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+            tokio::net::UnixStream::connect(socket).await.map(drop)
+        };
+        eventually_within(Duration::from_secs(60), "clamd", connect, Result::is_ok).await.unwrap();
         clamd
     }
 }
@@ -521,7 +516,7 @@ impl Drop for Clamd {
 async fn clamd_rejects_viruses_on_every_path_and_outage_loses_no_mail() {
     use base64::{Engine, engine::general_purpose::STANDARD};
     let site = site().await;
-    let socket = site.scratch().join("clamd/socket");
+    let socket = site.data_dir().join("clamd/socket");
     let clamd = Clamd::start(&socket).await;
     site.set(key::FILTER_SCANNERS, &format!("\"clamd:{}\"", socket.display())).await;
     let encoded = format!(

@@ -1,13 +1,14 @@
 //! Tests with messages that are crafted to exhaust resources or to spoof a sender.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use cpu_time::ProcessTime;
 use posthouse_directory::key;
 
 use crate::support::TestServer;
 
 const TO: &[&str] = &["anna@example.test"];
-/// A time limit far above what any of these messages should need, even on a busy machine.
+/// A limit on CPU time far above what any of these messages should need.
 const TIME_LIMIT: Duration = Duration::from_secs(20);
 
 fn mail(from: &str, more: &str) -> String {
@@ -49,7 +50,7 @@ async fn pathological_messages_are_accepted_in_bounded_time() {
         [nested, parts, continued, format!("{signed}\r\nx\r\n"), boundary].into_iter().enumerate()
     {
         let text = mail("From: a@good.test\r\nDate: Thu, 24 Dec 2026 10:00:00 +0000\r\n", &more);
-        let begun = Instant::now();
+        let begun = ProcessTime::now();
         let reply = site.transfer().await.mail("a@good.test", TO, &text).await;
         assert!(reply.starts_with("250"), "{number}: {reply}");
         assert!(begun.elapsed() < TIME_LIMIT, "{number}: {:?}", begun.elapsed());
@@ -100,10 +101,11 @@ async fn endless_spf_includes_give_permerror() {
             &format!("v=spf1 include:s{next}.endless.test a:x{next}.endless.test -all"),
         );
     }
-    let begun = Instant::now();
     let text = mail("From: a@s0.endless.test\r\n", "Subject: x\r\n\r\nx\r\n");
     let reply = site.transfer().await.mail("a@s0.endless.test", TO, &text).await;
-    assert!(reply.starts_with("250") && begun.elapsed() < TIME_LIMIT, "{reply}");
+    assert!(reply.starts_with("250"), "{reply}");
+    // RFC 7208, section 4.6.4 allows ten lookups after the first.
+    assert!(site.dns.was_queried("s1.endless.test") && !site.dns.was_queried("s11.endless.test"));
     let found = [site.inbox("anna").await, site.folder("anna", "Junk").await].concat();
     assert!(found[0].contains("spf=permerror"), "{found:?}");
 }

@@ -1,23 +1,19 @@
 //! Tests for iMIP: which invitations update a calendar, how rooms reply, and what message tracking
 //! records.
 
-use std::{sync::LazyLock, time::Duration};
+use std::sync::LazyLock;
 
 use posthouse_directory::{
-    AccountId, AccountKind, Actor, BookingPolicy, Change, Delegate, GroupInfo, ResourceInfo, key,
-    new_id,
+    AccountId, AccountKind, BookingPolicy, Change, Delegate, GroupInfo, ResourceInfo, key, new_id,
 };
 use posthouse_groupware::{Calendar, TimeZones, extract_metadata};
 use posthouse_mta::tracking::{EventKind, TrackingQuery};
 use posthouse_store::{
     FolderUse, MailboxId, Message, ObjectChange, ObjectSelector, Precondition, Request, Response,
 };
+use posthouse_testkit::eventually;
 
-use crate::support::{NextHop, TEST_TIMEOUT, TestServer, next_hop::WELL_BEHAVED};
-
-async fn change(site: &TestServer, change: Change) {
-    site.directory.change(Actor::System("test".into()), change).await.unwrap();
-}
+use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
 
 fn id(site: &TestServer, name: &str) -> AccountId {
     AccountId(site.mailbox(name).0)
@@ -34,7 +30,7 @@ async fn add(site: &TestServer, name: &str, kind: Option<AccountKind>) -> Accoun
         (account.kind, account.addresses) = (kind, vec![name.into()]);
     }
     let id = account.id;
-    change(site, Change::PutAccount(Box::new(account))).await;
+    site.change(Change::PutAccount(Box::new(account))).await;
     id
 }
 
@@ -82,17 +78,12 @@ async fn stored_event(site: &TestServer, owner: AccountId, uid: &str) -> String 
 
 /// Waits until the delivery events in message tracking contain all of `texts`.
 async fn wait_for_notes(site: &TestServer, texts: &[&str]) {
-    let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
-    loop {
+    let notes = async || {
         let events = site.tracker.find(&TrackingQuery { limit: 100, ..TrackingQuery::default() });
         let events = events.into_iter().filter(|event| event.what == EventKind::Delivered);
-        let notes: Vec<String> = events.map(|event| event.text).collect();
-        if texts.iter().all(|text| notes.iter().any(|notes| notes.contains(text))) {
-            return;
-        }
-        assert!(tokio::time::Instant::now() < deadline, "{notes:#?}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        events.map(|event| event.text).collect::<Vec<_>>().join("\n")
+    };
+    eventually("delivery notes", notes, |all| texts.iter().all(|text| all.contains(text))).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -108,14 +99,9 @@ async fn only_internal_or_authenticated_known_senders_update_calendars() {
     let known = ["pal@good.test", "pal@plain.test"];
     let hello = "From: anna@example.test\r\nSubject: hello\r\n\r\nx\r\n";
     site.authenticated("anna").await.transaction("anna@example.test", &known, hello).await;
-    let deadline = tokio::time::Instant::now() + TEST_TIMEOUT;
-    while !known
-        .iter()
-        .all(|one| posthouse_filter::bayes_training::is_known_correspondent(&site.directory, one))
-    {
-        assert!(tokio::time::Instant::now() < deadline);
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    let is_known =
+        |one| posthouse_filter::bayes_training::is_known_correspondent(&site.directory, one);
+    eventually("known correspondents", async || known.map(is_known), |all| *all == [true; 2]).await;
     let receive = async |message: String| {
         let hop =
             "Received: from mx.good.test (mx.good.test [192.0.2.1]) by relay.test with ESMTP\r\n";
@@ -177,8 +163,8 @@ async fn delegates_get_copies_and_only_they_can_act_for_the_owner() {
     let for_anna = || mail("ben@example.test", "REQUEST", "a", &format!("{}\n{people}", day(3)));
     submit(&site, "ben", "chen", &for_anna()).await;
     assert_eq!(stored_event(&site, chen, "a").await, "");
-    change(&site, Delegate { owner: anna, delegate: ben }.set(true)).await;
-    change(&site, Delegate { owner: anna, delegate: id(&site, "full") }.set(true)).await;
+    site.change(Delegate { owner: anna, delegate: ben }.set(true)).await;
+    site.change(Delegate { owner: anna, delegate: id(&site, "full") }.set(true)).await;
     submit(&site, "ben", "chen", &for_anna()).await;
     assert!(stored_event(&site, chen, "a").await.contains("NEEDS-ACTION"));
 
@@ -313,16 +299,16 @@ async fn room_follows_booking_policy_and_is_never_double_booked() {
 
     let policy =
         BookingPolicy { window_days: Some(10), bookers: Some(vec![anna]), ask_managers: false };
-    change(&site, policy.set(room)).await;
+    site.change(policy.set(room)).await;
     assert!(book(&site, "anna", "c", &day(20)).await.contains("10 days in advance"));
     assert!(book(&site, "ben", "d", &day(5)).await.contains("Booking is restricted"));
-    change(&site, Delegate { owner: anna, delegate: ben }.set(true)).await;
+    site.change(Delegate { owner: anna, delegate: ben }.set(true)).await;
     let for_anna = format!("{}\nORGANIZER:mailto:anna@example.test", day(5));
     let first = book(&site, "ben", "e", &for_anna).await;
     assert!(first.contains("ACCEPTED"));
 
     // The holder of a booking may rename it under any later policy, but may not move it.
-    change(&site, BookingPolicy { bookers: Some(Vec::new()), ..policy }.set(room)).await;
+    site.change(BookingPolicy { bookers: Some(Vec::new()), ..policy }.set(room)).await;
     let renamed = book(&site, "anna", "e", &format!("{}\nSEQUENCE:1\nSUMMARY:Other", day(5))).await;
     let text = stored_event(&site, room, "e").await;
     assert!(text.contains("Other") && text.contains("ACCEPTED"), "{text}");
@@ -349,7 +335,7 @@ async fn out_of_policy_booking_is_tentative_and_goes_to_managers() {
     let room = ResourceInfo { managers: vec![chen], ..ResourceInfo::default() };
     let room = add(&site, "room", Some(AccountKind::Resource(room))).await;
     let bookers = Some(vec![id(&site, "anna")]);
-    change(&site, BookingPolicy { window_days: Some(10), bookers, ask_managers: true }.set(room))
+    site.change(BookingPolicy { window_days: Some(10), bookers, ask_managers: true }.set(room))
         .await;
     for (who, uid, days) in [("ben", "other", 3), ("anna", "far", 20)] {
         assert!(book(&site, who, uid, &day(days)).await.contains("PARTSTAT=TENTATIVE"));

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use posthouse_directory::{
-    AccountId, AccountState, Actor, Change, Directory, LeaverMail, LeaverPolicy, Resolution, key,
+    AccountId, AccountState, Change, LeaverMail, LeaverPolicy, Resolution, key,
 };
 use posthouse_store::{Request, SpoolEntry};
 
@@ -14,10 +14,6 @@ use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
 const MESSAGE: &str = "Subject: hello\r\n\r\nHow are you?\r\n";
 const LEFT: &str = "550 5.1.6 recipient has left the organisation and no longer accepts mail\r\n";
 
-async fn change(directory: &Directory, change: Change) {
-    directory.change(Actor::System("test".into()), change).await.unwrap();
-}
-
 fn id(site: &TestServer, name: &str) -> AccountId {
     AccountId(site.mailbox(name).0)
 }
@@ -25,12 +21,12 @@ fn id(site: &TestServer, name: &str) -> AccountId {
 async fn policy(site: &TestServer, mail: LeaverMail, outside: bool) {
     let domain = site.directory.domains()[0].id;
     let policy = LeaverPolicy { mail, outside };
-    change(&site.directory, LeaverPolicy::set(domain, Some(&policy))).await;
+    site.change(LeaverPolicy::set(domain, Some(&policy))).await;
 }
 
 async fn leaves(site: &TestServer, name: &str) {
     let state = AccountState::Disabled("gone".into());
-    change(&site.directory, Change::SetState { account: id(site, name), state }).await;
+    site.change(Change::SetState { account: id(site, name), state }).await;
 }
 
 fn forward(to: &str, copy: bool) -> LeaverMail {
@@ -50,7 +46,7 @@ async fn leaver_policy_applies_at_rcpt_to_all_senders() {
         assert_eq!(client.command("RCPT TO:<eve@example.test>").await, LEFT);
         client.expect("RSET", 250).await;
     }
-    change(&site.directory, LeaverMail::set(id(&site, "eve"), Some(&forward("ben", true)))).await;
+    site.change(LeaverMail::set(id(&site, "eve"), Some(&forward("ben", true)))).await;
     external.mail("bob@sender.test", &["eve@example.test"], MESSAGE).await;
     assert_eq!((site.inbox("eve").await.len(), site.inbox("ben").await.len()), (2, 1));
     // A leaver does not block mail to the group.
@@ -65,7 +61,7 @@ async fn external_forward_needs_permission_and_is_not_an_open_relay() {
     site.dns.domain("partner.test", "127.0.0.2");
     let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
     let eve = id(&site, "eve");
-    change(&site.directory, LeaverMail::set(eve, Some(&forward("eve@partner.test", false)))).await;
+    site.change(LeaverMail::set(eve, Some(&forward("eve@partner.test", false)))).await;
     let mut client = site.transfer().await;
     client.mail("bob@sender.test", &["eve@example.test"], MESSAGE).await;
     assert_eq!(site.inbox("eve").await.len(), 1);
@@ -149,7 +145,7 @@ async fn queued_mail_follows_the_policy_at_delivery_time() {
         leaves(&site, "full").await;
         site.dns.domain("sender.test", "127.0.0.2");
         let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
-        change(&site.directory, LeaverMail::set(id(&site, "full"), Some(&mail))).await;
+        site.change(LeaverMail::set(id(&site, "full"), Some(&mail))).await;
         site.advance_clock(Duration::from_secs(120));
         if bounces {
             let report = String::from_utf8(hop.wait(1).await.pop().unwrap().into()).unwrap();

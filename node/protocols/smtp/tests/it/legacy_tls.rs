@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use posthouse_testkit::eventually;
 use rustls::{
     CipherSuite, ClientConfig, RootCertStore,
     crypto::{CryptoProvider, ring::default_provider},
@@ -10,10 +11,9 @@ use rustls::{
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
-    time::Instant,
 };
 
-use crate::support::{Client, TEST_TIMEOUT, TestServer};
+use crate::support::{Client, TestServer};
 
 /// Starts TLS as a client that supports only RSA certificates, which this node does not have.
 async fn fail_handshake(site: &TestServer) {
@@ -42,13 +42,12 @@ async fn starttls_is_not_offered_after_an_incompatible_handshake() {
     let mut client = site.transfer().await;
     assert!(client.expect("EHLO old.partner.test", 250).await.contains("STARTTLS"));
     fail_handshake(&site).await;
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    let mut client = site.transfer().await;
     // The client may notice the failure before the server has recorded it.
-    while client.expect("EHLO old.partner.test", 250).await.contains("STARTTLS") {
-        assert!(Instant::now() < deadline);
+    let capabilities = async || {
         client = site.transfer().await;
-    }
+        client.expect("EHLO old.partner.test", 250).await
+    };
+    eventually("no STARTTLS offer", capabilities, |reply| !reply.contains("STARTTLS")).await;
     client.mail("ann@partner.test", &["anna@example.test"], "Subject: x\r\n\r\nx\r\n").await;
     site.wait_for_inbox("anna", 1).await;
     // The submission port still offers STARTTLS, because passwords are never sent in plaintext.

@@ -4,6 +4,7 @@ use std::{collections::HashSet, time::Duration};
 
 use posthouse_directory::{Account, AccountId, Actor, Change, Domain, DomainId, key, new_id};
 use posthouse_smtp::Timeouts;
+use posthouse_testkit::eventually;
 
 use crate::support;
 use crate::support::{Client, NextHop, TestServer, next_hop::WELL_BEHAVED};
@@ -387,17 +388,13 @@ async fn connections_per_ip_address_are_limited() {
     tokio::io::AsyncReadExt::read_to_string(&mut stream, &mut text).await.unwrap();
     assert_eq!(text, "421 4.7.0 too many connections\r\n");
     drop(held.pop());
-    let deadline = tokio::time::Instant::now() + support::TEST_TIMEOUT;
-    loop {
+    let greeting = async || {
         let mut stream = tokio::net::TcpStream::connect(site.transfer).await.unwrap();
         let mut start = [0; 3];
         tokio::io::AsyncReadExt::read_exact(&mut stream, &mut start).await.unwrap();
-        if &start == b"220" {
-            break;
-        }
-        assert!(tokio::time::Instant::now() < deadline);
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+        String::from_utf8_lossy(&start).into_owned()
+    };
+    eventually("a free connection", greeting, |code| code == "220").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,8 +1,8 @@
 //! Tests for users who are restricted to their own domain or have a lower message size limit.
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Actor, Change, Domain, DomainId, DomainLimits, MailLimits,
-    User, new_id,
+    Account, AccountId, AccountKind, Change, Domain, DomainId, DomainLimits, MailLimits, User,
+    new_id,
 };
 
 use crate::support;
@@ -17,10 +17,6 @@ const EXTERNAL_SENDER_DENIED: &str =
     "550 5.7.1 this address does not accept mail from external senders\r\n";
 const OWN_DOMAIN_ONLY: MailLimits = MailLimits { own_domain_only: true, message_bytes: None };
 
-async fn change(site: &TestServer, change: Change) {
-    site.directory.change(Actor::System("test".into()), change).await.unwrap();
-}
-
 fn id(site: &TestServer, name: &str) -> AccountId {
     let domain = site.directory.domains()[0].id;
     site.directory.entries_by_name(domain, name)[0].id()
@@ -32,7 +28,7 @@ async fn alias(site: &TestServer, name: &str, targets: &[&str]) {
     if let AccountKind::Alias(alias) = &mut account.kind {
         alias.targets = targets.iter().map(|target| (*target).into()).collect();
     }
-    change(site, Change::PutAccount(Box::new(account))).await;
+    site.change(Change::PutAccount(Box::new(account))).await;
 }
 
 /// Sends MAIL and RCPT, and returns the reply to RCPT.
@@ -55,14 +51,14 @@ async fn own_domain_restriction_blocks_external_mail_in_both_directions() {
         primary: false,
         description: String::new(),
     };
-    change(&site, Change::PutDomain(domain)).await;
+    site.change(Change::PutDomain(domain)).await;
     let mut zoe = Account::clone(&site.directory.account(id(&site, "ben")).unwrap());
     (zoe.id, zoe.name, zoe.domain) = (AccountId(new_id()), "zoe".into(), branch);
     zoe.kind = AccountKind::User(User {
         password: zoe.user().unwrap().password.clone(),
         ..User::default()
     });
-    change(&site, Change::PutAccount(Box::new(zoe))).await;
+    site.change(Change::PutAccount(Box::new(zoe))).await;
     alias(&site, "anna", &["anna", "anna@partner.test"]).await;
     alias(&site, "both", &["anna", "friend@partner.test"]).await;
     alias(&site, "self", &["ben"]).await;
@@ -74,7 +70,7 @@ async fn own_domain_restriction_blocks_external_mail_in_both_directions() {
     assert!(rcpt_reply(&mut user, ben, "friend@partner.test").await.starts_with("250"));
     assert!(rcpt_reply(&mut external, bob, ben).await.starts_with("250"));
 
-    change(&site, OWN_DOMAIN_ONLY.set(id(&site, "ben"))).await;
+    site.change(OWN_DOMAIN_ONLY.set(id(&site, "ben"))).await;
     for (to, reply) in [
         (anna, "250 2.1.5 recipient ok\r\n"),
         ("anna@example.org", "250 2.1.5 recipient ok\r\n"),
@@ -98,9 +94,9 @@ async fn own_domain_restriction_blocks_external_mail_in_both_directions() {
     assert_eq!(rcpt_reply(&mut zoe, "zoe@branch.test", ben).await, EXTERNAL_SENDER_DENIED);
 
     // A restriction on a group applies to its members, including those of nested groups.
-    change(&site, MailLimits::default().set(id(&site, "ben"))).await;
+    site.change(MailLimits::default().set(id(&site, "ben"))).await;
     assert!(rcpt_reply(&mut external, bob, ben).await.starts_with("250"));
-    change(&site, OWN_DOMAIN_ONLY.set(id(&site, "team"))).await;
+    site.change(OWN_DOMAIN_ONLY.set(id(&site, "team"))).await;
     assert_eq!(rcpt_reply(&mut external, bob, ben).await, EXTERNAL_SENDER_DENIED);
     assert_eq!(rcpt_reply(&mut external, bob, "team@example.test").await, EXTERNAL_SENDER_DENIED);
     assert_eq!(rcpt_reply(&mut user, ben, "friend@partner.test").await, EXTERNAL_RECIPIENT_DENIED);
@@ -113,7 +109,7 @@ async fn restriction_spares_other_alias_targets_and_dsns() {
     site.dns.domain("partner.test", "127.0.0.2");
     let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
     alias(&site, "pair", &["anna", "ben"]).await;
-    change(&site, OWN_DOMAIN_ONLY.set(id(&site, "ben"))).await;
+    site.change(OWN_DOMAIN_ONLY.set(id(&site, "ben"))).await;
     let mut external = site.transfer().await;
     external.expect("EHLO sender.test", 250).await;
     // A success DSN would route the message through the queue, which does not apply the
@@ -151,7 +147,7 @@ async fn restriction_spares_other_alias_targets_and_dsns() {
 async fn per_user_message_size_limit_is_enforced() {
     let site = TestServer::new().await;
     let small = MailLimits { message_bytes: Some(1000), ..MailLimits::default() };
-    change(&site, small.set(id(&site, "ben"))).await;
+    site.change(small.set(id(&site, "ben"))).await;
     let long = format!("{MESSAGE}{}", "more of the same\r\n".repeat(80));
     for (name, code) in
         [("ben", "552 5.3.4 message exceeds the size limit of your account"), ("anna", "250")]
@@ -171,9 +167,9 @@ async fn domain_size_limit_applies_to_outgoing_mail_unless_the_user_has_a_limit(
     let site = TestServer::new().await;
     let domain = site.directory.domains()[0].id;
     let limits = DomainLimits { message_bytes: Some(1000), ..DomainLimits::default() };
-    change(&site, Change::put(domain, &limits)).await;
+    site.change(Change::put(domain, &limits)).await;
     let own = MailLimits { message_bytes: Some(5000), ..MailLimits::default() };
-    change(&site, own.set(id(&site, "anna"))).await;
+    site.change(own.set(id(&site, "anna"))).await;
     let long = format!("{MESSAGE}{}", "more of the same\r\n".repeat(80));
     let send = async |name: &str| {
         let from = format!("{name}@example.test");
@@ -185,7 +181,7 @@ async fn domain_size_limit_applies_to_outgoing_mail_unless_the_user_has_a_limit(
     assert!(inbound.starts_with("250"), "{inbound}");
 
     let (space, value) = (posthouse_directory::DocumentSpace::DomainLimits, Some("?".to_owned()));
-    change(&site, Change::PutDocument { space, key: domain.0.as_bytes().to_vec(), value }).await;
+    site.change(Change::PutDocument { space, key: domain.0.as_bytes().to_vec(), value }).await;
     // An unreadable limit defers the mail.
     let mut ben = site.authenticated("ben").await;
     ben.expect("MAIL FROM:<ben@example.test>", 250).await;

@@ -6,10 +6,11 @@ use std::{
     path::Path,
     process::{Child, Command, Stdio},
     sync::atomic::{AtomicU32, Ordering},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use posthouse_directory::key;
+use posthouse_testkit::eventually_within;
 use tokio::net::{TcpStream, UnixStream};
 
 use crate::{
@@ -24,19 +25,16 @@ impl Daemon {
     /// Starts the server and waits until it listens at `address`, a socket path or `host:port`.
     async fn start(command: &mut Command, address: &str) -> Self {
         let mut daemon = Self(command.stdin(Stdio::null()).spawn().unwrap());
-        let deadline = Instant::now() + Duration::from_secs(60);
-        loop {
-            let is_listening = match address.starts_with('/') {
+        let is_listening = async || {
+            assert_eq!(daemon.0.try_wait().unwrap(), None, "{command:?}");
+            match address.starts_with('/') {
                 true => UnixStream::connect(address).await.is_ok(),
                 false => TcpStream::connect(address).await.is_ok(),
-            };
-            if is_listening {
-                return daemon;
             }
-            assert_eq!(daemon.0.try_wait().unwrap(), None, "{command:?}");
-            assert!(Instant::now() < deadline, "{command:?} does not listen");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        };
+        let what = format!("{command:?} to listen");
+        eventually_within(Duration::from_secs(60), &what, is_listening, |ready| *ready).await;
+        daemon
     }
 }
 
@@ -57,7 +55,7 @@ async fn start_server() -> (TestServer, String) {
     server.dns.host("mx.good.test", "192.0.2.1");
     server.dns.ptr("1.2.0.192.in-addr.arpa", "mx.good.test");
     server.dns.ptr("2.2.0.192.in-addr.arpa", "mx.good.test");
-    let directory = server.scratch().join("scanner");
+    let directory = server.data_dir().join("scanner");
     fs::create_dir(&directory).unwrap();
     (server, directory.display().to_string())
 }

@@ -1,14 +1,9 @@
 //! Tests for sending as a shared mailbox and as a delegate.
 
-use posthouse_directory::{AccountId, AccountState, Actor, Change, Delegate};
+use posthouse_directory::{AccountId, AccountState, Change, Delegate};
 use posthouse_store::SharedMailboxAuditEntry;
 
-use crate::support;
 use crate::support::TestServer;
-
-async fn change(site: &TestServer, change: Change) {
-    site.directory.change(Actor::System("test".into()), change).await.unwrap();
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn delegate_sends_as_owner_and_owner_gets_a_sent_copy() {
@@ -19,7 +14,7 @@ async fn delegate_sends_as_owner_and_owner_gets_a_sent_copy() {
     let refused = client.mail("anna@example.test", &["anna@example.test"], from_ben).await;
     assert!(refused.starts_with("55"), "{refused}");
 
-    change(&site, Delegate { owner: ben, delegate: anna }.set(true)).await;
+    site.change(Delegate { owner: ben, delegate: anna }.set(true)).await;
     let hidden = format!("Sender: ben@example.test\r\n{from_ben}");
     let refused = client.mail("ben@example.test", &["anna@example.test"], &hidden).await;
     assert!(refused.contains("must contain your own address"), "{refused}");
@@ -33,32 +28,21 @@ async fn delegate_sends_as_owner_and_owner_gets_a_sent_copy() {
     }
 
     let state = AccountState::Disabled(AccountState::SHARED.into());
-    change(&site, Change::SetState { account: ben, state }).await;
-    change(&site, Delegate { owner: ben, delegate: anna }.set(true)).await;
-    let mut events = site.stores.events();
+    site.change(Change::SetState { account: ben, state }).await;
+    site.change(Delegate { owner: ben, delegate: anna }.set(true)).await;
     let sent = client.mail("ben@example.test", &["anna@example.test"], from_ben).await;
     assert!(sent.starts_with("250"), "{sent}");
     let got = site.wait_for_inbox("anna", 1).await;
     assert!(!got[0].contains("Sender:"), "{got:?}");
     site.wait_for_spool(|spool| spool.is_empty()).await;
     assert_eq!((site.folder("ben", "Sent").await.len(), site.inbox("ben").await.len()), (2, 1));
-    let audit_log = async {
-        loop {
-            let (mailbox, name) = (site.mailbox("ben"), SharedMailboxAuditEntry::FOLDER.to_owned());
-            let found = site.stores.request(posthouse_store::Request::Folder { mailbox, name });
-            if matches!(found.await.unwrap(), posthouse_store::Response::Folder(one) if one.exists > 0)
-            {
-                return site.folder("ben", SharedMailboxAuditEntry::FOLDER).await;
-            }
-            let _ = events.recv().await;
-        }
-    };
-    let audit_log = tokio::time::timeout(support::TEST_TIMEOUT, audit_log).await.unwrap();
+    site.settle().await;
+    let audit_log = site.folder("ben", SharedMailboxAuditEntry::FOLDER).await;
     assert!(
         audit_log[0].contains("anna@example.test") && audit_log[0].contains("Sent\r\n- offer"),
         "{audit_log:?}"
     );
 
-    change(&site, Delegate { owner: ben, delegate: anna }.set(false)).await;
+    site.change(Delegate { owner: ben, delegate: anna }.set(false)).await;
     assert!(client.command("MAIL FROM:<ben@example.test>").await.starts_with("55"));
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use posthouse_directory::{Actor, Appearance, Change, Relay, RelayTls, UserPermissions};
+use posthouse_directory::{Appearance, Relay, RelayTls, UserPermissions};
 use posthouse_filter::rules::{OutOfOffice, StoredScript, UserRules};
 
 use crate::support::{
@@ -10,13 +10,9 @@ use crate::support::{
     next_hop::{WELL_BEHAVED, free_port},
 };
 
-async fn change(site: &TestServer, change: Change) {
-    site.directory.change(Actor::System("test".into()), change).await.unwrap();
-}
-
 async fn rules(site: &TestServer, user: &str, text: &str) {
     let script = StoredScript { name: "x".into(), text: text.into(), active: true };
-    change(site, script.put(site.mailbox(user).0)).await;
+    site.change(script.put(site.mailbox(user).0)).await;
 }
 
 fn mail(subject: &str) -> String {
@@ -111,7 +107,7 @@ async fn split_domain_uses_callouts_and_honours_etrn() {
     let old = NextHop::start("127.0.0.7", port, script).await;
     let domain = site.directory.domains()[0].id;
     let relay = Relay { host: "old.test".into(), port, tls: RelayTls::None, ..Relay::default() };
-    change(&site, Relay::set_split_domain_host(domain, Some(&relay))).await;
+    site.change(Relay::set_split_domain_host(domain, Some(&relay))).await;
     for (to, code) in [
         ("there@example.test", "250"),
         ("unknown@example.test", "550"),
@@ -129,10 +125,10 @@ async fn split_domain_uses_callouts_and_honours_etrn() {
 
     // While the other server is down, its mail is queued until it sends ETRN.
     let away = Relay { port: free_port().await, ..relay.clone() };
-    change(&site, Relay::set_split_domain_host(domain, Some(&away))).await;
+    site.change(Relay::set_split_domain_host(domain, Some(&away))).await;
     site.transfer().await.mail("pal@far.test", &["there@example.test"], &mail("kept")).await;
     site.wait_for_spool(|s| s.first().is_some_and(|e| e.recipients[0].attempts == 1)).await;
-    change(&site, Relay::set_split_domain_host(domain, Some(&relay))).await;
+    site.change(Relay::set_split_domain_host(domain, Some(&relay))).await;
     // A dead destination is skipped for a minute. Without ETRN, the retry would come after five
     // minutes.
     site.advance_clock(Duration::from_secs(61));
@@ -159,7 +155,7 @@ async fn forbidden_sieve_actions_are_skipped_without_losing_mail() {
         ("off", UserPermissions { rules: no, ..UserPermissions::default() }, 2),
         ("gone", UserPermissions { rules: no, ..UserPermissions::default() }, 3),
     ] {
-        change(&site, Appearance { allow, ..Appearance::default() }.set(None)).await;
+        site.change(Appearance { allow, ..Appearance::default() }.set(None)).await;
         site.transfer().await.mail("pal@far.test", &["anna@example.test"], &mail(subject)).await;
         site.wait_for_inbox("anna", kept).await;
     }

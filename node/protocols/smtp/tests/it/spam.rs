@@ -14,6 +14,7 @@ use posthouse_filter::{
 };
 use posthouse_mta::{SRS_SECRET, tracking::EventKind};
 use posthouse_store::{Request, Response, UidSet};
+use posthouse_testkit::{eventually, eventually_within};
 
 use crate::support::{self, NextHop, TestServer, next_hop::WELL_BEHAVED};
 
@@ -191,16 +192,12 @@ async fn bayes_trains_on_moves_and_reclassification_and_survives_restore() {
     let Ok(Response::Folder(inbox)) = inbox else { panic!("{inbox:?}") };
     let (uids, to) = (UidSet(vec![(1, 1)]), "Junk".into());
     site.stores.request(Request::Move { mailbox, folder: inbox.id, uids, to }).await.unwrap();
-    let moved = async {
-        while trained_counts().await != [MIN_HAM, MIN_SPAM + 1] {
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-    };
-    tokio::time::timeout(support::TEST_TIMEOUT * 3, moved).await.unwrap();
+    let is_trained = |counts: &_| *counts == [MIN_HAM, MIN_SPAM + 1];
+    eventually_within(support::TEST_TIMEOUT * 3, "training", &trained_counts, is_trained).await;
     assert_eq!(site.directory.bayes_totals(domain).await.unwrap().marked, [0, 1]);
     assert_eq!(send("22").await, (250, (0, 2)));
 
-    let (folder, env) = (site.scratch().join("restored"), Environment::real());
+    let (folder, env) = (site.data_dir().join("restored"), Environment::real());
     std::fs::create_dir(&folder).unwrap();
     site.directory.backup_to(folder.join(BACKUP_FILE)).await.unwrap();
     let begun =
@@ -287,13 +284,8 @@ async fn srs_bounce_reaches_sender_and_dmarc_and_tls_reports_are_recorded() {
         assert!(reply.starts_with(code), "{name}: {reply}");
     }
     site.wait_for_event("mail-reports@example.test", |one| one.what == EventKind::Refused).await;
-    let shown = async {
-        while site.tracker.reports(now - 60).len() < 4 {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(support::TEST_TIMEOUT, shown).await.unwrap();
-    let rows = site.tracker.reports(now - 60);
+    let reports = async || site.tracker.reports(now - 60);
+    let rows = eventually("four report rows", reports, |rows| rows.len() >= 4).await;
     assert!(
         rows.iter().any(|row| (row.source.as_str(), row.failed) == ("198.51.100.9", 3)),
         "{rows:?}"

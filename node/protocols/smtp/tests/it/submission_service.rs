@@ -12,11 +12,12 @@ use posthouse_store::{
     EnvelopeAddress, Refusal, Request, Response, Stores, Submission, SubmissionChange,
     SubmissionError, SubmissionOptions, SubmissionRequest, SubmissionService, UndoStatus,
 };
+use posthouse_testkit::eventually;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     cluster::Cluster,
-    support::{self, HOST, NextHop, TEST_TIMEOUT, TestServer, next_hop::WELL_BEHAVED},
+    support::{self, HOST, NextHop, TestServer, next_hop::WELL_BEHAVED},
 };
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -204,14 +205,9 @@ async fn held_message_is_sent_once_after_accepting_node_fails() {
     hop.wait(1).await;
     let again = third.submit(kept).await.unwrap();
     assert_eq!((again.id, again.status), (held.id, UndoStatus::Final));
-    let emptied = async {
-        let all = Request::Spool { after: posthouse_store::SpoolId(0), limit: 9, due: None };
-        let ask = || cluster.stores(3).request_in(GroupId(1), all.clone());
-        while ask().await.unwrap() != Response::Spool(Vec::new()) {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(TEST_TIMEOUT, emptied).await.unwrap();
+    let all = Request::Spool { after: posthouse_store::SpoolId(0), limit: 9, due: None };
+    let spool = async || cluster.stores(3).request_in(GroupId(1), all.clone()).await.unwrap();
+    eventually("an empty spool", spool, |spool| *spool == Response::Spool(Vec::new())).await;
     assert_eq!(hop.wait(1).await.len(), 1);
     stop.cancel();
 

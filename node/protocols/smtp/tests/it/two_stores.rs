@@ -10,6 +10,7 @@ use posthouse_store::{
     ARCHIVE_LEVEL, ArchiveEnvelope, ArchiveParty, IncomingMessage, MailboxId, MoveId, MoveStep,
     Request, Response, Store, StoreLocator, StoreOptions, Stores,
 };
+use posthouse_testkit::{TestNode, eventually_within};
 
 use crate::support;
 use crate::support::{NextHop, TestOptions, TestServer, next_hop::WELL_BEHAVED};
@@ -90,8 +91,7 @@ impl Fixture {
             StoreOptions { group: REMOTE_STORE, folder: store, bootstrap: true, readers: 1 };
         remote.add(Store::open(&node, options).await.unwrap());
         let config = TestOptions {
-            network: wires.end(NodeId(1)),
-            locate: Some(locations.clone()),
+            node: TestNode::builder().remote_stores(wires.end(NodeId(1)), locations.clone()),
             ..TestOptions::default()
         };
         let site = TestServer::with_options(Timeouts::default(), config).await;
@@ -100,7 +100,7 @@ impl Fixture {
     }
 
     async fn end(mut self) {
-        self.site.stop().await;
+        self.site.node.shutdown().await;
         drop(self.remote);
         self.node.shutdown().await.unwrap();
     }
@@ -186,15 +186,15 @@ async fn lost_store_response_does_not_archive_twice() {
     let mut client = fixture.site.transfer().await;
     client.mail("bob@sender.test", &["ben@example.test"], MESSAGE).await;
     fixture.wires.lose(Service::STORE, 10_000);
+    let limit = Duration::from_secs(60);
     let recover_after_timeout = async {
-        while stores.is_reachable(REMOTE_STORE) {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let is_reachable = async || stores.is_reachable(REMOTE_STORE);
+        eventually_within(limit, "a store timeout", is_reachable, |reachable| !reachable).await;
         fixture.wires.lose(Service::STORE, 0);
     };
     let send = client.mail("bob@sender.test", &["ben@example.test"], MESSAGE);
     let both = async { tokio::join!(send, recover_after_timeout) };
-    tokio::time::timeout(Duration::from_secs(60), both).await.unwrap();
+    tokio::time::timeout(limit, both).await.unwrap();
     let volumes = stores.volumes().await.unwrap();
     let archived: Vec<_> = volumes.iter().map(|volume| (volume.store, volume.messages)).collect();
     assert_eq!(archived, [(REMOTE_STORE, 2)]);

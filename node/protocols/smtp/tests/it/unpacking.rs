@@ -63,7 +63,7 @@ async fn uuencoded_files_in_a_single_text_part_are_checked_and_converted() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn virus_scanner_sees_the_unpacked_message() {
     let server = TestServer::new().await;
-    let socket = server.scratch().join("clamd/socket");
+    let socket = server.data_dir().join("clamd/socket");
     let _clamd = Clamd::start(&socket).await;
     server.set(key::FILTER_SCANNERS, &format!("\"clamd:{}\"", socket.display())).await;
     // The body is in UTF-16, so the signature matches only after the conversion.

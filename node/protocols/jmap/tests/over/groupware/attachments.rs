@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{TypedClient, event, spooled_messages, stored_content, text, typed_client, upload};
+use super::{TypedClient, event, stored_content, text, typed_client, upload};
 use crate::support::TestServer;
 
 /// Returns the link with this title.
@@ -35,7 +35,7 @@ async fn attachments_are_stored_inline_and_served_as_blobs() {
     assert!(agenda["size"] == 6 && !record.to_string().contains("YWdlbmRh"), "{record}");
 
     // The invitation carries the file, which can be read and copied from the parsed message.
-    let (_, invitation) = spooled_messages(&server).await.remove(0);
+    let (_, invitation) = server.spooled_invitations().await.remove(0);
     assert!(invitation.contains("ENCODING=BASE64;VALUE=BINARY;FILENAME=a.txt"), "{invitation}");
     let ben = typed_client(&server.ben, &server.ben, "CalendarEvent");
     let blob = upload(&server.ben, invitation).await;

@@ -54,15 +54,11 @@ async fn card_update_preserves_other_vcard_properties() {
 async fn gal_cards_are_merged_into_queries_and_read_only() {
     let server = TestServer::new().await;
     let anna = typed_client(&server.anna, &server.anna, "ContactCard");
-    let user = |name: &str| {
-        account(server.domain, name, AccountKind::User(User::default()), AccountState::Enabled)
-    };
+    let user = |name: &str| account(server.domain, name, AccountKind::User(User::default()));
     let hidden = Account { published: false, ..user("car-hidden") };
     let secret = format!("c{}", hidden.id.0.simple());
     let all = (0..30).map(|number| user(&format!("car{number:02}"))).chain([hidden]);
-    server
-        .change_directory(Change::All(all.map(|one| Change::PutAccount(Box::new(one))).collect()))
-        .await;
+    server.change(Change::All(all.map(|one| Change::PutAccount(Box::new(one))).collect())).await;
     let book = anna.for_type("AddressBook").first_id().await;
     anna.create(json!({ "addressBookIds": { book: true }, "name": { "full": "Car10 too" } })).await;
 

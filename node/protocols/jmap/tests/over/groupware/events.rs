@@ -4,8 +4,7 @@ use posthouse_store::{FolderUse, MailboxId, ObjectChange, Property, Request};
 use serde_json::json;
 
 use super::{
-    event, merge, property_values, put_object, spooled_messages, stored_content, text,
-    typed_client, upload,
+    event, merge, property_values, put_object, stored_content, text, typed_client, upload,
 };
 use crate::support::TestServer;
 
@@ -126,12 +125,12 @@ async fn scheduling_messages_are_sent_once_and_only_on_request() {
             .await,
         "done"
     );
-    assert_eq!(spooled_messages(&server).await, []);
+    assert_eq!(server.spooled_invitations().await, []);
     let created = anna.call("set", meeting("ben@example.test")).await["created"]["a"].clone();
     assert_eq!(created["organizerCalendarAddress"], "mailto:anna@example.test");
     anna.update(&text(&created["id"]), json!({ "alerts/a": { "trigger": { "offset": "-PT5M" } } }))
         .await;
-    let [(head, invitation)] = &spooled_messages(&server).await[..] else { panic!("not one") };
+    let [(head, invitation)] = &server.spooled_invitations().await[..] else { panic!("not one") };
     assert!(
         head.contains("<ben@example.test>")
             && !head.contains("\nBcc")
@@ -172,7 +171,7 @@ async fn scheduling_messages_are_sent_once_and_only_on_request() {
     let moved = json!({ "update": { &id: { "start": "2090-03-13T10:00:00" } } });
     assert_eq!(ben.set_errors(moved).await, "forbidden");
     anna.destroy(&text(&created["id"])).await;
-    let [_, (_, yes), (_, no), (_, cancellation)] = &spooled_messages(&server).await[..] else {
+    let [_, (_, yes), (_, no), (_, cancellation)] = &server.spooled_invitations().await[..] else {
         panic!("not four")
     };
     assert!(
@@ -357,7 +356,7 @@ async fn update_of_imported_event_has_no_side_effects() {
     let id =
         put_object(&server, (&server.anna, &calendar), "1.ics", &text.replace('\n', "\r\n")).await;
     events.update(&id, json!({ "title": "Imported" })).await;
-    assert_eq!(spooled_messages(&server).await, []);
+    assert_eq!(server.spooled_invitations().await, []);
     let date = format!("{id}_20900104T090000");
     assert_eq!(events.set_errors(json!({ "destroy": [date] })).await, "forbidden");
     let patch = json!({ "recurrenceOverrides/2090-01-04T09:00:00": { "excluded": true } });

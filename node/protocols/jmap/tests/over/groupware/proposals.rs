@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{put_object, spooled_messages, stored_content, typed_client, upload};
+use super::{put_object, stored_content, typed_client, upload};
 use crate::support::TestServer;
 
 const MEETING: &str = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nBEGIN:VEVENT\r\nUID:1\r\nSUMMARY:Tea\r\nSEQUENCE:2\r\n\
@@ -38,7 +38,7 @@ async fn attendee_proposes_a_time_and_organizer_declines_it() {
         let response = client.call(method, arguments).await;
         assert_eq!(response["notSent"]["type"].as_str(), error, "{method}: {response}");
     }
-    let [(head, counter), (_, refusal)] = &spooled_messages(&server).await[..] else {
+    let [(head, counter), (_, refusal)] = &server.spooled_invitations().await[..] else {
         panic!("not two")
     };
     assert!(

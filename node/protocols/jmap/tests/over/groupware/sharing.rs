@@ -3,9 +3,7 @@
 use posthouse_directory::{AccountKind, AccountState, Delegate, ResourceInfo};
 use serde_json::{Value, json};
 
-use super::{
-    TypedClient, event, property_values, put_object, spooled_messages, stored_content, typed_client,
-};
+use super::{TypedClient, event, property_values, put_object, stored_content, typed_client};
 use crate::support::TestServer;
 
 #[tokio::test]
@@ -105,12 +103,10 @@ async fn sharee_access_is_limited_to_granted_rights() {
         ben.set_errors(json!({ "create": { "a": event(&shared, guests.clone()) } })).await,
         "forbidden"
     );
-    assert_eq!(spooled_messages(&server).await, []);
-    server
-        .change_directory(Delegate { owner: server.anna.id, delegate: server.ben.id }.set(true))
-        .await;
+    assert_eq!(server.spooled_invitations().await, []);
+    server.change(Delegate { owner: server.anna.id, delegate: server.ben.id }.set(true)).await;
     ben.create(event(&shared, guests)).await;
-    let [(_, invitation)] = &spooled_messages(&server).await[..] else { panic!("not one") };
+    let [(_, invitation)] = &server.spooled_invitations().await[..] else { panic!("not one") };
     assert!(
         invitation.contains("SENT-BY=\"mailto:ben@example.test\":mailto:anna@"),
         "{invitation}"

@@ -9,6 +9,7 @@ use std::{
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use posthouse_testkit::eventually;
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader},
     net::{TcpListener, TcpSocket, TcpStream},
@@ -131,21 +132,11 @@ impl NextHop {
 
     /// Waits for `count` messages and returns all that were received.
     pub async fn wait(&self, count: usize) -> Vec<String> {
-        let deadline = tokio::time::Instant::now() + super::TEST_TIMEOUT;
-        loop {
-            {
-                let seen = self.seen.lock().unwrap();
-                if seen.messages.len() >= count {
-                    return seen
-                        .messages
-                        .iter()
-                        .map(|t| String::from_utf8_lossy(t).into_owned())
-                        .collect();
-                }
-                assert!(tokio::time::Instant::now() < deadline, "{:?}", seen.commands);
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let received = || self.seen.lock().unwrap().messages.len();
+        let what = format!("{count} messages at the next hop");
+        eventually(&what, async || self.commands(), |_| received() >= count).await;
+        let seen = self.seen.lock().unwrap();
+        seen.messages.iter().map(|text| String::from_utf8_lossy(text).into_owned()).collect()
     }
 
     pub fn commands(&self) -> Vec<String> {
