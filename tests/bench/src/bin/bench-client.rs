@@ -27,6 +27,8 @@ mod activesync;
 mod caldav;
 #[path = "bench-client/etcd.rs"]
 mod etcd;
+#[path = "bench-client/latencies.rs"]
+mod latencies;
 #[path = "bench-client/ldap.rs"]
 mod ldap;
 
@@ -45,6 +47,9 @@ async fn main() -> Result<()> {
         }
         ["first", address, user, password] => {
             time_to_first_message(address.parse()?, user, password).await?
+        }
+        ["latencies", address, user, password] => {
+            latencies::measure(address.parse()?, user, password).await?
         }
         ["caldav", address, begin, password, round, events, requests, users @ ..] => {
             let server = caldav::Server::new(address, begin, password)?;
@@ -90,7 +95,7 @@ async fn main() -> Result<()> {
         }
         _ => bail!(
             "usage: bench-client imap ADDRESS USER PASSWORD FOLDER MESSAGES | fill ADDRESS USER PASSWORD ITEMS | \
-             first ADDRESS USER PASSWORD | etcd ADDRESS WRITERS SECONDS | \
+             first ADDRESS USER PASSWORD | latencies ADDRESS USER PASSWORD | etcd ADDRESS WRITERS SECONDS | \
              activesync ADDRESS USER PASSWORD DEVICE | \
              pings HTTPS SMTP PASSWORD PID PHONES SECONDS USER… | \
              ldap URL DN PASSWORD BASE PEOPLE SEARCHES CLIENTS | \
