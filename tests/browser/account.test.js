@@ -1,10 +1,12 @@
 // A user's own page, against a node that runs: application passwords, the second factor, the own password, signing off everywhere;
-// then what an administrator sees and ends of them. Needs the user anna with POSTHOUSE_PASSWORD.
+// then what an administrator sees and ends of them. Needs the administrator with POSTHOUSE_PASSWORD.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
 import { codeOf } from "./authenticator.js";
 import { assertFits, DESK, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { newUser } from "./new-users.js";
+import { expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const ADMIN = process.env.POSTHOUSE_ADMIN ?? "admin";
@@ -33,12 +35,14 @@ async function makePassword(page, name, { without = [], proof }) {
   if (proof) await dialog.getByLabel("Your password").fill(proof);
   await dialog.getByRole("button", { name: "Create" }).click();
   const shown = page.getByRole("dialog", { name, exact: true });
+  await expect(shown.getByLabel("App password", { exact: true })).toHaveText(/^([a-z0-9]{4}-)+[a-z0-9]+$/);
   const password = await shown.getByLabel("App password", { exact: true }).innerText();
   await shown.getByRole("button", { name: "Copy" }).waitFor();
   return { password, shown };
 }
 
-test("a user makes and revokes application passwords, with the own password only", async () => {
+scenario("a user makes and revokes application passwords, with the own password only", async () => {
+  await newUser("anna");
   const tab = await account("anna");
   const { page } = tab;
   await page.getByRole("button", { name: "Add an app password" }).click();
@@ -52,22 +56,21 @@ test("a user makes and revokes application passwords, with the own password only
   await dialog.waitFor({ state: "hidden" });
 
   const { password, shown } = await makePassword(page, "telephone", { without: ["Mail (POP3)", "Address book"], proof: PASSWORD });
-  assert.match(password, /^([a-z0-9]{4}-)+[a-z0-9]+$/);
   await shot(page, "account-app-password");
   await shown.getByRole("button", { name: "Close" }).last().click();
   const row = page.getByRole("listitem").filter({ hasText: "telephone" });
   await row.getByText("Mail (IMAP), Sending").waitFor();
   await row.getByText("Never used").waitFor();
-  assert.ok(!(await page.content()).includes(password), "it is shown once");
+  await expect.poll(() => page.content(), "it is shown once").not.toContain(password);
   await shot(page, "account");
 
   await row.getByRole("button", { name: "Revoke" }).click();
   await page.getByRole("dialog", { name: "Revoke telephone?" }).getByRole("button", { name: "Revoke" }).click();
   await page.getByText("None.").waitFor();
-  await finish(tab);
 });
 
-test("a second factor is turned on with a telephone, asked for at the sign-on, and turned off", async () => {
+scenario("a second factor is turned on with a telephone, asked for at the sign-on, and turned off", async () => {
+  await newUser("anna");
   const tab = await account("anna", PHONE);
   const { page } = tab;
   await page.getByRole("button", { name: "Turn on" }).click();
@@ -78,14 +81,16 @@ test("a second factor is turned on with a telephone, asked for at the sign-on, a
   const key = await dialog.getByLabel("Key", { exact: true }).innerText();
   await assertFits(page);
   await shot(page, "account-second-factor");
-  await dialog.getByLabel("Verification code").fill("000000");
+  const valid = [-1, 0, 1, 2].map((steps) => codeOf(key, steps));
+  await dialog.getByLabel("Verification code").fill([..."01234"].map((digit) => digit.repeat(6)).find((code) => !valid.includes(code)));
   await dialog.getByRole("button", { name: "Turn on" }).click();
   await dialog.getByRole("alert").waitFor();
   await dialog.getByLabel("Verification code").fill(codeOf(key));
   await page.keyboard.press("Enter");
   const on = page.getByRole("dialog", { name: "Two-factor authentication is on" });
-  const codes = (await on.getByLabel("Recovery codes", { exact: true }).innerText()).trim().split("\n");
-  assert.equal(codes.length, 10);
+  const readCodes = async () => (await on.getByLabel("Recovery codes", { exact: true }).innerText()).trim().split("\n");
+  await expect.poll(readCodes).toHaveLength(10);
+  const codes = await readCodes();
   await shot(page, "account-recovery-codes");
   const saving = page.waitForEvent("download");
   await on.getByRole("button", { name: "Save as a file" }).click();
@@ -106,21 +111,20 @@ test("a second factor is turned on with a telephone, asked for at the sign-on, a
   await off.getByLabel(/Verification code or recovery/).fill(codes[1]);
   await off.getByRole("button", { name: "Turn off" }).click();
   await page.getByRole("button", { name: "Turn on" }).waitFor();
-  await finish(tab);
 });
 
-test("whoever signs off everywhere has to sign on again in every browser", async () => {
+scenario("whoever signs off everywhere has to sign on again in every browser", async () => {
+  await newUser("anna");
   const [tab, other] = [await account("anna"), await account("anna")];
   await tab.page.getByRole("button", { name: "Sign out everywhere" }).click();
   await tab.page.getByRole("dialog").getByRole("button", { name: "Sign out everywhere" }).click();
   await tab.page.getByRole("heading", { name: "Sign in" }).waitFor();
   await other.page.reload();
   await other.page.getByRole("heading", { name: "Sign in" }).waitFor();
-  await finish(tab);
-  await finish(other);
 });
 
-test("the own password is changed, and this browser goes on", async () => {
+scenario("the own password is changed, and this browser goes on", async () => {
+  await newUser("bob");
   const tab = await account("bob");
   const { page } = tab;
   await page.getByLabel("Current password").fill(PASSWORD);
@@ -134,7 +138,8 @@ test("the own password is changed, and this browser goes on", async () => {
   await finish(await account("bob", DESK, NEXT_PASSWORD));
 });
 
-test("an administrator sees and ends what a user signs on with", async () => {
+scenario("an administrator sees and ends what a user signs on with", async () => {
+  await newUser("chen");
   const user = await account("chen");
   await makePassword(user.page, "old laptop", { proof: PASSWORD });
   const tab = await open(browser, URL);
@@ -160,11 +165,10 @@ test("an administrator sees and ends what a user signs on with", async () => {
   await form.getByText("The user has been signed out").waitFor();
   await user.page.reload();
   await user.page.getByRole("heading", { name: "Sign in" }).waitFor();
-  await finish(user);
-  await finish(tab);
 });
 
-test("an administrator turns off the second factor of a user who has lost the authenticator", async () => {
+scenario("an administrator turns off the second factor of a user who has lost the authenticator", async () => {
+  await newUser("chen");
   const user = await account("chen");
   await user.page.getByRole("button", { name: "Turn on" }).click();
   const dialog = user.page.getByRole("dialog", { name: "Set up two-factor authentication" });
@@ -189,7 +193,8 @@ test("an administrator turns off the second factor of a user who has lost the au
   await finish(await account("chen"));
 });
 
-test("whoever must choose a new password is asked for it at the sign-on", async () => {
+scenario("whoever must choose a new password is asked for it at the sign-on", async () => {
+  await newUser("chen");
   const tab = await open(browser, URL);
   const { page } = tab;
   await signOn(page, URL, ADMIN, PASSWORD);

@@ -1,8 +1,11 @@
-// Calendars, contacts and what people share, against a node that runs. Needs the users admin, anna and bob with POSTHOUSE_PASSWORD.
+// Calendars, contacts and what people share, against a node that runs. Needs the user admin with POSTHOUSE_PASSWORD.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
 import { assertFits, finish, go, launch, need, open, PHONE, shot, signOn } from "./browser.js";
+import { newUsers } from "./new-users.js";
+import { reader } from "./reading.js";
+import { expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
@@ -23,7 +26,8 @@ async function account(name, viewport) {
 const FILE = ["BEGIN:VCALENDAR", "VERSION:2.0", "BEGIN:VEVENT", "UID:1", "DTSTART:20260601T100000Z", "SUMMARY:Picnic", "END:VEVENT",
   "BEGIN:VTODO", "UID:2", "SUMMARY:Buy bread", "END:VTODO", "END:VCALENDAR", ""].join("\r\n");
 
-test("a calendar is made, filled from a file, shared with a colleague, and exported", async () => {
+scenario("a calendar is made, filled from a file, shared with a colleague, and exported", async () => {
+  await newUsers("anna", "bob");
   const tab = await account("anna");
   const { page } = tab;
   await page.getByRole("button", { name: "Add", exact: true }).click();
@@ -32,7 +36,7 @@ test("a calendar is made, filled from a file, shared with a colleague, and expor
   await adding.getByRole("button", { name: "Add", exact: true }).click();
   await page.getByRole("button", { name: "Outings" }).click();
   const dialog = page.getByRole("dialog", { name: "Outings" });
-  assert.match(await dialog.getByLabel("URL for clients").innerText(), /^https:\/\/.*\/dav\/cal\/.*\/$/);
+  await expect.poll(() => dialog.getByLabel("URL for clients").innerText()).toMatch(/^https:\/\/.*\/dav\/cal\/.*\/$/);
 
   await dialog.locator("input[type=file]").setInputFiles({ name: "old.ics", mimeType: "text/calendar", buffer: Buffer.from(FILE) });
   await dialog.getByText("1 new, 0 updated, 0 unchanged, 1 rejected").waitFor();
@@ -47,10 +51,10 @@ test("a calendar is made, filled from a file, shared with a colleague, and expor
   await shot(page, "account-calendar");
 
   await dialog.getByRole("button", { name: "Publish" }).click();
+  await expect(dialog.getByLabel("Published at")).toContainText("/dav/published/");
   const published = await dialog.getByLabel("Published at").innerText();
   const read = () => page.evaluate(async (path) => (await fetch(path, { cache: "no-store" })).text(), published.replace(/^https:\/\/[^/]*/, ""));
-  assert.match(published, /\/dav\/published\//);
-  assert.match(await read(), /DTSTART:20260601T100000Z/);
+  await expect.poll(read).toMatch(/DTSTART:20260601T100000Z/);
   assert.doesNotMatch(await read(), /Picnic/);
   await dialog.getByRole("button", { name: "Stop publishing" }).click();
   await dialog.getByRole("button", { name: "Publish" }).waitFor();
@@ -65,16 +69,20 @@ test("a calendar is made, filled from a file, shared with a colleague, and expor
   await shot(page, "account-calendars");
   await page.getByRole("button", { name: "QR code" }).click();
   await page.getByRole("img", { name: /QR code with the address/ }).waitFor();
-  await finish(tab);
 });
 
-test("a colleague sees it on a telephone until it is no longer shared", async () => {
+scenario("a colleague sees a calendar on a telephone until it is no longer shared", async () => {
+  await newUsers("anna", "bob");
+  const anna = await reader(browser, "anna", { viewport: PHONE });
+  const post = (path, data) => anna.context.request.post(`${URL}/api/v1/session${path}`, { data, headers: { "x-posthouse-request": "1" }, failOnStatusCode: true });
+  const { id } = await (await post("/calendars", { name: "Outings", kind: "calendar" })).json();
+  await post(`/folders/${id}/shares`, { who: "bob", access: "read" });
   const bob = await account("bob", PHONE);
   await bob.page.getByRole("button", { name: "Outings" }).click();
   await bob.page.getByLabel("URL for clients").getByText("/shared-").waitFor();
   await assertFits(bob.page);
   await shot(bob.page, "account-calendar-of-others");
-  const anna = await account("anna", PHONE);
+  await anna.page.goto(`${URL}/account`);
   await anna.page.getByRole("button", { name: "Outings" }).click();
   await anna.page.getByRole("button", { name: /^Stop sharing with/ }).click();
   await anna.page.getByText("No one.").waitFor();
@@ -84,11 +92,11 @@ test("a colleague sees it on a telephone until it is no longer shared", async ()
   await bob.page.reload();
   await bob.page.getByRole("heading", { name: "Calendars and contacts" }).waitFor();
   await bob.page.getByRole("list", { name: "Your calendars and address books" }).waitFor();
-  assert.equal(await bob.page.getByText("Outings").count(), 0);
-  await finish(bob);
+  await expect(bob.page.getByText("Outings")).toHaveCount(0);
 });
 
-test("a folder of mail is shared and a deputy named, on a telephone", async () => {
+scenario("a folder of mail is shared and a deputy named, on a telephone", async () => {
+  await newUsers("anna", "bob");
   const tab = await account("anna", PHONE);
   const { page } = tab;
   await page.getByRole("link", { name: "Sharing and delegates" }).click();
@@ -102,10 +110,10 @@ test("a folder of mail is shared and a deputy named, on a telephone", async () =
   await dialog.getByRole("listitem").filter({ hasText: "bob" }).waitFor();
   await assertFits(page);
   await shot(page, "sharing-telephone");
-  await finish(tab);
 });
 
-test("an administrator makes a shared mailbox and public folders, which a user then has", async () => {
+scenario("an administrator makes a shared mailbox and public folders, which a user then has", async () => {
+  await newUsers("anna", "bob");
   const tab = await account("admin");
   const { page } = tab;
   const dialog = page.getByRole("dialog");
@@ -113,7 +121,7 @@ test("an administrator makes a shared mailbox and public folders, which a user t
   await page.getByRole("button", { name: "Add a shared mailbox" }).click();
   await dialog.getByLabel(/^Name/).fill("info");
   await dialog.getByLabel("Add a member").fill("anna");
-  await page.getByRole("option").first().click();
+  await page.getByRole("option", { name: "anna" }).click();
   await dialog.getByRole("button", { name: "Save" }).click();
   await page.getByRole("button", { name: "info", exact: true }).click();
   await page.getByLabel("New member").fill("bob");
@@ -133,5 +141,4 @@ test("an administrator makes a shared mailbox and public folders, which a user t
   await finish(tab);
   const bob = await account("bob");
   await bob.page.getByRole("checkbox", { name: /^Show Holidays of Public folders/, checked: true }).waitFor();
-  await finish(bob);
 });

@@ -1,41 +1,43 @@
-// The pages for ActiveSync devices and for the set-up of clients. The tests build on each other.
-// They need the users admin and anna with POSTHOUSE_PASSWORD, and POSTHOUSE_URL must be the node's HTTPS port.
+// The pages for ActiveSync devices and for the set-up of clients.
+// The tests need the user admin with POSTHOUSE_PASSWORD, and POSTHOUSE_URL must be the node's HTTPS port.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, finish, go, launch, need, open, PHONE, shot } from "./browser.js";
+import { assertAccessible, assertFits, go, httpClient, launch, need, PHONE, shot } from "./browser.js";
+import { newUser } from "./new-users.js";
+import { reader } from "./reading.js";
+import { scenario } from "./scenario.js";
+import { becomes } from "./waiting.js";
 
 const URL = need("POSTHOUSE_URL");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
 /** A FolderSync request with the sync key 0, in WBXML. */
 const FIRST_FOLDER_SYNC = Buffer.from("03016a00000756520330000101", "hex");
 
-let browser, phone, admin, page, dialog;
-before(async () => {
-  browser = await launch();
-  phone = await browser.newContext({ ignoreHTTPSErrors: true });
-  admin = await signedIn("admin");
-  ({ page } = admin);
-  dialog = page.getByRole("dialog", { name: "iPhone", exact: true });
-});
-after(async () => {
-  try { await finish(admin); } finally { await browser?.close(); }
-});
+let browser, phone, page, dialog;
+before(async () => { browser = await launch(); });
+after(() => browser?.close());
 
-async function signedIn(name, viewport) {
-  const tab = await open(browser, URL, viewport);
-  const response = await tab.context.request.post(`${URL}/api/v1/session`, { data: { name, password: PASSWORD }, headers: { "x-posthouse-request": "1" } });
-  assert.equal(response.status(), 200);
-  return tab;
+async function start(name, path, viewport) {
+  ({ page } = await reader(browser, name, { viewport }));
+  dialog = page.getByRole("dialog", { name: "iPhone", exact: true });
+  await page.goto(URL + path);
 }
 
 /** Connects as a device of anna, and returns whether the response lists her inbox. */
 async function syncFolders(id = "Appl1234", type = "iPhone") {
   const headers = { "Authorization": `Basic ${btoa(`anna:${PASSWORD}`)}`, "MS-ASProtocolVersion": "16.1", "Content-Type": "application/vnd.ms-sync.wbxml" };
   const params = { Cmd: "FolderSync", User: "anna", DeviceId: id, DeviceType: type };
-  const response = await phone.request.post(`${URL}/Microsoft-Server-ActiveSync`, { params, headers, data: FIRST_FOLDER_SYNC });
+  const response = await phone.post(`${URL}/Microsoft-Server-ActiveSync`, { params, headers, data: FIRST_FOLDER_SYNC });
   return /inbox/i.test(await response.text());
+}
+
+/** Creates the user anna with an iPhone and an Android device. */
+async function addDevices() {
+  await newUser("anna");
+  phone = await httpClient(browser);
+  assert.deepEqual([await syncFolders(), await syncFolders("android5678", "Android")], [true, true]);
 }
 
 const click = (name, within = page) => within.getByRole("button", { name, exact: true }).click();
@@ -45,9 +47,9 @@ async function download(control) {
   return readFile(await file.path());
 }
 
-test("an administrator finds and blocks a device, and a full wipe needs its ID", async () => {
-  assert.deepEqual([await syncFolders(), await syncFolders("android5678", "Android")], [true, true]);
-  await page.goto(`${URL}/admin/devices`);
+scenario("an administrator finds and blocks a device, and a full wipe needs its ID", async () => {
+  await addDevices();
+  await start("admin", "/admin/devices");
   await page.getByRole("row", { name: /^Android anna@example.test .* Allowed/ }).waitFor();
   await shot(page, "devices");
   await page.getByRole("searchbox").fill("appl12");
@@ -73,9 +75,13 @@ test("an administrator finds and blocks a device, and a full wipe needs its ID",
   await click("Cancel wipe");
   await click("Allow", dialog);
   await dialog.getByText("Allowed", { exact: true }).waitFor();
+  await becomes(syncFolders, true);
 });
 
-test("the trace on the user's page records the requests of the user's devices", async () => {
+scenario("the trace on the user's page records the requests of the user's devices", async () => {
+  await addDevices();
+  await start("admin", "/admin/devices");
+  await click("iPhone");
   await dialog.getByRole("link", { name: /protocol trace/ }).click();
   await click("Start trace");
   await page.getByText("The trace is running").waitFor();
@@ -86,7 +92,8 @@ test("the trace on the user's page records the requests of the user's devices", 
   assert.match(String(await download(page.getByRole("button", { name: "Download trace" }))), /FolderSync/);
 });
 
-test("the registry file for Outlook contains the free/busy URL that is shown", async () => {
+scenario("the registry file for Outlook contains the free/busy URL that is shown", async () => {
+  await start("admin", "/admin/devices");
   await go(page, "Outlook setup");
   await page.getByText("Publish free/busy times").click();
   await click("Save");
@@ -96,10 +103,9 @@ test("the registry file for Outlook contains the free/busy URL that is shown", a
   assert.ok((await download(page.getByRole("button", { name: "Download registry file" }))).toString("utf16le").includes(url));
 });
 
-test("a user downloads the phone profile, removes one device and wipes the account from another", async () => {
-  const anna = await signedIn("anna", PHONE);
-  const { page } = anna;
-  await page.goto(`${URL}/settings/account`);
+scenario("a user downloads the phone profile, removes one device and wipes the account from another", async () => {
+  await addDevices();
+  await start("anna", "/settings/account", PHONE);
   assert.match(String(await download(page.getByRole("link", { name: "Set up iPhone or iPad" }))), /com\.apple\.eas\.account/);
   await click("Android", page);
   await click("Remove", page.getByRole("dialog"));
@@ -114,5 +120,4 @@ test("a user downloads the phone profile, removes one device and wipes the accou
   await shot(page, "account-device-phone");
   await assertAccessible(page);
   assert.equal(await syncFolders(), false);
-  await finish(anna);
 });

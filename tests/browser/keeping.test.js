@@ -1,33 +1,42 @@
-// Getting things back: the bin in the webmail and in the administration, rules for clean-out, kept mailboxes. Needs admin, anna, bob and chen.
+// Getting things back: the bin in the webmail and in the administration, rules for clean-out, kept mailboxes. Needs admin and bob.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, go, launch, PHONE, shot } from "./browser.js";
+import { assertAccessible, assertFits, go, launch, PHONE, shot } from "./browser.js";
+import { newUser } from "./new-users.js";
 import { reader, until, URL } from "./reading.js";
+import { defer, scenario } from "./scenario.js";
+import { becomes, eventually } from "./waiting.js";
 
 const HOSTILE = '<img src="https://stranger.invalid/x" onerror="alert(1)">';
 
-let browser, admin;
-before(async () => {
-  browser = await launch();
-  admin = await reader(browser, "admin");
-});
-after(async () => {
-  try {
-    await finish(admin);
-  } finally {
-    await browser?.close();
-  }
-});
+let browser;
+before(async () => { browser = await launch(); });
+after(() => browser?.close());
 
 async function api(tab, method, path, data) {
   const answer = await tab.context.request.fetch(`${URL}/api/v1${path}`, { method, data, headers: { "x-posthouse-request": "1" } });
   return { status: answer.status(), body: answer.status() === 204 ? undefined : await answer.json() };
 }
-const idOf = async (name) => (await api(admin, "GET", `/users?search=${name}`)).body.items[0].id;
 
-test("a user gets a message and a folder back, and sees who deleted them", async () => {
+/** Signs in as the administrator, and waits until the node keeps deleted items. */
+async function administrator() {
+  const admin = await reader(browser, "admin");
   await until(async () => (await api(admin, "GET", "/session/keeping")).body.bin === 30);
+  return admin;
+}
+
+/** A new user anna, who has deleted one message from Trash. */
+async function annaWithRecoverableItem(options) {
+  await newUser("anna");
+  const anna = await reader(browser, "anna", options);
+  await anna.call("Email/set", { destroy: await anna.put("trash", { subject: HOSTILE }) });
+  return anna;
+}
+
+scenario("a user gets a message and a folder back, and sees who deleted them", async () => {
+  await administrator();
+  await newUser("anna");
   const anna = await reader(browser, "anna");
   const { page, button } = anna;
   await anna.put("trash", { subject: "Offer for paper" }, { subject: HOSTILE });
@@ -49,32 +58,33 @@ test("a user gets a message and a folder back, and sees who deleted them", async
   await page.getByLabel("Recover into").fill("INBOX");
   await button("Recover selected").press("Enter");
   await page.getByText("1 item was recovered to Inbox.").waitFor();
-  assert.equal((await anna.folder("inbox")).totalEmails, 1);
+  await becomes(async () => (await anna.folder("inbox")).totalEmails, 1);
 
   await page.getByRole("searchbox", { name: "Search", exact: true }).fill("");
   await page.getByLabel("Recover into").fill("");
   await page.getByLabel("Deleted from").selectOption({ label: "Projects (deleted): 2" });
   await button("Recover the whole folder").click();
   await page.getByText("2 items were recovered to Projects.").waitFor();
-  assert.equal((await anna.folder("Projects")).totalEmails, 2);
+  await becomes(async () => (await anna.folder("Projects")).totalEmails, 2);
 
   await page.getByRole("tab", { name: "Mailbox audit log" }).click();
   await page.getByRole("row", { name: /Offer for paper.*Deleted from Trash.*anna@example.test.*JMAP/ }).waitFor();
-  await finish(anna);
 });
 
-test("it speaks German, on a telephone", async () => {
-  const anna = await reader(browser, "anna", { locale: "de-DE", viewport: PHONE });
+scenario("it speaks German, on a telephone", async () => {
+  await administrator();
+  const anna = await annaWithRecoverableItem({ locale: "de-DE", viewport: PHONE });
   await anna.page.goto(`${URL}/settings/recover`);
   await anna.page.getByRole("listitem").filter({ hasText: HOSTILE }).getByText("Papierkorb").waitFor();
   await assertFits(anna.page);
   await shot(anna.page, "webmail-recover-phone");
-  await finish(anna);
 });
 
-test("an administrator recovers for a user, and sets rules after a preview", async () => {
+scenario("an administrator recovers for a user, and sets rules after a preview", async () => {
+  const admin = await administrator();
   const { page, button } = admin;
-  await page.setViewportSize(DESK);
+  await annaWithRecoverableItem();
+  defer(async () => assert.equal((await api(admin, "PUT", "/keeping", {})).status, 200));
   await page.goto(`${URL}/admin/users`);
   await page.getByRole("row", { name: "anna@example.test" }).getByRole("button").click();
   await page.getByRole("tab", { name: "Recoverable items" }).click();
@@ -95,15 +105,24 @@ test("an administrator recovers for a user, and sets rules after a preview", asy
   assert.equal((await api(admin, "GET", "/keeping")).body.set.trash, null);
   await button("Save policy").click();
   await page.getByText("The retention policy has been saved.").waitFor();
-  const { bin, trash } = (await api(admin, "GET", "/session/keeping")).body;
-  assert.deepEqual([bin, trash], [60, 14]);
+  await eventually(async () => {
+    const { bin, trash } = (await api(admin, "GET", "/session/keeping")).body;
+    assert.deepEqual([bin, trash], [60, 14]);
+  });
   await assertAccessible(page);
   await shot(page, "keeping");
 });
 
-test("a kept mailbox is read, named by aliases, and has a user again", async () => {
+scenario("a kept mailbox is read, named by aliases, and has a user again", async () => {
+  const admin = await administrator();
   const { page, button } = admin;
-  const anna = await idOf("anna");
+  const anna = await newUser("anna");
+  defer(() => api(admin, "DELETE", `/kept-mailboxes/${anna}`));
+  const mailbox = await reader(browser, "anna");
+  await mailbox.put("inbox", { subject: "Offer for paper" });
+  await mailbox.put("Projects", { subject: "Plan" }, { subject: "Costs" });
+  await mailbox.put("trash", { subject: HOSTILE });
+  await page.goto(`${URL}/admin`);
   await api(admin, "POST", "/aliases", { name: "sales", targets: ["anna", "bob"] });
   assert.equal((await api(admin, "DELETE", `/users/${anna}`)).status, 204);
   await go(page, "Address lookup");
@@ -126,16 +145,18 @@ test("a kept mailbox is read, named by aliases, and has a user again", async () 
   await page.getByRole("tab", { name: "Restore user" }).click();
   await button("Restore user").click();
   await page.getByText("There are no retained mailboxes").waitFor();
-  assert.equal((await api(admin, "GET", `/users/${anna}`)).body.used_items, 4);
+  await becomes(async () => (await api(admin, "GET", `/users/${anna}`)).body.used_items, 4);
 });
 
-test("an administrator of one domain opens neither another's kept mailbox nor that of somebody above", async () => {
+scenario("an administrator of one domain opens neither another's kept mailbox nor that of somebody above", async () => {
+  const admin = await administrator();
   const password = process.env.POSTHOUSE_PASSWORD;
   const domain = (await api(admin, "POST", "/domains", { name: "branch.test" })).body.id;
   const make = async (name, rights) => (await api(admin, "POST", "/users", { name, domain, rights, password })).body.id;
   await make("clerk", "own_domain");
-  const [plain, boss, other] = [await make("plain", "none"), await make("boss", "full"), await idOf("chen")];
+  const [plain, boss, other] = [await make("plain", "none"), await make("boss", "full"), await newUser("chen")];
   for (const id of [plain, boss, other]) await api(admin, "DELETE", `/users/${id}`);
+  for (const id of [plain, boss, other]) defer(() => api(admin, "DELETE", `/kept-mailboxes/${id}`));
   const clerk = await reader(browser, "clerk@branch.test");
   assert.deepEqual((await api(clerk, "GET", "/kept-mailboxes")).body.items.map(({ name }) => name).sort(), ["boss", "plain"]);
   for (const [id, read, erase] of [[other, 404, 404], [boss, 403, 403], [plain, 200, 204]]) {
@@ -144,5 +165,4 @@ test("an administrator of one domain opens neither another's kept mailbox nor th
   }
   const alias = await api(clerk, "POST", "/aliases", { name: "far", targets: ["chen@example.test", "boss"] });
   assert.deepEqual(alias.body.dead_targets.map(({ address }) => address), ["boss@branch.test"]);
-  await finish(clerk);
 });

@@ -1,27 +1,21 @@
 // A mailing list in the admin console, and its public subscription page.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, finish, go, launch, need, open, shot, signOn } from "./browser.js";
+import { assertAccessible, go, launch, need, open, shot, signOn } from "./browser.js";
+import { expect, scenario } from "./scenario.js";
 
 const BASE = need("POSTHOUSE_URL").replace(/\/$/, "");
 
-let browser, tab, page;
-before(async () => {
-  browser = await launch();
-  tab = await open(browser, BASE);
-  page = tab.page;
+let browser;
+before(async () => { browser = await launch(); });
+after(() => browser?.close());
+
+scenario("a list is created, gets members and offers a subscription page", async () => {
+  const { page } = await open(browser, BASE);
+  const button = (name) => page.getByRole("button", { name, exact: true });
   await signOn(page, `${BASE}/admin`, "admin", need("POSTHOUSE_PASSWORD"));
   await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
-});
-after(async () => {
-  try { await finish(tab); } finally { await browser?.close(); }
-});
-
-/** @param {string} name */
-const button = (name) => page.getByRole("button", { name, exact: true });
-
-test("a list is created, gets members and offers a subscription page", async () => {
   const dialog = page.getByRole("dialog");
   await go(page, "Mailing lists");
   await button("Add a mailing list").click();
@@ -39,6 +33,7 @@ test("a list is created, gets members and offers a subscription page", async () 
   await dialog.getByRole("cell", { name: "<b>Kim</b>" }).waitFor();
   await assertAccessible(page);
   await shot(page, "mailing-list-members");
+  await expect(dialog.getByText("Suspended after bounces")).toBeVisible();
   await button("Resume").click();
   await dialog.getByText("Suspended after bounces").waitFor({ state: "detached" });
 

@@ -1,7 +1,8 @@
 // What the tests of calendar, contacts, tasks and notes share: somebody who is signed on, and the same data as a phone gets at it.
 import assert from "node:assert/strict";
 
-import { assertAccessible, DESK, need, open, signOn } from "./browser.js";
+import { assertAccessible, DESK, need } from "./browser.js";
+import { reader } from "./reading.js";
 
 export const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
@@ -10,15 +11,25 @@ const USING = ["core", "mail", "calendars", "contacts", "principals"].map((name)
 /** If any of this became markup, the page policy or a request elsewhere would fail the test. */
 export const HOSTILE = '<img src="https://stranger.invalid/x" onerror="alert(1)"><script>alert(2)</script>';
 
-export async function person(browser, name, timezoneId) {
-  const tab = await open(browser, URL, DESK, { timezoneId, locale: "en-GB", serviceWorkers: "block" });
+/** The date of a Monday that is more than a week away, and near enough to book a room. */
+export function futureMonday() {
+  const date = new Date();
+  date.setUTCDate(date.getUTCDate() + 15 - date.getUTCDay());
+  return date.toISOString().slice(0, 10);
+}
+
+/** Signs in and opens `path`. With `path: null`, the page stays blank. */
+export async function person(browser, name, timezoneId, { viewport = DESK, path = "/" } = {}) {
+  const tab = await reader(browser, name, { viewport, timezoneId });
   const { page, context } = tab;
   page.on("dialog", (dialog) => {
     if (dialog.type() !== "beforeunload") tab.complaints.push(`a dialog says ${dialog.message()}`);
     void dialog.accept();
   });
-  await signOn(page, URL, name, PASSWORD);
-  await page.getByRole("navigation", { name: "Areas" }).waitFor();
+  if (path) {
+    await page.goto(URL + path);
+    await page.getByRole("navigation", { name: "Areas" }).waitFor();
+  }
 
   async function jmap(method, args) {
     const data = { using: USING, methodCalls: [[method, { accountId: "me", ...args }, "0"]] };
@@ -40,12 +51,6 @@ export async function person(browser, name, timezoneId) {
     return (await response.text()).replace(/\r\n[ \t]/g, "");
   }
 
-  /** After a test that has failed halfway, the next one finds no dialog in its way. */
-  async function tidy() {
-    if ((await page.getByRole("dialog").count()) > 0) await page.reload();
-    assert.deepEqual(tab.complaints.splice(0), []);
-  }
-
   /** Goes there without loading the pages anew. */
   const go = (path) => page.evaluate((to) => history.pushState(history.state, "", to), path);
 
@@ -58,18 +63,7 @@ export async function person(browser, name, timezoneId) {
   const clear = () => page.getByRole("button", { name: "Dismiss" }).evaluateAll((all) => all.forEach((button) => button.click()));
 
   const button = (name, within = page) => within.getByRole("button", { name, exact: true });
-  return { ...tab, jmap, find, folders, dav, go, told, clear, tidy, button, dialog: page.getByRole("dialog") };
-}
-
-/** Asks until the answer is the expected one. */
-export async function becomes(ask, expected) {
-  for (const deadline = Date.now() + 20_000; ; await new Promise((resolve) => setTimeout(resolve, 100))) {
-    try {
-      return assert.deepEqual(await ask(), expected);
-    } catch (error) {
-      if (Date.now() > deadline) throw error;
-    }
-  }
+  return { ...tab, jmap, find, folders, dav, go, told, clear, button, dialog: page.getByRole("dialog") };
 }
 
 export async function assertAccessibleInBoth(page) {

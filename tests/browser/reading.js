@@ -53,6 +53,12 @@ export async function until(look) {
     assert.ok(Date.now() < deadline, `never: ${look}`);
   }
 }
+/** Waits for the scripts that the first screen loads in the background. */
+export const preloaded = (page) => until(() => page.evaluate(() => {
+  const resources = performance.getEntriesByType("resource");
+  return ["keep", "bar", "conversation", "menus"].every((part) => resources.some(({ name }) => name.includes(`/${part}-`)));
+}));
+
 
 /** A tab of somebody who is signed on and has not opened the pages yet. */
 export async function reader(browser, name, { viewport = DESK, isPublic, ...options } = {}) {

@@ -1,16 +1,22 @@
 // Writing: what is typed is never lost, what is quoted keeps its look, and what is sent goes once.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, launch, need, open, PHONE, shot, signOn } from "./browser.js";
-import { interceptApi } from "./reading.js";
+import { assertAccessible, assertFits, DESK, launch, need, PHONE, shot } from "./browser.js";
+import { picture } from "./letters.js";
+import { newUsers } from "./new-users.js";
+import { interceptApi, reader, until } from "./reading.js";
+import { expect, scenario } from "./scenario.js";
+import { becomes, eventually } from "./waiting.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const API = `${URL}/jmap/api`;
 const headers = { "x-posthouse-request": "1" };
 const USING = ["core", "mail", "submission"].map((name) => `urn:ietf:params:jmap:${name}`).concat("urn:posthouse:jmap");
 
-let browser, anna, bob, page, editor, picture;
+const PNG = picture(200, 56, [20, 110, 90], [240, 190, 80]);
+
+let browser, anna, bob, page, editor;
 
 async function call(who, name, args) {
   const answer = await who.context.request.post(API, { headers, data: { using: USING, methodCalls: [[name, { accountId: "me", ...args }, "0"]] } });
@@ -28,14 +34,6 @@ async function mail(who, role, subject) {
   const { list } = await call(who, "Email/get", { ids, properties, fetchAllBodyValues: true });
   const value = (one, parts) => parts.map(({ partId }) => one.bodyValues[partId]?.value).join("");
   return list.filter((one) => one.subject?.includes(subject)).map((one) => ({ ...one, text: value(one, one.textBody), html: value(one, one.htmlBody) }));
-}
-
-async function until(look) {
-  for (const deadline = Date.now() + 30_000; ; await new Promise((resolve) => setTimeout(resolve, 100))) {
-    const found = await look();
-    if (found) return found;
-    assert.ok(Date.now() < deadline, `never: ${look}`);
-  }
 }
 
 const arrived = (subject) => until(async () => (await mail(bob, "inbox", subject))[0]);
@@ -90,27 +88,24 @@ async function loseAnswerTo(part, cause) {
   await until(() => isLost);
 }
 
-before(async () => {
-  browser = await launch();
-  [anna, bob] = [await open(browser, URL), await open(browser, URL)];
-  for (const [name, who] of [["bob", bob], ["anna", anna]]) {
-    await signOn(who.page, URL, name, need("POSTHOUSE_PASSWORD"));
-    await who.page.getByRole("navigation", { name: "Areas" }).waitFor();
-  }
-  picture = await bob.page.screenshot({ clip: { x: 0, y: 0, width: 200, height: 56 } });
-  await bob.page.close();
+before(async () => { browser = await launch(); });
+after(() => browser?.close());
+
+/** Signs in as the new users anna, who writes, and bob, who receives. */
+async function start() {
+  await newUsers("anna", "bob");
+  anna = await reader(browser, "anna", { locale: "en-US" });
+  bob = await reader(browser, "bob");
+  // The scenarios cause these failures on purpose.
+  anna.expected.push(/Failed to load resource: (net::|.* 500)/);
   page = anna.page;
   page.on("dialog", (dialog) => void dialog.accept());
   editor = page.locator(".compose");
   await call(anna, "Preferences/set", { update: { singleton: { undoSeconds: 0 } } });
-});
-after(async () => {
-  // these were caused on purpose
-  anna.complaints = anna.complaints.filter((one) => !/Failed to load resource: (net::|.* 500)/.test(one));
-  try { await finish(anna); } finally { await browser?.close(); }
-});
+}
 
-test("a signature keeps its colours, and a message is written and sent by keyboard", async () => {
+scenario("a signature keeps its colours, and a message is written and sent by keyboard", async () => {
+  await start();
   await home("/settings/senders");
   await page.getByRole("button", { name: /^Edit Anna/ }).click();
   const signature = page.getByRole("textbox", { name: "Signature" });
@@ -128,13 +123,13 @@ test("a signature keeps its colours, and a message is written and sent by keyboa
   await assertAccessible(page);
   await page.keyboard.press("Enter");
   await paste(field("To"), { plain: 'Example, Chen <chen@example.test>; "Bob" <BOB@example.test>\nnobody@example.test' });
-  assert.deepEqual(await editor.locator(".compose-chip").allInnerTexts(), ["Bob Example bob@example.test", "Example, Chen chen@example.test", "nobody@example.test"]);
+  await becomes(() => editor.locator(".compose-chip").allInnerTexts(), ["Bob Example bob@example.test", "Example, Chen chen@example.test", "nobody@example.test"]);
   await editor.getByLabel("Subject").fill("Figures for March");
   await page.keyboard.press("Tab");
   await page.keyboard.type("Hello Bob,\nthe figures are attached. ");
   await page.keyboard.press("Control+b");
   await page.keyboard.type("Good news.\n");
-  await paste(text(), { file: picture });
+  await paste(text(), { file: PNG });
   await text().locator("img[data-cid]").waitFor();
   await page.keyboard.press("Control+Enter");
   await editor.getByRole("alertdialog", { name: /no file is attached/ }).waitFor();
@@ -167,12 +162,13 @@ test("a signature keeps its colours, and a message is written and sent by keyboa
   assert.match(got.html, /^<div dir="auto">Hello Bob,.*<b>Good news.*letter-spacing: 1px.*Anna Example/s);
   assert.doesNotMatch(got.html, /onerror|data:|<style/);
   const inline = got.attachments.find(({ name }) => name === "chart.png");
-  assert.ok(got.html.includes(`src="cid:${inline.cid}"`) && inline.size === picture.length, got.html);
+  assert.ok(got.html.includes(`src="cid:${inline.cid}"`) && inline.size === PNG.length, got.html);
   assert.deepEqual(got.attachments.map(({ name }) => name).sort(), ["March.pdf", "chart.png"]);
-  assert.deepEqual([(await mail(anna, "drafts", "Figures")).length, (await mail(anna, "sent", "Figures")).length], [0, 1]);
+  await becomes(async () => [(await mail(anna, "drafts", "Figures")).length, (await mail(anna, "sent", "Figures")).length], [0, 1]);
 });
 
-test("an answer keeps the look and the pictures of what it quotes, and a forward its files", async () => {
+scenario("an answer keeps the look and the pictures of what it quotes, and a forward its files", async () => {
+  await start();
   const upload = async (data) => (await (await anna.context.request.post(`${URL}/jmap/upload/me`, { headers, data })).json()).blobId;
   const html = '<table><tr><td style="background-color: #123456; padding: 7px">Offer</td></tr></table><img src="cid:logo@x"><img src="https://far.test/t.png">';
   const offer = {
@@ -180,7 +176,7 @@ test("an answer keeps the look and the pictures of what it quotes, and a forward
     from: [{ name: "Bob", email: "bob@example.test" }], to: [{ email: "anna@example.test" }], cc: [{ email: "chen@example.test" }],
     htmlBody: [{ partId: "1", type: "text/html" }], bodyValues: { 1: { value: html } },
     attachments: [
-      { blobId: await upload(picture), type: "application/octet-stream", cid: "logo@x", name: "logo" },
+      { blobId: await upload(PNG), type: "application/octet-stream", cid: "logo@x", name: "logo" },
       { blobId: await upload(Buffer.from("prices")), type: "application/pdf", cid: "unnamed@x", name: "prices.pdf" },
     ],
   };
@@ -191,12 +187,12 @@ test("an answer keeps the look and the pictures of what it quotes, and a forward
   await page.getByRole("article", { name: "Message from Bob" }).waitFor();
   await page.keyboard.press("a");
   const cell = text().getByRole("cell");
-  assert.equal(await cell.evaluate((cell) => getComputedStyle(cell).backgroundColor), "rgb(18, 52, 86)");
+  await expect(cell).toHaveCSS("background-color", "rgb(18, 52, 86)");
   await text().locator('img[src^="data:"]').waitFor();
   await page.keyboard.type("No");
   await page.keyboard.press("Control+z");
   await page.keyboard.type("שלום");
-  assert.equal(await text().locator("div").first().evaluate((line) => getComputedStyle(line).direction), "rtl");
+  await expect(text().locator("div").first()).toHaveCSS("direction", "rtl");
   await page.keyboard.press("Control+Enter");
   await gone();
   const answer = await arrived("Spring offer");
@@ -219,10 +215,11 @@ test("an answer keeps the look and the pictures of what it quotes, and a forward
   await saved();
   await page.keyboard.press("Control+Enter");
   await gone();
-  assert.deepEqual((await arrived("Fwd: Autumn offer")).attachments.map(({ name, size }) => [name, size]).sort(), [["logo", picture.length], ["prices.pdf", 6]]);
+  assert.deepEqual((await arrived("Fwd: Autumn offer")).attachments.map(({ name, size }) => [name, size]).sort(), [["logo", PNG.length], ["prices.pdf", 6]]);
 });
 
-test("a draft outlasts a reload and a node that fails, is there once, and can be sent later on", async () => {
+scenario("a draft outlasts a reload and a node that fails, is there once, and can be sent later on", async () => {
+  await start();
   await home();
   let status = 500;
   await page.route(API, (route) => (status && route.request().postData().includes("Email/set") ? route.fulfill({ status }) : route.fallback()));
@@ -236,7 +233,7 @@ test("a draft outlasts a reload and a node that fails, is there once, and can be
   await editor.getByText("Saved in this browser").waitFor();
   await page.reload();
   await text().getByText("First thought.").waitFor();
-  assert.deepEqual(await editor.locator(".compose-chip").allInnerTexts(), ["bob@example.test", "chen@example.test", "admin@example.test"]);
+  await becomes(() => editor.locator(".compose-chip").allInnerTexts(), ["bob@example.test", "chen@example.test", "admin@example.test"]);
   assert.deepEqual(await mail(anna, "drafts", "Plan"), []);
 
   status = 401;
@@ -278,11 +275,11 @@ test("a draft outlasts a reload and a node that fails, is there once, and can be
   const got = await arrived("Plan");
   assert.deepEqual([emails(got.cc), got.bcc, got.attachments[0].size], [["chen@example.test"], null, 8]);
   await gone();
-  assert.deepEqual([(await submissions("Plan")).length, emails((await mail(anna, "sent", "Plan"))[0].bcc)], [1, ["admin@example.test"]]);
-  await page.unrouteAll();
+  await becomes(async () => [(await submissions("Plan")).length, emails((await mail(anna, "sent", "Plan"))[0].bcc)], [1, ["admin@example.test"]]);
 });
 
-test("a closed draft that is refused opens again, and signing off asks before it is lost", async () => {
+scenario("a closed draft that is refused opens again, and signing off asks before it is lost", async () => {
+  await start();
   await home();
   const methodResponses = [["Email/set", { notCreated: { draft: { type: "overQuota" } } }, "0"]];
   let close;
@@ -316,7 +313,8 @@ test("a closed draft that is refused opens again, and signing off asks before it
   await gone();
 });
 
-test("a message whose answer was lost goes once, also if the node refuses to tell or has forgotten", async () => {
+scenario("a message whose answer was lost goes once, also if the node refuses to tell or has forgotten", async () => {
+  await start();
   await home();
   let [asked, submitted] = [0, 0];
   await page.route(API, (route) => {
@@ -330,11 +328,11 @@ test("a message whose answer was lost goes once, also if the node refuses to tel
   await loseAnswerTo("EmailSubmission/set", () => button("Send").click());
   await page.getByText("Message sent.").waitFor();
   await gone();
-  assert.deepEqual([asked, submitted, (await submissions("Only once")).length], [2, 0, 1]);
-  await page.unrouteAll();
+  await becomes(async () => [asked, submitted, (await submissions("Only once")).length], [2, 0, 1]);
 });
 
-test("sending is undone before the draft opens, and a message waits for its time", async () => {
+scenario("sending is undone before the draft opens, and a message waits for its time", async () => {
+  await start();
   await call(anna, "Preferences/set", { update: { singleton: { undoSeconds: 30, plainText: true } } });
   await home();
   await write("Price", "It costs 10.");
@@ -342,6 +340,7 @@ test("sending is undone before the draft opens, and a message waits for its time
   await gone();
   await page.getByRole("button", { name: "Undo" }).click();
   await text().fill("It costs 100.");
+  // This does not wait: the submission must be cancelled by the time that the draft can be edited.
   assert.deepEqual((await submissions("Price")).map(({ undoStatus }) => undoStatus), ["canceled"]);
   await button("Send later").click();
   await page.getByRole("menuitem", { name: "Another time…" }).click();
@@ -350,9 +349,11 @@ test("sending is undone before the draft opens, and a message waits for its time
   await editor.getByLabel("Time", { exact: true }).fill("9:30 am");
   await page.keyboard.press("Enter");
   await gone();
-  const [, waiting] = await submissions("Price");
-  assert.deepEqual([waiting.undoStatus, Date.parse(waiting.sendAt)], ["pending", Date.parse(clock)]);
-  assert.deepEqual((await mail(anna, "sent", "Price")).map(({ text, sentAt }) => [text.trim(), Date.parse(sentAt)]), [["It costs 100.", Date.parse(clock)]]);
+  await eventually(async () => {
+    const [, waiting] = await submissions("Price");
+    assert.deepEqual([waiting.undoStatus, Date.parse(waiting.sendAt)], ["pending", Date.parse(clock)]);
+  });
+  await becomes(async () => (await mail(anna, "sent", "Price")).map(({ text, sentAt }) => [text.trim(), Date.parse(sentAt)]), [["It costs 100.", Date.parse(clock)]]);
 
   await call(anna, "Preferences/set", { update: { singleton: { undoSeconds: 0 } } });
   await home("/settings/waiting");
@@ -362,11 +363,12 @@ test("sending is undone before the draft opens, and a message waits for its time
   await page.keyboard.press("Control+Enter");
   await gone();
   await arrived("Price");
-  assert.deepEqual((await mail(bob, "inbox", "Price")).map(({ text }) => text.trim()), ["It costs 90."]);
-  assert.deepEqual(await mail(anna, "drafts", "Price"), []);
+  await becomes(async () => (await mail(bob, "inbox", "Price")).map(({ text }) => text.trim()), ["It costs 90."]);
+  await becomes(() => mail(anna, "drafts", "Price"), []);
 });
 
-test("signing off saves a draft that a closed tab has left", async () => {
+scenario("signing off saves a draft that a closed tab has left", async () => {
+  await start();
   await home();
   const other = await anna.context.newPage();
   await other.route(API, (route) => (route.request().postData().includes("Email/set") ? route.fulfill({ status: 500 }) : route.fallback()));

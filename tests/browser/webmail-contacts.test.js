@@ -1,23 +1,21 @@
-// Contacts, tasks and notes of the webmail. Needs the users chen and bob.
+// Contacts, tasks and notes of the webmail. Needs the users admin and bob.
 import assert from "node:assert/strict";
-import { after, afterEach, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, launch, PHONE, shot } from "./browser.js";
-import { assertAccessibleInBoth, becomes, HOSTILE, person } from "./planning.js";
+import { assertAccessible, assertFits, DESK, launch, PHONE, shot } from "./browser.js";
+import { newUser } from "./new-users.js";
+import { assertAccessibleInBoth, HOSTILE, person } from "./planning.js";
+import { expect, scenario } from "./scenario.js";
+import { becomes, eventually } from "./waiting.js";
 
 let browser, chen;
-before(async () => {
-  browser = await launch();
-  chen = await person(browser, "chen", "Europe/Berlin");
-});
-afterEach(() => chen.tidy());
-after(async () => {
-  try {
-    await finish(chen);
-  } finally {
-    await browser?.close();
-  }
-});
+before(async () => { browser = await launch(); });
+after(() => browser?.close());
+
+async function start(path) {
+  await newUser("chen");
+  chen = await person(browser, "chen", "Europe/Berlin", { path });
+}
 
 async function onPhone(name) {
   const { page } = chen;
@@ -45,9 +43,9 @@ async function picture(page) {
   return { name: "carla.png", mimeType: "image/png", buffer: Buffer.from(address.split(",")[1], "base64") };
 }
 
-test("a contact gets a photo and a group, and the group gets a message", async () => {
+scenario("a contact gets a photo and a group, and the group gets a message", async () => {
+  await start("/contacts");
   const { page, dialog, button } = chen;
-  await chen.go("/contacts");
   await button("New contact").click();
   await dialog.getByLabel("Photo", { exact: true }).setInputFiles({ name: "a.png", mimeType: "image/png", buffer: Buffer.from("no picture") });
   await dialog.getByRole("alert").getByText(/image cannot be read/).waitFor();
@@ -93,19 +91,20 @@ test("a contact gets a photo and a group, and the group gets a message", async (
   await editor.waitFor({ state: "detached" });
 });
 
-test("the company's book is for reading, and a large book is fetched as far as it is seen", async () => {
+scenario("the company's book is for reading, and a large book is fetched as far as it is seen", async () => {
+  await start("/contacts");
   const { page, button } = chen;
   await button("Company").click();
   await page.getByRole("option", { name: /Bob Example/ }).click();
   await page.getByRole("article", { name: "Bob Example" }).getByText("bob@example.test").waitFor();
-  assert.equal(await button("Edit").count(), 0);
+  await expect(button("Edit")).toHaveCount(0);
 
   const { id } = (await chen.jmap("AddressBook/set", { create: { book: { name: "Customers" } } })).created.book;
   const cards = Array.from({ length: 110 }, (_, at) => [`c${at}`, { addressBookIds: { [id]: true }, name: { full: `Customer ${100 + at}` } }]);
   await chen.jmap("ContactCard/set", { create: Object.fromEntries(cards) });
   await button("Customers").click();
   await page.getByRole("option", { name: "Customer 100" }).waitFor();
-  assert.ok((await page.getByRole("option").count()) < 40);
+  await expect.poll(() => page.getByRole("option").count()).toBeLessThan(40);
   await page.getByRole("listbox", { name: "Contacts" }).press("End");
   await page.getByRole("option", { name: "Customer 209" }).waitFor();
   await page.keyboard.press("ArrowUp");
@@ -116,7 +115,8 @@ test("the company's book is for reading, and a large book is fetched as far as i
   await becomes(() => page.getByRole("option").locator("b").allInnerTexts(), ["Customer 155"]);
 });
 
-test("a card of a stranger stays text, and what the form does not know stays in it", async () => {
+scenario("a card of a stranger stays text, and what the form does not know stays in it", async () => {
+  await start("/contacts");
   const { page, dialog, button } = chen;
   const drawing = btoa('<svg xmlns="http://www.w3.org/2000/svg" onload="alert(5)"><image href="https://stranger.invalid/z"/></svg>');
   const kept = ["X-SHOE-SIZE:44", "IMPP:xmpp:mallory@example.org", "NICKNAME:Mal", "item1.X-ABLabel:Boat"];
@@ -126,24 +126,26 @@ test("a card of a stranger stays text, and what the form does not know stays in 
   await page.getByRole("option", { name: /Mallory/ }).click();
   const card = page.getByRole("article", { name: `Mallory ${HOSTILE}` });
   await card.getByText("javascript:alert(3)").waitFor();
-  assert.equal(await page.locator("main :is(img, script, image)").count(), 0);
-  assert.deepEqual(await card.locator("a").evaluateAll((all) => all.map(({ protocol }) => protocol)), ["tel:", "https:"]);
+  await expect(page.locator("main :is(img, script, image)")).toHaveCount(0);
+  await becomes(() => card.locator("a").evaluateAll((all) => all.map(({ protocol }) => protocol)), ["tel:", "https:"]);
   await button("Edit").click();
   await dialog.getByLabel("Job title").fill("Tester");
   await dialog.getByRole("textbox", { name: "Phone 1" }).fill("555");
   await button("Save").click();
   await card.getByText(/^Tester/).waitFor();
-  const file = await chen.dav("card", "odd.vcf");
-  for (const line of ["TITLE:Tester", "item1.TEL:555", ...kept]) assert.ok(file.includes(line), `${line} is not in ${file}`);
+  await eventually(async () => {
+    const file = await chen.dav("card", "odd.vcf");
+    for (const line of ["TITLE:Tester", "item1.TEL:555", ...kept]) assert.ok(file.includes(line), `${line} is not in ${file}`);
+  });
   await button("Delete").click();
   await button("Delete", dialog).click();
   await page.getByText("No contacts match your search.").waitFor();
 });
 
-test("tasks are added, ranked, ticked and deleted, and each of these is undone", async () => {
+scenario("tasks are added, ranked, ticked and deleted, and each of these is undone", async () => {
+  await start("/tasks");
   const { page, dialog, button, told } = chen;
   const titles = (group) => page.getByRole("list", { name: group }).locator(".task-title").allInnerTexts();
-  await chen.go("/tasks");
   await page.getByLabel("New task").waitFor();
   await page.keyboard.press("n");
   for (const title of ["Order paper", "Book the train", HOSTILE]) await page.keyboard.type(`${title}\n`);
@@ -151,7 +153,7 @@ test("tasks are added, ranked, ticked and deleted, and each of these is undone",
   await page.getByLabel("New task").fill("Send the figures");
   await page.getByLabel("New task").press("Enter");
   await becomes(() => titles("Overdue"), ["Send the figures"]);
-  assert.deepEqual(await titles("No due date"), [HOSTILE, "Book the train", "Order paper"]);
+  await becomes(() => titles("No due date"), [HOSTILE, "Book the train", "Order paper"]);
   await told("deleted", () => button(`Delete ${HOSTILE}`).press("Enter"));
   await page.keyboard.press("z");
   await button(HOSTILE).click();
@@ -160,29 +162,31 @@ test("tasks are added, ranked, ticked and deleted, and each of these is undone",
   await dialog.getByLabel("Priority").selectOption("High");
   await dialog.getByLabel("Notes").fill("Posters, samples, price list");
   await told("saved", () => button("Save").click());
-  const [task] = await chen.find("Task", { text: "fair" });
-  assert.deepEqual([task.due, task.showWithoutTime, task.priority, task.description], ["2099-06-10T00:00:00", true, 1, "Posters, samples, price list"]);
+  await eventually(async () => {
+    const [task] = await chen.find("Task", { text: "fair" });
+    assert.deepEqual([task.due, task.showWithoutTime, task.priority, task.description], ["2099-06-10T00:00:00", true, 1, "Posters, samples, price list"]);
+  });
 
   const progress = async () => (await chen.find("Task", { text: "train" }))[0].progress;
   await told("completed", () => page.getByRole("checkbox", { name: "Done: Book the train" }).press("Space"));
-  assert.equal(await progress(), "completed");
-  assert.equal(await page.evaluate(() => document.activeElement.ariaLabel), "Done: Order paper");
+  await becomes(progress, "completed");
+  await becomes(() => page.evaluate(() => document.activeElement.ariaLabel), "Done: Order paper");
   await button("Done (1)").click();
   await chen.clear();
   await shot(page, "webmail-tasks");
   await assertAccessibleInBoth(page);
   await onPhone("tasks");
   await told("reopened", () => page.getByRole("checkbox", { name: "Done: Book the train" }).click());
-  assert.equal(await progress(), "needs-action");
+  await becomes(progress, "needs-action");
   await button("Undo").click();
   await becomes(progress, "completed");
 });
 
-test("a note is saved as it is typed, outlasts an outage and a reload, and overwrites nothing of a phone", async () => {
+scenario("a note is saved as it is typed, outlasts an outage and a reload, and overwrites nothing of a phone", async () => {
+  await start("/notes");
   const { page, button } = chen;
   const text = page.getByLabel("Text of the note");
   const stored = async () => (await chen.find("Note", {})).map(({ title, description }) => `${title}: ${description}`).sort();
-  await chen.go("/notes");
   await button("New note").click();
   await page.getByLabel("Title").and(page.locator(":focus")).waitFor();
   await page.keyboard.type("Ideas\nA stand with coffee");
@@ -194,14 +198,14 @@ test("a note is saved as it is typed, outlasts an outage and a reload, and overw
   await page.keyboard.type(" and cake");
   await page.getByText("Not saved yet").waitFor();
   await page.reload();
-  assert.equal(await text.inputValue(), "A stand with coffee and cake");
+  await expect(text).toHaveValue("A stand with coffee and cake");
   const [{ id }] = await chen.find("Note", {});
   await chen.jmap("Note/set", { update: { [id]: { description: "A stand with tea" } } });
   await page.unroute("**/jmap/api");
   await text.fill("A stand with coffee and cakes");
   await page.getByText("Both versions have been kept.").waitFor();
   await becomes(stored, ["Ideas (your version): A stand with coffee and cakes", "Ideas: A stand with tea"]);
-  assert.equal(await page.getByLabel("Title").inputValue(), "Ideas (your version)");
+  await expect(page.getByLabel("Title")).toHaveValue("Ideas (your version)");
 
   await page.getByRole("button", { name: /stand with tea/ }).click();
   await chen.jmap("Note/set", { update: { [id]: { description: "A stand with tea\nShort talks at noon" } } });
@@ -211,7 +215,7 @@ test("a note is saved as it is typed, outlasts an outage and a reload, and overw
   await assertAccessibleInBoth(page);
   await onPhone("notes");
   await chen.told("deleted", () => button("Delete the note").click());
-  assert.equal((await stored()).length, 1);
+  await becomes(async () => (await stored()).length, 1);
   await button("Undo").click();
   await becomes(async () => (await stored()).length, 2);
 });

@@ -5,16 +5,17 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
 
-import { assertAccessible, assertFits, DESK, finish, launchWithTicket, need, PHONE, shot } from "./browser.js";
+import { assertAccessible, assertFits, DESK, launchWithTicket, need, PHONE, shot } from "./browser.js";
+import { defer, scenario, step } from "./scenario.js";
+import { becomes } from "./waiting.js";
 
 const HOST = "mail.example.test";
 const NODES = JSON.parse(need("POSTHOUSE_NODES"));
 const TICKETS = JSON.parse(need("POSTHOUSE_TICKETS"));
 const USING = ["core", "mail"].map((name) => `urn:ietf:params:jmap:${name}`);
 
-let alice, dave, picture;
+let picture;
 
 async function person(name, node, viewport) {
   // as a name in DNS does, the way leads to another node when this one is gone
@@ -28,6 +29,10 @@ async function person(name, node, viewport) {
   writeFileSync(join(profile, "Local State"), JSON.stringify({ net: { received_http_auth_negotiate_headers: true } }));
   const url = `https://${HOST}:${way.address().port}`;
   const tab = await launchWithTicket(profile, TICKETS[name], url, viewport);
+  defer(async () => {
+    await tab.context.close();
+    rmSync(profile, { recursive: true, force: true });
+  });
   const { page } = tab;
   const { keyboard } = page;
   page.setDefaultTimeout(30_000);
@@ -42,7 +47,7 @@ async function person(name, node, viewport) {
   }
   const role = (kind, called, within = page) => within.getByRole(kind, { name: called, exact: typeof called === "string" });
   return {
-    ...tab, url, profile, keyboard, reach, role,
+    ...tab, url, keyboard, reach, role,
     turnTo: (other) => (node = other),
     editor: page.locator(".compose"),
     dialog: page.getByRole("dialog"),
@@ -103,195 +108,173 @@ async function undoTime(who, keys) {
   await saved;
 }
 
-let hasFailed = false;
+scenario("two colleagues work through a day by keyboard, during which a node fails", async () => {
+  const alice = await person("alice", NODES[0], DESK);
+  const dave = await person("dave", NODES[1], PHONE);
+  // Her requests fail while her node is dead.
+  alice.expected.push(/net::ERR_|status of 503/);
 
-/** Each builds on those before it, so the first that fails ends the day, and says what both saw. */
-const step = (name, play) => test(name, async (t) => {
-  if (hasFailed) return t.skip();
-  await play().catch(async (error) => {
-    hasFailed = true;
-    for (const who of [alice, dave]) t.diagnostic(`${who.complaints}\n${await who.page.locator("body").ariaSnapshot()}`);
-    throw error;
-  });
-});
-
-before(async () => {
-  alice = await person("alice", NODES[0], DESK);
-  dave = await person("dave", NODES[1], PHONE);
-});
-after(async () => {
-  try {
-    // while her node was dead
-    alice.complaints = alice.complaints.filter((one) => !/net::ERR_|status of 503/.test(one));
-    for (const who of [alice, dave]) await finish(who);
-  } finally {
-    for (const who of [alice, dave].filter(Boolean)) {
-      await who.context.close();
-      rmSync(who.profile, { recursive: true, force: true });
+  await step("both are signed on without typing", async () => {
+    for (const [who, name] of [[alice, "Alice Adler"], [dave, "Dave Dunn"]]) {
+      await who.page.goto(who.url);
+      await who.role("button", `Account menu for ${name}`).waitFor();
+      await who.check();
     }
-  }
-});
-
-step("both are signed on without typing", async () => {
-  for (const [who, name] of [[alice, "Alice Adler"], [dave, "Dave Dunn"]]) {
-    await who.page.goto(who.url);
-    await who.role("button", `Account menu for ${name}`).waitFor();
-    await who.check();
-  }
-  picture = await dave.page.screenshot({ clip: { x: 0, y: 0, width: 200, height: 56 } });
-  await undoTime(alice, "O");
-  await alice.check();
-  await shot(alice.page, "webmail-settings");
-});
-
-step("Dave reads, answers with a picture, takes that back, and sends it", async () => {
-  await area(alice, "Mail");
-  await begin(alice, "dave", "Stand at the fair", "Which drawing of the pavilion do we take?");
-  await send(alice);
-  await read(dave, "Stand at the fair");
-  await dave.letter().getByText("Which drawing of the pavilion").waitFor();
-  await dave.check();
-
-  await dave.keyboard.press("r");
-  const text = dave.role("textbox", "Message", dave.editor);
-  await dave.type(text, "The old one.");
-  await dave.reach(dave.role("toolbar", "Formatting").locator('[tabindex="0"]'));
-  const tool = dave.role("button", "Image");
-  for (let presses = 0; presses < 30 && !(await tool.evaluate((one) => one === document.activeElement)); presses += 1) await dave.keyboard.press("ArrowRight");
-  const [chooser] = await Promise.all([dave.page.waitForEvent("filechooser"), dave.keyboard.press("Enter")]);
-  await chooser.setFiles({ name: "drawing.png", mimeType: "image/png", buffer: picture });
-  await text.locator("img[data-cid]").waitFor();
-  await dave.check();
-  await send(dave);
-  await dave.role("button", "Undo").waitFor();
-  await dave.keyboard.press("z");
-  await dave.type(text, "No, the new one. ");
-  await send(dave);
-
-  await read(alice, "Stand at the fair");
-  await alice.letter().getByText("No, the new one.").waitFor();
-  await alice.letter().getByRole("img", { name: "drawing.png" }).evaluate((image) => image.decode());
-  assert.deepEqual(await alice.subjects("inbox"), ["Re: Stand at the fair"]);
-  await alice.check();
-});
-
-step("Alice invites, Dave accepts, and she sees it", async () => {
-  const { dialog } = alice;
-  await area(alice, "Calendar");
-  // An event for today would start at the next full hour, and its reminder would appear at some times of day. Next week it starts at 9:00.
-  await alice.role("button", "New event").waitFor();
-  await alice.keyboard.press("j");
-  await alice.press(alice.role("button", "New event"));
-  await alice.type(dialog.getByLabel("Title"), "Rehearsal");
-  await alice.type(alice.role("combobox", "Invite", dialog), "dave");
-  await alice.role("option", /Dave Dunn/, dialog).waitFor();
-  await alice.keyboard.press("Enter");
-  await alice.role("img", "Dave Dunn: free", dialog).waitFor();
-  await alice.check();
-  await alice.press(alice.role("button", "Save and send"));
-  await gone(dialog);
-
-  await read(dave, "Rehearsal");
-  await dave.press(dave.role("button", "Accept", dave.role("region", "Invitation")));
-  await dave.page.getByRole("button", { name: "Accept", pressed: true }).waitFor();
-  await dave.check();
-  await alice.press(alice.page.locator('[data-key][aria-label^="Rehearsal,"]').first());
-  await dialog.getByRole("listitem").filter({ hasText: "Dave Dunn" }).getByText("accepted", { exact: true }).waitFor();
-  await alice.keyboard.press("Escape");
-  await gone(dialog);
-});
-
-step("Dave finds the message by the beginning of a word of its text", async () => {
-  await area(dave, "Mail");
-  await dave.keyboard.press("/");
-  await dave.keyboard.type("pavil");
-  await dave.page.getByRole("grid").locator("mark", { hasText: /pavil/ }).first().waitFor();
-  await gone(dave.row(/Rehearsal/));
-  await dave.check();
-  await dave.keyboard.press("Escape");
-});
-
-step("Alice shares her inbox, and Dave reads in it", async () => {
-  await area(alice, "Mail");
-  await alice.press(alice.role("button", "More actions for Inbox"));
-  const item = alice.role("menuitem", "Share…");
-  await item.waitFor();
-  for (let presses = 0; presses < 10 && !(await item.evaluate((one) => one === document.activeElement)); presses += 1) await alice.keyboard.press("ArrowDown");
-  await alice.keyboard.press("Enter");
-  await alice.type(alice.role("combobox", "Share with"), "dave");
-  await alice.role("option", /Dave Dunn/).waitFor();
-  await alice.keyboard.press("ArrowDown");
-  await alice.keyboard.press("Enter");
-  await alice.dialog.locator('[aria-busy="false"]').getByText("Dave Dunn").waitFor();
-  await alice.check();
-  await alice.keyboard.press("Escape");
-  await gone(alice.dialog);
-
-  await area(dave, "Mail");
-  await dave.press(dave.role("button", "Folders"));
-  await dave.press(dave.role("link", /^Inbox/, dave.role("list", "alice@example.test")));
-  await dave.row(/Accepted: Rehearsal/).waitFor();
-  await dave.check();
-});
-
-step("Dave is out of office, and Alice is told", async () => {
-  await area(dave, "Settings");
-  await dave.press(dave.role("link", "Out of office"));
-  await dave.press(dave.role("switch", "Send automatic replies"), "Space");
-  await dave.type(dave.role("textbox", "Subject"), "At the fair");
-  await dave.type(dave.role("textbox", "Reply text"), "Back on Monday.");
-  await dave.check();
-  const saved = dave.page.waitForResponse((response) => response.request().method() === "PUT" && response.ok());
-  await dave.press(dave.role("button", "Save").first());
-  await saved;
-  await begin(alice, "dave", "One more question", "Are you there?");
-  await send(alice);
-  await read(alice, "At the fair");
-  await alice.letter().getByText("Back on Monday.").waitFor();
-});
-
-step("Alice's node dies while she writes, and an answer of the next one is lost: nothing typed is lost, and it goes once", async () => {
-  await begin(alice, "dave", "Last words", "Typed before. ");
-  await alice.editor.getByText("Saved", { exact: true }).waitFor();
-  await alice.keyboard.type("Typed just before. ");
-  process.kill(NODES[0].pid, "SIGKILL");
-  await alice.keyboard.type("Typed afterwards.");
-  await alice.keyboard.press("Control+Enter");
-  // the other node takes the message, and its answer does not come
-  let isLost = false;
-  await alice.page.route("**/jmap/api", async (route) => {
-    if (isLost || !route.request().postData().includes("EmailSubmission/set")) return route.fallback();
-    const answer = await route.fetch({ url: `https://127.0.0.1:${NODES[2].port}/jmap/api`, headers: { ...(await route.request().allHeaders()), origin: `https://127.0.0.1:${NODES[2].port}` } });
-    isLost = /"undoStatus"/.test(await answer.text());
-    return route.abort();
+    picture = await dave.page.screenshot({ clip: { x: 0, y: 0, width: 200, height: 56 } });
+    await undoTime(alice, "O");
+    await alice.check();
+    await shot(alice.page, "webmail-settings");
   });
-  alice.turnTo(NODES[2]);
-  await gone(alice.editor);
-  assert.ok(isLost);
 
-  await read(dave, "Last words");
-  await dave.letter().getByText("Typed before. Typed just before. Typed afterwards.").waitFor();
-  // whatever was sent twice has come when a later message has
-  await begin(alice, "dave", "Later words", "The end.");
-  await send(alice);
-  await read(dave, "Later words");
-  const copies = async (who, folder) => (await who.subjects(folder)).filter((subject) => subject === "Last words").length;
-  assert.deepEqual([await copies(dave, "inbox"), await copies(alice, "sent"), await copies(alice, "drafts")], [1, 1, 0]);
-});
+  await step("Dave reads, answers with a picture, takes that back, and sends it", async () => {
+    await area(alice, "Mail");
+    await begin(alice, "dave", "Stand at the fair", "Which drawing of the pavilion do we take?");
+    await send(alice);
+    await read(dave, "Stand at the fair");
+    await dave.letter().getByText("Which drawing of the pavilion").waitFor();
+    await dave.check();
 
-step("Dave chooses German, and who has signed off stays off", async () => {
-  await area(dave, "Settings");
-  await dave.type(dave.role("combobox", "Language"), "D");
-  await dave.press(dave.role("link", "Ihr Konto"));
-  await dave.role("heading", "App-Passwörter").waitFor();
-  await dave.check();
+    await dave.keyboard.press("r");
+    const text = dave.role("textbox", "Message", dave.editor);
+    await dave.type(text, "The old one.");
+    await dave.reach(dave.role("toolbar", "Formatting").locator('[tabindex="0"]'));
+    const tool = dave.role("button", "Image");
+    for (let presses = 0; presses < 30 && !(await tool.evaluate((one) => one === document.activeElement)); presses += 1) await dave.keyboard.press("ArrowRight");
+    const [chooser] = await Promise.all([dave.page.waitForEvent("filechooser"), dave.keyboard.press("Enter")]);
+    await chooser.setFiles({ name: "drawing.png", mimeType: "image/png", buffer: picture });
+    await text.locator("img[data-cid]").waitFor();
+    await dave.check();
+    await send(dave);
+    await dave.role("button", "Undo").waitFor();
+    await dave.keyboard.press("z");
+    await dave.type(text, "No, the new one. ");
+    await send(dave);
 
-  await alice.press(alice.role("button", "Account menu for Alice Adler"));
-  await alice.role("menuitem", "Sign out").waitFor();
-  await alice.keyboard.press("End");
-  await alice.keyboard.press("Enter");
-  await alice.page.getByLabel("Name or address").waitFor();
-  await alice.check();
-  await alice.press(alice.role("button", "Use single sign-on"));
-  await alice.role("button", "Account menu for Alice Adler").waitFor();
+    await read(alice, "Stand at the fair");
+    await alice.letter().getByText("No, the new one.").waitFor();
+    await alice.letter().getByRole("img", { name: "drawing.png" }).evaluate((image) => image.decode());
+    await becomes(() => alice.subjects("inbox"), ["Re: Stand at the fair"]);
+    await alice.check();
+  });
+
+  await step("Alice invites, Dave accepts, and she sees it", async () => {
+    const { dialog } = alice;
+    await area(alice, "Calendar");
+    // An event for today would start at the next full hour, and its reminder would appear at some times of day. Next week it starts at 9:00.
+    await alice.role("button", "New event").waitFor();
+    await alice.keyboard.press("j");
+    await alice.press(alice.role("button", "New event"));
+    await alice.type(dialog.getByLabel("Title"), "Rehearsal");
+    await alice.type(alice.role("combobox", "Invite", dialog), "dave");
+    await alice.role("option", /Dave Dunn/, dialog).waitFor();
+    await alice.keyboard.press("Enter");
+    await alice.role("img", "Dave Dunn: free", dialog).waitFor();
+    await alice.check();
+    await alice.press(alice.role("button", "Save and send"));
+    await gone(dialog);
+
+    await read(dave, "Rehearsal");
+    await dave.press(dave.role("button", "Accept", dave.role("region", "Invitation")));
+    await dave.page.getByRole("button", { name: "Accept", pressed: true }).waitFor();
+    await dave.check();
+    await alice.press(alice.page.locator('[data-key][aria-label^="Rehearsal,"]').first());
+    await dialog.getByRole("listitem").filter({ hasText: "Dave Dunn" }).getByText("accepted", { exact: true }).waitFor();
+    await alice.keyboard.press("Escape");
+    await gone(dialog);
+  });
+
+  await step("Dave finds the message by the beginning of a word of its text", async () => {
+    await area(dave, "Mail");
+    await dave.keyboard.press("/");
+    await dave.keyboard.type("pavil");
+    await dave.page.getByRole("grid").locator("mark", { hasText: /pavil/ }).first().waitFor();
+    await gone(dave.row(/Rehearsal/));
+    await dave.check();
+    await dave.keyboard.press("Escape");
+  });
+
+  await step("Alice shares her inbox, and Dave reads in it", async () => {
+    await area(alice, "Mail");
+    await alice.press(alice.role("button", "More actions for Inbox"));
+    const item = alice.role("menuitem", "Share…");
+    await item.waitFor();
+    for (let presses = 0; presses < 10 && !(await item.evaluate((one) => one === document.activeElement)); presses += 1) await alice.keyboard.press("ArrowDown");
+    await alice.keyboard.press("Enter");
+    await alice.type(alice.role("combobox", "Share with"), "dave");
+    await alice.role("option", /Dave Dunn/).waitFor();
+    await alice.keyboard.press("ArrowDown");
+    await alice.keyboard.press("Enter");
+    await alice.dialog.locator('[aria-busy="false"]').getByText("Dave Dunn").waitFor();
+    await alice.check();
+    await alice.keyboard.press("Escape");
+    await gone(alice.dialog);
+
+    await area(dave, "Mail");
+    await dave.press(dave.role("button", "Folders"));
+    await dave.press(dave.role("link", /^Inbox/, dave.role("list", "alice@example.test")));
+    await dave.row(/Accepted: Rehearsal/).waitFor();
+    await dave.check();
+  });
+
+  await step("Dave is out of office, and Alice is told", async () => {
+    await area(dave, "Settings");
+    await dave.press(dave.role("link", "Out of office"));
+    await dave.press(dave.role("switch", "Send automatic replies"), "Space");
+    await dave.type(dave.role("textbox", "Subject"), "At the fair");
+    await dave.type(dave.role("textbox", "Reply text"), "Back on Monday.");
+    await dave.check();
+    const saved = dave.page.waitForResponse((response) => response.request().method() === "PUT" && response.ok());
+    await dave.press(dave.role("button", "Save").first());
+    await saved;
+    await begin(alice, "dave", "One more question", "Are you there?");
+    await send(alice);
+    await read(alice, "At the fair");
+    await alice.letter().getByText("Back on Monday.").waitFor();
+  });
+
+  await step("Alice's node dies while she writes, and an answer of the next one is lost: nothing typed is lost, and it goes once", async () => {
+    await begin(alice, "dave", "Last words", "Typed before. ");
+    await alice.editor.getByText("Saved", { exact: true }).waitFor();
+    await alice.keyboard.type("Typed just before. ");
+    process.kill(NODES[0].pid, "SIGKILL");
+    await alice.keyboard.type("Typed afterwards.");
+    await alice.keyboard.press("Control+Enter");
+    // the other node takes the message, and its answer does not come
+    let isLost = false;
+    await alice.page.route("**/jmap/api", async (route) => {
+      if (isLost || !route.request().postData().includes("EmailSubmission/set")) return route.fallback();
+      const answer = await route.fetch({ url: `https://127.0.0.1:${NODES[2].port}/jmap/api`, headers: { ...(await route.request().allHeaders()), origin: `https://127.0.0.1:${NODES[2].port}` } });
+      isLost = /"undoStatus"/.test(await answer.text());
+      return route.abort();
+    });
+    alice.turnTo(NODES[2]);
+    await gone(alice.editor);
+    assert.ok(isLost);
+
+    await read(dave, "Last words");
+    await dave.letter().getByText("Typed before. Typed just before. Typed afterwards.").waitFor();
+    // whatever was sent twice has come when a later message has
+    await begin(alice, "dave", "Later words", "The end.");
+    await send(alice);
+    await read(dave, "Later words");
+    const copies = async (who, folder) => (await who.subjects(folder)).filter((subject) => subject === "Last words").length;
+    await becomes(async () => [await copies(dave, "inbox"), await copies(alice, "sent"), await copies(alice, "drafts")], [1, 1, 0]);
+  });
+
+  await step("Dave chooses German, and who has signed off stays off", async () => {
+    await area(dave, "Settings");
+    await dave.type(dave.role("combobox", "Language"), "D");
+    await dave.press(dave.role("link", "Ihr Konto"));
+    await dave.role("heading", "App-Passwörter").waitFor();
+    await dave.check();
+
+    await alice.press(alice.role("button", "Account menu for Alice Adler"));
+    await alice.role("menuitem", "Sign out").waitFor();
+    await alice.keyboard.press("End");
+    await alice.keyboard.press("Enter");
+    await alice.page.getByLabel("Name or address").waitFor();
+    await alice.check();
+    await alice.press(alice.role("button", "Use single sign-on"));
+    await alice.role("button", "Account menu for Alice Adler").waitFor();
+  });
 });

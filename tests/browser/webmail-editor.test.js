@@ -1,13 +1,14 @@
-// The editor: pasting, quoting, formatting, signatures, suggestions, templates and inline replies. Needs the users anna and bob with
-// POSTHOUSE_PASSWORD and empty mailboxes.
+// The editor: pasting, quoting, formatting, signatures, suggestions, templates and inline replies. Needs admin with POSTHOUSE_PASSWORD.
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:http";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, finish, launch, PHONE, shot } from "./browser.js";
 import { EXCEL, hostile, ORDINARY, OUTLOOK, picture } from "./letters.js";
+import { newUser } from "./new-users.js";
+import { otherOrigin } from "./other-origin.js";
 import { API, reader, until, URL } from "./reading.js";
+import { expect, scenario } from "./scenario.js";
+import { becomes } from "./waiting.js";
 
 const LAPTOP = { width: 1366, height: 768 };
 const USING = ["core", "mail", "submission"].map((name) => `urn:ietf:params:jmap:${name}`);
@@ -18,15 +19,9 @@ const wordItem = (list, level, marker, words) => `<p class=MsoListParagraph styl
   style='font-family:Symbol'><span style='mso-list:Ignore'>${marker}<span>&nbsp;&nbsp; </span></span></span><![endif]>${words}<o:p></o:p></p>`;
 const WORD = `<style>p.MsoListParagraph {margin-left:36.0pt}</style>${wordItem("l0", 1, "·", "Paper")}${wordItem("l0", 2, "o", "Matt")}${wordItem("l0", 1, "·", "Ink")}${wordItem("l1", 1, "3.", "Print")}`;
 
-/** The hostile message refers to this server, which must never be contacted. */
-const trap = createServer((_, response) => response.end());
-let trapConnections = 0;
-trap.on("connection", () => (trapConnections += 1));
-
 let browser, anna, page, editor, text;
 
 const button = (name) => editor.getByRole("button", { name, exact: true });
-const css = (locator, property) => locator.evaluate((element, name) => getComputedStyle(element)[name], property);
 
 async function choose(menu, item, role = "menuitem") {
   await button(menu).click();
@@ -84,35 +79,35 @@ async function identityCall(method, args) {
   return (await answer.json()).methodResponses[0][1];
 }
 
-before(async () => {
-  browser = await launch();
-  await once(trap.listen(0, "127.0.0.1"), "listening");
+before(async () => { browser = await launch(); });
+after(() => browser?.close());
+
+/** Signs in as a new user anna, who has two identities with signatures. */
+async function start() {
+  await newUser("anna");
   anna = await reader(browser, "anna", { viewport: LAPTOP });
   ({ page } = anna);
   editor = page.locator(".compose");
   text = editor.getByRole("textbox", { name: "Message", exact: true });
   const [own] = (await identityCall("get", { ids: null })).list;
   await identityCall("set", { update: { [own.id]: { htmlSignature: "<b>Anna</b><br>Purchasing" } }, create: { other: { name: "Anna at Sales", email: own.email, textSignature: "Sales desk" } } });
-  await anna.put("inbox", ORDINARY.newsletter, { ...hostile(`http://127.0.0.1:${trap.address().port}`), subject: "Trap" }, { subject: "Catalogue", html: OUTLOOK });
-  await anna.put("sent", { subject: "Samples", from: "anna@example.test", to: "Pierre Ozoux <pierre@plain.example>, zoe@plain.example" });
-  await putSplitBody("The hall");
-  await anna.visit();
-});
-after(async () => {
-  trap.close();
-  try { await finish(anna); } finally { await browser?.close(); }
-});
+}
 
-test("cells from Excel and lists from Word keep their formatting", async () => {
+scenario("cells from Excel and lists from Word keep their formatting", async () => {
+  await start();
+  await page.goto(URL);
   await startMessage("Prices");
   await paste(text, EXCEL, PNG);
   const cell = (name) => text.getByRole("cell", { name });
-  assert.deepEqual([await css(cell("240.00"), "color"), await css(cell("240.00"), "borderTopStyle"), await css(cell("Item"), "fontWeight")], ["rgb(255, 0, 0)", "solid", "700"]);
-  assert.deepEqual([await css(cell("Item"), "backgroundColor"), await css(cell("Price"), "backgroundColor")], ["rgb(255, 255, 0)", "rgb(0, 255, 0)"]);
+  await expect(cell("240.00")).toHaveCSS("color", "rgb(255, 0, 0)");
+  await expect(cell("240.00")).toHaveCSS("border-top-style", "solid");
+  await expect(cell("Item")).toHaveCSS("font-weight", "700");
+  await expect(cell("Item")).toHaveCSS("background-color", "rgb(255, 255, 0)");
+  await expect(cell("Price")).toHaveCSS("background-color", "rgb(0, 255, 0)");
   await page.keyboard.type("Next\n");
   await paste(text, WORD);
   await text.locator("ul ul").getByText("Matt").waitFor();
-  assert.deepEqual(await text.locator("td").allTextContents(), ["Item", "Price", "Overdue", "240.00"]);
+  await becomes(() => text.locator("td").allTextContents(), ["Item", "Price", "Overdue", "240.00"]);
   await shot(page, "webmail-editor-paste");
   const { html, attachments } = await savedDraft("Prices");
   assert.match(html, /<\/table><div[^>]*>Next.*<ul.*Paper.*<ul.*Matt.*<\/ul>.*Ink.*<\/ul><ol start="3".*Print/s);
@@ -120,7 +115,9 @@ test("cells from Excel and lists from Word keep their formatting", async () => {
   assert.deepEqual(attachments, []);
 });
 
-test("the toolbar sets fonts, alignment and image sizes, and edits tables", async () => {
+scenario("the toolbar sets fonts, alignment and image sizes, and edits tables", async () => {
+  await start();
+  await page.goto(URL);
   await startMessage("Layout");
   await page.keyboard.type("Title");
   await page.keyboard.press("Shift+Home");
@@ -137,7 +134,7 @@ test("the toolbar sets fonts, alignment and image sizes, and edits tables", asyn
   await choose("Table", "Delete column");
   await choose("Table", "Insert row below");
   await page.keyboard.type("C");
-  assert.deepEqual(await text.locator("td").allTextContents(), ["A", "B", "", "C", ...Array(8).fill("")]);
+  await becomes(() => text.locator("td").allTextContents(), ["A", "B", "", "C", ...Array(8).fill("")]);
   await text.locator("table + div").click();
   await paste(text, "", PNG);
   await text.locator("img[data-cid]").click();
@@ -155,7 +152,10 @@ test("the toolbar sets fonts, alignment and image sizes, and edits tables", asyn
   for (const part of ["font-family: Georgia", "font-size: 18pt", "background-color: rgb(255, 241, 118)", "text-align: center", "margin-left: 40px", 'width="160"']) assert.ok(html.includes(part), `${part}: ${html}`);
 });
 
-test("changing From keeps what was typed, and recipients are suggested from Sent", async () => {
+scenario("changing From keeps what was typed, and recipients are suggested from Sent", async () => {
+  await start();
+  await anna.put("sent", { subject: "Samples", from: "anna@example.test", to: "Pierre Ozoux <pierre@plain.example>, zoe@plain.example" });
+  await page.goto(URL);
   await startMessage("Senders");
   const from = (name) => editor.getByLabel("From").selectOption({ label: `${name} <anna@example.test>` });
   const lines = async () => (await text.innerText()).split("\n").filter(Boolean);
@@ -163,22 +163,24 @@ test("changing From keeps what was typed, and recipients are suggested from Sent
   await page.keyboard.type("\nPS: Call me.");
   await from("Anna at Sales");
   await text.getByText("Sales desk").click();
-  assert.deepEqual(await lines(), ["Sales desk", "PS: Call me."]);
+  await becomes(lines, ["Sales desk", "PS: Call me."]);
   await page.keyboard.press("End");
   await page.keyboard.type("top");
   await from("Anna Example");
   await anna.notice("The signature was not replaced").waitFor();
-  assert.deepEqual(await lines(), ["Sales desktop", "PS: Call me."]);
+  await becomes(lines, ["Sales desktop", "PS: Call me."]);
 
   await editor.getByRole("combobox", { name: "To", exact: true }).fill("pie");
   const options = editor.getByRole("listbox").getByRole("option");
   await options.getByText("Pierre Ozoux pierre@plain.example").waitFor();
-  assert.equal(await options.count(), 1);
+  await expect(options).toHaveCount(1);
   await page.keyboard.press("Enter");
   await discard();
 });
 
-test("a template is saved and inserted, and a draft keeps its importance and receipt request", async () => {
+scenario("a template is saved and inserted, and a draft keeps its importance and receipt request", async () => {
+  await start();
+  await page.goto(URL);
   await startMessage("Directions");
   await page.keyboard.type("Take the tram.");
   await paste(text, "", PNG);
@@ -188,7 +190,7 @@ test("a template is saved and inserted, and a draft keeps its importance and rec
     await button(action).click();
     await editor.getByLabel("Template name").waitFor({ state: "detached" });
   }
-  assert.equal((await anna.folder("Templates")).totalEmails, 1);
+  await becomes(async () => (await anna.folder("Templates")).totalEmails, 1);
   await discard();
 
   await startMessage("");
@@ -209,14 +211,18 @@ test("a template is saved and inserted, and a draft keeps its importance and rec
   await button("Continue").click();
   await editor.locator("textarea").waitFor();
   await savedDraft("Directions");
-  await page.getByRole("link", { name: /^Inbox/ }).click();
 });
 
-test("a quote keeps its styles and images, loads nothing, and is split by Enter", async () => {
+scenario("a quote keeps its styles and images, loads nothing, and is split by Enter", async () => {
+  await start();
+  const trap = await otherOrigin();
+  await anna.put("inbox", ORDINARY.newsletter, { ...hostile(trap.url), subject: "Trap" }, { subject: "Catalogue", html: OUTLOOK });
+  await putSplitBody("The hall");
+  await anna.visit();
   await openMessage("The garden in March");
   await anna.keys("f");
-  assert.equal(await css(text.getByText("See all seeds"), "backgroundColor"), "rgb(20, 110, 90)");
-  assert.equal(await css(text.getByRole("cell", { name: /Radishes/ }), "display"), "table-cell");
+  await expect(text.getByText("See all seeds")).toHaveCSS("background-color", "rgb(20, 110, 90)");
+  await expect(text.getByRole("cell", { name: /Radishes/ })).toHaveCSS("display", "table-cell");
   await text.locator('img[src^="data:"]').waitFor();
   await discard();
 
@@ -232,24 +238,28 @@ test("a quote keeps its styles and images, loads nothing, and is split by Enter"
   await text.getByText("The end").waitFor();
   const attributes = await text.locator("*").evaluateAll((all) => all.flatMap((element) => [...element.attributes].map(({ name, value }) => `${name}=${value}`)));
   assert.deepEqual(attributes.filter((one) => /^(on|src=http|href=(javascript|data):|style=.*(url\(|image-set|(?<!-)position:))/.test(one)), []);
-  assert.equal(await text.locator("script, style, svg, form, iframe").count(), 0);
+  await expect(text.locator("script, style, svg, form, iframe")).toHaveCount(0);
   await discard();
-  assert.equal(trapConnections, 0);
+  assert.equal(trap.connections, 0);
 
   await openMessage("Catalogue");
   await anna.keys("r");
   const question = text.getByText("Which paper?");
-  assert.deepEqual([await css(question, "marginBottom"), await css(question, "fontFamily")], ["0px", "Calibri, sans-serif"]);
+  await expect(question).toHaveCSS("margin-bottom", "0px");
+  await expect(question).toHaveCSS("font-family", "Calibri, sans-serif");
   for (const [line, answer] of [[question, "Matt."], [text.getByText("Which date?"), "Monday."]]) {
     await line.click();
     await page.keyboard.press("End");
     await page.keyboard.type(`\n${answer}`);
   }
-  assert.deepEqual((await text.locator("blockquote").allInnerTexts()).map((quote) => quote.trim()), ["Which paper?", "Which date?", "Which price?"]);
+  await becomes(async () => (await text.locator("blockquote").allInnerTexts()).map((quote) => quote.trim()), ["Which paper?", "Which date?", "Which price?"]);
   assert.match((await savedDraft("Re: Catalogue")).html, /Which paper.*Matt\..*Which date.*Monday\..*<ol[^>]* start="2".*Which price/s);
 });
 
-test("a reply is written below its conversation and survives leaving it", async () => {
+scenario("a reply is written below its conversation and survives leaving it", async () => {
+  await start();
+  await anna.put("inbox", ORDINARY.newsletter, { subject: "Catalogue" });
+  await anna.visit();
   await openMessage("The garden in March");
   await anna.keys("r");
   const inline = anna.shown.locator(".compose");
@@ -258,10 +268,10 @@ test("a reply is written below its conversation and survives leaving it", async 
   await page.keyboard.press("Control+s");
   await editor.getByText("Saved", { exact: true }).waitFor();
   await anna.shown.getByText("2 messages").waitFor();
-  assert.equal(await anna.shown.getByText("Thank you.").filter({ visible: true }).count(), 1);
+  await expect(anna.shown.getByText("Thank you.").filter({ visible: true })).toHaveCount(1);
   await assertAccessible(page);
   await shot(page, "webmail-editor-inline");
-  await openMessage("Trap");
+  await openMessage("Catalogue");
   await page.getByRole("button", { name: "Re: The garden in March", exact: true }).waitFor();
   await openMessage("The garden in March");
   await inline.getByText("Thank you.").waitFor();
@@ -270,8 +280,10 @@ test("a reply is written below its conversation and survives leaving it", async 
   await discard();
 });
 
-test("a message is forwarded as an attachment and edited as new", async () => {
+scenario("a message is forwarded as an attachment and edited as new", async () => {
+  await start();
   const [id] = await anna.put("inbox", { subject: "Order 7/8", more: ["Bcc: chen@example.test"], html: "<p>Ten reams</p>", files: [{ name: "order.pdf", type: "application/pdf", bytes: "%PDF" }] });
+  await anna.visit();
   const command = async (name) => {
     await anna.shown.getByRole("article").first().getByRole("button", { name: /^More/ }).click();
     await page.getByRole("menuitem", { name }).click();
@@ -289,13 +301,15 @@ test("a message is forwarded as an attachment and edited as new", async () => {
   assert.deepEqual(attachments.map((part) => [part.name, part.type, part.size]), [["Order 78.eml", "message/rfc822", size]]);
 });
 
-test("a large signature logo is scaled down", async () => {
+scenario("a large signature logo is scaled down", async () => {
+  await start();
   await page.goto(`${URL}/settings/senders`);
   await page.getByRole("button", { name: /^Edit Anna at Sales/ }).click();
   const signature = page.getByRole("textbox", { name: "Signature" });
   const noise = await page.evaluate(() => {
+    let seed = 1;
     const canvas = Object.assign(document.createElement("canvas"), { width: 500, height: 120 });
-    canvas.getContext("2d").putImageData(new ImageData(new Uint8ClampedArray(500 * 120 * 4).map(() => Math.random() * 256), 500), 0, 0);
+    canvas.getContext("2d").putImageData(new ImageData(new Uint8ClampedArray(500 * 120 * 4).map(() => (seed = (seed * 48271) % 2147483647) % 256), 500), 0, 0);
     return canvas.toDataURL();
   });
   assert.ok(noise.length > 200_000);
@@ -304,10 +318,12 @@ test("a large signature logo is scaled down", async () => {
   await signature.locator("img").waitFor();
   await page.getByRole("button", { name: "Save" }).click();
   await signature.waitFor({ state: "detached" });
-  assert.match((await identityCall("get", { ids: null })).list.find(({ name }) => name === "Anna at Sales").htmlSignature, /<img width="250" src="data:image/);
+  await expect.poll(async () => (await identityCall("get", { ids: null })).list.find(({ name }) => name === "Anna at Sales").htmlSignature).toMatch(/<img width="250" src="data:image/);
 });
 
-test("a new message in a shared mailbox is from that mailbox", async () => {
+scenario("a new message in a shared mailbox is from that mailbox", async () => {
+  await start();
+  await newUser("bob");
   const bob = await reader(browser, "bob");
   const inbox = await bob.folder("inbox");
   const [principal] = (await bob.call("Principal/query", { filter: { text: "anna" } })).ids;
@@ -321,5 +337,5 @@ test("a new message in a shared mailbox is from that mailbox", async () => {
   const { accounts } = await (await anna.context.request.get(`${URL}/jmap/session`)).json();
   await page.goto(`${URL}/mail/${Object.keys(accounts).find((id) => !accounts[id].isPersonal && accounts[id].name === "bob@example.test")}/${inbox.id}`);
   await anna.button("New message").click();
-  assert.equal(await editor.getByLabel("From").inputValue(), "shared");
+  await expect(editor.getByLabel("From")).toHaveValue("shared");
 });

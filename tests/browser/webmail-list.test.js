@@ -1,17 +1,23 @@
-// The message list: selection, menus, filters, labels, search operators, layout and notifications. Needs the users anna and bob with
-// POSTHOUSE_PASSWORD and empty mailboxes.
+// The message list: selection, menus, filters, labels, search operators, layout and notifications. Needs admin with POSTHOUSE_PASSWORD.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, finish, launch, PHONE, shot } from "./browser.js";
+import { assertAccessible, assertFits, launch, PHONE, shot } from "./browser.js";
+import { newUser } from "./new-users.js";
 import { API, reader, until, URL } from "./reading.js";
+import { expect, scenario } from "./scenario.js";
+import { becomes, eventually } from "./waiting.js";
 
 const LAPTOP = { width: 1366, height: 768 };
 const DAY = 86_400_000;
 
 let browser, anna, page, ids;
-before(async () => {
-  browser = await launch();
+before(async () => { browser = await launch(); });
+after(() => browser?.close());
+
+/** Signs in as a new user anna, who has four conversations in her inbox. */
+async function start() {
+  await newUser("anna");
   anna = await reader(browser, "anna", { viewport: LAPTOP });
   ({ page } = anna);
   // A headless browser displays no notifications, so they are recorded. The first request for permission is granted.
@@ -31,21 +37,19 @@ before(async () => {
     { subject: "Flight", name: "Anna Example", from: "anna@example.test", isRead: true, files: [{ name: "ticket.pdf", type: "application/pdf", bytes: "%PDF-1.4\n".repeat(900) }] },
     { subject: "Budget", name: "Mia Rossi", from: "mia@port.example" });
   ids = { offer, complaint, flight, budget };
-  await anna.visit();
-});
-after(async () => {
-  await finish(anna).finally(() => browser.close());
-});
+}
 
-const same = (look, wanted) => until(async () => JSON.stringify(await look()) === JSON.stringify(wanted)).catch(async () => assert.deepEqual(await look(), wanted));
-const subjects = (...wanted) => same(anna.subjects, wanted);
-const selected = (...wanted) => same(() => anna.list.getByRole("row", { selected: true }).locator(".mail-row-subject").allInnerTexts(), wanted);
+const subjects = (...wanted) => becomes(anna.subjects, wanted);
+const selected = (...wanted) => becomes(() => anna.list.getByRole("row", { selected: true }).locator(".mail-row-subject").allInnerTexts(), wanted);
 const link = (name) => page.getByRole("navigation", { name: "Folders" }).getByRole("link", { name });
 const item = (name) => page.getByRole("menuitem", { name, exact: true });
 const dialog = () => page.getByRole("dialog");
 const prefer = (singleton) => anna.call("Preferences/set", { update: { singleton } });
+const addKeyword = (id, keyword) => anna.call("Email/set", { update: { [id]: { [`keywords/${keyword}`]: true } } });
 
-test("a selection includes the open row; the menu and the hover actions act on their own row", async () => {
+scenario("a selection includes the open row; the menu and the hover actions act on their own row", async () => {
+  await start();
+  await anna.visit();
   await anna.row(/^Carla, David, Re: Offer/).waitFor();
   await anna.row(/Flight/).click();
   await anna.row(/Offer/).click({ modifiers: ["Shift"] });
@@ -80,12 +84,15 @@ test("a selection includes the open row; the menu and the hover actions act on t
   await anna.list.and(page.locator(":focus")).waitFor();
 
   await page.locator(".mail-reading .mail-bar").getByText("Forward").click();
-  assert.equal(await page.getByLabel("Subject", { exact: true }).inputValue(), "Fwd: Flight");
+  await expect(page.getByLabel("Subject", { exact: true })).toHaveValue("Fwd: Flight");
   await page.getByLabel("Subject", { exact: true }).press("Escape");
   await page.locator(".compose").waitFor({ state: "detached" });
 });
 
-test("the list is filtered and sorted, and starred and labelled messages have their own views", async () => {
+scenario("the list is filtered and sorted, and starred and labelled messages have their own views", async () => {
+  await start();
+  await addKeyword(ids.flight, "$flagged");
+  await anna.visit();
   const choose = async (name) => {
     await anna.button("Filter and sort").click();
     await page.getByRole("menuitemradio", { name }).click();
@@ -116,9 +123,15 @@ test("the list is filtered and sorted, and starred and labelled messages have th
   await dialog().waitFor({ state: "detached" });
 });
 
-test("search understands the operators of Gmail and Outlook, and reports what it does not understand", async () => {
+scenario("search understands the operators of Gmail and Outlook, and reports what it does not understand", async () => {
+  await start();
+  await addKeyword(ids.flight, "$flagged");
+  // The keyword differs from the name, as it does after a label has been renamed.
+  await prefer({ labels: [{ keyword: "label-office", name: "Travel", colour: "blue" }] });
+  for (const id of [ids.flight, ids.budget]) await addKeyword(id, "label-office");
   const [junk] = await anna.put("junk", { subject: "Lottery" });
   await until(async () => (await anna.call("Email/query", { filter: { text: "lottery" } })).ids.includes(junk));
+  await anna.visit();
   const search = async (words) => {
     await page.getByRole("searchbox").fill(words);
     await page.getByRole("searchbox").press("Enter");
@@ -144,27 +157,28 @@ test("search understands the operators of Gmail and Outlook, and reports what it
   await anna.button("Delete label…").click();
   await dialog().getByRole("button", { name: "Delete", exact: true }).click();
   await link("Travel").waitFor({ state: "detached" });
-  assert.deepEqual((await anna.email(ids.budget)).keywords, {});
+  await becomes(async () => (await anna.email(ids.budget)).keywords, {});
 });
 
-test("date headings, compact rows, the position of the reading pane and the out-of-office banner", async () => {
+scenario("date headings, compact rows, the position of the reading pane and the out-of-office banner", async () => {
+  await start();
   // The first date is in the future, so that the message counts as today's even if midnight passes.
   await anna.put("inbox", { subject: "Newest", receivedAt: Date.now() + DAY }, { subject: "Last year", receivedAt: Date.now() - 365 * DAY });
   const vacation = async (method, args) => {
     const data = { using: ["urn:ietf:params:jmap:core", "urn:ietf:params:jmap:vacationresponse"], methodCalls: [[`VacationResponse/${method}`, { accountId: "me", ...args }, "0"]] };
     return (await (await anna.context.request.post(API, { headers: { "x-posthouse-request": "1" }, data })).json()).methodResponses[0][1];
   };
-  await link("Inbox").click();
+  await anna.visit();
   await vacation("set", { update: { singleton: { isEnabled: true, textBody: "Back on Monday." } } });
   await page.getByText("Automatic replies are on.").waitFor();
-  await same(async () => (await page.locator(".mail-date-group").allInnerTexts()).filter((title) => title !== "Yesterday"), ["Today", "Older"]);
+  await becomes(async () => (await page.locator(".mail-date-group").allInnerTexts()).filter((title) => title !== "Yesterday"), ["Today", "Older"]);
   await anna.row(/Flight/).click();
   await anna.text().getByText("Hello.").waitFor();
   await shot(page, "webmail-list");
 
   const box = (part) => part.boundingBox();
   await prefer({ compactRows: true });
-  await same(async () => (await box(anna.row(/Flight/))).height, 46);
+  await becomes(async () => (await box(anna.row(/Flight/))).height, 46);
   await shot(page, "webmail-list-compact");
   await prefer({ readingPane: "below" });
   await until(async () => (await box(anna.shown)).y > (await box(anna.row(/Flight/))).y);
@@ -176,18 +190,21 @@ test("date headings, compact rows, the position of the reading pane and the out-
   await prefer({ readingPane: "off" });
   await anna.list.waitFor({ state: "hidden" });
   await anna.button("Back to the list").click();
-  assert.ok((await box(anna.list)).width > 1000);
+  await expect.poll(async () => (await box(anna.list))?.width).toBeGreaterThan(1000);
   await page.setViewportSize(PHONE);
-  await same(async () => (await box(anna.row(/Flight/))).height, 46);
+  await becomes(async () => (await box(anna.row(/Flight/))).height, 46);
   await assertFits(page);
   await shot(page, "webmail-list-phone");
   await page.setViewportSize(LAPTOP);
   await anna.button("Turn off").click();
   await page.getByText("Automatic replies are on.").waitFor({ state: "detached" });
-  assert.equal((await vacation("get", {})).list[0].isEnabled, false);
+  await becomes(async () => (await vacation("get", {})).list[0].isEnabled, false);
 });
 
-test("new mail causes one desktop notification for all tabs", async () => {
+scenario("new mail causes one desktop notification for all tabs", async () => {
+  await start();
+  await prefer({ readingPane: "off" });
+  await anna.visit();
   await page.getByRole("link", { name: "Settings" }).click();
   await page.getByLabel("Reading pane").selectOption("right");
   await page.getByRole("switch", { name: "Desktop notifications for new mail" }).click();
@@ -199,15 +216,16 @@ test("new mail causes one desktop notification for all tabs", async () => {
   const shown = () => Promise.all(tabs.map((tab) => tab.evaluate(() => globalThis.notifications.map(({ title, body }) => `${title}: ${body}`))));
   await anna.put("inbox", { subject: "Urgent" });
   for (const tab of tabs) await tab.waitForFunction(() => performance.getEntriesByType("resource").some(({ name }) => name.includes("/desktop-notifications-")));
-  await same(async () => (await shown()).flat(), ["Carla Weiss: Urgent"]);
+  await becomes(async () => (await shown()).flat(), ["Carla Weiss: Urgent"]);
   const notifier = tabs[(await shown()).findIndex(({ length }) => length > 0)];
   await notifier.evaluate(() => globalThis.notifications[0].onclick());
   await notifier.getByRole("heading", { name: "Urgent", level: 2 }).waitFor();
   assert.equal((await shown()).flat().length, 1);
-  await second.close();
 });
 
-test("another mailbox has its owner's name, the activity log a German one, and the manifest has the icons of an app", async () => {
+scenario("another mailbox has its owner's name, the activity log a German one, and the manifest has the icons of an app", async () => {
+  await start();
+  await newUser("bob");
   const bob = await reader(browser, "bob", { viewport: LAPTOP, locale: "de-DE" });
   await anna.put("Who did what", { subject: "Answered" });
   const shareWith = { [(await bob.call("Mailbox/get", { ids: [] })).accountId]: { mayReadItems: true } };
@@ -218,7 +236,7 @@ test("another mailbox has its owner's name, the activity log a German one, and t
   await bob.page.getByRole("link", { name: "Aktivitäten" }).waitFor();
   await bob.row(/Angebot/).click();
   await bob.text().getByText("Hello.").waitFor();
-  assert.ok(await bob.page.locator(".mail-reading .mail-bar").evaluate((bar) => bar.scrollWidth <= bar.clientWidth));
+  await eventually(async () => assert.ok(await bob.page.locator(".mail-reading .mail-bar").evaluate((bar) => bar.scrollWidth <= bar.clientWidth)));
   await shot(bob.page, "webmail-list-german");
 
   const download = async (path) => (await bob.context.request.get(URL + path)).body();
@@ -226,10 +244,10 @@ test("another mailbox has its owner's name, the activity log a German one, and t
   const sizes = [];
   for (const { src, purpose = "any" } of manifest.icons) sizes.push(`${(await download(src)).readUInt32BE(16)} ${purpose}`);
   assert.deepEqual(sizes, ["192 any", "512 any", "512 maskable"]);
-  await finish(bob);
 });
 
-test("a read receipt is sent on request, and a message is snoozed and shown when it has returned", async () => {
+scenario("a read receipt is sent on request, and a message is snoozed and shown when it has returned", async () => {
+  await start();
   const [id] = await anna.put("inbox", { subject: "Contract", more: ["Disposition-Notification-To: anna@example.test"] });
   await anna.visit();
   await anna.row(/Carla Weiss, Contract/).click();

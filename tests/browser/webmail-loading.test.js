@@ -1,12 +1,14 @@
-// What the webmail loads, what it keeps in the browser, and what it does without the node. Needs the users anna, bob and chen with
-// POSTHOUSE_PASSWORD and empty mailboxes.
+// What the webmail loads, what it keeps in the browser, and what it does without the node. Needs admin with POSTHOUSE_PASSWORD.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before } from "node:test";
 import { gzipSync } from "node:zlib";
 
-import { finish, launch, need } from "./browser.js";
+import { launch, need } from "./browser.js";
 import { ORDINARY } from "./letters.js";
-import { API, hold, interceptApi, reader, until, URL } from "./reading.js";
+import { newUser, newUsers } from "./new-users.js";
+import { API, hold, interceptApi, preloaded, reader, until, URL } from "./reading.js";
+import { expect, scenario } from "./scenario.js";
+import { becomes } from "./waiting.js";
 
 /** KB after gzip. */
 const BUDGET = { script: 190, styles: 18, editor: 40, calendar: 80 };
@@ -20,7 +22,8 @@ const stored = (page) => page.evaluate(async () => ({
 }));
 const NOTHING = { databases: 0, caches: 0, workers: 0, local: 0 };
 
-test("the inbox stands after three requests, and each part keeps to its budget", async (t) => {
+scenario("the inbox stands after three requests, and each part keeps to its budget", async (t) => {
+  await newUser("anna");
   const anna = await reader(browser, "anna");
   const { page } = anna;
   await anna.put("inbox", { subject: "First", id: "first" }, { subject: "Re: First", answers: "first" });
@@ -48,8 +51,7 @@ test("the inbox stands after three requests, and each part keeps to its budget",
   const parts = { editor: [["c"], page.getByLabel("Subject", { exact: true })], calendar: [["g", "l"], anna.button("Today")] };
   for (const [name, [keys, sign]] of Object.entries(parts).reverse()) {
     await anna.visit();
-    // what the first screen loads behind itself is there
-    await until(() => page.evaluate(() => ["keep", "bar", "conversation", "menus"].every((part) => performance.getEntriesByType("resource").some(({ name }) => name.includes(`/${part}-`)))));
+    await preloaded(page);
     const later = [];
     const note = (request) => later.push(request);
     page.on("request", note);
@@ -60,10 +62,10 @@ test("the inbox stands after three requests, and each part keeps to its budget",
   }
   t.diagnostic(JSON.stringify(sizes));
   for (const [name, most] of Object.entries(BUDGET)) assert.ok(sizes[name] > 0 && sizes[name] <= most, `${name}: ${sizes[name]} KB, at most ${most}`);
-  await finish(anna);
 });
 
-test("without a connection mail is read and sorted; signing off leaves nothing", async () => {
+scenario("without a connection mail is read and sorted; signing off leaves nothing", async () => {
+  await newUser("bob");
   const bob = await reader(browser, "bob", { serviceWorkers: "allow" });
   const { page, context } = bob;
   const [, note] = await bob.put("inbox", ORDINARY.receipt, { subject: "A note", text: "Kept for later" });
@@ -79,12 +81,13 @@ test("without a connection mail is read and sorted; signing off leaves nothing",
     return details === 2;
   }));
 
+  bob.expected.push(/ERR_(INTERNET_DISCONNECTED|FAILED)/);
   await context.setOffline(true);
   await page.reload();
   await page.getByText("You are offline.").waitFor();
   await bob.row(/Your receipt/).click();
   // in its own colours, and under its own policy
-  assert.equal(await bob.text().getByText("Thank you").evaluate((words) => getComputedStyle(words.closest("table")).backgroundColor), "rgb(255, 255, 255)");
+  await becomes(() => bob.text().getByText("Thank you").evaluate((words) => getComputedStyle(words.closest("table")).backgroundColor), "rgb(255, 255, 255)");
   assert.match(await page.evaluate(async () => {
     const kept = await caches.match(document.querySelector("[data-active] iframe").src, { ignoreSearch: true, ignoreVary: true });
     return kept.headers.get("content-security-policy");
@@ -113,16 +116,16 @@ test("without a connection mail is read and sorted; signing off leaves nothing",
   await bob.row(/Back again/).waitFor();
 
   await bob.button("Account menu for Bob Example").click();
-  assert.equal(await page.getByRole("menuitem", { name: "Admin console" }).count(), 0);
+  await expect(page.getByRole("menuitem", { name: "Sign out" })).toBeVisible();
+  await expect(page.getByRole("menuitem", { name: "Admin console" })).toHaveCount(0);
   await page.getByRole("menuitem", { name: "Sign out" }).click();
   await page.getByRole("heading", { name: "Sign in" }).waitFor();
-  assert.deepEqual(await stored(page), NOTHING);
+  await becomes(() => stored(page), NOTHING);
   assert.equal((await context.request.get(`${URL}/jmap/session`)).status(), 401);
-  bob.complaints = bob.complaints.filter((text) => !/ERR_(INTERNET_DISCONNECTED|FAILED)/.test(text));
-  await finish(bob);
 });
 
-test("a public computer keeps nothing; an ended sign-on and a new release are said", async () => {
+scenario("a public computer keeps nothing; an ended sign-on and a new release are said", async () => {
+  await newUser("chen");
   const chen = await reader(browser, "chen", { serviceWorkers: "allow", isPublic: true });
   const { page } = chen;
   const [id] = await chen.put("inbox", { subject: "Secret", isRead: true });
@@ -139,7 +142,7 @@ test("a public computer keeps nothing; an ended sign-on and a new release are sa
   // The dialog sets the focus in a timer, which runs before this one.
   await page.evaluate(() => new Promise((resolve) => setTimeout(resolve)));
   await again.getByLabel("Password", { exact: true }).and(page.locator(":focus")).fill(need("POSTHOUSE_PASSWORD"));
-  assert.equal(await page.locator("main").evaluate((main) => getComputedStyle(main).opacity), "0");
+  await expect(page.locator("main")).toHaveCSS("opacity", "0");
   await chen.keys("Enter");
   await again.waitFor({ state: "detached" });
   await chen.isIn(id, "archive");
@@ -152,10 +155,10 @@ test("a public computer keeps nothing; an ended sign-on and a new release are sa
   await page.getByText("A new version is available.").getByRole("button", { name: "Reload" }).waitFor();
   assert.deepEqual(await stored(page), NOTHING);
   await page.unrouteAll({ behavior: "ignoreErrors" });
-  await finish(chen);
 });
 
-test("whoever comes next finds nothing of the last one, however the sign-on ended", async () => {
+scenario("whoever comes next finds nothing of the last one, however the sign-on ended", async () => {
+  await newUsers("bob", "chen");
   const chen = await reader(browser, "chen", { serviceWorkers: "allow" });
   const { page, context } = chen;
   const headers = { "x-posthouse-request": "1" };
@@ -188,7 +191,7 @@ test("whoever comes next finds nothing of the last one, however the sign-on ende
   await chen.button("Sign out everywhere").click();
   await page.getByRole("dialog").getByRole("button", { name: "Sign out everywhere" }).click();
   await page.getByRole("heading", { name: "Sign in" }).waitFor();
-  assert.deepEqual(await stored(page), NOTHING);
+  await becomes(() => stored(page), NOTHING);
 
   // the tab is still open when somebody else signs on
   await comeIn();
@@ -200,12 +203,13 @@ test("whoever comes next finds nothing of the last one, however the sign-on ende
   await page.getByRole("link", { name: "Sent" }).dispatchEvent("click");
   await chen.button("Account menu for Bob Example").waitFor();
   await until(async () => !(await names()).includes(drafts));
-  await finish(chen);
 });
 
-test("the service worker shows push messages for new mail and reminders", async () => {
+scenario("the service worker shows push messages for new mail and reminders", async () => {
+  await newUser("chen");
   const chen = await reader(browser, "chen", { serviceWorkers: "allow" });
   const { page, context } = chen;
+  await chen.put("inbox", { subject: "Present" });
   await chen.visit();
   await until(() => page.evaluate(async () => (await navigator.serviceWorker.getRegistration())?.active?.state === "activated"));
   // A headless browser displays no notifications, so they are recorded.
@@ -226,10 +230,10 @@ test("the service worker shows push messages for new mail and reminders", async 
   ]) await devtools.send("ServiceWorker.deliverPushMessage", { origin: scopeURL, registrationId, data: JSON.stringify(message) });
   await until(() => worker.evaluate(() => globalThis.shown.length === 2));
   assert.deepEqual((await worker.evaluate(() => globalThis.shown)).sort(), ["Carla /mail/inbox/e7", "Order paper /tasks/a1-f2/o3"]);
-  await finish(chen);
 });
 
-test("a message that arrives between a list and its headers is shown", async () => {
+scenario("a message that arrives between a list and its headers is shown", async () => {
+  await newUser("anna");
   const anna = await reader(browser, "anna");
   const { page } = anna;
   // The test takes the place of the tab that listens for push events, so that it decides when they arrive.
@@ -259,5 +263,4 @@ test("a message that arrives between a list and its headers is shown", async () 
   await anna.row(/Before the list/).waitFor();
   await push();
   await anna.row(/In between/).waitFor();
-  await finish(anna);
 });

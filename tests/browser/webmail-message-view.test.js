@@ -1,33 +1,33 @@
 // The display of a message: quotes, special MIME structures, attachments, sender actions, printing and the dark theme.
-// Needs the user anna with POSTHOUSE_PASSWORD and an empty mailbox.
+// Needs the user admin with POSTHOUSE_PASSWORD.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, afterEach, before, test } from "node:test";
+import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, launch, PHONE, shot } from "./browser.js";
 import { hostile, picture } from "./letters.js";
+import { newUser } from "./new-users.js";
+import { otherOrigin } from "./other-origin.js";
 import { letter, reader, until, URL } from "./reading.js";
+import { expect, scenario } from "./scenario.js";
+import { becomes, eventually } from "./waiting.js";
 
 const LAPTOP = { width: 1366, height: 768 };
 
 let browser, anna, page;
-before(async () => {
-  browser = await launch();
+before(async () => { browser = await launch(); });
+after(() => browser?.close());
+
+async function start() {
+  await newUser("anna");
   anna = await reader(browser, "anna", { viewport: LAPTOP, timezoneId: "Europe/Berlin" });
   ({ page } = anna);
   await anna.put("inbox", { subject: "First" });
   await anna.visit();
-});
-afterEach(async () => {
-  await page.setViewportSize(LAPTOP);
-  assert.deepEqual([...anna.complaints.splice(0), ...(await page.evaluate(() => globalThis.cspViolations))], []);
-});
-after(() => browser?.close());
+}
 
 const part = (type, body) => `Content-Type: ${type}\r\n\r\n${body}`;
 const multipart = (type, ...parts) => part(`multipart/${type}; boundary=outer`, `${parts.map((one) => `--outer\r\n${one}\r\n`).join("")}--outer--`);
@@ -48,18 +48,22 @@ async function choose(menu, item) {
   await page.getByRole("menuitem", { name: item }).click();
 }
 
-test("inline answers from Gmail are visible, and other quotes have a labelled button", async () => {
+scenario("inline answers from Gmail are visible, and other quotes have a labelled button", async () => {
+  await start();
   const quote = (text) => `<blockquote class="gmail_quote">${text}</blockquote>`;
   const reply = (inner) => `<div>Hi Anna,</div><div class="gmail_quote"><div class="gmail_attr">Anna wrote:</div>${inner}</div>`;
   await read({ subject: "Inline", html: reply(`${quote("Do we book?")}<div>NO, do not book it.</div>${quote("Regards")}`) });
   await anna.text().getByText("NO, do not book it.").waitFor();
   await read({ subject: "Top", html: reply(`${quote(`${quote("Older")}Do we book?`)}<div><br></div>`) });
-  assert.equal(await anna.text().getByText("Do we book?").isVisible(), false);
+  await anna.text().getByText("Show quoted text").waitFor();
+  await anna.text().getByText("Do we book?").waitFor({ state: "attached" });
+  await anna.text().getByText("Do we book?").waitFor({ state: "hidden" });
   await anna.text().getByText("Show quoted text").click();
   await anna.text().getByText("Hide quoted text").waitFor();
 });
 
-test("encrypted, signed and TNEF messages, bounces and invitations are explained", async () => {
+scenario("encrypted, signed and TNEF messages, bounces and invitations are explained", async () => {
+  await start();
   const cases = [
     [multipart("encrypted", part("application/pgp-encrypted", "Version: 1"), part("application/octet-stream; name=encrypted.asc", "x")), "is encrypted", ["encrypted.asc"]],
     [part("application/pkcs7-mime; smime-type=enveloped-data; name=smime.p7m", "x"), "is encrypted", ["smime.p7m"]],
@@ -74,7 +78,7 @@ test("encrypted, signed and TNEF messages, bounces and invitations are explained
   for (const [index, [mime, explanation, files]] of cases.entries()) {
     await read({ subject: `Structure ${index}`, mime });
     await note(explanation).waitFor();
-    assert.deepEqual(await fileNames(), files);
+    await becomes(fileNames, files);
   }
   await note("Delivery to slow@paper.example is delayed.").waitFor();
   await shot(page, "webmail-bounce");
@@ -85,10 +89,11 @@ test("encrypted, signed and TNEF messages, bounces and invitations are explained
     "DTEND:20300107T100000Z", "SUMMARY:Review", "END:VEVENT", "END:VCALENDAR", ""].join("\r\n");
   await read({ subject: "Review", mime: multipart("mixed", TEXT, part("text/calendar; method=PUBLISH", event), part("application/ics; name=invite.ics", event)) });
   await anna.shown.getByRole("region", { name: "Invitation" }).getByText("Review").waitFor();
-  assert.deepEqual(await fileNames(), []);
+  await becomes(fileNames, []);
 });
 
-test("a signed message shows its text and the state of its signature, and is forwarded with its attachment", async (t) => {
+scenario("a signed message shows its text and the state of its signature, and is forwarded with its attachment", async (t) => {
+  await start();
   const cwd = mkdtempSync(join(tmpdir(), "smime-"));
   t.after(() => rmSync(cwd, { recursive: true }));
   const openssl = (command, input) => execFileSync("openssl", command.split(" "), { cwd, input, encoding: "utf8", stdio: "pipe" });
@@ -101,7 +106,7 @@ test("a signed message shows its text and the state of its signature, and is for
   await note("the message was changed").waitFor();
   await read({ subject: "Opaque", mime: sign("-stream -nodetach"), receivedAt: Date.now() });
   await note("the issuer of the certificate is not trusted").waitFor();
-  assert.deepEqual(await fileNames(), ["Invoice.pdf"]);
+  await becomes(fileNames, ["Invoice.pdf"]);
   await shot(page, "webmail-signed");
   await anna.text().getByText("Pay 100 euros.").click();
   await until(async () => (await anna.text().getByText("Terms").boundingBox()).y < LAPTOP.height);
@@ -113,23 +118,20 @@ test("a signed message shows its text and the state of its signature, and is for
   await subject.waitFor({ state: "detached" });
 });
 
-test("an attached message opens in place, with its formatting and attachments, and runs nothing", async (t) => {
-  let connections = 0;
-  const listener = createServer((_, response) => response.end()).on("connection", () => connections++).listen(0, "127.0.0.1");
-  t.after(() => listener.close());
-  await once(listener, "listening");
-  const remote = `http://127.0.0.1:${listener.address().port}`;
+scenario("an attached message opens in place, with its formatting and attachments, and runs nothing", async () => {
+  await start();
+  const remote = await otherOrigin();
   const logo = { name: "logo.png", type: "image/png", bytes: picture(40, 20, [200, 0, 0], [0, 0, 200]), cid: "logo" };
-  const html = `<p style="color:red">It arrived broken.</p><img src="cid:logo" alt="Logo"><p><a href="${remote}/">www.bank.example</a></p>`;
+  const html = `<p style="color:red">It arrived broken.</p><img src="cid:logo" alt="Logo"><p><a href="${remote.url}/">www.bank.example</a></p>`;
   const complaint = letter({ subject: "Complaint", name: "Dora", from: "dora@hall.example", html, files: [logo, { name: "Order.docx", type: "application/octet-stream", bytes: "x" }] });
-  await read({ subject: "Two messages", mime: multipart("mixed", TEXT, part("message/rfc822", complaint), part("message/rfc822", letter(hostile(remote)))) });
+  await read({ subject: "Two messages", mime: multipart("mixed", TEXT, part("message/rfc822", complaint), part("message/rfc822", letter(hostile(remote.url)))) });
   const attached = anna.shown.getByRole("article", { name: "Attached message" });
   const body = attached.locator("iframe").contentFrame();
   await anna.shown.getByRole("button", { name: /^Complaint/ }).click();
   // The click comes first, because `evaluate` installs Playwright's mouse listeners in the frame, and the sandbox reports them.
   await body.getByText("www.bank.example").click();
   await page.getByRole("dialog", { name: "Suspicious link" }).getByRole("button", { name: "Cancel" }).click();
-  assert.equal(await body.getByText("It arrived broken.").evaluate((element) => getComputedStyle(element).color), "rgb(255, 0, 0)");
+  await becomes(() => body.getByText("It arrived broken.").evaluate((element) => getComputedStyle(element).color), "rgb(255, 0, 0)");
   await until(() => body.getByAltText("Logo").evaluate((image) => image.naturalWidth === 40));
   await attached.getByText("Dora <dora@hall.example>").waitFor();
   await attached.getByText("Order.docx").waitFor();
@@ -138,18 +140,19 @@ test("an attached message opens in place, with its formatting and attachments, a
 
   await anna.shown.getByRole("button", { name: /^Trap/ }).click();
   await body.getByText("The end").waitFor();
-  assert.doesNotMatch(await attached.locator("iframe").getAttribute("sandbox"), /scripts|forms/);
-  assert.equal(await body.locator("script, iframe, form, svg, [onerror], [src^=http], [href^=javascript]").count(), 0);
-  assert.equal(connections, 0);
+  await expect(attached.locator("iframe")).toHaveAttribute("sandbox", /^(?!.*(scripts|forms))/);
+  await expect(body.locator("script, iframe, form, svg, [onerror], [src^=http], [href^=javascript]")).toHaveCount(0);
+  assert.equal(remote.connections, 0);
 });
 
-test("attachments have thumbnails, icons and a viewer, and download as one archive", async () => {
+scenario("attachments have thumbnails, icons and a viewer, and download as one archive", async () => {
+  await start();
   const photo = (name, width) => ({ name, type: "image/png", bytes: picture(width, 400, [20, 110, width % 256], [240, 190, 80]) });
   const files = [photo("Photo.png", 600), photo("photo.png", 500), ...["Größen.xlsx", "Offer.docx", "Terms.pdf"].map((name) => ({ name, type: "application/octet-stream", bytes: name }))];
   await read({ subject: "Damage", id: "damage", files, more: ["Importance: high", "List-Unsubscribe: <mailto:leave@paper.example>"] });
   await anna.shown.getByText("High importance").waitFor();
   await until(() => anna.shown.locator(".mail-files img").evaluateAll((all) => all.map((image) => image.naturalWidth).join() === "600,500"));
-  assert.deepEqual(await anna.shown.locator(".mail-files a:first-child svg").evaluateAll((all) => all.map((icon) => icon.dataset.icon)), ["spreadsheet", "document", "pdf"]);
+  await becomes(() => anna.shown.locator(".mail-files a:first-child svg").evaluateAll((all) => all.map((icon) => icon.dataset.icon)), ["spreadsheet", "document", "pdf"]);
   await assertAccessible(page);
   await shot(page, "webmail-attachments");
 
@@ -175,7 +178,8 @@ test("attachments have thumbnails, icons and a viewer, and download as one archi
   await first.and(page.locator(":focus")).waitFor();
 });
 
-test("Ctrl+P prints the conversation in local time, and the browser's menu prints the page", async () => {
+scenario("Ctrl+P prints the conversation in local time, and the browser's menu prints the page", async () => {
+  await start();
   await anna.put("inbox", { subject: "Plan", id: "plan", text: "The plan is attached.", to: "anna@example.test, Bob <bob@example.test>", isRead: true, files: [{ name: "Plan.pdf", type: "application/pdf", bytes: "x" }] });
   await read({ subject: "Re: Plan", answers: "plan", date: "Mon, 21 Dec 2026 01:47:55 -0500", html: `${"<p>A line</p>".repeat(80)}<p>The end</p>` });
   await anna.shown.getByRole("button", { name: /To: me; Bob.*The plan is attached.*has attachment/ }).waitFor();
@@ -192,7 +196,8 @@ test("Ctrl+P prints the conversation in local time, and the browser's menu print
   assert.ok(pdf.toString("latin1").match(/\/Type \/Page\b/g).length >= 3);
 });
 
-test("the dark theme keeps the hue of text and highlights, and the original colours can be shown", async () => {
+scenario("the dark theme keeps the hue of text and highlights, and the original colours can be shown", async () => {
+  await start();
   await page.emulateMedia({ colorScheme: "dark" });
   await read({
     subject: "From Outlook",
@@ -205,28 +210,30 @@ test("the dark theme keeps the hue of text and highlights, and the original colo
     return [...canvas.getImageData(0, 0, 1, 1).data].slice(0, 3);
   });
   await anna.text().locator('html[data-sheet="dark"]').waitFor();
-  assert.ok((await colourOf("Dear Anna")).every((channel) => channel > 200));
-  const [red, green] = await colourOf("in red");
-  assert.ok(red > 230 && green < 150, `${red} ${green}`);
-  assert.deepEqual(await colourOf("by Friday"), [31, 73, 125]);
+  await eventually(async () => assert.ok((await colourOf("Dear Anna")).every((channel) => channel > 200)));
+  await eventually(async () => {
+    const [red, green] = await colourOf("in red");
+    assert.ok(red > 230 && green < 150, `${red} ${green}`);
+  });
+  await becomes(() => colourOf("by Friday"), [31, 73, 125]);
   await shot(page, "webmail-outlook-dark");
   await choose("More actions for this message", "Show original colours");
   await anna.text().locator('html[data-sheet="light"]').waitFor();
-  assert.deepEqual(await colourOf("Dear Anna"), [0, 0, 0]);
+  await becomes(() => colourOf("Dear Anna"), [0, 0, 0]);
   await choose("More actions for this message", "Show with dark background");
   await anna.text().locator('html[data-sheet="dark"]').waitFor();
-  assert.deepEqual(await colourOf("by Friday"), [31, 73, 125]);
-  await page.emulateMedia({ colorScheme: "light" });
+  await becomes(() => colourOf("by Friday"), [31, 73, 125]);
 });
 
-test("the sender can be added to the contacts, blocked and searched for, and a list can be left", async () => {
+scenario("the sender can be added to the contacts, blocked and searched for, and a list can be left", async () => {
+  await start();
   const more = ["X-Priority: 5 (Lowest)", "List-Unsubscribe: <javascript:alert(1)>, <mailto:leave@news.example?subject=Stop>, <https://news.example/leave>"];
   const news = { subject: "News", name: "Erik Lund", from: "erik@news.example", more };
   await read({ ...news, subject: "Spam" }, "junk");
   await anna.shown.getByText("Low importance").waitFor();
-  assert.equal(await note("mailing list").count(), 0);
+  await expect(note("mailing list")).toHaveCount(0);
   await read(news);
-  assert.equal(await anna.shown.getByRole("link", { name: "Unsubscribe at news.example" }).getAttribute("href"), "https://news.example/leave");
+  await expect(anna.shown.getByRole("link", { name: "Unsubscribe at news.example" })).toHaveAttribute("href", "https://news.example/leave");
 
   await choose("Erik Lund", "Add to contacts");
   await anna.notice("Erik Lund was added to your contacts.").waitFor();
@@ -235,7 +242,7 @@ test("the sender can be added to the contacts, blocked and searched for, and a l
   const blocked = async () => (await (await anna.context.request.get(`${URL}/api/v1/session/senders`)).json()).block;
   await choose("Erik Lund", "Block sender");
   await anna.notice("will go to Junk").waitFor();
-  assert.deepEqual(await blocked(), ["erik@news.example"]);
+  await becomes(blocked, ["erik@news.example"]);
   await anna.keys("z");
   await until(async () => (await blocked()).length === 0);
   await choose("More actions for this message", "Create task");
@@ -243,7 +250,7 @@ test("the sender can be added to the contacts, blocked and searched for, and a l
 
   const subject = page.getByLabel("Subject", { exact: true });
   const opensEditor = async (expected) => {
-    assert.equal(await subject.inputValue(), expected);
+    await expect(subject).toHaveValue(expected);
     await subject.press("Escape");
     await subject.waitFor({ state: "detached" });
   };

@@ -1,24 +1,27 @@
-// One working day in webmail. Each test continues where the previous one ended. Needs POSTHOUSE_SMTP, the administrator, and the users
+// One working day in webmail. Each step continues where the previous one ended. Needs POSTHOUSE_SMTP, the administrator, and the users
 // anna, bob and chen, who form the group `team` and have empty mailboxes. With POSTHOUSE_BROWSER=firefox, the core runs in Firefox.
 import assert from "node:assert/strict";
-import { after, afterEach, before, beforeEach, test } from "node:test";
+import { after, before } from "node:test";
 
 import { finish, launch, launchFirefox, need } from "./browser.js";
 import { EXCEL, OUTLOOK, winmail } from "./letters.js";
-import { becomes } from "./planning.js";
+import { futureMonday } from "./planning.js";
 import { deliver, letter, reader, until, URL } from "./reading.js";
+import { expect, scenario, step } from "./scenario.js";
+import { becomes } from "./waiting.js";
 
 const IS_FIREFOX = process.env.POSTHOUSE_BROWSER === "firefox";
 const BERLIN = "Europe/Berlin";
-const MEETING_DAY = new Date(Date.now() + 14 * 86_400_000).toISOString().slice(0, 10);
+const MEETING_DAY = futureMonday();
 const FROM_BOB = { name: "Bob Example", from: "bob@example.test" };
 /** This address is in no address book, and its mail stays on the node. */
 const ORDERS = "chen+orders@example.test";
 
 let browser, anna, bob, chen, page, editor, text, dialog;
-let isOnTrack = true;
-before(async () => {
-  browser = await (IS_FIREFOX ? launchFirefox() : launch());
+before(async () => { browser = await (IS_FIREFOX ? launchFirefox() : launch()); });
+after(() => browser?.close());
+
+async function start() {
   bob = await reader(browser, "bob");
   chen = await reader(browser, "chen");
   anna = await reader(browser, "anna", { viewport: { width: 1366, height: 768 }, timezoneId: BERLIN });
@@ -28,13 +31,7 @@ before(async () => {
   dialog = page.getByRole("dialog");
   await anna.call("Preferences/set", { update: { singleton: { undoSeconds: 0 } } });
   await anna.context.clearCookies();
-});
-beforeEach(() => assert.ok(isOnTrack, "An earlier part of the day has failed."));
-afterEach((t) => {
-  isOnTrack = t.passed;
-  assert.deepEqual(anna.complaints.splice(0), []);
-});
-after(() => finish(anna).finally(() => browser.close()));
+}
 
 async function inboxOf(user) {
   const { ids } = await user.call("Email/query", { filter: { inMailbox: (await user.folder("inbox")).id } });
@@ -75,114 +72,118 @@ async function bobInvites(title, time, address) {
     .find(({ calendarAddress }) => calendarAddress === `mailto:${address}`).participationStatus;
 }
 
-test("Anna signs in, and new mail appears without a reload", async () => {
-  await deliver({ subject: "Contract", files: [winmail("Terms.rtf", String.raw`{\rtf1 Delivery by zeppelin}`)] });
-  await page.goto(URL);
-  await type(page.getByLabel("Name or address"), "anna");
-  await type(page.getByLabel("Password", { exact: true }), `${need("POSTHOUSE_PASSWORD")}\n`);
-  await anna.row(/Contract/).waitFor();
-  const answers = '<div>Hi Anna,</div><div class="gmail_quote"><div class="gmail_attr">Anna wrote:</div><blockquote class="gmail_quote">Do we book?</blockquote><div>NO, do not book it.</div></div>';
-  await deliver({ subject: "Hotel", name: "David Okafor", from: "david@port.example", html: answers });
-  await deliver({ subject: "Complaint", mime: `Content-Type: message/rfc822\r\n\r\n${letter({ subject: "Parcel 17", text: "It arrived broken." })}` });
-  await deliver({ ...FROM_BOB, subject: "Catalogue", id: "catalogue", html: OUTLOOK });
-  await becomes(async () => (await anna.subjects()).sort(), ["Catalogue", "Complaint", "Contract", "Hotel"]);
-});
+scenario("Anna works through a day in webmail", async () => {
+  await start();
 
-test("she reads inline answers, winmail.dat and an attached message", async () => {
-  await read(/Hotel/);
-  await anna.text().getByText("NO, do not book it.").waitFor();
-  await read(/Contract/);
-  const href = await anna.shown.getByRole("link", { name: /^Terms\.rtf/ }).getAttribute("href");
-  assert.match(await page.evaluate(async (address) => (await fetch(address)).text(), href), /^\{.*zeppelin\}$/);
-  await read(/Complaint/);
-  await anna.shown.getByRole("button", { name: /^Parcel 17/ }).click();
-  await anna.shown.getByRole("article", { name: "Attached message" }).locator("iframe").contentFrame().getByText("It arrived broken.").waitFor();
-});
+  await step("Anna signs in, and new mail appears without a reload", async () => {
+    await deliver({ subject: "Contract", files: [winmail("Terms.rtf", String.raw`{\rtf1 Delivery by zeppelin}`)] });
+    await page.goto(URL);
+    await type(page.getByLabel("Name or address"), "anna");
+    await type(page.getByLabel("Password", { exact: true }), `${need("POSTHOUSE_PASSWORD")}\n`);
+    await anna.row(/Contract/).waitFor();
+    const answers = '<div>Hi Anna,</div><div class="gmail_quote"><div class="gmail_attr">Anna wrote:</div><blockquote class="gmail_quote">Do we book?</blockquote><div>NO, do not book it.</div></div>';
+    await deliver({ subject: "Hotel", name: "David Okafor", from: "david@port.example", html: answers });
+    await deliver({ subject: "Complaint", mime: `Content-Type: message/rfc822\r\n\r\n${letter({ subject: "Parcel 17", text: "It arrived broken." })}` });
+    await deliver({ ...FROM_BOB, subject: "Catalogue", id: "catalogue", html: OUTLOOK });
+    await becomes(async () => (await anna.subjects()).sort(), ["Catalogue", "Complaint", "Contract", "Hotel"]);
+  });
 
-test("she forwards a message from Outlook, and then answers its sender with cells from Excel", async () => {
-  await read(/Catalogue/);
-  await anna.text().getByText("Which paper?").waitFor();
-  await anna.shown.getByRole("article").getByRole("button", { name: "Forward", exact: true }).click();
-  await text.getByText("Which paper?").waitFor();
-  await type(editor.getByRole("combobox", { name: "To", exact: true }), `Print Shop <${ORDERS}>`);
-  await text.focus();
-  await page.keyboard.type("Between us: he is late.");
-  await send();
-  assert.match((await received(chen, /^Fwd: Catalogue$/)).body, /Between us: he is late.*Which paper/s);
+  await step("she reads inline answers, winmail.dat and an attached message", async () => {
+    await read(/Hotel/);
+    await anna.text().getByText("NO, do not book it.").waitFor();
+    await read(/Contract/);
+    const href = await anna.shown.getByRole("link", { name: /^Terms\.rtf/ }).getAttribute("href");
+    assert.match(await page.evaluate(async (address) => (await fetch(address)).text(), href), /^\{.*zeppelin\}$/);
+    await read(/Complaint/);
+    await anna.shown.getByRole("button", { name: /^Parcel 17/ }).click();
+    await anna.shown.getByRole("article", { name: "Attached message" }).locator("iframe").contentFrame().getByText("It arrived broken.").waitFor();
+  });
 
-  await read(/Hotel/);
-  await read(/Catalogue/);
-  await anna.shown.getByRole("button", { name: /Between us/, expanded: false }).waitFor();
-  await anna.shown.locator(".mail-answers").getByRole("button", { name: "Reply all" }).click();
-  await anna.shown.locator(".compose").getByText("Which paper?").click();
-  await page.keyboard.press("End");
-  await page.keyboard.type("\nThis one:");
-  // The cells pass through the browser's clipboard.
-  await page.evaluate((html) => addEventListener("copy", (copy) => {
-    copy.clipboardData.setData("text/html", html);
-    copy.preventDefault();
-    copy.stopPropagation();
-  }, { capture: true, once: true }), EXCEL);
-  await anna.keys("Control+c", "Control+v");
-  await text.getByRole("cell", { name: "240.00" }).waitFor();
-  await page.keyboard.type("Please confirm.");
-  await send();
+  await step("she forwards a message from Outlook, and then answers its sender with cells from Excel", async () => {
+    await read(/Catalogue/);
+    await anna.text().getByText("Which paper?").waitFor();
+    await anna.shown.getByRole("article").getByRole("button", { name: "Forward", exact: true }).click();
+    await text.getByText("Which paper?").waitFor();
+    await type(editor.getByRole("combobox", { name: "To", exact: true }), `Print Shop <${ORDERS}>`);
+    await text.focus();
+    await page.keyboard.type("Between us: he is late.");
+    await send();
+    assert.match((await received(chen, /^Fwd: Catalogue$/)).body, /Between us: he is late.*Which paper/s);
 
-  const reply = await received(bob, /^Re: Catalogue$/);
-  assert.deepEqual([reply.to.map(({ email }) => email), reply.cc ?? [], reply.inReplyTo], [["bob@example.test"], [], ["catalogue@paper.example"]]);
-  assert.doesNotMatch(reply.body, /Between us/);
-  assert.match(reply.body, /<p[^>]*margin: 0[^>]*Calibri[^>]*>Which paper.*<\/blockquote>.*This one:.*<table.*<\/table>.*Please.confirm.*<blockquote.*Which date/s);
-  assert.match(reply.body, /<td[^>]*yellow[^>]*>(<[^>]*>)*Item.*<td[^>]*color: red[^>]*>(<[^>]*>)*240\.00</s);
-});
+    await read(/Hotel/);
+    await read(/Catalogue/);
+    await anna.shown.getByRole("button", { name: /Between us/, expanded: false }).waitFor();
+    await anna.shown.locator(".mail-answers").getByRole("button", { name: "Reply all" }).click();
+    await anna.shown.locator(".compose").getByText("Which paper?").click();
+    await page.keyboard.press("End");
+    await page.keyboard.type("\nThis one:");
+    // The cells pass through the browser's clipboard.
+    await page.evaluate((html) => addEventListener("copy", (copy) => {
+      copy.clipboardData.setData("text/html", html);
+      copy.preventDefault();
+      copy.stopPropagation();
+    }, { capture: true, once: true }), EXCEL);
+    await anna.keys("Control+c", "Control+v");
+    await text.getByRole("cell", { name: "240.00" }).waitFor();
+    await page.keyboard.type("Please confirm.");
+    await send();
 
-test("she snoozes one message, archives another and undoes that", async () => {
-  await read(/Hotel/);
-  await toolbar("Snooze").click();
-  await dialog.getByRole("button", { name: /Next week/ }).click();
-  await anna.row(/Hotel/).waitFor({ state: "detached" });
-  await read(/Complaint/);
-  await toolbar("Archive").click();
-  await anna.row(/Complaint/).waitFor({ state: "detached" });
-  await anna.notice("moved to Archive").getByRole("button", { name: "Undo" }).click();
-  await anna.row(/Complaint/).waitFor();
-  await go(/^Snoozed/);
-  await anna.row(/Hotel.*Until /).waitFor();
-  await becomes(async () => (await inboxOf(anna)).map(({ subject }) => subject).sort(), ["Catalogue", "Complaint", "Contract"]);
-});
+    const reply = await received(bob, /^Re: Catalogue$/);
+    assert.deepEqual([reply.to.map(({ email }) => email), reply.cc ?? [], reply.inReplyTo], [["bob@example.test"], [], ["catalogue@paper.example"]]);
+    assert.doesNotMatch(reply.body, /Between us/);
+    assert.match(reply.body, /<p[^>]*margin: 0[^>]*Calibri[^>]*>Which paper.*<\/blockquote>.*This one:.*<table.*<\/table>.*Please.confirm.*<blockquote.*Which date/s);
+    assert.match(reply.body, /<td[^>]*yellow[^>]*>(<[^>]*>)*Item.*<td[^>]*color: red[^>]*>(<[^>]*>)*240\.00</s);
+  });
 
-test("she searches with operators and for a word in an attachment, and her earlier recipient is suggested", async () => {
-  // The server extracts the text of attachments in the background.
-  await until(async () => (await anna.call("Email/query", { filter: { text: "zeppelin" } })).ids.length > 0);
-  for (const [query, ...subjects] of [["from:david OR subject:complaint", "Complaint", "Hotel"], ["zeppelin", "Contract"], ["from:me to:bob", "Re: Catalogue"]]) {
-    await type(page.getByRole("searchbox"), `${query}\n`);
-    await becomes(async () => (await anna.subjects()).sort(), subjects);
-  }
-  await go(/^Inbox/);
-  await anna.button("New message").click();
-  await type(editor.getByRole("combobox", { name: "To", exact: true }), "pri");
-  await editor.getByRole("option", { name: /Print Shop/ }).click();
-  await type(editor.getByLabel("Subject"), "Order");
-  await send();
-  assert.deepEqual((await received(chen, /^Order$/)).to, [{ name: "Print Shop", email: ORDERS }]);
-});
+  await step("she snoozes one message, archives another and undoes that", async () => {
+    await read(/Hotel/);
+    await toolbar("Snooze").click();
+    await dialog.getByRole("button", { name: /Next week/ }).click();
+    await anna.row(/Hotel/).waitFor({ state: "detached" });
+    await read(/Complaint/);
+    await toolbar("Archive").click();
+    await anna.row(/Complaint/).waitFor({ state: "detached" });
+    await anna.notice("moved to Archive").getByRole("button", { name: "Undo" }).click();
+    await anna.row(/Complaint/).waitFor();
+    await go(/^Snoozed/);
+    await anna.row(/Hotel.*Until /).waitFor();
+    await becomes(async () => (await inboxOf(anna)).map(({ subject }) => subject).sort(), ["Catalogue", "Complaint", "Contract"]);
+  });
 
-test("she accepts an invitation with a note and sees the meeting in her week", async () => {
-  const status = await bobInvites("Budget", "15:00", "anna@example.test");
-  await read(/Budget/);
-  const invitation = anna.shown.getByRole("region", { name: "Invitation" });
-  await type(invitation.getByLabel("Note to the organiser"), "I will bring the figures.");
-  await invitation.getByRole("button", { name: "Accept", exact: true }).click();
-  await invitation.getByRole("button", { name: "Accepted", pressed: true }).waitFor();
-  await becomes(status, "accepted");
-  assert.match((await received(bob, /Budget/)).body, /I will bring the figures\./);
-  await anna.button("Show the day").click();
-  await anna.button("Week").click();
-  await becomes(() => page.locator(".cal-column").count(), 7);
-  assert.match(await event("Budget").getAttribute("aria-label"), new RegExp(` ${Number(MEETING_DAY.slice(8))} \\w+ \\d{4}, 15:00\\s*–\\s*16:00`));
-});
+  await step("she searches with operators and for a word in an attachment, and her earlier recipient is suggested", async () => {
+    // The server extracts the text of attachments in the background.
+    await until(async () => (await anna.call("Email/query", { filter: { text: "zeppelin" } })).ids.length > 0);
+    for (const [query, ...subjects] of [["from:david OR subject:complaint", "Complaint", "Hotel"], ["zeppelin", "Contract"], ["from:me to:bob", "Re: Catalogue"]]) {
+      await type(page.getByRole("searchbox"), `${query}\n`);
+      await becomes(async () => (await anna.subjects()).sort(), subjects);
+    }
+    await go(/^Inbox/);
+    await anna.button("New message").click();
+    await type(editor.getByRole("combobox", { name: "To", exact: true }), "pri");
+    await editor.getByRole("option", { name: /Print Shop/ }).click();
+    await type(editor.getByLabel("Subject"), "Order");
+    await send();
+    assert.deepEqual((await received(chen, /^Order$/)).to, [{ name: "Print Shop", email: ORDERS }]);
+  });
 
-if (!IS_FIREFOX) {
-  test("she invites her own group to a room that is already booked, and an administrator uses French", async () => {
+  await step("she accepts an invitation with a note and sees the meeting in her week", async () => {
+    const status = await bobInvites("Budget", "15:00", "anna@example.test");
+    await read(/Budget/);
+    const invitation = anna.shown.getByRole("region", { name: "Invitation" });
+    await type(invitation.getByLabel("Note to the organiser"), "I will bring the figures.");
+    await invitation.getByRole("button", { name: "Accept", exact: true }).click();
+    await invitation.getByRole("button", { name: "Accepted", pressed: true }).waitFor();
+    await becomes(status, "accepted");
+    assert.match((await received(bob, /Budget/)).body, /I will bring the figures\./);
+    await anna.button("Show the day").click();
+    await anna.button("Week").click();
+    await becomes(() => page.locator(".cal-column").count(), 7);
+    await expect(event("Budget")).toHaveAttribute("aria-label", new RegExp(` ${Number(MEETING_DAY.slice(8))} \\w+ \\d{4}, 15:00\\s*–\\s*16:00`));
+  });
+
+  if (IS_FIREFOX) return;
+
+  await step("she invites her own group to a room that is already booked, and an administrator uses French", async () => {
     const admin = await reader(browser, "admin");
     const data = { name: "elbe", addresses: ["elbe@example.test"], display_name: "Room Elbe", room: true };
     const room = await admin.context.request.post(`${URL}/api/v1/resources`, { headers: { "x-posthouse-request": "1" }, data });
@@ -211,7 +212,7 @@ if (!IS_FIREFOX) {
     await finish(admin);
   });
 
-  test("her rule follows a renamed folder, and a colleague gets her out-of-office reply", async () => {
+  await step("her rule follows a renamed folder, and a colleague gets her out-of-office reply", async () => {
     await anna.call("Mailbox/set", { create: { projects: { name: "Projects" } } });
     await page.goto(`${URL}/settings/rules#from=bob%40example.test`);
     await dialog.getByLabel("Folder", { exact: true }).selectOption("Projects");
@@ -237,4 +238,4 @@ if (!IS_FIREFOX) {
     assert.equal(await anna.folder("Projects"), undefined);
     assert.match((await received(bob, /Bridge/)).body, /Back.on.Monday\./);
   });
-}
+});

@@ -1,30 +1,25 @@
-// The calendar of the webmail, as anna in Berlin and bob in New York. Needs these two, and a room `pine` that is shown as "Pine room".
+// The calendar of the webmail, as anna in Berlin and bob in New York. Needs admin, and a room `pine` that is shown as "Pine room".
 import assert from "node:assert/strict";
-import { after, afterEach, before, test } from "node:test";
+import { after, before } from "node:test";
 import { gzipSync } from "node:zlib";
 
-import { assertAccessible, assertFits, DESK, finish, launch, PHONE, shot } from "./browser.js";
-import { assertAccessibleInBoth, becomes, HOSTILE, person, URL } from "./planning.js";
-import { hold } from "./reading.js";
+import { assertAccessible, assertFits, launch, PHONE, shot } from "./browser.js";
+import { newUser } from "./new-users.js";
+import { assertAccessibleInBoth, futureMonday, HOSTILE, person, URL } from "./planning.js";
+import { hold, preloaded, until } from "./reading.js";
+import { expect, scenario } from "./scenario.js";
+import { becomes, eventually } from "./waiting.js";
 
 const BERLIN = "Europe/Berlin";
 
-let browser, anna, bob;
-before(async () => {
-  browser = await launch();
-  anna = await person(browser, "anna", BERLIN);
-  bob = await person(browser, "bob", "America/New_York");
-});
-afterEach(async () => {
-  for (const one of [anna, bob]) await one.tidy();
-});
-after(async () => {
-  try {
-    for (const one of [anna, bob]) await finish(one);
-  } finally {
-    await browser?.close();
-  }
-});
+let browser;
+before(async () => { browser = await launch(); });
+after(() => browser?.close());
+
+async function newPerson(name, path) {
+  await newUser(name);
+  return person(browser, name, name === "bob" ? "America/New_York" : BERLIN, { path });
+}
 
 const events = (who, title) => who.page.locator(`[data-key][aria-label^="${title},"]`);
 const stored = (who, title) => who.find("CalendarEvent", { title });
@@ -64,19 +59,23 @@ async function choose(who, scope, action = "Continue") {
   await who.button(action, who.dialog).click();
 }
 
-test("opening the calendar loads at most 80 KB", async (t) => {
+scenario("opening the calendar loads at most 80 KB", async (t) => {
+  const anna = await newPerson("anna");
   const { page } = anna;
+  await preloaded(page);
   const sizes = [];
-  const count = (response) => /\.(js|css)$/.test(response.url()) && sizes.push(response.body().then((body) => gzipSync(body, { level: 9 }).length));
-  page.on("response", count);
+  const weigh = async (request) => gzipSync(await (await request.response()).body(), { level: 9 }).length;
+  const count = (request) => /\.(js|css)$/.test(request.url()) && sizes.push(weigh(request));
+  page.on("request", count);
   await show(anna, "week", "2026-03-16");
-  page.off("response", count);
+  page.off("request", count);
   const bytes = (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0);
   t.diagnostic(`${bytes} bytes in ${sizes.length} files`);
   assert.ok(bytes > 20_000 && bytes <= 80_000, `${bytes} bytes`);
 });
 
-test("a weekly meeting keeps its hour when the clocks change, and its dates move alone, from one on, or all", async () => {
+scenario("a weekly meeting keeps its hour when the clocks change, and its dates move alone, from one on, or all", async () => {
+  const anna = await newPerson("anna");
   const { page, dialog, button, told } = anna;
   await show(anna, "week", "2026-03-16");
   await page.mouse.click(...(await point(anna, "2026-03-16", 9.2)));
@@ -88,8 +87,10 @@ test("a weekly meeting keeps its hour when the clocks change, and its dates move
   await button("Remove 15 minutes before").click();
   await dialog.getByLabel("Reminders").selectOption("30 minutes before");
   await told("saved", () => button("Save").click());
-  const [series] = await stored(anna, "Stand-up");
-  assert.deepEqual([series.start, series.timeZone, Object.values(series.alerts)[0].trigger.offset], ["2026-03-16T09:00:00", BERLIN, "-PT30M"]);
+  await eventually(async () => {
+    const [series] = await stored(anna, "Stand-up");
+    assert.deepEqual([series.start, series.timeZone, Object.values(series.alerts)[0].trigger.offset], ["2026-03-16T09:00:00", BERLIN, "-PT30M"]);
+  });
 
   await show(anna, "week", "2026-03-23");
   await page.getByRole("button", { name: "Sun 29 23 hours" }).waitFor();
@@ -118,10 +119,11 @@ test("a weekly meeting keeps its hour when the clocks change, and its dates move
   await becomes(all, ["17 09:00–10:00", "24 11:00–12:00", "7 14:00–15:00", "14 14:00–15:00"]);
   await button("Undo").click();
   await becomes(all, ["17 09:00–10:00", "24 11:00–12:00", "7 09:00–10:00", "14 09:00–10:00"]);
-  assert.deepEqual((await stored(anna, "Stand-up")).map(({ recurrenceRule }) => recurrenceRule.count), [6]);
+  await becomes(async () => (await stored(anna, "Stand-up")).map(({ recurrenceRule }) => recurrenceRule.count), [6]);
 });
 
-test("events are made, stretched and moved by dragging, and all that by keys alone", async () => {
+scenario("events are made, stretched and moved by dragging, and all that by keys alone", async () => {
+  const anna = await newPerson("anna");
   const { page, dialog, button, told } = anna;
   const { keyboard } = page;
   await show(anna, "week", "2026-02-02");
@@ -130,7 +132,7 @@ test("events are made, stretched and moved by dragging, and all that by keys alo
   await told("saved", () => button("Save").click());
   await becomes(() => dates(anna, "Workshop"), ["3 10:00–11:30"]);
   await told("moved", async () => drag(anna, await point(anna, "2026-02-03", 11.43), await point(anna, "2026-02-03", 12.93)));
-  assert.equal((await stored(anna, "Workshop"))[0].duration, "PT3H");
+  await becomes(async () => (await stored(anna, "Workshop"))[0].duration, "PT3H");
   await keyboard.press("z");
   await becomes(() => dates(anna, "Workshop"), ["3 10:00–11:30"]);
 
@@ -157,19 +159,19 @@ test("events are made, stretched and moved by dragging, and all that by keys alo
   for (const key of ["Shift+ArrowRight", "Shift+ArrowDown", "Shift+ArrowDown", "Control+Shift+ArrowDown"]) await keyboard.press(key);
   await page.getByRole("status").filter({ hasText: /10 February 2026, 0?9:30\s*–\s*10:45\. Enter saves/ }).waitFor();
   await told("moved", () => keyboard.press("Enter"));
-  assert.deepEqual((await stored(anna, "Review")).map(({ start, duration }) => [start, duration]), [["2026-02-10T09:30:00", "PT1H15M"]]);
-  assert.match(await focused(), /^Review, Tuesday/);
+  await becomes(async () => (await stored(anna, "Review")).map(({ start, duration }) => [start, duration]), [["2026-02-10T09:30:00", "PT1H15M"]]);
+  await expect.poll(focused).toMatch(/^Review, Tuesday/);
   await told("deleted", () => keyboard.press("Delete"));
-  assert.deepEqual(await stored(anna, "Review"), []);
+  await becomes(() => stored(anna, "Review"), []);
   await keyboard.press("z");
   await becomes(() => dates(anna, "Review"), ["10 09:30–10:45"]);
 });
 
-test("a colleague and a room are invited at a time that all have, and the colleague answers", async () => {
+scenario("a colleague and a room are invited at a time that all have, and the colleague answers", async () => {
+  const anna = await newPerson("anna");
+  const bob = await newPerson("bob");
   const { page, dialog, button, told } = anna;
-  const monday = new Date(Date.now() + 14 * 86_400_000);
-  monday.setUTCDate(monday.getUTCDate() + 1 - monday.getUTCDay());
-  const day = monday.toISOString().slice(0, 10);
+  const day = futureMonday();
   await add(bob, { title: "Dentist", start: `${day}T09:00:00`, duration: "PT2H" }, { title: "Reading", start: `${day}T15:00:00` });
   await show(anna, "week", day);
   await button("New event").click();
@@ -189,7 +191,7 @@ test("a colleague and a room are invited at a time that all have, and the collea
   assert.doesNotMatch(await dialog.innerHTML(), /Dentist/);
   await button("Next free time").click();
   await dialog.getByText("Everyone is available.").waitFor();
-  assert.equal(await dialog.getByLabel("Start time").inputValue(), "11:00");
+  await expect(dialog.getByLabel("Start time")).toHaveValue("11:00");
   await anna.clear();
   await shot(page, "webmail-calendar-invite");
   await assertAccessibleInBoth(page);
@@ -213,7 +215,8 @@ test("a colleague and a room are invited at a time that all have, and the collea
   await standing("Bob Example", "maybe");
   await bob.button("Show the day").click();
   await events(bob, "Budget").click();
-  assert.equal(await bob.button("Move", bob.dialog).count(), 0);
+  await expect(bob.button("Accept", bob.dialog)).toBeVisible();
+  await expect(bob.button("Move", bob.dialog)).toHaveCount(0);
   await bob.button("Accept", bob.dialog).click();
   await bob.dialog.getByText("15 minutes before").waitFor();
   await standing("Bob Example", "accepted");
@@ -222,10 +225,11 @@ test("a colleague and a room are invited at a time that all have, and the collea
   await dialog.getByText("The guests will receive a cancellation.").waitFor();
   await button("Delete", dialog).click();
   await bob.dialog.getByText("This event is cancelled.").waitFor();
-  await bob.page.keyboard.press("Escape");
 });
 
-test("an attachment reaches a guest, who responds with a note and proposes a time that the organiser accepts", async () => {
+scenario("an attachment reaches a guest, who responds with a note and proposes a time that the organiser accepts", async () => {
+  const anna = await newPerson("anna");
+  const bob = await newPerson("bob");
   const day = "2098-03-04";
   await add(anna, { title: "Audit", start: `${day}T15:00:00` });
   await show(anna, "day", day);
@@ -259,12 +263,14 @@ test("an attachment reaches a guest, who responds with a note and proposes a tim
   assert.equal((await stored(anna, "Audit"))[0].start, `${day}T15:00:00`);
   await anna.button("Accept proposal").click();
   await anna.page.getByText("The event takes place at the proposed time.").waitFor();
-  const [{ start, links }] = await stored(anna, "Audit");
-  assert.deepEqual([start, Object.values(links).map(({ title }) => title)], [`${day}T17:00:00`, ["agenda.txt"]]);
-  await show(anna, "week", day);
+  await eventually(async () => {
+    const [{ start, links }] = await stored(anna, "Audit");
+    assert.deepEqual([start, Object.values(links).map(({ title }) => title)], [`${day}T17:00:00`, ["agenda.txt"]]);
+  });
 });
 
-test("the invitation of a stranger comes into the calendar only when it is answered", async () => {
+scenario("the invitation of a stranger comes into the calendar only when it is answered", async () => {
+  const bob = await newPerson("bob");
   const { page, context, button } = bob;
   const message = ["From: Dora <dora@stranger.invalid>", "To: bob@example.test", "Subject: Our offer", "MIME-Version: 1.0", "Content-Type: text/calendar; method=REQUEST", "",
     "BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:test", "METHOD:REQUEST", "BEGIN:VEVENT", "UID:offer", "DTSTAMP:20250101T000000Z", "DTSTART:20990105T150000Z", "DTEND:20990105T160000Z",
@@ -291,8 +297,10 @@ test("the invitation of a stranger comes into the calendar only when it is answe
   await invitation.getByRole("button", { name: "Maybe", pressed: true }).waitFor();
   await button("Accept").click();
   await invitation.getByRole("button", { name: "Accepted", pressed: true }).waitFor();
-  const [{ participants }] = await stored(bob, "Offer");
-  assert.equal(Object.values(participants).find(({ calendarAddress }) => calendarAddress === "mailto:bob@example.test").participationStatus, "accepted");
+  await eventually(async () => {
+    const [{ participants }] = await stored(bob, "Offer");
+    assert.equal(Object.values(participants).find(({ calendarAddress }) => calendarAddress === "mailto:bob@example.test").participationStatus, "accepted");
+  });
 
   const moved = message.join("\r\n").replace("Our offer", "Another day").replaceAll("20990105", "20990107").replace("UID:offer", "UID:offer\r\nSEQUENCE:2");
   await receive(moved, "Another day");
@@ -300,19 +308,24 @@ test("the invitation of a stranger comes into the calendar only when it is answe
   assert.equal((await stored(bob, "Offer"))[0].start, "2099-01-05T15:00:00");
   await button("Apply the update").click();
   await invitation.getByText("After the update:").waitFor({ state: "detached" });
-  const [updated] = await stored(bob, "Offer");
-  assert.deepEqual([updated.start, updated.sequence], ["2099-01-07T15:00:00", 2]);
-  assert.equal(Object.values(updated.participants).find(({ calendarAddress }) => calendarAddress === "mailto:bob@example.test").participationStatus, "needs-action");
+  await eventually(async () => {
+    const [updated] = await stored(bob, "Offer");
+    assert.deepEqual([updated.start, updated.sequence], ["2099-01-07T15:00:00", 2]);
+    assert.equal(Object.values(updated.participants).find(({ calendarAddress }) => calendarAddress === "mailto:bob@example.test").participationStatus, "needs-action");
+  });
 });
 
-test("a calendar is shared: busy times, then reading, then writing, on the colleague's clock", async () => {
+scenario("a calendar is shared: busy times, then reading, then writing, on the colleague's clock", async () => {
+  const anna = await newPerson("anna", "/calendar/week/2026-03-18");
+  const bob = await newPerson("bob", null);
   const { page, dialog, button } = anna;
   await button("New calendar").click();
   await dialog.getByLabel("Name").fill("Projects");
   await dialog.getByRole("radio", { name: "Violet" }).check();
   await button("Save").click();
   await button("More actions for Projects").click();
-  const calendarIds = { [(await anna.folders("Calendar")).find(({ name, color }) => name === "Projects" && color === "#8b46c9").id]: true };
+  const { id } = await until(async () => (await anna.folders("Calendar")).find(({ name, color }) => name === "Projects" && color === "#8b46c9"));
+  const calendarIds = { [id]: true };
   // New York has summer time already, Berlin not yet
   await add(anna, { calendarIds, title: "Launch", start: "2026-03-18T15:00:00" }, { calendarIds, title: "Doctor", start: "2026-03-19T15:00:00", privacy: "private" });
   await page.getByRole("menuitem", { name: "Share" }).click();
@@ -335,12 +348,12 @@ test("a calendar is shared: busy times, then reading, then writing, on the colle
   await allow("read");
   await events(bob, "Launch").click();
   await bob.dialog.getByText(/15:00\s*–\s*16:00 \(Europe\/Berlin\)/).waitFor();
-  assert.equal(await bob.button("Edit", bob.dialog).count(), 0);
-  assert.deepEqual(await dates(bob, "Busy"), ["19 10:00–11:00"]);
+  await expect(bob.button("Edit", bob.dialog)).toHaveCount(0);
+  await becomes(() => dates(bob, "Busy"), ["19 10:00–11:00"]);
   await allow("write");
   await bob.button("Move", bob.dialog).click();
   await bob.told("moved", () => bob.page.getByRole("menuitem", { name: "Half an hour later" }).click());
-  assert.deepEqual((await stored(anna, "Launch")).map(({ start, timeZone }) => [start, timeZone]), [["2026-03-18T15:30:00", BERLIN]]);
+  await becomes(async () => (await stored(anna, "Launch")).map(({ start, timeZone }) => [start, timeZone]), [["2026-03-18T15:30:00", BERLIN]]);
   // The checkbox follows the query cache one timer later, and `uncheck` does not wait for the new state.
   await bob.page.getByRole("checkbox", { name: /Projects/, checked: true }).click();
   await bob.page.getByRole("checkbox", { name: /Projects/, checked: false }).waitFor();
@@ -348,7 +361,8 @@ test("a calendar is shared: busy times, then reading, then writing, on the colle
   await button("Done", dialog).click();
 });
 
-test("what strangers wrote stays text, and what the editor does not know stays in the event", async () => {
+scenario("what strangers wrote stays text, and what the editor does not know stays in the event", async () => {
+  const anna = await newPerson("anna", "/calendar/week/2026-03-18");
   const { page, dialog, button, told } = anna;
   const rule = "RRULE:FREQ=MONTHLY;BYDAY=MO,TU,WE,TH,FR;BYSETPOS=-1";
   await anna.dav("cal", "odd.ics", ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:test", "BEGIN:VEVENT", "UID:odd", "DTSTAMP:20250101T000000Z", "DTSTART:20250131T100000Z",
@@ -358,20 +372,22 @@ test("what strangers wrote stays text, and what the editor does not know stays i
   await page.locator("[data-key]").filter({ hasText: "Payday" }).click();
   await dialog.getByRole("heading", { name: `Payday ${HOSTILE}` }).waitFor();
   await dialog.getByText("javascript:alert(4)").waitFor();
-  assert.equal(await page.locator("main img, main script, [role=dialog] :is(img, script)").count(), 0);
-  assert.deepEqual(await dialog.locator("a").evaluateAll((all) => [...new Set(all.map(({ href }) => href))]), ["https://stranger.invalid/x", "https://example.test/agenda"]);
+  await expect(page.locator("main img, main script, [role=dialog] :is(img, script)")).toHaveCount(0);
+  await becomes(() => dialog.locator("a").evaluateAll((all) => [...new Set(all.map(({ href }) => href))]), ["https://stranger.invalid/x", "https://example.test/agenda"]);
   await button("Edit", dialog).click();
-  assert.equal(await dialog.getByLabel("Repeat").inputValue(), "kept");
+  await expect(dialog.getByLabel("Repeat")).toHaveValue("kept");
   await dialog.getByLabel("Location").fill("Office");
   await told("saved", () => button("Save").click());
-  const file = await anna.dav("cal", "odd.ics");
-  for (const line of ["LOCATION:Office", rule, "X-PHONE:kept", "DTSTART:20250131T100000Z"]) assert.ok(file.includes(line), `${line} is not in ${file}`);
-  await page.getByRole("searchbox").fill("");
+  await eventually(async () => {
+    const file = await anna.dav("cal", "odd.ics");
+    for (const line of ["LOCATION:Office", rule, "X-PHONE:kept", "DTSTART:20250131T100000Z"]) assert.ok(file.includes(line), `${line} is not in ${file}`);
+  });
 });
 
-test("a full week and month are laid out, at a desk and on a phone, with the first day and the zone that were chosen", async () => {
+scenario("a full week and month are laid out, at a desk and on a phone, with the first day and the zone that were chosen", async () => {
+  const anna = await newPerson("anna");
   const { page, dialog, button } = anna;
-  const { id } = (await anna.folders("Calendar")).at(-1);
+  const { id } = (await anna.jmap("Calendar/set", { create: { projects: { name: "Projects", color: "#8b46c9" } } })).created.projects;
   const on = (day, time, title, duration = "PT1H", more = {}) => ({ title, start: `2026-06-${day}T${time}:00`, duration, ...more });
   const project = { calendarIds: { [id]: true } };
   await add(anna, on("08", "09:00", "Team meeting", "PT1H30M", { locations: { 1: { name: "Pine room" } } }), on("08", "13:00", "Lunch with Chen"),
@@ -380,10 +396,12 @@ test("a full week and month are laid out, at a desk and on a phone, with the fir
     on("11", "12:00", "Customers at the stand", "PT4H", project), on("12", "22:00", "Night train", "PT10H"), on("12", "00:00", "Bob's birthday", "P1D", { showWithoutTime: true }));
   await show(anna, "week", "2026-06-10");
   const box = (title) => events(anna, title).boundingBox();
-  const [review, interview, fair, column] = [await box("Design review"), await box("Interview"), await box("Trade fair"), await page.locator(".cal-column").first().boundingBox()];
-  assert.ok(review.x + review.width <= interview.x + 1, "events at the same time cover each other");
-  assert.equal(Math.round(fair.width / column.width), 3);
-  assert.equal(await events(anna, "Night train").count(), 2);
+  await eventually(async () => {
+    const [review, interview, fair, column] = [await box("Design review"), await box("Interview"), await box("Trade fair"), await page.locator(".cal-column").first().boundingBox()];
+    assert.ok(review.x + review.width <= interview.x + 1, "events at the same time cover each other");
+    assert.equal(Math.round(fair.width / column.width), 3);
+  });
+  await expect(events(anna, "Night train")).toHaveCount(2);
   await anna.clear();
   await shot(page, "webmail-calendar");
   await assertAccessibleInBoth(page);
@@ -392,7 +410,7 @@ test("a full week and month are laid out, at a desk and on a phone, with the fir
   const centre = async (day) => { const { x, y, width, height } = await page.locator(`[data-day="${day}"]`).boundingBox(); return [x + width / 2, y + height / 2]; };
   const lunch = await box("Lunch with Chen");
   await anna.told("moved", async () => drag(anna, [lunch.x + 30, lunch.y + 10], await centre("2026-06-17")));
-  assert.equal((await stored(anna, "Lunch with Chen"))[0].start, "2026-06-17T13:00:00");
+  await becomes(async () => (await stored(anna, "Lunch with Chen"))[0].start, "2026-06-17T13:00:00");
   await shot(page, "webmail-calendar-month");
   await assertAccessible(page);
 
@@ -400,7 +418,7 @@ test("a full week and month are laid out, at a desk and on a phone, with the fir
   await page.setViewportSize(PHONE);
   await page.goto(`${URL}/calendar/week/2026-06-10`);
   await becomes(() => dates(anna, "Team meeting"), ["8 16:00–17:30"]);
-  assert.equal(await page.locator(".cal-column").first().getAttribute("data-day"), "2026-06-07");
+  await expect(page.locator(".cal-column").first()).toHaveAttribute("data-day", "2026-06-07");
   for (const view of ["month", "list", "day"]) {
     await show(anna, view, "2026-06-09");
     await assertFits(page);
@@ -410,9 +428,7 @@ test("a full week and month are laid out, at a desk and on a phone, with the fir
   await events(anna, "Design review").click();
   await button("Edit", dialog).click();
   await dialog.getByLabel("Title").waitFor();
-  assert.ok(await dialog.evaluate((one) => one.scrollWidth <= one.clientWidth), "the editor is wider than a phone");
+  await eventually(async () => assert.ok(await dialog.evaluate((one) => one.scrollWidth <= one.clientWidth), "the editor is wider than a phone"));
   await shot(page, "webmail-calendar-phone-editor");
   await button("Cancel").click();
-  await anna.jmap("Preferences/set", { update: { singleton: { firstDay: null, timeZone: null } } });
-  await page.setViewportSize(DESK);
 });

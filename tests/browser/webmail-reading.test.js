@@ -1,38 +1,38 @@
-// Reading, sorting and finding mail, by keys, mouse and finger. Needs the users admin, anna and bob with POSTHOUSE_PASSWORD and empty mailboxes.
+// Reading, sorting and finding mail, by keys, mouse and finger. Needs the user admin with POSTHOUSE_PASSWORD.
 import assert from "node:assert/strict";
-import { after, afterEach, before, test } from "node:test";
+import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, DESK, finish, launch, PHONE, shot } from "./browser.js";
 import { ORDINARY } from "./letters.js";
+import { newUser } from "./new-users.js";
 import { API, hold, interceptApi, reader, until } from "./reading.js";
+import { expect, scenario } from "./scenario.js";
+import { becomes, eventually } from "./waiting.js";
 
 let browser, anna, page;
-before(async () => {
-  browser = await launch();
-  anna = await reader(browser, "anna");
-  ({ page } = anna);
-});
-afterEach(async () => {
-  await page.unrouteAll({ behavior: "ignoreErrors" });
-  await page.setViewportSize(DESK);
-  await page.emulateMedia({ colorScheme: "light" });
-  assert.deepEqual([...anna.complaints.splice(0), ...(await page.evaluate(() => globalThis.cspViolations))], []);
-});
+before(async () => { browser = await launch(); });
 after(() => browser?.close());
 
-const same = (look, wanted) => until(async () => JSON.stringify(await look()) === JSON.stringify(wanted)).catch(async () => assert.deepEqual(await look(), wanted));
-const subjects = (...wanted) => same(anna.subjects, wanted);
+async function start() {
+  await newUser("anna");
+  anna = await reader(browser, "anna");
+  ({ page } = anna);
+}
+
+const subjects = (...wanted) => becomes(anna.subjects, wanted);
 const hasFocus = (what) => until(() => what.evaluate((element) => element === document.activeElement));
 const link = (name) => page.getByRole("navigation", { name: "Folders" }).getByRole("link", { name });
 const dialog = () => page.getByRole("dialog");
 const prefer = (singleton) => anna.call("Preferences/set", { update: { singleton } });
+const addFolder = async (name) => (await anna.call("Mailbox/set", { create: { folder: { name } } })).created.folder.id;
 
 async function menuOf(folder, item) {
   await anna.button(`More actions for ${folder}`).click();
   await page.getByRole("menuitem", { name: item }).click();
 }
 
-test("the inbox in light and dark, on a phone, and from right to left", async () => {
+scenario("the inbox in light and dark, on a phone, and from right to left", async () => {
+  await start();
   await anna.put("inbox", { ...ORDINARY.receipt, isRead: true }, { ...ORDINARY.table, isRead: true }, ORDINARY.newsletter,
     { subject: "שלום מחיפה", name: "דנה לוי", from: "dana@port.example", text: "המשלוח יצא הבוקר." },
     { subject: "Offer for the new catalogue", id: "offer", text: "Dear Anna,\n\nhere is our offer for 2,000 copies.", isRead: true });
@@ -75,18 +75,20 @@ test("the inbox in light and dark, on a phone, and from right to left", async ()
 
   await page.setViewportSize(DESK);
   await anna.row(/שלום/).click();
-  const direction = (what) => what.evaluate((element) => getComputedStyle(element).direction);
-  assert.equal(await direction(anna.heading("שלום").locator("bdi")), "rtl");
+  await expect(anna.heading("שלום").locator("bdi")).toHaveCSS("direction", "rtl");
   // as a language that is written so does
   await page.evaluate(() => (document.documentElement.dir = "rtl"));
-  const lefts = await Promise.all([anna.shown, anna.list, link("Sent")].map(async (part) => (await part.boundingBox()).x));
-  assert.deepEqual(lefts, [...lefts].sort((a, b) => a - b));
+  await eventually(async () => {
+    const lefts = await Promise.all([anna.shown, anna.list, link("Sent")].map(async (part) => (await part.boundingBox()).x));
+    assert.deepEqual(lefts, [...lefts].sort((a, b) => a - b));
+  });
   await anna.text().getByText("המשלוח").waitFor();
   await assertFits(page);
   await shot(page, "webmail-right-to-left");
 });
 
-test("keys alone open, archive, delete, star, move and undo, also from within a message", async () => {
+scenario("keys alone open, archive, delete, star, move and undo, also from within a message", async () => {
+  await start();
   const [third, second, first] = await anna.put("Keys", ...["Third", "Second", "First"].map((subject) => ({ subject, text: `Text of ${subject}` })));
   await anna.visit("Keys");
   await hasFocus(anna.list);
@@ -113,7 +115,7 @@ test("keys alone open, archive, delete, star, move and undo, also from within a 
   await anna.row(/^unread.*Second/).waitFor();
   await anna.keys("!");
   await anna.isIn(second, "junk");
-  assert.deepEqual((await anna.email(second)).keywords, { $flagged: true });
+  await becomes(async () => (await anna.email(second)).keywords, { $flagged: true });
   await anna.keys("z");
   await subjects("First", "Second");
   await anna.keys("Home", "x", "ArrowDown", " ", "v");
@@ -130,12 +132,12 @@ test("keys alone open, archive, delete, star, move and undo, also from within a 
   await anna.keys("Escape");
   await hasFocus(anna.list);
   await anna.keys("x", "ArrowDown", " ");
-  await same(() => anna.list.getByRole("row", { selected: true }).locator(".mail-row-subject").allInnerTexts(), ["Second"]);
+  await becomes(() => anna.list.getByRole("row", { selected: true }).locator(".mail-row-subject").allInnerTexts(), ["Second"]);
   await until(async () => (await anna.call("Preferences/get", {})).list[0].keys === false);
-  await prefer({ keys: true });
 });
 
-test("a conversation is whole, and what is done to it stays within the folder", async () => {
+scenario("a conversation is whole, and what is done to it stays within the folder", async () => {
+  await start();
   const [old] = await anna.put("archive", { subject: "Roof", id: "roof", text: "It leaks.", isRead: true });
   const [twin, , earlier, later] = await anna.put("Talks", { subject: "Twin A", id: "twin" }, { subject: "Twin B", id: "twin" },
     { subject: "Re: Roof", answers: "roof", text: "Since when?" }, { subject: "Re: Roof", answers: "roof", text: "Since Monday." });
@@ -167,11 +169,11 @@ test("a conversation is whole, and what is done to it stays within the folder", 
 
   await prefer({ conversations: false });
   await anna.visit("trash");
-  assert.equal(await anna.row(/Re: Roof/).count(), 2);
-  await prefer({ conversations: true });
+  await expect(anna.row(/Re: Roof/)).toHaveCount(2);
 });
 
-test("Reply and Forward act on the expanded message, not on a later one that is collapsed", async () => {
+scenario("Reply and Forward act on the expanded message, not on a later one that is collapsed", async () => {
+  await start();
   await anna.put("Replies", { subject: "Quote", id: "quote", text: "The price is 900.", isRead: true });
   await anna.put("sent", { subject: "Fwd: Quote", name: "Anna Example", from: "anna@example.test", to: "chen@example.test", answers: "quote", text: "Too expensive.", isRead: true });
   const editor = page.locator(".compose");
@@ -179,7 +181,7 @@ test("Reply and Forward act on the expanded message, not on a later one that is 
   const labelled = (name) => anna.shown.locator(".mail-answers").getByRole("button", { name });
   /** Checks the subject of the message that has just been started, and closes it. */
   const started = async (subject) => {
-    assert.equal(await editor.getByLabel("Subject").inputValue(), subject);
+    await expect(editor.getByLabel("Subject")).toHaveValue(subject);
     await editor.getByLabel("Subject").press("Escape");
     await editor.waitFor({ state: "detached" });
   };
@@ -210,7 +212,8 @@ test("Reply and Forward act on the expanded message, not on a later one that is 
   await started("Re: Quote");
 });
 
-test("changes show before the node answers, go in order, and come back when it refuses", async () => {
+scenario("changes show before the node answers, go in order, and come back when it refuses", async () => {
+  await start();
   const [, second, first] = await anna.put("Waiting", { subject: "Three" }, { subject: "Two" }, { subject: "One" });
   await anna.visit("Waiting");
   let release = await hold(page, /Email\/set/);
@@ -231,9 +234,9 @@ test("changes show before the node answers, go in order, and come back when it r
   await link("Waiting, 1 unread").waitFor();
 });
 
-test("new mail is pushed, announced, and fetched as a change", async () => {
-  // The previous page may still be asking for changes.
-  await page.goto("about:blank");
+scenario("new mail is pushed, announced, and fetched as a change", async () => {
+  await start();
+  await anna.put("inbox", ...["Oldest", "Older", "Old"].map((subject) => ({ subject })));
   // The page repeats the query for the list's IDs after it has connected. If that query found the new message before the
   // change had arrived, the page would fetch its header, so the query waits until the message has been announced.
   const releaseQueries = await hold(page, /^(?!.*Email\/get).*Email\/query/);
@@ -254,10 +257,12 @@ test("new mail is pushed, announced, and fetched as a change", async () => {
   const forRows = asked.filter((body) => body.includes('"Email/') && !body.includes('"trust"'));
   assert.deepEqual(forRows.filter((body) => body.includes(`"${known}"`) || body.includes('"resultOf":"0"')), []);
   // The counters and the changes are separate calls, so the counters can be one push behind.
-  await same(() => page.title(), `(${(await anna.folder("inbox")).unreadEmails}) Mail – Posthouse`);
+  await becomes(() => page.title(), `(${(await anna.folder("inbox")).unreadEmails}) Mail – Posthouse`);
 });
 
-test("a long folder: search goes on when scrolled, all is selected, marked, dragged and brought back", async () => {
+scenario("a long folder: search goes on when scrolled, all is selected, marked, dragged and brought back", async () => {
+  await start();
+  await addFolder("Keys");
   const ids = await anna.put("Long", ...Array.from({ length: 70 }, (_, at) => ({ subject: `Report ${at}`, text: `Pallets in hall ${at}` })));
   await anna.put("trash", { subject: "Thrown away", name: "Dora", from: "dora@hall.example", text: "Pallets <b>of</b> old & new" });
   await anna.visit("Long");
@@ -277,13 +282,13 @@ test("a long folder: search goes on when scrolled, all is selected, marked, drag
   await assertAccessible(page);
   await dialog().getByRole("button", { name: "Search" }).click();
   await subjects("Thrown away");
-  assert.equal(await page.getByRole("searchbox").inputValue(), "pall from:dora in:anywhere is:unread");
+  await expect(page.getByRole("searchbox")).toHaveValue("pall from:dora in:anywhere is:unread");
   await page.getByRole("searchbox").fill('"hall 12" -from:dora after:2001-02-03 larger:1k before:soon');
   await page.getByText("Not understood: before:soon").waitFor();
   await page.getByText("No results.").waitFor();
   await anna.button("Advanced search").click();
-  assert.equal(await dialog().getByLabel("Since").inputValue(), "03/02/2001");
-  assert.match(await dialog().getByLabel("Words").inputValue(), /before:soon/);
+  await expect(dialog().getByLabel("Since")).toHaveValue("03/02/2001");
+  await expect(dialog().getByLabel("Words")).toHaveValue(/before:soon/);
   await dialog().getByLabel("Since").fill("4/2/2001");
   await dialog().getByRole("button", { name: "Search" }).click();
   await dialog().waitFor({ state: "detached" });
@@ -293,7 +298,7 @@ test("a long folder: search goes on when scrolled, all is selected, marked, drag
   await subjects("Report 12");
   await page.reload();
   await subjects("Report 12");
-  assert.match(await page.getByRole("searchbox").inputValue(), /^"hall 12" -from:dora/);
+  await expect(page.getByRole("searchbox")).toHaveValue(/^"hall 12" -from:dora/);
 
   await anna.visit("Long");
   await page.getByRole("checkbox", { name: "Select all" }).click();
@@ -309,9 +314,10 @@ test("a long folder: search goes on when scrolled, all is selected, marked, drag
   await page.getByText("70 conversations").waitFor();
 });
 
-test("each of a million rows can be reached, with few requests", async () => {
+scenario("each of a million rows can be reached, with few requests", async () => {
+  await start();
   const TOTAL = 1_000_000;
-  const folder = (await anna.folder("Long")).id;
+  const folder = await addFolder("Long");
   let asked = 0;
   // the node's part is played: storing a million takes too long for a test
   await page.route(API, (route) => {
@@ -331,7 +337,7 @@ test("each of a million rows can be reached, with few requests", async () => {
   // the frames that are made ready ask for messages that the node does not have
   await page.route("**/jmap/view/**", (route) => route.fulfill({ contentType: "text/html", body: '<html data-kind="plain">' }));
   await anna.visit("Long");
-  assert.equal(await anna.list.getAttribute("aria-rowcount"), String(TOTAL));
+  await expect(anna.list).toHaveAttribute("aria-rowcount", String(TOTAL));
   const top = () => anna.list.evaluate((list) => {
     const { x, y } = list.getBoundingClientRect();
     return Number(document.elementFromPoint(x + 100, y + 2).closest("[role=row]")?.ariaRowIndex);
@@ -342,17 +348,21 @@ test("each of a million rows can be reached, with few requests", async () => {
   await anna.row(`Number ${middle},`).waitFor();
   // the wheel goes row by row there too
   await anna.list.evaluate((list) => (list.scrollTop += 3 * 68));
-  await same(top, middle + 3);
+  await becomes(top, middle + 3);
   await anna.list.evaluate((list) => (list.scrollTop = list.scrollHeight));
-  const [last, list] = [await anna.row("Number 1000000,").boundingBox(), await anna.list.boundingBox()];
-  assert.ok(Math.abs(last.y + last.height - list.y - list.height) < 2);
+  await eventually(async () => {
+    const [last, list] = [await anna.row("Number 1000000,").boundingBox(), await anna.list.boundingBox()];
+    assert.ok(Math.abs(last.y + last.height - list.y - list.height) < 2);
+  });
   await anna.list.press("Home");
-  await same(top, 1);
-  assert.ok((await anna.list.getByRole("row").count()) < 30 && asked < 4000, `${asked} ids`);
+  await becomes(top, 1);
+  await expect.poll(() => anna.list.getByRole("row").count()).toBeLessThan(30);
+  assert.ok(asked < 4000, `${asked} ids`);
 });
 
-test("in German, for an administrator, while older mail is still being indexed", async () => {
-  const admin = await reader(browser, "admin", { locale: "de-DE" });
+scenario("in German, for an administrator, while older mail is still being indexed", async () => {
+  await newUser("erika", { rights: "full" });
+  const admin = await reader(browser, "erika", { locale: "de-DE" });
   await admin.put("inbox", { subject: "Größenänderung" });
   await admin.visit();
   await admin.page.getByRole("link", { name: "Posteingang, 1 ungelesen" }).waitFor();
@@ -368,13 +378,17 @@ test("in German, for an administrator, while older mail is still being indexed",
   await admin.page.unrouteAll({ behavior: "ignoreErrors" });
   await hint.waitFor({ state: "detached" });
   await admin.row(/Größenänderung.*Posteingang$/).waitFor();
-  await admin.button("Menü von Admin Example").click();
-  assert.equal(await admin.page.getByRole("menuitem", { name: "Verwaltung" }).getAttribute("href"), "/admin");
+  await admin.button("Menü von Erika Example").click();
+  await expect(admin.page.getByRole("menuitem", { name: "Verwaltung" })).toHaveAttribute("href", "/admin");
   await assertAccessible(admin.page);
-  await finish(admin);
 });
 
-test("folders are made, renamed, moved, shared, emptied and removed", async () => {
+scenario("folders are made, renamed, moved, shared, emptied and removed", async () => {
+  await start();
+  await newUser("bob");
+  for (const name of ["Keys", "Talks"]) await addFolder(name);
+  await anna.put("inbox", { subject: "Present" });
+  await anna.put("trash", { subject: "Thrown away" });
   await anna.visit();
   await anna.button("New folder").click();
   await dialog().getByRole("textbox", { name: "Name" }).fill("Keys");
@@ -389,7 +403,7 @@ test("folders are made, renamed, moved, shared, emptied and removed", async () =
   await dialog().getByLabel("Into").selectOption("Talks");
   await anna.button("Move").click();
   await anna.button("Folders in Talks").waitFor();
-  assert.equal((await anna.folder("Projects")).parentId, (await anna.folder("Talks")).id);
+  await becomes(async () => (await anna.folder("Projects")).parentId, (await anna.folder("Talks")).id);
 
   await anna.put("Projects", { subject: "Bridge", text: "For Bob too" });
   await menuOf("Projects", "Share");
@@ -405,7 +419,7 @@ test("folders are made, renamed, moved, shared, emptied and removed", async () =
   await shared.click();
   await bob.row(/Bridge/).click();
   await bob.text().getByText("For Bob too").waitFor();
-  assert.ok(await bob.button("Delete").isDisabled());
+  await expect(bob.button("Delete")).toBeDisabled();
   await dialog().getByLabel("Permission for Bob Example").selectOption("write");
   await until(async () => Object.values((await anna.folder("Projects")).shareWith)[0].mayAddItems);
   await anna.button("Done").click();
@@ -430,7 +444,8 @@ test("folders are made, renamed, moved, shared, emptied and removed", async () =
   await until(async () => (await anna.folder("trash")).totalEmails === 0);
 });
 
-test("emptying the trash spares what was moved meanwhile", async () => {
+scenario("emptying the trash spares what was moved meanwhile", async () => {
+  await start();
   const inbox = { [(await anna.folder("inbox")).id]: true };
   const [early, late, lost] = await anna.put("trash", { subject: "Saved early" }, { subject: "Saved late" }, { subject: "Not saved" });
   await anna.visit("trash");
@@ -443,5 +458,5 @@ test("emptying the trash spares what was moved meanwhile", async () => {
   await anna.button("Empty").click();
   await dialog().getByRole("button", { name: "Empty" }).click();
   await anna.notice("1 message had been moved and was not deleted").waitFor();
-  assert.deepEqual(await Promise.all([early, late, lost].map(async (id) => (await anna.email(id))?.mailboxIds)), [inbox, inbox, undefined]);
+  await becomes(async () => await Promise.all([early, late, lost].map(async (id) => (await anna.email(id))?.mailboxIds)), [inbox, inbox, undefined]);
 });

@@ -1,31 +1,29 @@
-// Reminders, recurring tasks, calendar views and the settings for rules. Needs the users anna, bob and chen, who form the group `team`.
+// Reminders, recurring tasks, calendar views and the settings for rules. Needs the user admin with POSTHOUSE_PASSWORD.
 import assert from "node:assert/strict";
-import { after, afterEach, before, test } from "node:test";
+import { after, before } from "node:test";
 
-import { assertAccessible, assertFits, finish, launch, PHONE, shot } from "./browser.js";
-import { becomes, HOSTILE, person, URL } from "./planning.js";
-import { hold, letter } from "./reading.js";
+import { assertAccessible, assertFits, launch, loaded, PHONE, shot } from "./browser.js";
+import { newGroup, newUser, newUsers } from "./new-users.js";
+import { HOSTILE, person, URL } from "./planning.js";
+import { hold } from "./reading.js";
+import { expect, scenario } from "./scenario.js";
+import { becomes, eventually } from "./waiting.js";
 
 const BERLIN = "Europe/Berlin";
 const LAPTOP = { width: 1366, height: 768 };
 const MINUTE = 60_000;
-const headers = { "X-Posthouse-Request": "1" };
 
 let browser, anna, page, dialog, button;
-before(async () => {
-  browser = await launch();
-  anna = await person(browser, "anna", BERLIN);
+before(async () => { browser = await launch(); });
+after(() => browser?.close());
+
+/** Signs in as a new user anna, opens `path` unless it is null, and returns her ID. */
+async function start(path) {
+  const id = await newUser("anna");
+  anna = await person(browser, "anna", BERLIN, { viewport: LAPTOP, path });
   ({ page, dialog, button } = anna);
-  await page.setViewportSize(LAPTOP);
-});
-afterEach(() => anna.tidy());
-after(async () => {
-  try {
-    await finish(anna);
-  } finally {
-    await browser?.close();
-  }
-});
+  return id;
+}
 
 const utc = (offset) => new Date(Date.now() + offset).toISOString().slice(0, 19);
 const event = (title) => page.locator(`[data-key][aria-label^="${title},"]`);
@@ -37,7 +35,9 @@ async function add(...all) {
   await anna.jmap("CalendarEvent/set", { create: Object.fromEntries(all.map((one, index) => [`e${index}`, whole(one)])) });
 }
 
-test("the calendar shows declined rooms, HTML descriptions, a colleague's busy times and a second time zone, and it prints", async () => {
+scenario("the calendar shows declined rooms, HTML descriptions, a colleague's busy times and a second time zone, and it prints", async () => {
+  const bob = await newUser("bob");
+  await start("/settings/calendar");
   const participants = {
     me: { calendarAddress: "mailto:anna@example.test", roles: { owner: true }, participationStatus: "accepted" },
     room: { calendarAddress: "mailto:elbe@example.test", name: "Room Elbe", kind: "location", participationStatus: "declined" },
@@ -46,15 +46,13 @@ test("the calendar shows declined rooms, HTML descriptions, a colleague's busy t
     <style>b { color: red }</style>${HOSTILE}\nAsk <dora@example.test>`;
   await add({ title: "Planning", start: "2026-06-09T10:00:00", duration: "PT2H", description, participants, locations: { 1: { name: "Room Elbe" } } });
   const dentist = ["BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:test", "BEGIN:VEVENT", "UID:dentist", "DTSTAMP:20250101T000000Z", "DTSTART:20260610T070000Z", "DTEND:20260610T090000Z", "SUMMARY:Dentist", "END:VEVENT", "END:VCALENDAR", ""];
-  const [{ id: bob }] = await anna.find("Principal", { email: "bob@example.test" });
-  const path = bob.slice(1).replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
   const authorization = `Basic ${btoa(`bob:${process.env.POSTHOUSE_PASSWORD}`)}`;
-  const put = await anna.context.request.put(`${URL}/dav/cal/${path}/calendar/dentist.ics`, { data: dentist.join("\r\n"), headers: { authorization, "Content-Type": "text/calendar" } });
+  const put = await anna.context.request.put(`${URL}/dav/cal/${bob}/calendar/dentist.ics`, { data: dentist.join("\r\n"), headers: { authorization, "Content-Type": "text/calendar" } });
   assert.ok(put.ok(), await put.text());
 
-  await anna.go("/settings/calendar");
   await page.getByLabel("Second time zone").selectOption("America/New_York");
   await page.getByLabel("Default reminder").selectOption("10 minutes before");
+  await becomes(async () => (await anna.jmap("Preferences/get", {})).list[0].defaultReminder, "-PT10M");
   await shot(page, "webmail-settings-calendar");
   const release = await hold(page, /CalendarEvent\/query/);
   await anna.go("/calendar/week/2026-06-10");
@@ -62,32 +60,36 @@ test("the calendar shows declined rooms, HTML descriptions, a colleague's busy t
   release();
   await button("Work week").click();
   await becomes(() => page.locator(".cal-column").count(), 5);
-  assert.equal(await page.locator(".cal-second-zone > div").nth(9).innerText(), "03:00");
+  await becomes(() => page.locator(".cal-second-zone > div").nth(9).innerText(), "03:00");
 
   await button("Show a colleague’s free/busy times").click();
   await page.getByLabel("Show free/busy times of").fill("bob");
   await page.getByRole("option", { name: /Bob Example/ }).click();
-  assert.match(await event("Bob Example").getAttribute("aria-label"), /10 June 2026, 0?9:00\s*–\s*11:00/);
+  await expect(event("Bob Example")).toHaveAttribute("aria-label", /10 June 2026, 0?9:00\s*–\s*11:00/);
 
   await event("Planning").getByText("Room declined").click();
   await dialog.getByText("Room declined").waitFor();
-  assert.equal(await dialog.locator(".cal-description b").innerText(), "Topics");
-  assert.match(await dialog.locator(".cal-description").innerText(), /Budget\s+The plan \(example\.test\) Other\s+Ask <dora@example\.test>$/);
-  assert.deepEqual(await dialog.locator(".cal-description :is(a, img, script, [style])").evaluateAll((all) => all.map(({ href }) => href)), ["https://example.test/doc"]);
-  const [box, popover] = [await event("Planning").boundingBox(), await dialog.boundingBox()];
-  assert.ok(popover.x >= box.x + box.width && !(await dialog.getAttribute("aria-modal")), "the popover opens beside the event");
+  await becomes(() => dialog.locator(".cal-description b").innerText(), "Topics");
+  await expect.poll(() => dialog.locator(".cal-description").innerText()).toMatch(/Budget\s+The plan \(example\.test\) Other\s+Ask <dora@example\.test>$/);
+  await becomes(() => dialog.locator(".cal-description :is(a, img, script, [style])").evaluateAll((all) => all.map(({ href }) => href)), ["https://example.test/doc"]);
+  await eventually(async () => {
+    const [box, popover] = [await event("Planning").boundingBox(), await dialog.boundingBox()];
+    assert.ok(popover.x >= box.x + box.width && !(await dialog.getAttribute("aria-modal")), "the popover opens beside the event");
+  });
   await shot(page, "webmail-calendar-popover");
   await assertAccessible(page);
   await page.keyboard.press("Escape");
   await event("Planning").and(page.locator(":focus")).waitFor();
 
   await page.emulateMedia({ media: "print" });
-  assert.deepEqual([await page.getByRole("searchbox").isVisible(), await page.locator(".cal-hours").evaluate((hours) => hours.scrollHeight - hours.clientHeight)], [false, 0]);
+  await becomes(async () => [await page.getByRole("searchbox").isVisible(), await page.locator(".cal-hours").evaluate((hours) => hours.scrollHeight - hours.clientHeight)], [false, 0]);
   assert.match((await page.pdf({ format: "A4", landscape: true })).toString("latin1"), /\/Count 1\b/, "the week fits on one page");
   await page.emulateMedia({ media: null });
   await page.setViewportSize(PHONE);
-  const [weekday, number] = await page.locator(".cal-day").first().locator("span").evaluateAll((all) => all.map((one) => one.getBoundingClientRect().toJSON()));
-  assert.ok(weekday.bottom <= number.top, "on a phone, the weekday is above the number");
+  await eventually(async () => {
+    const [weekday, number] = await page.locator(".cal-day").first().locator("span").evaluateAll((all) => all.map((one) => one.getBoundingClientRect().toJSON()));
+    assert.ok(weekday.bottom <= number.top, "on a phone, the weekday is above the number");
+  });
   await shot(page, "webmail-calendar-phone-week");
   await page.setViewportSize(LAPTOP);
   await button("Month").click();
@@ -97,36 +99,41 @@ test("the calendar shows declined rooms, HTML descriptions, a colleague's busy t
   await event("Bob Example").waitFor({ state: "detached" });
 });
 
-test("the editor uses the user's date format and the default reminder and expands a group; files are imported in the calendar", async () => {
-  await anna.go("/calendar/week/2026-06-10");
+scenario("the editor uses the user's date format and the default reminder and expands a group; files are imported in the calendar", async () => {
+  await newGroup("reviewers", [await start(null), ...(await newUsers("bob", "chen"))]);
+  await anna.jmap("Preferences/set", { update: { singleton: { defaultReminder: "-PT10M" } } });
+  await page.goto(`${URL}/calendar/week/2026-06-10`);
   await button("New event").click();
   await dialog.getByLabel("Title").fill("Review");
-  const [start, time] = [dialog.getByLabel("Start", { exact: true }), dialog.getByLabel("Start time")];
-  assert.deepEqual([await start.inputValue(), await time.inputValue()], ["10/06/2026", "09:00"]);
-  await start.fill("31/6/2026");
+  const [date, time] = [dialog.getByLabel("Start", { exact: true }), dialog.getByLabel("Start time")];
+  await expect(date).toHaveValue("10/06/2026");
+  await expect(time).toHaveValue("09:00");
+  await date.fill("31/6/2026");
   await time.fill("230pm");
   await dialog.getByText(/^Enter a date such as 31\/12\//).waitFor();
   await button("Save").click();
-  await start.and(page.locator(":invalid:focus")).waitFor();
-  await start.fill("3.7.26");
+  await date.and(page.locator(":invalid:focus")).waitFor();
+  await date.fill("3.7.26");
   await button("Choose a date").first().click();
   await page.locator(".cal-number:focus").waitFor();
   await page.keyboard.press("Escape");
   await page.locator(".cal-number:focus").waitFor({ state: "detached" });
-  assert.equal(await button("Keep editing").count(), 0);
+  await expect(button("Keep editing")).toHaveCount(0);
   await button("Choose a date").first().click();
   await page.locator(".cal-number:focus").waitFor();
   await page.keyboard.press("ArrowLeft");
   await page.keyboard.press("Enter");
   await dialog.getByLabel("End time").click();
   await page.getByRole("option", { name: "16:00" }).click();
-  await dialog.getByRole("combobox", { name: "Invite" }).fill("team");
-  await dialog.getByRole("option", { name: /team/ }).click();
+  await dialog.getByRole("combobox", { name: "Invite" }).fill("reviewers");
+  await dialog.getByRole("option", { name: /reviewers/ }).click();
   await dialog.getByText("Everyone is available.").waitFor();
   await anna.told("Invitations sent", () => button("Save and send").click());
-  const saved = await first("CalendarEvent", "Review");
-  assert.deepEqual([saved.start, saved.duration, saved.alerts[1].trigger.offset], ["2026-07-02T14:30:00", "PT1H30M", "-PT10M"]);
-  assert.deepEqual(Object.values(saved.participants).map(({ calendarAddress }) => calendarAddress).sort(), ["anna", "bob", "chen"].map((name) => `mailto:${name}@example.test`));
+  await eventually(async () => {
+    const saved = await first("CalendarEvent", "Review");
+    assert.deepEqual([saved.start, saved.duration, saved.alerts[1].trigger.offset], ["2026-07-02T14:30:00", "PT1H30M", "-PT10M"]);
+    assert.deepEqual(Object.values(saved.participants).map(({ calendarAddress }) => calendarAddress).sort(), ["anna", "bob", "chen"].map((name) => `mailto:${name}@example.test`));
+  });
 
   await button("More actions for Calendar").click();
   await page.getByRole("menuitem", { name: "Import or export" }).click();
@@ -136,17 +143,17 @@ test("the editor uses the user's date format and the default reminder and expand
   await button("Close", dialog).click();
 });
 
-test("a rule starts from a sender and picks its folder; out of office and the account have their own pages", async () => {
-  await anna.go("/settings/rules#from=carla%40paper.example");
-  assert.equal(await dialog.getByLabel("Value").inputValue(), "carla@paper.example");
-  assert.deepEqual(await dialog.getByRole("heading", { level: 3 }).allInnerTexts(), ["If", "Then"]);
+scenario("a rule starts from a sender and picks its folder; out of office and the account have their own pages", async () => {
+  await start("/settings/rules#from=carla%40paper.example");
+  await expect(dialog.getByLabel("Value")).toHaveValue("carla@paper.example");
+  await becomes(() => dialog.getByRole("heading", { level: 3 }).allInnerTexts(), ["If", "Then"]);
   await dialog.getByLabel("Folder", { exact: true }).selectOption("Inbox");
   await shot(page, "webmail-rule");
   await dialog.getByLabel("Folder", { exact: true }).selectOption("New folder…");
   await dialog.getByLabel("Name of the new folder").fill("trash");
   await button("Save", dialog).click();
   await page.getByText("Move to folder: Trash", { exact: true }).waitFor();
-  assert.equal(await page.getByRole("switch", { name: "Send automatic replies" }).count(), 0);
+  await expect(page.getByRole("switch", { name: "Send automatic replies" })).toHaveCount(0);
 
   await page.getByRole("link", { name: "Out of office" }).click();
   await page.getByRole("switch", { name: "Send automatic replies" }).check({ force: true });
@@ -158,22 +165,24 @@ test("a rule starts from a sender and picks its folder; out of office and the ac
   await page.getByRole("textbox", { name: "Reply text" }).locator("b").waitFor();
   await button("Save").click();
   await page.getByText("Saved", { exact: true }).waitFor();
-  const { rules, away_html: html } = await (await anna.context.request.get(`${URL}/api/v1/session/rules`)).json();
-  assert.deepEqual([rules.away.from, rules.away.text, rules.rules.length], ["2099-02-01", "Away.", 1]);
-  assert.match(html, /<b>Away\.<\/b>/);
+  await eventually(async () => {
+    const { rules, away_html: html } = await (await anna.context.request.get(`${URL}/api/v1/session/rules`)).json();
+    assert.deepEqual([rules.away.from, rules.away.text, rules.rules.length], ["2099-02-01", "Away.", 1]);
+    assert.match(html, /<b>Away\.<\/b>/);
+  });
 
   await page.getByRole("link", { name: "Your account" }).click();
   await page.getByRole("heading", { name: "App passwords" }).waitFor();
-  assert.doesNotMatch(await page.getByRole("main").innerText(), /Administrator role|Calendars and contacts/);
+  await loaded(page);
+  await expect(page.getByRole("main")).not.toContainText(/Administrator role|Calendars and contacts/, { useInnerText: true });
   await page.getByRole("link", { name: "Sharing and delegates" }).click();
   await page.getByRole("heading", { name: "Calendars and contacts" }).waitFor();
 });
 
-test("a task from a message links to it, and it repeats with its reminder", async () => {
-  const uploaded = await anna.context.request.post(`${URL}/jmap/upload/me`, { data: letter({ subject: "Send the figures" }), headers: { ...headers, "Content-Type": "message/rfc822" } });
-  const inbox = (await anna.folders("Mailbox")).find(({ role }) => role === "inbox");
-  await anna.jmap("Email/import", { emails: { one: { blobId: (await uploaded.json()).blobId, mailboxIds: { [inbox.id]: true } } } });
-  await anna.go("/");
+scenario("a task from a message links to it, and it repeats with its reminder", async () => {
+  await start(null);
+  await anna.put("inbox", { subject: "Send the figures" });
+  await anna.visit();
   await page.getByRole("row", { name: /Send the figures/ }).click({ button: "right" });
   await page.getByRole("menuitem", { name: "Create task" }).click();
   await button("Edit").click();
@@ -185,16 +194,18 @@ test("a task from a message links to it, and it repeats with its reminder", asyn
   await anna.told("saved", () => button("Save").click());
   await page.getByRole("img", { name: "Repeats" }).waitFor();
   await anna.told("next date", () => page.getByRole("checkbox", { name: "Done: Send the figures" }).click());
-  const { due, progress, alerts } = await first("Task", "figures");
-  // February has no 31st, and the clocks change before the end of March.
-  assert.deepEqual([due, progress, alerts[1].trigger.when], ["2099-03-31T00:00:00", "needs-action", "2099-03-31T06:00:00Z"]);
+  await eventually(async () => {
+    const { due, progress, alerts } = await first("Task", "figures");
+    // February has no 31st, and the clocks change before the end of March.
+    assert.deepEqual([due, progress, alerts[1].trigger.when], ["2099-03-31T00:00:00", "needs-action", "2099-03-31T06:00:00Z"]);
+  });
   await button("Open the message").click();
   await page.getByRole("heading", { name: "Send the figures" }).waitFor();
   await page.locator('.mail-frame[data-state="shown"]').waitFor();
 });
 
-test("an event that is created while the reminders are first loading gets its reminder", async () => {
-  await page.goto("about:blank");
+scenario("an event that is created while the reminders are first loading gets its reminder", async () => {
+  await start(null);
   await page.addInitScript(() => {
     globalThis.pushes = [];
     new BroadcastChannel("posthouse-news").addEventListener("message", ({ data }) => globalThis.pushes.push(JSON.stringify(data)));
@@ -214,9 +225,8 @@ test("an event that is created while the reminders are first loading gets its re
   await becomes(titles, []);
 });
 
-test("reminders appear in every tab, are announced once, and are snoozed and dismissed", async () => {
-  // The fake clock starts a timer in every frame, which the sandbox of an open message would report as a blocked script.
-  await page.goto("about:blank");
+scenario("reminders appear in every tab, are announced once, and are snoozed and dismissed", async () => {
+  await start(null);
   const notified = [];
   await anna.context.exposeFunction("notified", (title) => notified.push(title));
   await anna.context.addInitScript(() => {
@@ -257,5 +267,4 @@ test("reminders appear in every tab, are announced once, and are snoozed and dis
   await anna.context.clock.fastForward(31 * MINUTE);
   await expectTitles(["Call Carla", "Lunch"]);
   await becomes(() => notified.toSorted(), ["Call Carla", "Call Carla", "Lunch", "Stand-up"]);
-  await second.close();
 });
