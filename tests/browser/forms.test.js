@@ -140,7 +140,8 @@ scenario("a new group and a new room receive mail at the prefilled address", asy
 });
 
 scenario("the address of a group is derived from any name, and can be changed or left out", async () => {
-  await api("POST", "/groups", { name: "export", addresses: ["export@example.test"] });
+  const [anna] = (await api("GET", "/users?search=anna")).items;
+  await api("POST", "/groups", { name: "export", addresses: ["export@example.test"], members: [anna.id] });
   ({ page } = await openConsole(browser));
   await go(page, "Groups");
   await page.getByRole("button", { name: "Add a group" }).click();

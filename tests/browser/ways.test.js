@@ -164,8 +164,9 @@ scenario("users register a certificate for themselves, with their password, and 
 
 scenario("these pages fit a telephone", async () => {
   await overrideSetting("auth.certificates.ask", true);
-  const { id } = await api("POST", "/users", { name: "copier" });
-  const certificate = await api("POST", `/users/${id}/certificates`, { label: "copier", certificate: readFileSync(file("anna.pem"), "utf8") });
+  const [{ id }] = (await api("GET", "/users?search=anna")).items;
+  await api("POST", `/users/${id}/certificates`, { label: "copier", certificate: readFileSync(file("anna.pem"), "utf8") });
+  const { certificate } = (await api("GET", "/client-certificates")).registered.find((one) => one.user === id);
   defer(() => api("DELETE", `/users/${id}/certificates?certificate=${certificate.id}`));
   const { page } = await administrator("/service-accounts", "Service accounts", PHONE);
   for (const [path, title] of [["/service-accounts", "Service accounts"], ["/client-certificates", "Client certificates"], ["/account", "Your account"]]) {
