@@ -6,6 +6,7 @@ mod addressbook;
 mod attacks;
 mod calendars;
 mod cli;
+mod compatibility;
 mod conversations;
 mod diagnostics;
 mod disclaimers;

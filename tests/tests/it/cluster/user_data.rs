@@ -1,7 +1,7 @@
 //! Tests which kinds of a user's data survive moves, renames, restores, exports and transfers.
 
 pub(crate) mod client;
-mod kinds;
+pub(crate) mod kinds;
 
 use anyhow::{Context, Result, ensure};
 use client::Client;

@@ -1,37 +1,74 @@
 //! One user's access to a node through IMAP, JMAP, DAV and the command line.
 
-use std::process::Command;
+use std::{process::Command, sync::Arc};
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
+    cluster::TIMEOUT,
     node::{PASSWORD, TestNode},
-    wire::Imap,
+    wire::{Imap, LineStream, tls_config},
 };
+use rustls::ClientConfig;
 use serde_json::{Value, json};
+
+/// Adapts a client to a node that runs an older program or has a shifted clock.
+pub(crate) struct ClientOptions {
+    pub(crate) tls: Arc<ClientConfig>,
+    /// The prefix of each curl command.
+    pub(crate) command_prefix: Vec<String>,
+    /// The current name of each renamed command, with the name that the node's program knows.
+    pub(crate) renamed_commands: &'static [(&'static str, &'static str)],
+    pub(crate) has_jmap: bool,
+}
 
 pub(crate) struct Client<'a> {
     pub(super) node: &'a TestNode,
     pub(super) name: &'a str,
     pub(super) domain: &'a str,
+    options: ClientOptions,
     /// The JMAP session resource.
     session: Value,
 }
 
 impl<'a> Client<'a> {
     pub(crate) fn new(node: &'a TestNode, name: &'a str, domain: &'a str) -> Result<Self> {
-        let client = Self { node, name, domain, session: Value::Null };
+        let options = ClientOptions {
+            tls: tls_config(&node.ca())?,
+            command_prefix: Vec::new(),
+            renamed_commands: &[],
+            has_jmap: true,
+        };
+        Self::with(node, name, domain, options)
+    }
+
+    pub(crate) fn with(
+        node: &'a TestNode,
+        name: &'a str,
+        domain: &'a str,
+        options: ClientOptions,
+    ) -> Result<Self> {
+        let client = Self { node, name, domain, options, session: Value::Null };
+        if !client.options.has_jmap {
+            return Ok(client);
+        }
         let session =
             serde_json::from_str(&client.http("GET", "/jmap/session", "text/plain", "")?)?;
         Ok(Self { session, ..client })
     }
 
-    pub(super) fn address(&self, local: &str) -> String {
+    pub(crate) fn address(&self, local: &str) -> String {
         format!("{local}@{}", self.domain)
     }
 
     /// Runs a command in which `USER` stands for this user's name, and returns its JSON output.
     pub(crate) fn cli(&self, line: &str) -> Result<Value> {
-        self.node.json(line.replace("USER", self.name).split(' '))
+        let mut line = line.replace("USER", self.name);
+        for (current, old) in self.options.renamed_commands {
+            if let Some(arguments) = line.strip_prefix(current) {
+                line = format!("{old}{arguments}");
+            }
+        }
+        self.node.json(line.split(' '))
     }
 
     /// Writes a file into the scratch directory and returns its path.
@@ -41,8 +78,13 @@ impl<'a> Client<'a> {
         Ok(path.display().to_string())
     }
 
-    pub(super) fn login(&self, name: &str, password: &str) -> Result<Imap> {
-        Imap::login(self.node.port("imaps"), &self.node.ca(), &self.address(name), password)
+    /// Connects to a service with implicit TLS.
+    pub(crate) fn connect(&self, service: &str) -> Result<LineStream> {
+        LineStream::tls_with_timeout(self.node.port(service), &self.options.tls, TIMEOUT)
+    }
+
+    pub(crate) fn login(&self, name: &str, password: &str) -> Result<Imap> {
+        Imap::login_over(self.connect("imaps")?, &self.address(name), password)
     }
 
     /// Runs IMAP commands in a new session and returns the response to the last one.
@@ -58,7 +100,8 @@ impl<'a> Client<'a> {
         media_type: &str,
         body: &str,
     ) -> Result<String> {
-        let mut curl = Command::new("curl");
+        let mut curl = Command::new("env");
+        curl.args(&self.options.command_prefix).arg("curl");
         curl.args(["-sS", "--fail-with-body", "--noproxy", "*", "--max-time", "60", "-X", method]);
         curl.args(["-u", &format!("{}:{PASSWORD}", self.address(self.name))]);
         curl.args(["-H", &format!("Content-Type: {media_type}"), "--data-raw", body]);
@@ -74,7 +117,7 @@ impl<'a> Client<'a> {
     }
 
     /// Calls a JMAP method in the user's own account. Fails if the server rejects any part of it.
-    pub(super) fn jmap(&self, method: &str, mut arguments: Value) -> Result<Value> {
+    pub(crate) fn jmap(&self, method: &str, mut arguments: Value) -> Result<Value> {
         arguments["accountId"] = self.account().into();
         let using: Vec<_> = self.session["capabilities"].as_object().unwrap().keys().collect();
         let request = json!({ "using": using, "methodCalls": [[method, arguments, "0"]] });
@@ -91,7 +134,7 @@ impl<'a> Client<'a> {
         Ok(response["created"]["new"]["id"].as_str().context("no id")?.to_owned())
     }
 
-    pub(super) fn records(&self, kind: &str) -> Result<Vec<Value>> {
+    pub(crate) fn records(&self, kind: &str) -> Result<Vec<Value>> {
         let response = self.jmap(&format!("{kind}/get"), json!({}))?;
         response["list"].as_array().cloned().context("no list")
     }

@@ -9,13 +9,15 @@ use super::{
     client::Client,
 };
 
-pub(super) struct Kind {
+pub(crate) struct Kind {
     /// The name of the row in `docs/reference/accounts.md`.
-    pub(super) name: &'static str,
+    pub(crate) name: &'static str,
+    /// The cluster level of the oldest compatibility fixture whose program had this kind.
+    pub(crate) since_level: u32,
     /// The operations that by design do not keep this kind.
     pub(super) lost_by: &'static [Operation],
-    pub(super) create: fn(&Client<'_>) -> Result<()>,
-    pub(super) exists: fn(&Client<'_>) -> Result<bool>,
+    pub(crate) create: fn(&Client<'_>) -> Result<()>,
+    pub(crate) exists: fn(&Client<'_>) -> Result<bool>,
 }
 
 /// These operations put the contents of a mailbox into another account, so they do not carry what
@@ -63,9 +65,10 @@ fn import_component(user: &Client<'_>, collection: &str, component: &str) -> Res
 }
 
 /// A kind may rely on the data of the kinds before it.
-pub(super) const KINDS: &[Kind] = &[
+pub(crate) const KINDS: &[Kind] = &[
     Kind {
         name: "Messages with flags, keywords and dates",
+        since_level: 6,
         lost_by: &[],
         create: |user| {
             let literal = format!("{{{}+}}\r\n{MESSAGE}", MESSAGE.len());
@@ -85,12 +88,14 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Empty folders",
+        since_level: 6,
         lost_by: &[],
         create: |user| user.imap(&["CREATE Empty"]).map(drop),
         exists: |user| Ok(user.imap(&["LIST \"\" *"])?.contains("Empty")),
     },
     Kind {
         name: "Folder subscriptions",
+        since_level: 6,
         lost_by: &[Export],
         create: |user| {
             user.imap(&["SUBSCRIBE Work/Projects", "SUBSCRIBE Empty", "UNSUBSCRIBE Empty"])
@@ -103,6 +108,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Mail folder shares",
+        since_level: 12,
         lost_by: CONTENTS_ONLY,
         create: |user| user.cli("folder share USER Work/Projects bob").map(drop),
         exists: |user| {
@@ -112,6 +118,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Access to other users' folders",
+        since_level: 12,
         lost_by: NEW_ACCOUNT,
         create: |user| {
             user.login("bob", PASSWORD)?.ok("CREATE Offers")?;
@@ -121,12 +128,14 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Delegates",
+        since_level: 12,
         lost_by: CONTENTS_ONLY,
         create: |user| user.cli("delegate add USER admin").map(drop),
         exists: |user| Ok(contains_all(user.cli("delegate list USER")?, &[&user.address("admin")])),
     },
     Kind {
         name: "Calendars with colour and description",
+        since_level: 12,
         lost_by: &[],
         create: |user| {
             let calendar = json!({ "name": "Sport", "color": "#12ab34", "description": "Club" });
@@ -136,18 +145,21 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Events",
+        since_level: 12,
         lost_by: &[],
         create: |user| import_component(user, "Sport", "VEVENT"),
         exists: |user| has_record(user, "CalendarEvent", &["Rowing", "2027-03-01T09:00:00"]),
     },
     Kind {
         name: "Tasks",
+        since_level: 12,
         lost_by: &[],
         create: |user| import_component(user, "Tasks", "VTODO"),
         exists: |user| has_collection(user, &["\"kind\":\"tasks\"", "\"objects\":1"]),
     },
     Kind {
         name: "Notes",
+        since_level: 12,
         lost_by: &[],
         create: |user| {
             let id = user.cli("user show USER")?["id"].take();
@@ -163,6 +175,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Address books and contacts",
+        since_level: 12,
         lost_by: &[],
         create: |user| {
             let book = user.create("AddressBook", json!({ "name": "Suppliers" }))?;
@@ -176,24 +189,28 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Calendar shares",
+        since_level: 12,
         lost_by: &[MailboxRestore, Export],
         create: |user| user.cli("folder share USER Sport bob --access write").map(drop),
         exists: |user| has_collection(user, &["Sport", &user.address("bob"), "write"]),
     },
     Kind {
         name: "Address book shares",
+        since_level: 12,
         lost_by: &[MailboxRestore, Export],
         create: |user| user.cli("folder share USER Suppliers bob").map(drop),
         exists: |user| has_collection(user, &["Suppliers", &user.address("bob")]),
     },
     Kind {
         name: "Calendar publication",
+        since_level: 12,
         lost_by: NEW_ACCOUNT,
         create: |user| user.cli("calendar publish USER Sport --busy-only").map(drop),
         exists: |user| has_collection(user, &["Sport", "\"busy_only\":true"]),
     },
     Kind {
         name: "Mail rules and out-of-office reply",
+        since_level: 12,
         lost_by: CONTENTS_ONLY,
         create: |user| {
             let rules = json!({ "rules": [{ "name": "Flag all", "actions": [{ "do": "flag" }] }] });
@@ -204,6 +221,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Sieve scripts",
+        since_level: 12,
         lost_by: CONTENTS_ONLY,
         create: |user| {
             let blob = user.upload("application/sieve", "keep;\r\n")?;
@@ -213,6 +231,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Name, signature and Reply-To of the primary address",
+        since_level: 12,
         lost_by: CONTENTS_ONLY,
         create: |user| set_signature(user, user.name),
         exists: |user| {
@@ -221,6 +240,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Membership and signature of a shared mailbox",
+        since_level: 12,
         lost_by: NEW_ACCOUNT,
         create: |user| {
             user.cli("shared-mailbox add support")?;
@@ -231,6 +251,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Additional identities",
+        since_level: 12,
         lost_by: CONTENTS_ONLY,
         create: |user| {
             let identity = json!({ "email": user.address("anna+shop"), "name": "Shopping" });
@@ -240,12 +261,14 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Scheduled messages",
+        since_level: 12,
         lost_by: NEW_ACCOUNT,
         create: |user| user.schedule(user.name, "Tomorrow", 86_400),
         exists: |user| has_record(user, "EmailSubmission", &["pending", "bob@"]),
     },
     Kind {
         name: "Recoverable items",
+        since_level: 12,
         lost_by: &[RestoreToRecreatedUser, MailboxRestore, Export],
         create: |user| {
             let append = "APPEND INBOX (\\Deleted) {20+}\r\nSubject: Deleted\r\n\r\n";
@@ -258,6 +281,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Mail in the quarantine",
+        since_level: 29,
         lost_by: &[RestoreToRecreatedUser, MailboxRestore, Export],
         create: |user| {
             user.cli("setting set smtp.trusted_networks 127.0.0.1")?;
@@ -273,6 +297,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Webmail preferences",
+        since_level: 12,
         lost_by: CONTENTS_ONLY,
         create: |user| {
             let update = json!({ "update": { "singleton": { "theme": "dusk" } } });
@@ -282,6 +307,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "App passwords",
+        since_level: 6,
         lost_by: NEW_ACCOUNT,
         create: |user| {
             let created: Value = user.cli("auth app-password add USER phone")?;
@@ -294,6 +320,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "Quota, personal details and group memberships",
+        since_level: 6,
         lost_by: NEW_ACCOUNT,
         create: |user| user.cli("user set USER quota_bytes=123456789 person.title=Cox").map(drop),
         exists: |user| {

@@ -1,0 +1,133 @@
+//! Opens the data directories, backups and restore points that earlier versions wrote.
+//! `tests/data/compatibility/README.md` describes the fixtures.
+
+mod comparison;
+mod fixture;
+mod queries;
+mod server;
+mod sync_states;
+mod writer;
+
+use anyhow::{Context, Result, ensure};
+use comparison::differences;
+use fixture::{Artefact, Fixture};
+use posthouse_tests::{
+    cluster::{TIMEOUT, wait},
+    dav::event,
+};
+use server::{REMOTE_SENDER, Server, message};
+
+use crate::cluster::user_data::kinds::KINDS;
+
+/// The cluster level of the oldest fixture with DAV, JMAP, shared mailboxes and restore points.
+const GROUPWARE_LEVEL: u32 = 12;
+/// The cluster level of the oldest fixture with ActiveSync and EWS.
+const EXCHANGE_LEVEL: u32 = 29;
+/// The cluster level from which backups contain the schedule of messages that are sent later.
+const SCHEDULE_BACKUP_LEVEL: u32 = 15;
+
+fn check(version: &str, artefact: Artefact) -> Result<()> {
+    let fixture = Fixture::read(version)?;
+    let server = fixture.open(artefact)?;
+    let found = differences(&fixture, artefact, &server)?;
+    ensure!(found.is_empty(), "{}", found.join("\n"));
+    check_kinds(&fixture, artefact, &server)?;
+    check_sync_states(&fixture, artefact, &server)?;
+    if fixture.record.level >= GROUPWARE_LEVEL {
+        check_delivery(&server, "support", "Shared/support/INBOX")?;
+        check_delivery(&server, "linked", "Shared/linked/INBOX")?;
+    }
+    Ok(())
+}
+
+fn check_kinds(fixture: &Fixture, artefact: Artefact, server: &Server) -> Result<()> {
+    let anna = server.anna()?;
+    anna.file("app-password", &fixture.record.app_password)?;
+    let lacks_schedule =
+        artefact != Artefact::DataDirectory && fixture.record.level < SCHEDULE_BACKUP_LEVEL;
+    for kind in KINDS.iter().filter(|kind| kind.since_level <= fixture.record.level) {
+        let is_expected = !(lacks_schedule && kind.name == "Scheduled messages");
+        let exists = (kind.exists)(&anna).context(kind.name)?;
+        ensure!(exists == is_expected, "{}: exists = {exists}", kind.name);
+    }
+    Ok(())
+}
+
+/// Adds one message and one event, which is all that a client with an old state may receive.
+fn check_sync_states(fixture: &Fixture, artefact: Artefact, server: &Server) -> Result<()> {
+    let states = &fixture.record.sync_states;
+    // These come first, because EWS reports a folder whose item count has changed.
+    for state in states.iter().filter(|state| state.is_hierarchy()) {
+        state.check(server, artefact, 0).with_context(|| format!("{state:?}"))?;
+    }
+    check_delivery(server, "anna", "INBOX")?;
+    server.dav("anna")?.put("new", &event("new", "DTSTART:20270401T090000Z\r\nSUMMARY:New"))?;
+    for state in states.iter().filter(|state| !state.is_hierarchy()) {
+        state.check(server, artefact, 1).with_context(|| format!("{state:?}"))?;
+    }
+    Ok(())
+}
+
+/// Checks that a new message for `recipient` arrives in a folder that Anna can read.
+fn check_delivery(server: &Server, recipient: &str, folder: &str) -> Result<()> {
+    let anna = server.anna()?;
+    let address = anna.address(recipient);
+    server.deliver(&address, &message(REMOTE_SENDER, &address, "New"))?;
+    wait(TIMEOUT, || {
+        let last = anna.imap(&[&format!("EXAMINE \"{folder}\""), "FETCH * BODY.PEEK[]"])?;
+        ensure!(last.contains("Subject: New"), "{folder}: {last}");
+        Ok(())
+    })
+}
+
+#[test]
+fn opens_data_directory_of_c0741ec() -> Result<()> {
+    check("c0741ec", Artefact::DataDirectory)
+}
+
+#[test]
+fn opens_backup_of_c0741ec() -> Result<()> {
+    check("c0741ec", Artefact::Backup)
+}
+
+#[test]
+fn opens_data_directory_of_9ef5d25() -> Result<()> {
+    check("9ef5d25", Artefact::DataDirectory)
+}
+
+#[test]
+fn opens_backup_of_9ef5d25() -> Result<()> {
+    check("9ef5d25", Artefact::Backup)
+}
+
+#[test]
+fn opens_restore_point_of_9ef5d25() -> Result<()> {
+    check("9ef5d25", Artefact::RestorePoint)
+}
+
+#[test]
+fn opens_data_directory_of_997cef9() -> Result<()> {
+    check("997cef9", Artefact::DataDirectory)
+}
+
+#[test]
+fn opens_backup_of_997cef9() -> Result<()> {
+    check("997cef9", Artefact::Backup)
+}
+
+#[test]
+fn opens_restore_point_of_997cef9() -> Result<()> {
+    check("997cef9", Artefact::RestorePoint)
+}
+
+#[test]
+fn comparison_reports_a_lost_flag_and_a_changed_quota() -> Result<()> {
+    let fixture = Fixture::read("c0741ec")?;
+    let server = fixture.open(Artefact::DataDirectory)?;
+    let anna = server.anna()?;
+    anna.imap(&["SELECT Work/Projects", "STORE 1 -FLAGS (Blue)"])?;
+    anna.cli("user set USER quota_bytes=987654321")?;
+    let found = differences(&fixture, Artefact::DataDirectory, &server)?.join("\n");
+    ensure!(found.contains("Work/Projects/messages") && found.contains("987654321"), "{found}");
+    Ok(())
+}
