@@ -59,7 +59,7 @@ pub(super) async fn run(
             limits: Arc::new(|| SETUP_LIMITS),
             is_reverse_proxy: Arc::new(|_| false),
         };
-        tasks.spawn(posthouse_http::serve(listener, options, router, stop_wizard.clone()));
+        tasks.spawn(posthouse_http::serve(listener.into(), options, router, stop_wizard.clone()));
     }
     let done = tokio::select! {
         host = setup.finished() => {

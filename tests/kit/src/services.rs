@@ -62,7 +62,7 @@ impl TestNode {
     pub fn start_queue(&self, context: QueueContext) {
         let context = Arc::new(context);
         *self.queue.lock() = Arc::downgrade(&context);
-        self.spawn(Box::pin(run_queue(context, self.stop.clone())));
+        self.spawn(run_queue(context, self.stop.clone()));
     }
 
     pub fn calendar_service(&self, send_policy: SendPolicy) -> Arc<CalendarService> {

@@ -65,6 +65,6 @@ async fn main() {
         signal.cancel();
     });
     let router = posthouse_api::router(node.context.clone(), &WEB_UI);
-    serve(listener, options, router, stop).await.unwrap();
+    serve(listener.into(), options, router, stop).await.unwrap();
     node.node.shutdown().await.unwrap();
 }

@@ -15,7 +15,7 @@ pub mod xml;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
-pub use listener::{ClientSocket, Endpoints, ListenSocket, Listener, Route};
+pub use listener::{ClientSocket, Endpoints, ListenSocket, Listener, Route, ServerFuture};
 #[doc(hidden)]
 pub use proxy_header::fuzz_proxy_header;
 

@@ -3,7 +3,7 @@
 mod client_socket;
 mod refusal_log;
 
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, pin::Pin, sync::Arc, time::Duration};
 
 use tokio::{
     net::{TcpListener, TcpStream},
@@ -25,6 +25,12 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of connections that wait for their PROXY header on one listener. The
 /// protocols' connection limits do not cover them, because their clients are still unknown.
 const MAX_PENDING_HEADERS: usize = if cfg!(test) { 4 } else { 1024 };
+
+/// A running server.
+///
+/// The body of an `async fn` is compiled in every crate that polls it. A function that is not
+/// generic and returns this type is compiled once, with the optimisation level of its own crate.
+pub type ServerFuture<T = ()> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// A listening socket, with the rule that identifies its trusted proxies.
 pub struct ListenSocket {

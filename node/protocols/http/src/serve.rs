@@ -24,7 +24,7 @@ use hyper_util::{
 };
 use parking_lot::Mutex;
 use posthouse_auth::{ConnectionLimiter, ConnectionPermit, ServerTls, TlsSessionInfo};
-use posthouse_net::{ClientSocket, Endpoints, ListenSocket, Listener};
+use posthouse_net::{ClientSocket, Endpoints, ListenSocket, Listener, ServerFuture};
 use tokio::{
     io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncWrite},
     time::timeout,
@@ -86,32 +86,33 @@ pub struct ServeOptions {
 
 /// Serves `router` on `listener` until `stop` is cancelled. It then stops accepting connections and
 /// gives requests in progress a few seconds to finish.
-pub async fn serve(
-    listener: impl Into<ListenSocket>,
+pub fn serve(
+    socket: ListenSocket,
     options: ServeOptions,
     router: Router,
     stop: CancellationToken,
-) -> io::Result<()> {
-    let router = router.layer(from_fn(limit_header_size));
-    let listener =
-        Listener { socket: listener.into(), protocol: "HTTP", shutdown_timeout: DRAIN_TIMEOUT };
-    let handler = |stream: ClientSocket, remote| {
-        let connection = admit(&options, remote).map(|permit| Connection {
-            endpoints: stream.endpoints(),
-            is_reverse_proxy: options.is_reverse_proxy.clone(),
-            tls: options.tls.clone(),
-            router: router.clone(),
-            stop: stop.clone(),
-            permit: Arc::new(Mutex::new(permit)),
-        });
-        async move {
-            if let Some(connection) = connection {
-                connection.run(stream).await;
+) -> ServerFuture<io::Result<()>> {
+    Box::pin(async move {
+        let router = router.layer(from_fn(limit_header_size));
+        let listener = Listener { socket, protocol: "HTTP", shutdown_timeout: DRAIN_TIMEOUT };
+        let handler = |stream: ClientSocket, remote| {
+            let connection = admit(&options, remote).map(|permit| Connection {
+                endpoints: stream.endpoints(),
+                is_reverse_proxy: options.is_reverse_proxy.clone(),
+                tls: options.tls.clone(),
+                router: router.clone(),
+                stop: stop.clone(),
+                permit: Arc::new(Mutex::new(permit)),
+            });
+            async move {
+                if let Some(connection) = connection {
+                    connection.run(stream).await;
+                }
             }
-        }
-    };
-    listener.run(&stop, handler).await;
-    Ok(())
+        };
+        listener.run(&stop, handler).await;
+        Ok(())
+    })
 }
 
 fn admit(options: &ServeOptions, remote: SocketAddr) -> Option<ConnectionPermit> {

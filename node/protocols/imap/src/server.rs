@@ -14,7 +14,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use posthouse_auth::{Authenticator, ConnectionLimiter, ServerTls};
 use posthouse_cluster::Environment;
 use posthouse_directory::{Directory, key};
-use posthouse_net::{ClientSocket, ListenSocket, Listener};
+use posthouse_net::{ClientSocket, ListenSocket, Listener, ServerFuture};
 use posthouse_store::Stores;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -91,17 +91,18 @@ impl ImapContext {
 
 /// Accepts connections until `stop` is cancelled. Every client then receives BYE, and the function
 /// waits briefly for the connections to close.
-pub async fn serve(
-    listener: impl Into<ListenSocket>,
+pub fn serve(
+    socket: ListenSocket,
     mode: TlsMode,
     context: Arc<ImapContext>,
     stop: CancellationToken,
-) {
-    let listener =
-        Listener { socket: listener.into(), protocol: "IMAP", shutdown_timeout: SHUTDOWN_TIMEOUT };
-    let handler =
-        |stream, peer| handle_connection(stream, peer, mode, context.clone(), stop.clone());
-    listener.run(&stop, handler).await;
+) -> ServerFuture {
+    Box::pin(async move {
+        let listener = Listener { socket, protocol: "IMAP", shutdown_timeout: SHUTDOWN_TIMEOUT };
+        let handler =
+            |stream, peer| handle_connection(stream, peer, mode, context.clone(), stop.clone());
+        listener.run(&stop, handler).await;
+    })
 }
 
 async fn handle_connection(

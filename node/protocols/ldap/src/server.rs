@@ -12,7 +12,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::{Authenticator, ConnectionLimiter, ConnectionPermit, ServerTls};
 use posthouse_directory::{Directory, key};
-use posthouse_net::{ListenSocket, Listener};
+use posthouse_net::{ListenSocket, Listener, ServerFuture};
 use posthouse_store::Stores;
 use tokio_util::sync::CancellationToken;
 
@@ -133,25 +133,30 @@ impl LdapContext {
 
 /// Serves a listener until `stop` is cancelled, then sends its clients a notice of disconnection
 /// and returns.
-pub async fn serve(
-    listener: impl Into<ListenSocket>,
+pub fn serve(
+    socket: ListenSocket,
     mode: ListenerMode,
     context: Arc<LdapContext>,
     stop: CancellationToken,
-) {
-    let listener =
-        Listener { socket: listener.into(), protocol: "LDAP", shutdown_timeout: SHUTDOWN_TIMEOUT };
-    let handler = |socket, peer| {
-        let permit = admit(&context, peer);
-        let (context, stop) = (context.clone(), stop.clone());
-        async move {
-            let Some(permit) = permit else { return };
-            let registered = context.authenticator.register_connection("LDAP", peer, &stop);
-            let reason = Connection::new(context, peer, permit, registered).run(socket, mode).await;
-            tracing::debug!(target: "debug", address = %peer.ip(), "LDAP connection closed: {reason}");
-        }
-    };
-    tokio::join!(listener.run(&stop, handler), stop.run_until_cancelled(prune_vlv_cache(&context)));
+) -> ServerFuture {
+    Box::pin(async move {
+        let listener = Listener { socket, protocol: "LDAP", shutdown_timeout: SHUTDOWN_TIMEOUT };
+        let handler = |socket, peer| {
+            let permit = admit(&context, peer);
+            let (context, stop) = (context.clone(), stop.clone());
+            async move {
+                let Some(permit) = permit else { return };
+                let registered = context.authenticator.register_connection("LDAP", peer, &stop);
+                let reason =
+                    Connection::new(context, peer, permit, registered).run(socket, mode).await;
+                tracing::debug!(target: "debug", address = %peer.ip(), "LDAP connection closed: {reason}");
+            }
+        };
+        tokio::join!(
+            listener.run(&stop, handler),
+            stop.run_until_cancelled(prune_vlv_cache(&context))
+        );
+    })
 }
 
 async fn prune_vlv_cache(context: &LdapContext) {

@@ -12,7 +12,7 @@ use posthouse_auth::{
 };
 use posthouse_directory::{Actor, Change, Directory, key};
 use posthouse_filter::rules::{extensions, scripts};
-use posthouse_net::{ClientSocket, ListenSocket, Listener, Stream};
+use posthouse_net::{ClientSocket, ListenSocket, Listener, ServerFuture, Stream};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::timeout,
@@ -66,23 +66,22 @@ struct ManageSieveConnection {
 }
 
 /// Accepts connections until `stop` is cancelled.
-pub async fn serve(
-    listener: impl Into<ListenSocket>,
+pub fn serve(
+    socket: ListenSocket,
     context: Arc<ManageSieveContext>,
     stop: CancellationToken,
-) {
-    let listener = Listener {
-        socket: listener.into(),
-        protocol: "ManageSieve",
-        shutdown_timeout: SHUTDOWN_TIMEOUT,
-    };
-    let handler = |stream, peer: SocketAddr| {
-        let registered = context.auth.register_connection("ManageSieve", peer, &stop);
-        let stop = registered.stop_token();
-        let connection = handle_connection(stream, peer.ip(), context.clone(), registered);
-        async move { stop.run_until_cancelled(connection).await.unwrap_or_default() }
-    };
-    listener.run(&stop, handler).await;
+) -> ServerFuture {
+    Box::pin(async move {
+        let listener =
+            Listener { socket, protocol: "ManageSieve", shutdown_timeout: SHUTDOWN_TIMEOUT };
+        let handler = |stream, peer: SocketAddr| {
+            let registered = context.auth.register_connection("ManageSieve", peer, &stop);
+            let stop = registered.stop_token();
+            let connection = handle_connection(stream, peer.ip(), context.clone(), registered);
+            async move { stop.run_until_cancelled(connection).await.unwrap_or_default() }
+        };
+        listener.run(&stop, handler).await;
+    })
 }
 
 async fn handle_connection(

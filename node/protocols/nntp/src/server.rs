@@ -10,7 +10,7 @@ use posthouse_auth::{Authenticator, ConnectionLimiter, ServerTls};
 use posthouse_directory::{Directory, key};
 use posthouse_mailbox::news::NewsService;
 use posthouse_mta::Mta;
-use posthouse_net::{ClientSocket, ListenSocket, Listener};
+use posthouse_net::{ClientSocket, ListenSocket, Listener, ServerFuture};
 use posthouse_store::Stores;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -55,16 +55,18 @@ impl NntpContext {
 }
 
 /// Accepts connections until `stop` is cancelled, then waits briefly for them to close.
-pub async fn serve(
+pub fn serve(
     socket: ListenSocket,
     mode: TlsMode,
     context: Arc<NntpContext>,
     stop: CancellationToken,
-) {
-    let listener = Listener { socket, protocol: "NNTP", shutdown_timeout: SHUTDOWN_TIMEOUT };
-    let handler =
-        |stream, peer| handle_connection(stream, peer, mode, context.clone(), stop.clone());
-    listener.run(&stop, handler).await;
+) -> ServerFuture {
+    Box::pin(async move {
+        let listener = Listener { socket, protocol: "NNTP", shutdown_timeout: SHUTDOWN_TIMEOUT };
+        let handler =
+            |stream, peer| handle_connection(stream, peer, mode, context.clone(), stop.clone());
+        listener.run(&stop, handler).await;
+    })
 }
 
 async fn handle_connection(

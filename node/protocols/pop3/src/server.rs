@@ -12,7 +12,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use posthouse_auth::{Authenticator, ConnectionLimiter, ServerTls};
 use posthouse_cluster::Environment;
 use posthouse_directory::{Directory, key};
-use posthouse_net::{ClientSocket, ListenSocket, Listener};
+use posthouse_net::{ClientSocket, ListenSocket, Listener, ServerFuture};
 use posthouse_store::Stores;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -79,17 +79,18 @@ impl Pop3Context {
 }
 
 /// Accepts connections until `stop` is cancelled, then waits briefly for them to close.
-pub async fn serve(
-    listener: impl Into<ListenSocket>,
+pub fn serve(
+    socket: ListenSocket,
     mode: TlsMode,
     context: Arc<Pop3Context>,
     stop: CancellationToken,
-) {
-    let listener =
-        Listener { socket: listener.into(), protocol: "POP3", shutdown_timeout: SHUTDOWN_TIMEOUT };
-    let handler =
-        |stream, peer| handle_connection(stream, peer, mode, context.clone(), stop.clone());
-    listener.run(&stop, handler).await;
+) -> ServerFuture {
+    Box::pin(async move {
+        let listener = Listener { socket, protocol: "POP3", shutdown_timeout: SHUTDOWN_TIMEOUT };
+        let handler =
+            |stream, peer| handle_connection(stream, peer, mode, context.clone(), stop.clone());
+        listener.run(&stop, handler).await;
+    })
 }
 
 async fn handle_connection(

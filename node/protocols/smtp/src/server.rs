@@ -11,7 +11,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use posthouse_auth::{ConnectionLimitError, ConnectionLimiter};
 use posthouse_directory::key;
 use posthouse_mta::Mta;
-use posthouse_net::{ClientSocket, ListenSocket, Listener};
+use posthouse_net::{ClientSocket, ListenSocket, Listener, ServerFuture};
 use posthouse_smtp_proto::Reply;
 use tokio_util::sync::CancellationToken;
 
@@ -73,36 +73,39 @@ impl SmtpContext {
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(10);
 
 /// Serves connections until `stop` is cancelled, and returns when the last connection has ended.
-pub async fn serve(
-    listener: impl Into<ListenSocket>,
+pub fn serve(
+    socket: ListenSocket,
     mode: ListenerMode,
     context: Arc<SmtpContext>,
     stop: CancellationToken,
-) {
-    let limiter = ConnectionLimiter::new();
-    let listener =
-        Listener { socket: listener.into(), protocol: "SMTP", shutdown_timeout: SHUTDOWN_GRACE };
-    let handler = |stream, peer: SocketAddr| {
-        let address = peer.ip().to_canonical();
-        let limit = |name| context.mta.directory().integer(name);
-        let (total, per_address) = (limit(key::SESSIONS_TOTAL), limit(key::SESSIONS_PER_ADDRESS));
-        let permit = limiter.try_acquire(address, total, per_address);
-        let (context, limiter, stop) = (context.clone(), limiter.clone(), stop.clone());
-        async move {
-            match permit {
-                Ok(permit) => {
-                    metrics::counter!("posthouse_smtp_connections_total").increment(1);
-                    let registered = context.mta.auth().register_connection("SMTP", peer, &stop);
-                    connection::run(stream, mode, context, permit, registered).await;
-                }
-                Err(refused) => {
-                    context.mta.track_refused_connection(address, Reply::TooManyConnections);
-                    context.reject_connection(stream, mode, &limiter, refused).await;
+) -> ServerFuture {
+    Box::pin(async move {
+        let limiter = ConnectionLimiter::new();
+        let listener = Listener { socket, protocol: "SMTP", shutdown_timeout: SHUTDOWN_GRACE };
+        let handler = |stream, peer: SocketAddr| {
+            let address = peer.ip().to_canonical();
+            let limit = |name| context.mta.directory().integer(name);
+            let (total, per_address) =
+                (limit(key::SESSIONS_TOTAL), limit(key::SESSIONS_PER_ADDRESS));
+            let permit = limiter.try_acquire(address, total, per_address);
+            let (context, limiter, stop) = (context.clone(), limiter.clone(), stop.clone());
+            async move {
+                match permit {
+                    Ok(permit) => {
+                        metrics::counter!("posthouse_smtp_connections_total").increment(1);
+                        let registered =
+                            context.mta.auth().register_connection("SMTP", peer, &stop);
+                        connection::run(stream, mode, context, permit, registered).await;
+                    }
+                    Err(refused) => {
+                        context.mta.track_refused_connection(address, Reply::TooManyConnections);
+                        context.reject_connection(stream, mode, &limiter, refused).await;
+                    }
                 }
             }
-        }
-    };
-    listener.run(&stop, handler).await;
+        };
+        listener.run(&stop, handler).await;
+    })
 }
 
 impl SmtpContext {

@@ -54,7 +54,7 @@ use posthouse_cluster::{Environment, GroupId};
 use posthouse_directory::Directory;
 use posthouse_groupware::TimeZones;
 use posthouse_jobs::wait_for_event;
-use posthouse_net::{dns::Resolver, tls};
+use posthouse_net::{ServerFuture, dns::Resolver, tls};
 use posthouse_store::{Event, Request, Response, SpoolEntry, SpoolId, Store, Stores};
 use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -221,45 +221,47 @@ impl QueueContext {
 
 /// Delivers due messages until `stop` is cancelled. Deliveries that are waiting for the next hop's
 /// final reply then get a grace period. All others are left to the next leader or the next start.
-pub async fn run_queue(context: Arc<QueueContext>, stop: CancellationToken) {
-    let mut events = context.stores.events();
-    let tasks = TaskTracker::new();
-    let clock = context.env.clock.clone();
-    let mut policies_refreshed = clock.monotonic();
-    let mut wait_logs: HashMap<GroupId, WaitLog> = HashMap::new();
-    while !stop.is_cancelled() {
-        let began = clock.monotonic();
-        if began.saturating_sub(policies_refreshed) >= mta_sts::LOCAL_CACHE_TTL {
-            policies_refreshed = began;
-            let context = context.clone();
-            tasks.spawn(async move {
-                context.stop.run_until_cancelled(context.refresh_policies()).await;
-            });
-        }
-        // A node that has lost the lease starts no deliveries.
-        for store in context.stores.local().iter().filter(|store| store.has_lease()) {
-            context.release_due(store).await;
-            start_due(&context, store, &tasks, wait_logs.entry(store.id()).or_default()).await;
-        }
-        let backoff =
-            (clock.monotonic().saturating_sub(began) * SCAN_BACKOFF_FACTOR).min(POLL_INTERVAL);
-        let wakeup = async {
-            tokio::time::sleep(backoff).await;
-            tokio::select! {
-                () = wait_for_event(&mut events, is_spool_event) => {}
-                () = context.finished.notified() => {}
-                () = tokio::time::sleep(POLL_INTERVAL) => {}
+pub fn run_queue(context: Arc<QueueContext>, stop: CancellationToken) -> ServerFuture {
+    Box::pin(async move {
+        let mut events = context.stores.events();
+        let tasks = TaskTracker::new();
+        let clock = context.env.clock.clone();
+        let mut policies_refreshed = clock.monotonic();
+        let mut wait_logs: HashMap<GroupId, WaitLog> = HashMap::new();
+        while !stop.is_cancelled() {
+            let began = clock.monotonic();
+            if began.saturating_sub(policies_refreshed) >= mta_sts::LOCAL_CACHE_TTL {
+                policies_refreshed = began;
+                let context = context.clone();
+                tasks.spawn(async move {
+                    context.stop.run_until_cancelled(context.refresh_policies()).await;
+                });
             }
-        };
-        tokio::select! {
-            () = stop.cancelled() => {}
-            () = wakeup => {}
+            // A node that has lost the lease starts no deliveries.
+            for store in context.stores.local().iter().filter(|store| store.has_lease()) {
+                context.release_due(store).await;
+                start_due(&context, store, &tasks, wait_logs.entry(store.id()).or_default()).await;
+            }
+            let backoff =
+                (clock.monotonic().saturating_sub(began) * SCAN_BACKOFF_FACTOR).min(POLL_INTERVAL);
+            let wakeup = async {
+                tokio::time::sleep(backoff).await;
+                tokio::select! {
+                    () = wait_for_event(&mut events, is_spool_event) => {}
+                    () = context.finished.notified() => {}
+                    () = tokio::time::sleep(POLL_INTERVAL) => {}
+                }
+            };
+            tokio::select! {
+                () = stop.cancelled() => {}
+                () = wakeup => {}
+            }
         }
-    }
-    context.stop.cancel();
-    tasks.close();
-    let _ = tokio::time::timeout(SHUTDOWN_GRACE, tasks.wait()).await;
-    context.abort.cancel();
+        context.stop.cancel();
+        tasks.close();
+        let _ = tokio::time::timeout(SHUTDOWN_GRACE, tasks.wait()).await;
+        context.abort.cancel();
+    })
 }
 
 /// Returns whether the spool may have new entries.

@@ -25,9 +25,11 @@ use crate::{
 const MAX_TEXT_CHARS: usize = 120;
 
 /// Sends messages to the push subscriptions that this node serves, until the future is dropped.
-pub async fn run_push(context: Arc<JmapContext>) {
-    let service = context.push_service.clone();
-    service.run(Arc::new(JmapPush(context))).await;
+pub fn run_push(context: Arc<JmapContext>) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let service = context.push_service.clone();
+        service.run(Arc::new(JmapPush(context))).await;
+    })
 }
 
 struct JmapPush(Arc<JmapContext>);
