@@ -14,6 +14,7 @@ mod booking;
 mod change;
 mod claim;
 mod cluster;
+pub mod collection;
 mod delegates;
 mod directory;
 mod disclaimer;

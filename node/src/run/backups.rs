@@ -4,9 +4,9 @@ use std::{fs, sync::Arc};
 
 use anyhow::Result;
 use posthouse_api::{BackupBytes, BackupControl, BackupRequest};
-use posthouse_api_types::LastBackup;
 use posthouse_backup::{
     BackupError, BackupPlans, BackupRunner, NodeState, Repository, RestorePointInfo,
+    api::LastBackup,
     file::{self as backup, BackupHeader, BackupTotals},
     restore::{self, RestoreService},
 };

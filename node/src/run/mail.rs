@@ -10,11 +10,11 @@ use parking_lot::Mutex;
 use posthouse_api::MailControl;
 use posthouse_api_types::{
     AntivirusStatus, Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines,
-    LogSearch, MailCount, MailReport, MailRuleUse, MessageList, MessageSearch, NodeAntivirus,
-    RelayTest,
+    LogSearch, MailCount, MailReport, MessageList, MessageSearch, NodeAntivirus, RelayTest,
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{Domain, DomainId, EtrnServer, Relay};
+use posthouse_filter::api::MailRuleUse;
 use posthouse_jobs::Job;
 use posthouse_mta::{DnsRecord, RecordState};
 use tokio_util::sync::CancellationToken;

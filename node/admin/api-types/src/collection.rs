@@ -1,6 +1,6 @@
 //! Mailboxes at a provider from which mail is collected.
 
-pub use posthouse_collection::{
+pub use posthouse_directory::collection::{
     CollectionResult, CollectionSettings, CollectionTest, Protocol, Sorting, SortingRule, TlsMode,
 };
 use serde::{Deserialize, Serialize};

@@ -3,16 +3,16 @@
 //! The command line and the appliance console depend on this crate instead of the API server. It
 //! also defines [`LocalToken`], with which they authenticate. Doc comments on the types appear in
 //! the OpenAPI document.
+//!
+//! This crate depends on no service, so that a change to a service does not rebuild every client.
+//! Requests and responses that contain a service's types are in that service's module `api`.
 #![forbid(unsafe_code)]
 
 mod accounts;
-mod alerts;
 mod aliases;
 mod antivirus;
 mod appearance;
-mod archive;
 mod audit;
-mod backups;
 mod calendars;
 mod client_certificates;
 mod cluster;
@@ -33,11 +33,8 @@ mod imports;
 mod leavers;
 mod login_failures;
 mod mail;
-mod mail_rules;
 mod mailing_lists;
 mod mapping;
-mod migrations;
-mod mobile_devices;
 mod networks;
 mod newsgroups;
 mod notice_languages;
@@ -54,7 +51,6 @@ mod settings;
 mod sharing;
 mod sign_in;
 mod sources;
-mod spam_filter;
 mod status;
 mod templates;
 mod time_ranges;
@@ -64,23 +60,12 @@ mod updates;
 mod users;
 
 pub use accounts::{AccountInput, AccountView, PersonView, RightsName};
-pub use alerts::{
-    AlertChannelInput, AlertChannelKind, AlertChannelView, AlertDeliveryResult, AlertSeverity,
-    AlertSilenceInput, AlertSilenceView, AlertView,
-};
 pub use aliases::{AliasInput, AliasPage, AliasView, DeadTarget};
 pub use antivirus::{
     AntivirusRequirement, AntivirusStatus, BuiltinScannerState, ExternalScannerState, NodeAntivirus,
 };
 pub use appearance::{AppearanceForm, AppearanceLink, logo_url};
-pub use archive::{
-    ArchiveRetention, ArchiveRules, ArchiveScope, ArchiveSearchResults, ArchiveVolume, HoldInput,
-    HoldView, SearcherInput, SearcherView,
-};
 pub use audit::AuditLine;
-pub use backups::{
-    BackupInput, BackupPlans, LastBackup, ReadyBackup, RestoreList, RestorePoints, SavedFolders,
-};
 pub use calendars::{
     CalendarImport, CalendarInput, CalendarKind, CalendarList, CalendarView, NotImported,
     OthersCalendarView, PublicationInput, PublicationView,
@@ -131,7 +116,6 @@ pub use mail::{
     Correction, DnsRecordView, DnsRecords, LogLine, LogLines, LogSearch, MailCount, MailReport,
     MessageEvent, MessageList, MessageReason, MessageSearch, SpamTrainingInput,
 };
-pub use mail_rules::{MailRuleUse, ScriptText, UserRulesView};
 pub use mailing_lists::{
     GroupFolderForm, ListMemberChange, ListMemberPage, ListMemberTable, ListMemberView,
     MailingListInput, MailingListPage, MailingListView, ModerationInput,
@@ -139,16 +123,6 @@ pub use mailing_lists::{
 pub use mapping::{
     ChooseInput, ClassView, EntryInput, FieldView, MappingInput, MappingView, ModeName,
     PasswordChangeName,
-};
-pub use migrations::{
-    FoundOwner, FoundOwners, MigrationCutoverInput, MigrationInput, MigrationList,
-    MigrationRunInput, MigrationUserInput, MigrationUserList, MigrationUserView,
-    MigrationUsersInput,
-};
-pub use mobile_devices::{
-    ActiveSyncAccessInput, DeviceAccessInput, DeviceAccessState, DevicePolicyState,
-    DeviceRequester, DeviceTraceInput, DeviceWipeInput, DeviceWipeKind, DeviceWipeState,
-    DeviceWipeView, MobileDeviceList, MobileDeviceView, UserDevices,
 };
 pub use networks::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
 pub use newsgroups::{NewsgroupInput, NewsgroupList, NewsgroupView};
@@ -190,11 +164,9 @@ pub use sources::{
     SourceFinding, SourcePreview, SourcePreviewEntry, SourceReport, SourceView, SyncConflictView,
     TlsName,
 };
-pub use spam_filter::{
-    DnsblEntry, DnsblSuggestion, FolderTrainingResult, SpamFilterPatch, SpamFilterView,
-    SpamRuleView, SpamTrainingState,
+pub use status::{
+    AlertView, ChecklistItem, ChecklistState, Counts, RaftGroup, Status, StatusProblem,
 };
-pub use status::{ChecklistItem, ChecklistState, Counts, RaftGroup, Status, StatusProblem};
 pub use templates::{Template, TemplateView};
 pub use time_ranges::{AllTimes, TimesInput, TimesView};
 pub use tls::{

@@ -1,6 +1,5 @@
 //! The status overview of a node.
 
-use posthouse_alerts::{Finding, Severity};
 use posthouse_cluster::GroupStatus;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -147,16 +146,12 @@ pub struct StatusProblem {
     pub page: String,
 }
 
-impl From<Finding> for StatusProblem {
-    fn from(finding: Finding) -> Self {
-        Self {
-            kind: finding.kind.name.to_owned(),
-            subject: finding.subject,
-            node: finding.node,
-            grave: finding.severity == Severity::Critical,
-            message: finding.message,
-            remedy: finding.remedy,
-            page: finding.kind.page.to_owned(),
-        }
-    }
+/// An active finding.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct AlertView {
+    /// The finding, as the status lists it.
+    #[serde(flatten)]
+    pub problem: StatusProblem,
+    /// Whether a silence suppresses its alerts.
+    pub silenced: bool,
 }

@@ -2,10 +2,11 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand, ValueEnum};
-use posthouse_api_types::{
+use posthouse_alerts::api::{
     AlertChannelInput, AlertChannelKind, AlertChannelView, AlertDeliveryResult, AlertSeverity,
-    AlertSilenceInput, AlertSilenceView, AlertView,
+    AlertSilenceInput, AlertSilenceView,
 };
+use posthouse_api_types::AlertView;
 use serde_json::json;
 use uuid::Uuid;
 

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
-use posthouse_api_types::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView};
+use posthouse_archive::api::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView};
 use posthouse_mime::utc;
 use serde_json::json;
 

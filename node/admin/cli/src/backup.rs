@@ -13,9 +13,9 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use posthouse_api_types::{BackupInput, ReadyBackup};
 use posthouse_backup::{
     BackupJob, Repository,
+    api::{BackupInput, ReadyBackup},
     file::{BackupTotals, FullRestore},
 };
 use serde::Serialize;

@@ -4,7 +4,7 @@ use std::{fs::OpenOptions, io::Write, os::unix::fs::OpenOptionsExt, path::PathBu
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use posthouse_api_types::{
+use posthouse_devices::api::{
     ActiveSyncAccessInput, DeviceAccessInput, DeviceAccessState, DeviceTraceInput, DeviceWipeInput,
     DeviceWipeKind, MobileDeviceList, MobileDeviceView, UserDevices,
 };

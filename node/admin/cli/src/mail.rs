@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use posthouse_api_types::{
-    Correction, DnsRecordView, DnsRecords, DomainView, MessageEvent, MessageList, ScriptText,
-    SpamTrainingInput, UserRulesView,
+    Correction, DnsRecordView, DnsRecords, DomainView, MessageEvent, MessageList, SpamTrainingInput,
 };
-use posthouse_filter::rules::SenderList;
+use posthouse_filter::{
+    api::{ScriptText, UserRulesView},
+    rules::SenderList,
+};
 use posthouse_net::percent;
 use serde_json::{Value, json};
 

@@ -2,8 +2,10 @@
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand};
-use posthouse_api_types::MailRuleUse;
-use posthouse_filter::rules::{Condition, Decision, MailRule};
+use posthouse_filter::{
+    api::MailRuleUse,
+    rules::{Condition, Decision, MailRule},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

@@ -7,12 +7,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use posthouse_api_types::{
-    FoundOwner, FoundOwners, MigrationCutoverInput, MigrationInput, MigrationList,
-    MigrationRunInput, MigrationUserInput, MigrationUserList, MigrationUserView,
-    MigrationUsersInput,
+use posthouse_migration::{
+    MigrationJob, MigrationPlan, MigrationSettings,
+    api::{
+        FoundOwner, FoundOwners, MigrationCutoverInput, MigrationInput, MigrationList,
+        MigrationRunInput, MigrationUserInput, MigrationUserList, MigrationUserView,
+        MigrationUsersInput,
+    },
 };
-use posthouse_migration::{MigrationJob, MigrationPlan, MigrationSettings};
 use serde_json::json;
 use uuid::Uuid;
 

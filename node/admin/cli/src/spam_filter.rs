@@ -2,8 +2,11 @@
 
 use anyhow::Result;
 use clap::Subcommand;
-use posthouse_api_types::{DnsblEntry, FolderTrainingResult, SpamFilterPatch, SpamFilterView};
-use posthouse_filter::{dnsbl::DnsblKind, spam_score::format_points};
+use posthouse_filter::{
+    api::{DnsblEntry, FolderTrainingResult, SpamFilterPatch, SpamFilterView},
+    dnsbl::DnsblKind,
+    spam_score::format_points,
+};
 use serde_json::json;
 
 use crate::CliSession;

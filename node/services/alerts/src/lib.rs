@@ -7,6 +7,7 @@
 //! on that record, they send a duplicate rather than nothing.
 #![forbid(unsafe_code)]
 
+pub mod api;
 mod channel;
 mod dispatcher;
 mod finding;

@@ -8,6 +8,7 @@
 //! [`Archive`] on any node.
 #![forbid(unsafe_code)]
 
+pub mod api;
 mod chain;
 mod ediscovery;
 mod entry;

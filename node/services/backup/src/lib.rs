@@ -6,6 +6,7 @@
 //! rationale.
 #![forbid(unsafe_code)]
 
+pub mod api;
 mod compression;
 mod error;
 pub mod file;

@@ -22,6 +22,7 @@ use crate::{
     ledger::{Ledger, actor},
     provider::ProviderMailbox,
     run::{Run, RunError},
+    schedule::PollSchedule,
     sorting,
 };
 
@@ -71,7 +72,8 @@ impl Collector {
                 let last = directory.get::<CollectionResult>(id).ok().flatten();
                 let last = last.map(|result| result.started).max(started.get(&id).copied());
                 let last = Timestamp(last.unwrap_or(0));
-                let (schedule, now) = (account.settings.schedule(), env.clock.now());
+                let schedule = PollSchedule::from(&account.settings);
+                let now = env.clock.now();
                 if !account.settings.disabled
                     && schedule.is_due(last, now, TimeZone::system())
                     && schedule.is_open(directory, now)

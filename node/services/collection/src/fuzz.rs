@@ -31,7 +31,7 @@ pub fn provider_input(data: &[u8]) {
     let _ = (identity::content_digest(data), identity::author_digest(data));
     for field in ["Received", "Delivered-To"] {
         let sorting = Sorting { field: field.into(), use_to_and_cc: true, ..Sorting::default() };
-        for candidate in sorting.candidates(data).concat() {
+        for candidate in sorting::candidates(&sorting, data).concat() {
             assert!(!candidate.is_configured, "a message must not obtain permission to relay");
             assert!(Address::parse(&candidate.address).is_some(), "{candidate:?}");
         }
@@ -40,7 +40,7 @@ pub fn provider_input(data: &[u8]) {
     for sample in sorting::envelope_samples(data) {
         let sorting =
             Sorting { field: sample.field, position: sample.position, ..Sorting::default() };
-        let first = sorting.candidates(data).concat().into_iter().next();
+        let first = sorting::candidates(&sorting, data).concat().into_iter().next();
         assert_eq!(first.map(|candidate| candidate.address), Some(sample.address));
     }
 }

@@ -5,7 +5,6 @@
 //! explains why a message is delivered exactly once.
 #![forbid(unsafe_code)]
 
-mod account;
 mod collector;
 #[doc(hidden)]
 pub mod fuzz;
@@ -13,14 +12,15 @@ mod identity;
 mod ledger;
 mod pop3;
 mod provider;
-mod report;
 mod run;
 pub mod schedule;
 mod sorting;
 mod validate;
 
-pub use account::{CollectionAccount, CollectionSettings, Protocol, Sorting, SortingRule, TlsMode};
 pub use collector::Collector;
 pub use ledger::LedgerEntry;
-pub use report::{CollectionResult, CollectionTest, EnvelopeSample, SkippedMessage};
-pub use validate::InvalidSetting;
+pub use posthouse_directory::collection::{
+    CollectionAccount, CollectionResult, CollectionSettings, CollectionTest, EnvelopeSample,
+    Protocol, SkippedMessage, Sorting, SortingRule, TlsMode,
+};
+pub use validate::{InvalidSetting, validate_settings};

@@ -13,7 +13,7 @@ use crate::{
     CollectionAccount, CollectionResult, identity,
     ledger::Ledger,
     provider::{ProviderMailbox, RemoteMessage},
-    sorting::Candidate,
+    sorting::{self, Candidate},
 };
 
 /// The number of messages after which progress is recorded and deletions are committed.
@@ -191,7 +191,7 @@ impl<'a> Run<'a> {
 
     fn recipients(&self, message: &[u8]) -> Result<Vec<Recipient>, Rejection> {
         let settings = &self.account.settings;
-        for candidates in settings.sorting.iter().flat_map(|sorting| sorting.candidates(message)) {
+        for candidates in settings.sorting.iter().flat_map(|it| sorting::candidates(it, message)) {
             let mut recipients = Vec::new();
             for Candidate { address, is_configured } in candidates {
                 match self.mta.resolve_collected(&address, is_configured) {

@@ -6,7 +6,7 @@ use jiff::{civil::Time, tz::TimeZone};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::Directory;
 
-use crate::{InvalidSetting, validate::require};
+use crate::{CollectionSettings, InvalidSetting, validate::require};
 
 /// An interval or a time of day, optionally limited to a named schedule.
 #[derive(Clone, Copy, Debug)]
@@ -17,6 +17,12 @@ pub struct PollSchedule<'a> {
     pub at: &'a str,
     /// The name of a schedule, or empty for always.
     pub during: &'a str,
+}
+
+impl<'a> From<&'a CollectionSettings> for PollSchedule<'a> {
+    fn from(settings: &'a CollectionSettings) -> Self {
+        Self { every: settings.every, at: &settings.at, during: &settings.during }
+    }
 }
 
 impl PollSchedule<'_> {

@@ -60,47 +60,46 @@ pub(crate) fn envelope_samples(message: &[u8]) -> Vec<EnvelopeSample> {
     fields.iter().enumerate().filter_map(sample).collect()
 }
 
-impl Sorting {
-    /// Returns sets of candidates in the order of preference. The first set in which an address
-    /// resolves receives the message.
-    pub(crate) fn candidates(&self, message: &[u8]) -> Vec<Vec<Candidate>> {
-        let header = Header::parse(message);
-        let field = header.all(&self.field).nth(usize::from(self.position.saturating_sub(1)));
-        let envelope = field.map(|field| addresses_in(&header, &field)).unwrap_or_default();
-        let mut sets = vec![envelope.iter().map(|it| self.map(self.strip_prefix(it))).collect()];
-        if self.use_to_and_cc {
-            // The original recipients of a redirected message have already received it.
-            let is_resent = header.all("Resent-To").chain(header.all("Resent-Cc")).next().is_some();
-            let names = if is_resent { ["Resent-To", "Resent-Cc"] } else { ["To", "Cc"] };
-            let named = names.iter().flat_map(|name| header.addresses(name).take(MAX_ADDRESSES));
-            sets.push(named.filter_map(format_address).map(|it| self.map(&it)).collect());
-        }
-        sets
+/// Returns sets of candidates in the order of preference. The first set in which an address
+/// resolves receives the message.
+pub(crate) fn candidates(sorting: &Sorting, message: &[u8]) -> Vec<Vec<Candidate>> {
+    let header = Header::parse(message);
+    let field = header.all(&sorting.field).nth(usize::from(sorting.position.saturating_sub(1)));
+    let envelope = field.map(|field| addresses_in(&header, &field)).unwrap_or_default();
+    let mut sets =
+        vec![envelope.iter().map(|it| apply_rules(sorting, strip_prefix(sorting, it))).collect()];
+    if sorting.use_to_and_cc {
+        // The original recipients of a redirected message have already received it.
+        let is_resent = header.all("Resent-To").chain(header.all("Resent-Cc")).next().is_some();
+        let names = if is_resent { ["Resent-To", "Resent-Cc"] } else { ["To", "Cc"] };
+        let named = names.iter().flat_map(|name| header.addresses(name).take(MAX_ADDRESSES));
+        sets.push(named.filter_map(format_address).map(|it| apply_rules(sorting, &it)).collect());
     }
+    sets
+}
 
-    fn strip_prefix<'a>(&self, address: &'a str) -> &'a str {
-        match address.split_at_checked(self.prefix.len()) {
-            Some((prefix, rest)) if prefix.eq_ignore_ascii_case(&self.prefix) => rest,
-            _ => address,
-        }
+fn strip_prefix<'a>(sorting: &Sorting, address: &'a str) -> &'a str {
+    match address.split_at_checked(sorting.prefix.len()) {
+        Some((prefix, rest)) if prefix.eq_ignore_ascii_case(&sorting.prefix) => rest,
+        _ => address,
     }
+}
 
-    /// Applies the first rule that matches an address.
-    fn map(&self, address: &str) -> Candidate {
-        let (local, domain) = address.rsplit_once('@').unwrap_or((address, ""));
-        let rule = self.rules.iter().find(|rule| match rule.address.strip_prefix("*@") {
-            Some(pattern) => pattern.eq_ignore_ascii_case(domain),
-            None => rule.address.eq_ignore_ascii_case(address),
-        });
-        let (address, is_configured) = match rule.map(|rule| rule.deliver_to.as_str()) {
-            Some(target) => match target.strip_prefix("*@") {
-                Some(domain) => (format!("{local}@{domain}"), false),
-                None => (target.to_owned(), true),
-            },
-            None => (address.to_owned(), false),
-        };
-        Candidate { address, is_configured }
-    }
+/// Applies the first rule that matches an address.
+fn apply_rules(sorting: &Sorting, address: &str) -> Candidate {
+    let (local, domain) = address.rsplit_once('@').unwrap_or((address, ""));
+    let rule = sorting.rules.iter().find(|rule| match rule.address.strip_prefix("*@") {
+        Some(pattern) => pattern.eq_ignore_ascii_case(domain),
+        None => rule.address.eq_ignore_ascii_case(address),
+    });
+    let (address, is_configured) = match rule.map(|rule| rule.deliver_to.as_str()) {
+        Some(target) => match target.strip_prefix("*@") {
+            Some(domain) => (format!("{local}@{domain}"), false),
+            None => (target.to_owned(), true),
+        },
+        None => (address.to_owned(), false),
+    };
+    Candidate { address, is_configured }
 }
 
 #[cfg(test)]
@@ -118,7 +117,7 @@ mod tests {
     fn sorted(sorting: &Sorting, message: &[u8]) -> Vec<String> {
         let show =
             |it: &Candidate| format!("{}{}", it.address, if it.is_configured { "!" } else { "" });
-        let sets = sorting.candidates(message);
+        let sets = candidates(sorting, message);
         sets.iter().map(|set| set.iter().map(show).collect::<Vec<_>>().join(" ")).collect()
     }
 

@@ -7,6 +7,7 @@
 
 mod administration;
 mod admission;
+pub mod api;
 mod loops;
 mod maintenance;
 mod memory;

@@ -22,6 +22,7 @@
 #![forbid(unsafe_code)]
 
 pub mod addresses;
+pub mod api;
 pub mod attachments;
 pub mod auth_results;
 pub mod bayes;

@@ -9,6 +9,7 @@
 //! | mailbox export | [`export`] |
 #![forbid(unsafe_code)]
 
+pub mod api;
 mod context;
 mod control;
 mod credentials;

@@ -6,9 +6,9 @@ use std::{collections::HashSet, time::Duration};
 use bytes::Bytes;
 use futures_util::future::join_all;
 use posthouse_api_types::{
-    Correction, MailCount, MailReport, MailRuleUse, MessageEvent, MessageList, MessageSearch,
+    Correction, MailCount, MailReport, MessageEvent, MessageList, MessageSearch,
 };
-use posthouse_filter::bayes_training::TrainingContext;
+use posthouse_filter::{api::MailRuleUse, bayes_training::TrainingContext};
 use posthouse_mta::tracking::{MessageTracker, TrackingEvent, TrackingQuery};
 use serde::{Serialize, de::DeserializeOwned};
 

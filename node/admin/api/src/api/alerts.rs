@@ -3,18 +3,23 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_alerts::{Channel, ChannelKind, Finding, Silence, kind, validate_url};
-use posthouse_api_macros::operation;
-use posthouse_api_types::{
-    AlertChannelInput, AlertChannelView, AlertDeliveryResult, AlertSilenceInput, AlertSilenceView,
-    AlertView,
+use posthouse_alerts::{
+    Channel, ChannelKind, Finding, Silence,
+    api::{
+        AlertChannelInput, AlertChannelView, AlertDeliveryResult, AlertSilenceInput,
+        AlertSilenceView,
+    },
+    kind, validate_url,
 };
+use posthouse_api_macros::operation;
+use posthouse_api_types::AlertView;
 use posthouse_directory::{Change, new_id};
 use uuid::Uuid;
 
 use super::{
     findings::findings,
     relay::{apply_audited, is_address},
+    status::status_problem,
 };
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
@@ -27,7 +32,7 @@ async fn list_alerts(State(context): State<Arc<HttpContext>>) -> Json<Vec<AlertV
     let (silences, now) = (context.alerts.silences(), context.env.clock.now());
     let view = |finding: Finding| AlertView {
         silenced: silences.iter().any(|(_, silence)| silence.covers(&finding, now)),
-        problem: finding.into(),
+        problem: status_problem(finding),
     };
     Json(findings(&context).await.into_iter().map(view).collect())
 }

@@ -11,9 +11,10 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView};
 use posthouse_archive::{
-    Archive, ArchiveError, Hold, Seal, SealState, SearchRight, VerificationReport, format_time,
+    Archive, ArchiveError, Hold, Seal, SealState, SearchRight, VerificationReport,
+    api::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView},
+    format_time,
 };
 use posthouse_directory::{AccountId, AccountKind, Actor};
 use posthouse_store::MailboxId;

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{BackupPlans, RestorePoints};
-use posthouse_backup::{BackupError, BackupJob, PlanInput, PlanView};
+use posthouse_backup::{
+    BackupError, BackupJob, PlanInput, PlanView,
+    api::{BackupPlans, RestorePoints},
+};
 use posthouse_remote_storage::StorageErrorKind;
 use uuid::Uuid;
 

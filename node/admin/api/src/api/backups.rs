@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_api_macros::operation;
-use posthouse_api_types::{BackupInput, LastBackup, ReadyBackup};
+use posthouse_backup::api::{BackupInput, LastBackup, ReadyBackup};
 use posthouse_mime::utc;
 use serde::Serialize;
 use utoipa::ToSchema;

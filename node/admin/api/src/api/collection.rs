@@ -8,7 +8,9 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::collection::{
     CollectionAccountInput, CollectionAccountView, CollectionRun, CollectionTestInput,
 };
-use posthouse_collection::{CollectionAccount, CollectionResult, CollectionTest, Collector};
+use posthouse_collection::{
+    CollectionAccount, CollectionResult, CollectionTest, Collector, validate_settings,
+};
 use posthouse_directory::Change;
 use uuid::Uuid;
 
@@ -38,7 +40,7 @@ fn validate(
     id: Option<Uuid>,
     CollectionAccountInput { settings, password }: CollectionAccountInput,
 ) -> Result<CollectionAccount, Problem> {
-    let checked = settings.validate(&context.directory, password.as_deref());
+    let checked = validate_settings(&settings, &context.directory, password.as_deref());
     checked.map_err(|invalid| Problem::invalid(invalid.field, invalid.message))?;
     // The stored password must not be sent to another server, or with less protection.
     let stored = id.and_then(|id| context.directory.get::<CollectionAccount>(id).ok()?);

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{MailRuleUse, UserRulesView};
 use posthouse_directory::{Account, Actor, Change};
-use posthouse_filter::rules::{
-    self, MAX_RULES, MAX_SCRIPTS, MailRule, SenderList, StoredScript, UserRules, WEB_UI_SCRIPT,
+use posthouse_filter::{
+    api::{MailRuleUse, UserRulesView},
+    rules::{
+        self, MAX_RULES, MAX_SCRIPTS, MailRule, SenderList, StoredScript, UserRules, WEB_UI_SCRIPT,
+    },
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

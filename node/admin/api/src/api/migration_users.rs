@@ -4,12 +4,14 @@ use std::{collections::HashSet, sync::Arc};
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{
-    FoundOwner, FoundOwners, MigrationCutoverInput, MigrationRunInput, MigrationUserInput,
-    MigrationUserList, MigrationUserView, MigrationUsersInput,
-};
 use posthouse_directory::{Account, AccountId, Change, DomainId};
-use posthouse_migration::{MigrationReport, MigrationUser, NewMigrationUser};
+use posthouse_migration::{
+    MigrationReport, MigrationUser, NewMigrationUser,
+    api::{
+        FoundOwner, FoundOwners, MigrationCutoverInput, MigrationRunInput, MigrationUserInput,
+        MigrationUserList, MigrationUserView, MigrationUsersInput,
+    },
+};
 use uuid::Uuid;
 
 use super::{domains, migrations::migrations};

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{MigrationInput, MigrationList};
-use posthouse_migration::{MigrationError, MigrationPlan, MigrationSource, Migrations};
+use posthouse_migration::{
+    MigrationError, MigrationPlan, MigrationSource, Migrations,
+    api::{MigrationInput, MigrationList},
+};
 use posthouse_remote_storage::StorageLocation;
 use uuid::Uuid;
 

@@ -5,13 +5,13 @@ use std::{fmt::Write, sync::Arc, time::Duration};
 use axum::{Json, extract::State, http::StatusCode, response::Response};
 use posthouse_alerts::{Finding, kind};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{
-    ActiveSyncAccessInput, DeviceAccessInput, DeviceTraceInput, DeviceWipeInput, DeviceWipeView,
-    MobileDeviceList, MobileDeviceView, UserDevices,
-};
 use posthouse_devices::{
     AccessState, DeviceError, DeviceId, DeviceKey, DeviceStatus, LoopingDevice, MAX_TRACE_DURATION,
     Requester, Trace, WipeKind,
+    api::{
+        ActiveSyncAccessInput, DeviceAccessInput, DeviceTraceInput, DeviceWipeInput,
+        DeviceWipeView, MobileDeviceList, MobileDeviceView, UserDevices,
+    },
 };
 use posthouse_directory::{AccountId, key};
 use serde::Deserialize;

@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{RestoreList, SavedFolders};
-use posthouse_backup::restore::{
-    RestoreChangePage, RestoreRequest, RestoreService, RestoreView,
-    browse::{self, SavedItemPage, SavedMailboxPage},
+use posthouse_backup::{
+    api::{RestoreList, SavedFolders},
+    restore::{
+        RestoreChangePage, RestoreRequest, RestoreService, RestoreView,
+        browse::{self, SavedItemPage, SavedMailboxPage},
+    },
 };
 use posthouse_directory::Change;
 use serde::Deserialize;

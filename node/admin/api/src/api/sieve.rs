@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
-use posthouse_api_types::ScriptText;
 use posthouse_directory::Change;
-use posthouse_filter::rules::{SieveScript, StoredScript, WEB_UI_SCRIPT, active_script, scripts};
+use posthouse_filter::{
+    api::ScriptText,
+    rules::{SieveScript, StoredScript, WEB_UI_SCRIPT, active_script, scripts},
+};
 use uuid::Uuid;
 
 use super::{domains, relay::apply_audited};

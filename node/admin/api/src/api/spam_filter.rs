@@ -4,12 +4,12 @@ use std::{collections::HashMap, sync::Arc};
 
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{
-    DnsblEntry, DnsblSuggestion, FolderTrainingResult, SpamFilterPatch, SpamFilterView,
-    SpamRuleView, SpamTrainingState,
-};
 use posthouse_directory::{BayesModel, Change, Directory, SettingChange, name};
 use posthouse_filter::{
+    api::{
+        DnsblEntry, DnsblSuggestion, FolderTrainingResult, SpamFilterPatch, SpamFilterView,
+        SpamRuleView, SpamTrainingState,
+    },
     bayes,
     bayes_training::{FolderTraining, TrainingContext},
     dnsbl::{DnsblKind, public_name},

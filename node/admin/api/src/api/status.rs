@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_alerts::{Finding, Severity};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{Counts, RaftGroup, Status, StatusProblem};
 use posthouse_directory::AccountFilter;
@@ -18,7 +19,7 @@ use crate::HttpContext;
 pub(super) async fn status(State(context): State<Arc<HttpContext>>) -> Json<Status> {
     // The queue is read first, because the findings use the result.
     let queued = queue_summary(&context).await;
-    let problems = findings(&context).await.into_iter().map(StatusProblem::from).collect();
+    let problems = findings(&context).await.into_iter().map(status_problem).collect();
     let certificate = context.tls.certificate_info();
     Json(Status {
         version: context.version.clone(),
@@ -61,5 +62,17 @@ fn counts(context: &HttpContext, queue: usize) -> Counts {
         contacts: count("contact"),
         sources: context.directory.sources().len(),
         queue,
+    }
+}
+
+pub(super) fn status_problem(finding: Finding) -> StatusProblem {
+    StatusProblem {
+        kind: finding.kind.name.to_owned(),
+        subject: finding.subject,
+        node: finding.node,
+        grave: finding.severity == Severity::Critical,
+        message: finding.message,
+        remedy: finding.remedy,
+        page: finding.kind.page.to_owned(),
     }
 }

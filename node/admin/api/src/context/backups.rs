@@ -7,8 +7,7 @@ use std::{
 
 use axum::body::Bytes;
 use parking_lot::Mutex;
-use posthouse_api_types::LastBackup;
-use posthouse_backup::{BackupPlans, Repository, RestorePointInfo};
+use posthouse_backup::{BackupPlans, Repository, RestorePointInfo, api::LastBackup};
 use posthouse_directory::Actor;
 use tokio::sync::mpsc;
 use uuid::Uuid;

@@ -4,11 +4,11 @@ use std::future::ready;
 
 use posthouse_api_types::{
     AntivirusStatus, Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines,
-    LogSearch, MailCount, MailReport, MailRuleUse, MessageList, MessageSearch, NodeAntivirus,
-    RelayTest,
+    LogSearch, MailCount, MailReport, MessageList, MessageSearch, NodeAntivirus, RelayTest,
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{DomainId, EtrnServer, Relay};
+use posthouse_filter::api::MailRuleUse;
 
 /// The operations of the mail service.
 pub trait MailControl: Send + Sync {

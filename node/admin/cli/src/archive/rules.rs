@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, bail};
-use posthouse_api_types::{ArchiveRetention, ArchiveRules, ArchiveScope};
+use posthouse_archive::api::{ArchiveRetention, ArchiveRules, ArchiveScope};
 use posthouse_store::Direction;
 use serde::Serialize;
 use serde_json::{Value, json};

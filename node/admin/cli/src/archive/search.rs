@@ -9,8 +9,7 @@ use std::{
 
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
-use posthouse_api_types::ArchiveSearchResults;
-use posthouse_archive::ArchivedMessage;
+use posthouse_archive::{ArchivedMessage, api::ArchiveSearchResults};
 use posthouse_net::percent;
 use serde_json::json;
 

@@ -3,9 +3,10 @@
 use std::{fs, io::BufReader, path::Path};
 
 use anyhow::{Context, Result, ensure};
-use posthouse_api_types::{ArchiveVolume, AuditLine};
+use posthouse_api_types::AuditLine;
 use posthouse_archive::{
-    EXPORT_AUDIT_PREFIX, ExportVerification, Seal, VerificationReport, verify_export,
+    EXPORT_AUDIT_PREFIX, ExportVerification, Seal, VerificationReport, api::ArchiveVolume,
+    verify_export,
 };
 use posthouse_datadir::client::AdminClient;
 use posthouse_net::percent;

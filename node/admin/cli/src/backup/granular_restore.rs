@@ -3,10 +3,14 @@
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand};
-use posthouse_api_types::SavedFolders;
-use posthouse_backup::restore::{
-    RestoreRequest, RestoreState, RestoreView,
-    browse::{SavedFolderView, SavedItemHit, SavedItemPage, SavedMailboxPage, SavedMailboxView},
+use posthouse_backup::{
+    api::SavedFolders,
+    restore::{
+        RestoreRequest, RestoreState, RestoreView,
+        browse::{
+            SavedFolderView, SavedItemHit, SavedItemPage, SavedMailboxPage, SavedMailboxView,
+        },
+    },
 };
 use posthouse_net::percent;
 use serde::de::DeserializeOwned;

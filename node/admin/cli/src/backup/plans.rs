@@ -4,10 +4,10 @@ use std::{path::PathBuf, time::Duration};
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand};
-use posthouse_api_types::{BackupPlans, RestorePoints};
 use posthouse_backup::{
     BackupJob, BackupReport, BackupRetention, BackupSchedule, PlanInput, PlanView,
     RestorePointInfo, RestoreTestReport,
+    api::{BackupPlans, RestorePoints},
 };
 use serde_json::json;
 use uuid::Uuid;

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Subcommand;
-use posthouse_api_types::RestoreList;
-use posthouse_backup::restore::{
-    PreviewLine, RestoreChangePage, RestoreChangeView, RestoreCounts, RestoreReport, RestoreState,
-    RestoreView,
+use posthouse_backup::{
+    api::RestoreList,
+    restore::{
+        PreviewLine, RestoreChangePage, RestoreChangeView, RestoreCounts, RestoreReport,
+        RestoreState, RestoreView,
+    },
 };
 use posthouse_net::percent;
 use serde_json::{Value, json};

@@ -6,10 +6,10 @@ use std::{
 };
 
 use anyhow::{Result, bail};
-use posthouse_api_types::{MigrationUserList, MigrationUserView};
 use posthouse_migration::{
     MigrationActivity, MigrationFolder, MigrationProgress, MigrationRemark, MigrationReport,
     MigrationStage,
+    api::{MigrationUserList, MigrationUserView},
 };
 use serde_json::json;
 

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{ArchiveRetention, ArchiveRules, ArchiveScope};
-use posthouse_archive::{ArchivePolicy, ArchiveRetentionRule, DomainScope};
+use posthouse_archive::{
+    ArchivePolicy, ArchiveRetentionRule, DomainScope,
+    api::{ArchiveRetention, ArchiveRules, ArchiveScope},
+};
 use posthouse_directory::DomainId;
 use uuid::Uuid;
 

@@ -10,8 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_api_macros::operation;
-use posthouse_api_types::ArchiveSearchResults;
-use posthouse_archive::{ArchiveSearcher, OpenedMessage, SearchQuery};
+use posthouse_archive::{ArchiveSearcher, OpenedMessage, SearchQuery, api::ArchiveSearchResults};
 use posthouse_store::Direction;
 use serde::Deserialize;
 use utoipa::IntoParams;

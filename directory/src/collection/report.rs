@@ -1,9 +1,10 @@
 //! The results of a run and of a connection test.
 
-use posthouse_directory::{Document, DocumentSpace};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
+
+use crate::{Document, DocumentSpace};
 
 /// Maximum number of skipped messages that a result describes.
 const MAX_DESCRIBED: usize = 20;
@@ -35,7 +36,8 @@ impl Document for CollectionResult {
 }
 
 impl CollectionResult {
-    pub(crate) fn skip(&mut self, message: String, reason: String) {
+    /// Records a message that cannot be collected.
+    pub fn skip(&mut self, message: String, reason: String) {
         self.skipped += 1;
         if self.skipped_messages.len() < MAX_DESCRIBED {
             self.skipped_messages.push(SkippedMessage { message, reason });

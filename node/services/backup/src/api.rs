@@ -1,13 +1,14 @@
-//! The API types for backup files, backup plans and restores.
+//! The admin API's requests and responses for backup files, backup plans and restores.
 
-use posthouse_backup::{
-    PlanView, RestorePointInfo,
-    restore::{RestoreView, browse::SavedFolderView},
-};
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
+
+use crate::{
+    PlanView, RestorePointInfo,
+    restore::{RestoreView, browse::SavedFolderView},
+};
 
 /// The last backup that was downloaded completely.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -1,24 +1,13 @@
-//! Alerts, their channels and their silences.
+//! The admin API's requests and responses for alert channels and silences.
 
-pub use posthouse_alerts::{
-    ChannelKind as AlertChannelKind, DeliveryResult as AlertDeliveryResult,
-    Severity as AlertSeverity,
-};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::StatusProblem;
-
-/// An active finding.
-#[derive(Serialize, Deserialize, ToSchema)]
-pub struct AlertView {
-    /// The finding, as the status lists it.
-    #[serde(flatten)]
-    pub problem: StatusProblem,
-    /// Whether a silence suppresses its alerts.
-    pub silenced: bool,
-}
+pub use crate::{
+    ChannelKind as AlertChannelKind, DeliveryResult as AlertDeliveryResult,
+    Severity as AlertSeverity,
+};
 
 /// A destination for alerts or heartbeats. Its URL is a secret and is never returned.
 #[derive(Serialize, Deserialize, ToSchema)]

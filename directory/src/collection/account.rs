@@ -1,9 +1,10 @@
 //! The configuration of one mailbox at a provider.
 
-use posthouse_directory::{Document, DocumentSpace};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
+
+use crate::{Document, DocumentSpace};
 
 /// A mailbox at a provider, as the directory stores it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -142,7 +143,8 @@ impl CollectionSettings {
         login(self) == login(other) && self.apop == other.apop
     }
 
-    pub(crate) fn effective_port(&self) -> u16 {
+    /// Returns the configured port, or else the standard one.
+    pub fn effective_port(&self) -> u16 {
         match (self.port, self.protocol, self.tls) {
             (0, Protocol::Pop3, TlsMode::Tls) => 995,
             (0, Protocol::Pop3, _) => 110,

@@ -1,12 +1,13 @@
-//! The devices that synchronise with Exchange ActiveSync.
+//! The admin API's requests and responses for mobile devices.
 
-pub use posthouse_devices::{
-    AccessState as DeviceAccessState, PolicyState as DevicePolicyState,
-    Requester as DeviceRequester, WipeKind as DeviceWipeKind, WipeState as DeviceWipeState,
-};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
+
+pub use crate::{
+    AccessState as DeviceAccessState, PolicyState as DevicePolicyState,
+    Requester as DeviceRequester, WipeKind as DeviceWipeKind, WipeState as DeviceWipeState,
+};
 
 /// A device of one user. The device itself reports its description, which is not verified.
 #[derive(Serialize, Deserialize, ToSchema)]

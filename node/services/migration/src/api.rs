@@ -1,10 +1,11 @@
-//! Migrations from other servers and from files, and their users.
+//! The admin API's requests and responses for migrations and their users.
 
-use posthouse_migration::{MigrationJob, MigrationPlan, MigrationSettings, MigrationUser};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 use zeroize::Zeroizing;
+
+use crate::{MigrationJob, MigrationPlan, MigrationSettings, MigrationUser};
 
 /// All migrations.
 #[derive(Serialize, Deserialize, ToSchema)]

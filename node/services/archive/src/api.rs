@@ -1,12 +1,13 @@
-//! Archive volumes, rules, holds, search rights and search results.
+//! The admin API's requests and responses for volumes, rules, holds, search rights and searches.
 
 use std::collections::BTreeSet;
 
-use posthouse_archive::{ArchivedMessage, Seal};
 use posthouse_store::Direction;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
+
+use crate::{ArchivedMessage, Seal};
 
 /// An archive volume, which holds the mail that one store accepted in one month.
 #[derive(Serialize, Deserialize, ToSchema)]
