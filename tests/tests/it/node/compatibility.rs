@@ -1,8 +1,10 @@
 //! Opens the data directories, backups and restore points that earlier versions wrote.
 //! `tests/data/compatibility/README.md` describes the fixtures.
 
+mod api;
 mod comparison;
 mod fixture;
+mod identity_provider;
 mod queries;
 mod server;
 mod sync_states;
@@ -14,8 +16,9 @@ use fixture::{Artefact, Fixture};
 use posthouse_tests::{
     cluster::{TIMEOUT, wait},
     dav::event,
+    wire::Smtp,
 };
-use server::{REMOTE_SENDER, Server, message};
+use server::{REMOTE_SENDER, Server, message, send};
 
 use crate::cluster::user_data::kinds::KINDS;
 
@@ -25,6 +28,9 @@ const GROUPWARE_LEVEL: u32 = 12;
 const EXCHANGE_LEVEL: u32 = 29;
 /// The cluster level from which backups contain the schedule of messages that are sent later.
 const SCHEDULE_BACKUP_LEVEL: u32 = 15;
+/// The cluster level of the oldest fixture whose out-of-office reply records have the current key.
+/// Older records are not recognised, so their senders receive one more reply.
+const REPLY_KEY_LEVEL: u32 = 29;
 
 fn check(version: &str, artefact: Artefact) -> Result<()> {
     let fixture = Fixture::read(version)?;
@@ -36,6 +42,7 @@ fn check(version: &str, artefact: Artefact) -> Result<()> {
     if fixture.record.level >= GROUPWARE_LEVEL {
         check_delivery(&server, "support", "Shared/support/INBOX")?;
         check_delivery(&server, "linked", "Shared/linked/INBOX")?;
+        check_reply_record(&fixture, artefact, &server)?;
     }
     Ok(())
 }
@@ -78,6 +85,25 @@ fn check_delivery(server: &Server, recipient: &str, folder: &str) -> Result<()> 
         ensure!(last.contains("Subject: New"), "{folder}: {last}");
         Ok(())
     })
+}
+
+/// Checks that the new message from [`REMOTE_SENDER`] has caused no second out-of-office reply.
+fn check_reply_record(fixture: &Fixture, artefact: Artefact, server: &Server) -> Result<()> {
+    let anna = server.anna()?;
+    // The reply to a later message from another sender shows that replies are sent at all.
+    let stranger = "stranger@remote.example";
+    send(&mut Smtp::connect(server.node.port("smtp"))?, stranger, &anna.address("anna"), "First")?;
+    let queue = wait(TIMEOUT, || {
+        let queue = anna.cli("queue list")?.to_string();
+        ensure!(queue.contains(stranger), "{queue}");
+        Ok(queue)
+    })?;
+    // The original reply is still queued, unless a restore has dropped the queue.
+    let original = usize::from(artefact == Artefact::DataDirectory);
+    let expected = original + usize::from(fixture.record.level < REPLY_KEY_LEVEL);
+    let replies = queue.matches(&format!(r#""address":"{REMOTE_SENDER}""#)).count();
+    ensure!(replies == expected, "{replies} replies instead of {expected}: {queue}");
+    Ok(())
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
     cluster::{TIMEOUT, wait},
     node::server_binary,
@@ -119,6 +119,10 @@ fn run(command: &mut Command) -> Result<()> {
     let output = command.output()?;
     ensure!(output.status.success(), "{command:?}: {output:?}");
     Ok(())
+}
+
+pub(super) fn first_word(text: &str) -> Result<(&str, &str)> {
+    text.split_once(' ').with_context(|| format!("an argument is missing: {text}"))
 }
 
 /// Reads a text file beside the fixtures, without its comments and empty lines.

@@ -1,11 +1,15 @@
-//! The queries whose responses a fixture records. None of them changes any data.
+//! The queries whose responses a fixture records. Steps also use them to send requests.
 
 use anyhow::{Context, Result, bail, ensure};
 use posthouse_net::xml::Element;
 use posthouse_tests::{dav::DavClient, node::PASSWORD, wire::Imap};
 use serde_json::{Value, json};
 
-use super::server::Server;
+use super::{
+    api::{ApiClient, scim},
+    fixture::first_word,
+    server::Server,
+};
 use crate::{
     cluster::user_data::client::Client,
     node::ews::{call, find},
@@ -25,7 +29,39 @@ pub(super) fn query(server: &Server, anna: &Client<'_>, line: &str) -> Result<Va
         ("caldav", user) => collections(&server.dav(user)?, "cal"),
         ("carddav", user) => collections(&server.dav(user)?, "card"),
         ("ews", folder) => ews_items(&server.dav("anna")?, folder),
+        ("ews-call", operation) => ews_values(&server.dav("anna")?, operation),
+        ("jmap-call", request) => {
+            let (method, arguments) = first_word(request)?;
+            anna.jmap(method, serde_json::from_str(arguments)?)
+        }
+        ("api", arguments) => {
+            let (user, request) = first_word(arguments)?;
+            ApiClient { server, user }.request(request)
+        }
+        ("scim", arguments) => {
+            let (token, request) = first_word(arguments)?;
+            scim(server, token, request)
+        }
+        ("totp-sign-in", arguments) => {
+            let (user, secret) = first_word(arguments)?;
+            ApiClient { server, user }.sign_in_with_totp(secret)
+        }
+        ("field", arguments) => {
+            let (name, inner) = first_word(arguments)?;
+            let response = query(server, anna, inner)?;
+            find_field(&response, name).cloned().with_context(|| format!("no {name}: {response}"))
+        }
         _ => bail!("unknown query"),
+    }
+}
+
+/// Returns the first field with this name, at any depth.
+fn find_field<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
+    let search = |child| find_field(child, name);
+    match value {
+        Value::Object(fields) => fields.get(name).or_else(|| fields.values().find_map(search)),
+        Value::Array(items) => items.iter().find_map(search),
+        _ => None,
     }
 }
 
@@ -135,6 +171,21 @@ fn collections(dav: &DavClient, service: &str) -> Result<Value> {
         Ok(json!({ "path": path, "objects": objects }))
     };
     members(dav, &format!("/dav/{service}/{}/", dav.id))?.iter().map(collection).collect()
+}
+
+/// Returns the texts in the response to an operation, or null if its item does not exist.
+fn ews_values(client: &DavClient, operation: &str) -> Result<Value> {
+    match call(client, operation) {
+        Err(error) if error.to_string().contains("ErrorItemNotFound") => Ok(Value::Null),
+        response => Ok(leaf_texts(&response?).into()),
+    }
+}
+
+fn leaf_texts(element: &Element) -> Vec<String> {
+    if element.children().next().is_none() && !element.text().is_empty() {
+        return vec![element.text().into_owned()];
+    }
+    element.children().flat_map(leaf_texts).collect()
 }
 
 fn ews_items(client: &DavClient, folder: &str) -> Result<Value> {

@@ -16,7 +16,7 @@ use posthouse_tests::{
     activesync::{Connection, Phone},
     dav::DavClient,
     nemesis::faketime_wrapper,
-    node::{NodeOptions, TestNode},
+    node::{NodeOptions, PASSWORD, TestNode},
     wire::{Smtp, tls_config},
 };
 use rustls::{ClientConfig, pki_types::UnixTime, time_provider::TimeProvider};
@@ -58,6 +58,7 @@ impl TimeProvider for ClientClock {
 /// A temporary directory and a clock for one node.
 pub(super) struct Machine {
     folder: TempDir,
+    clock_offset: i64,
     pub(super) command_prefix: Vec<String>,
 }
 
@@ -65,15 +66,20 @@ impl Machine {
     /// Starts the clock at a Unix time.
     pub(super) fn at(time: u64) -> Result<Self> {
         let folder = tempfile::tempdir()?;
-        let offset = i128::from(time) - i128::from(UnixTime::now().as_secs());
+        let clock_offset = i64::try_from(time)? - i64::try_from(UnixTime::now().as_secs())?;
         let offset_file = folder.path().join("clock-offset");
-        fs::write(&offset_file, format!("{offset:+}"))?;
+        fs::write(&offset_file, format!("{clock_offset:+}"))?;
         let mut command_prefix = faketime_wrapper(&offset_file);
         command_prefix.push("TZ=UTC".into());
-        let machine = Self { folder, command_prefix };
+        let machine = Self { folder, clock_offset, command_prefix };
         fs::create_dir(machine.data())?;
         fs::write(machine.data().join("node.toml"), "")?;
         Ok(machine)
+    }
+
+    /// Returns the Unix time on the node's clock.
+    pub(super) fn now(&self) -> u64 {
+        UnixTime::now().as_secs().saturating_add_signed(self.clock_offset)
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -92,6 +98,8 @@ impl Machine {
             command_prefix: self.command_prefix.clone(),
             data: Some(self.data()),
             node_toml: Some(format!("dns = '{}'\n{}\n", start_failing_dns()?, kept.join("\n"))),
+            // Second factors need a user whose password no mail client uses.
+            extra_answers: format!("[[users]]\nname = 'fiona'\npassword = '{PASSWORD}'\n"),
             ..NodeOptions::default()
         })?;
         Ok(Server { node, level: posthouse_cluster::LEVEL, machine: self })
@@ -148,7 +156,11 @@ impl Server {
 
     /// Returns Anna's phone without any keys.
     pub(super) fn phone(&self) -> Result<Phone> {
-        Ok(Phone::new(Connection::to(self.node.port("https"), self.tls()?, "anna", "Phone1")))
+        self.device("anna", "Phone1")
+    }
+
+    pub(super) fn device(&self, user: &str, id: &str) -> Result<Phone> {
+        Ok(Phone::new(Connection::to(self.node.port("https"), self.tls()?, user, id)))
     }
 
     /// Delivers a message from another server.
@@ -164,6 +176,20 @@ impl Drop for Server {
         // libfaketime leaves files in /dev/shm if its process is killed.
         let _ = self.node.stop();
     }
+}
+
+/// Sends a [`message`] in an open session.
+pub(super) fn send(smtp: &mut Smtp, from: &str, to: &str, subject: &str) -> Result<()> {
+    for command in [
+        format!("MAIL FROM:<{from}>"),
+        format!("RCPT TO:<{to}>"),
+        "DATA".into(),
+        message(from, to, subject) + "\r\n.",
+    ] {
+        let reply = smtp.command(&command)?;
+        ensure!(reply.starts_with(['2', '3']), "{command}: {reply}");
+    }
+    Ok(())
 }
 
 /// Builds a message with 8-bit text and an attachment that is large enough to be compressed.

@@ -1,8 +1,8 @@
 //! Writes a fixture with the program of any version.
 
-use std::{collections::BTreeMap, env, fs, path::Path};
+use std::{collections::BTreeMap, env, fs, path::Path, process::Command};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_tests::{
     cluster::{TIMEOUT, wait},
@@ -15,15 +15,23 @@ use ring::digest::{SHA384, SHA384_OUTPUT_LEN, digest};
 
 use super::{
     GROUPWARE_LEVEL,
-    fixture::{Artefact, DESTINATION, Fixture, PASSPHRASE, RECORD_FILE, Record, pack, read_lines},
+    api::totp_code,
+    fixture::{
+        Artefact, DESTINATION, Fixture, PASSPHRASE, RECORD_FILE, Record, first_word, pack,
+        read_lines,
+    },
+    identity_provider,
     queries::query,
-    server::{Machine, REMOTE_SENDER, Server, WRITING_TIME, message},
+    server::{Machine, REMOTE_SENDER, Server, WRITING_TIME, message, send},
     sync_states::synchronise,
 };
 use crate::cluster::user_data::{client::Client, kinds::KINDS};
 
 /// The store keeps larger messages in body files instead of its database.
 const MAX_INLINE_BYTES: usize = 16 << 10;
+
+/// The values that replace `{{NAME}}` in steps and queries.
+type Variables = BTreeMap<String, String>;
 
 #[test]
 #[ignore = "run by tests/tools/write-compatibility-fixture"]
@@ -32,8 +40,8 @@ fn write_fixture() -> Result<()> {
     ensure!(!folder.exists(), "{} already exists", folder.display());
     let mut server = Machine::at(WRITING_TIME)?.start(env::var("FIXTURE_PROGRAM")?.into())?;
     server.level = server.cluster_level()?;
-    populate(&server)?;
-    let record = record(&server)?;
+    let variables = populate(&server)?;
+    let record = record(&server, &variables)?;
     fs::create_dir(&folder)?;
     back_up(&server, &folder)?;
     ensure!(server.node.stop()?.success(), "{}", server.node.log());
@@ -53,11 +61,13 @@ fn lines_for(level: u32, name: &str) -> Result<Vec<String>> {
     Ok(lines)
 }
 
-fn first_word(text: &str) -> Result<(&str, &str)> {
-    text.split_once(' ').with_context(|| format!("an argument is missing: {text}"))
+fn expand(line: String, variables: &Variables) -> String {
+    variables
+        .iter()
+        .fold(line, |line, (name, value)| line.replace(&["{{", name, "}}"].concat(), value))
 }
 
-fn populate(server: &Server) -> Result<()> {
+fn populate(server: &Server) -> Result<Variables> {
     let anna = server.anna()?;
     for kind in KINDS {
         if kind.since_level > server.level {
@@ -73,18 +83,57 @@ fn populate(server: &Server) -> Result<()> {
     anna.file("passphrase", PASSPHRASE)?;
     let scratch = server.node.scratch();
     fs::create_dir(scratch.join(DESTINATION))?;
+    run_steps(server, &anna)
+}
+
+fn run_steps(server: &Server, anna: &Client<'_>) -> Result<Variables> {
+    let mut variables = Variables::from([
+        ("SCRATCH".into(), server.node.scratch().display().to_string()),
+        ("DATA".into(), server.node.data().display().to_string()),
+        ("PASSWORD".into(), PASSWORD.into()),
+    ]);
     for step in lines_for(server.level, "steps.txt")? {
-        let step = step.replace("SCRATCH", &scratch.to_string_lossy());
-        run_step(server, &anna, &step).context(step)?;
+        let step = expand(step, &variables);
+        if let Some(definition) = step.strip_prefix("let ") {
+            let (name, expression) = first_word(definition)?;
+            let value = evaluate(server, anna, expression).with_context(|| step.clone())?;
+            variables.insert(name.into(), value);
+        } else {
+            run_step(server, anna, &step).context(step)?;
+        }
     }
-    Ok(())
+    Ok(variables)
+}
+
+/// Returns the value for a step of the form `let NAME EXPRESSION`.
+fn evaluate(server: &Server, anna: &Client<'_>, expression: &str) -> Result<String> {
+    match first_word(expression)? {
+        ("shell", script) => shell(server, script),
+        ("port", service) => Ok(server.node.port(service).port().to_string()),
+        ("totp-code", secret) => totp_code(secret, server.machine.now()),
+        ("identity-provider", files) => {
+            let (certificate, key) = first_word(files)?;
+            identity_provider::start(certificate.as_ref(), key.as_ref())
+        }
+        _ => Ok(serde_json::from_value(query(server, anna, expression)?)?),
+    }
+}
+
+/// Runs a script in the scratch directory with the node's clock, and returns its output.
+fn shell(server: &Server, script: &str) -> Result<String> {
+    let mut command = Command::new("env");
+    command.args(&server.machine.command_prefix).args(["bash", "-eo", "pipefail", "-c", script]);
+    let output = command.current_dir(server.node.scratch()).output()?;
+    ensure!(output.status.success(), "{output:?}");
+    Ok(String::from_utf8(output.stdout)?.trim().into())
 }
 
 fn run_step(server: &Server, anna: &Client<'_>, step: &str) -> Result<()> {
     let (action, arguments) = first_word(step)?;
     let (first, rest) = arguments.split_once(' ').unwrap_or((arguments, ""));
     match action {
-        "cli" => anna.cli(arguments).map(drop),
+        "shell" => shell(server, arguments).map(drop),
+        "device" => server.device(first, rest)?.provisioned().map(drop),
         "file" => anna.file(first, rest).map(drop),
         "imap" => anna.imap(&arguments.split("; ").collect::<Vec<_>>()).map(drop),
         "event" => {
@@ -101,7 +150,7 @@ fn run_step(server: &Server, anna: &Client<'_>, step: &str) -> Result<()> {
             ensure!(response.contains(first), "{response}");
             Ok(())
         }),
-        _ => bail!("unknown action"),
+        _ => query(server, anna, step).map(drop),
     }
 }
 
@@ -115,24 +164,18 @@ fn large_epilogue() -> String {
 fn submit(anna: &Client<'_>, recipient: &str, subject: &str) -> Result<()> {
     let sender = anna.address("anna");
     let mut smtp = Smtp::greet(anna.connect("submissions")?)?;
-    for command in [
-        format!("AUTH PLAIN {}", STANDARD.encode(format!("\0{sender}\0{PASSWORD}"))),
-        format!("MAIL FROM:<{sender}>"),
-        format!("RCPT TO:<{recipient}>"),
-        "DATA".into(),
-        message(&sender, recipient, subject) + "\r\n.",
-    ] {
-        let reply = smtp.command(&command)?;
-        ensure!(reply.starts_with(['2', '3']), "{command}: {reply}");
-    }
-    Ok(())
+    let credentials = STANDARD.encode(format!("\0{sender}\0{PASSWORD}"));
+    let reply = smtp.command(&format!("AUTH PLAIN {credentials}"))?;
+    ensure!(reply.starts_with("235"), "{reply}");
+    send(&mut smtp, &sender, recipient, subject)
 }
 
-fn record(server: &Server) -> Result<Record> {
+fn record(server: &Server, variables: &Variables) -> Result<Record> {
     let anna = server.anna()?;
     let sync_states = synchronise(server)?;
     let mut responses = BTreeMap::new();
     for line in lines_for(server.level, "queries.txt")? {
+        let line = expand(line, variables);
         let response = query(server, &anna, &line).with_context(|| line.clone())?;
         responses.insert(line, response);
     }
