@@ -28,9 +28,6 @@ const GROUPWARE_LEVEL: u32 = 12;
 const EXCHANGE_LEVEL: u32 = 29;
 /// The cluster level from which backups contain the schedule of messages that are sent later.
 const SCHEDULE_BACKUP_LEVEL: u32 = 15;
-/// The cluster level of the oldest fixture whose out-of-office reply records have the current key.
-/// Older records are not recognised, so their senders receive one more reply.
-const REPLY_KEY_LEVEL: u32 = 29;
 
 fn check(version: &str, artefact: Artefact) -> Result<()> {
     let fixture = Fixture::read(version)?;
@@ -42,7 +39,7 @@ fn check(version: &str, artefact: Artefact) -> Result<()> {
     if fixture.record.level >= GROUPWARE_LEVEL {
         check_delivery(&server, "support", "Shared/support/INBOX")?;
         check_delivery(&server, "linked", "Shared/linked/INBOX")?;
-        check_reply_record(&fixture, artefact, &server)?;
+        check_reply_record(artefact, &server)?;
     }
     Ok(())
 }
@@ -88,7 +85,7 @@ fn check_delivery(server: &Server, recipient: &str, folder: &str) -> Result<()> 
 }
 
 /// Checks that the new message from [`REMOTE_SENDER`] has caused no second out-of-office reply.
-fn check_reply_record(fixture: &Fixture, artefact: Artefact, server: &Server) -> Result<()> {
+fn check_reply_record(artefact: Artefact, server: &Server) -> Result<()> {
     let anna = server.anna()?;
     // The reply to a later message from another sender shows that replies are sent at all.
     let stranger = "stranger@remote.example";
@@ -99,8 +96,7 @@ fn check_reply_record(fixture: &Fixture, artefact: Artefact, server: &Server) ->
         Ok(queue)
     })?;
     // The original reply is still queued, unless a restore has dropped the queue.
-    let original = usize::from(artefact == Artefact::DataDirectory);
-    let expected = original + usize::from(fixture.record.level < REPLY_KEY_LEVEL);
+    let expected = usize::from(artefact == Artefact::DataDirectory);
     let replies = queue.matches(&format!(r#""address":"{REMOTE_SENDER}""#)).count();
     ensure!(replies == expected, "{replies} replies instead of {expected}: {queue}");
     Ok(())

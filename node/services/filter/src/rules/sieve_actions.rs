@@ -248,6 +248,7 @@ impl<'a> ActionCollector<'a> {
         if is_rejected
             || self.has_too_many_hops()
             || !vacation.should_reply(mail, host)
+            || host.is_duplicate(&vacation.former_id(mail.sender))
             || self.track_duplicate(vacation.duplicate_id(mail.sender))
         {
             return;

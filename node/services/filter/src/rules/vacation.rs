@@ -38,6 +38,10 @@ pub(super) struct Vacation {
     pub(super) reason: String,
 }
 
+fn reply_id(sender: &str, handle: &str) -> String {
+    format!("_v{}{handle}", sender.to_ascii_lowercase())
+}
+
 impl Vacation {
     /// Returns whether another person wrote the message to the owner personally.
     pub(super) fn should_reply(&self, mail: &SieveInput<'_>, host: &dyn SieveHost) -> bool {
@@ -64,10 +68,15 @@ impl Vacation {
 
     pub(super) fn duplicate_id(&self, sender: &str) -> DuplicateId {
         DuplicateId {
-            id: format!("_v{}{}", sender.to_ascii_lowercase(), self.handle),
+            id: reply_id(sender, &self.handle),
             seconds: self.seconds.unwrap_or(DEFAULT_SECONDS),
             renew: false,
         }
+    }
+
+    /// Returns the id under which earlier releases recorded a reply without `:handle`.
+    pub(super) fn former_id(&self, sender: &str) -> String {
+        reply_id(sender, &self.reason)
     }
 
     /// Returns the author of the reply, or the reason why `:from` cannot be used (RFC 5230 §4.3).
