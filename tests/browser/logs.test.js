@@ -63,7 +63,7 @@ scenario("a debug topic adds log lines until it is turned off", async () => {
   ({ page } = await openConsole(browser));
   defer(() => api("PUT", "/logs/debug", { minutes: 1, topics: [] }));
   await go(page, "Log");
-  assert.deepEqual(await linesAbout(await failHandshake()), []);
+  const earlier = await failHandshake();
   await button("Debug logging").click();
   const dialog = page.getByRole("dialog");
   await dialog.getByLabel("Client connections").check();
@@ -78,9 +78,10 @@ scenario("a debug topic adds log lines until it is turned off", async () => {
   await expect.poll(async () => (await linesAbout(client)).map((line) => line.level)).toEqual(["debug"]);
   await button("Turn off debug logging").click();
   await page.getByText("Debug logging is on").waitFor({ state: "hidden" });
-  assert.deepEqual(await linesAbout(await failHandshake()), []);
+  const later = await failHandshake();
   const audit = async () => (await api("GET", "/audit?search=debug logging")).map((line) => line.text);
   await expect.poll(audit).toEqual(["disabled debug logging", "enabled debug logging for 60 minutes: clients"]);
+  for (const unlogged of [earlier, later]) assert.deepEqual(await linesAbout(unlogged), []);
 });
 
 scenario("the port that is shown for a service accepts connections", async () => {

@@ -120,7 +120,7 @@ scenario("without a connection mail is read and sorted; signing off leaves nothi
   await expect(page.getByRole("menuitem", { name: "Admin console" })).toHaveCount(0);
   await page.getByRole("menuitem", { name: "Sign out" }).click();
   await page.getByRole("heading", { name: "Sign in" }).waitFor();
-  await becomes(() => stored(page), NOTHING);
+  assert.deepEqual(await stored(page), NOTHING);
   assert.equal((await context.request.get(`${URL}/jmap/session`)).status(), 401);
 });
 
@@ -191,7 +191,7 @@ scenario("whoever comes next finds nothing of the last one, however the sign-on 
   await chen.button("Sign out everywhere").click();
   await page.getByRole("dialog").getByRole("button", { name: "Sign out everywhere" }).click();
   await page.getByRole("heading", { name: "Sign in" }).waitFor();
-  await becomes(() => stored(page), NOTHING);
+  assert.deepEqual(await stored(page), NOTHING);
 
   // the tab is still open when somebody else signs on
   await comeIn();

@@ -75,7 +75,8 @@ scenario("hostile mail runs nothing, asks nobody, and draws only in its frame", 
     canvas.drawImage(image, 0, 0);
     return new Uint32Array(canvas.getImageData(0, 0, image.width, image.height).data.buffer).includes(0xffff00ff);
   }, (await page.screenshot({ mask, maskColor: "#000" })).toString("base64"));
-  await becomes(async () => [await hasCover([]), await hasCover([anna.shown.locator(".mail-frame")])], [true, false]);
+  await becomes(() => hasCover([]), true);
+  assert.equal(await hasCover([anna.shown.locator(".mail-frame")]), false);
   assert.deepEqual([remote.connections, await page.evaluate(() => globalThis.hacked), anna.context.pages().length], [0, undefined, 1]);
 });
 
