@@ -2,6 +2,7 @@
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
+.DELETE_ON_ERROR:
 
 # Outside the checkout, so that fresh clones share what was built.
 export CARGO_TARGET_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/posthouse/target
@@ -31,15 +32,16 @@ packages:
 test-packages: packages
 	@tests/tools/need tests/lab/packages.txt tests/lab/system-packages.txt
 
-web: node/web/dist/index.html ## Build the front end
+web: node/web/dist/mail.html ## Build the front end
 
-%/node_modules/.package-lock.json: %/package-lock.json
+%/node_modules/.package-lock.json: %/package.json %/package-lock.json
 	cd $* && $(NPM) ci --no-audit --no-fund
 
 # The list includes folders, whose modification times reveal removed files.
 WEB_SOURCES = $(shell find $(addprefix node/web/,src public tools *.html package.json tsconfig.json vite.config.ts) $(addprefix docs/,SUMMARY.md guide reference webmail))
 
-node/web/dist/index.html: node/web/node_modules/.package-lock.json $(WEB_SOURCES)
+# Webmail is built last, so an interrupted build does not count as complete.
+node/web/dist/mail.html: node/web/node_modules/.package-lock.json $(WEB_SOURCES)
 	@echo "Building the front end"
 	cd node/web && $(NPM) run build
 
@@ -79,6 +81,7 @@ faults: test-packages web ## Break a cluster of real nodes 1,000 times and verif
 	@tests/tools/faults
 
 failover: test-packages web ## Measure how long clients wait when the floating address moves (FAILOVER_ROUNDS=50)
+	@tests/tools/need-nextest
 	FAILOVER_ROUNDS=$(or $(FAILOVER_ROUNDS),50) cargo nextest run --locked -p posthouse-tests --tests --profile failover --no-capture lab::failover::client_
 
 sim: packages web ## Simulated clusters and property tests with new seeds (POSTHOUSE_SIM_MINUTES=5)

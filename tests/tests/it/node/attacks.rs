@@ -487,40 +487,6 @@ fn canary_secrets_appear_in_no_file_log_or_response() {
     assert!(!files_with(node.data(), "anna").is_empty(), "the test finds what is there");
 }
 
-/// Attack A44.
-#[test]
-fn failed_fsync_is_never_treated_as_durable() {
-    let mut node = TestNode::start().unwrap();
-    let deliver = |node: &TestNode, id: &str| {
-        let client = Smtp::connect(node.port("smtp"));
-        client.and_then(|mut smtp| smtp.deliver("anna@example.test", &message(id)))
-    };
-    assert!(deliver(&node, "before").unwrap().starts_with("250"));
-    let injector = IoErrorInjector::attach(node.pid(), SYNCS, 1, None).unwrap();
-    let failed = deliver(&node, "while the disk fails");
-    assert!(injector.detach().unwrap() > 0, "no sync has failed");
-    if let Ok(reply) = &failed {
-        assert!(reply.starts_with('4'), "no 250 without a sync: {reply}");
-    }
-    // The disk works again, but the kernel may have discarded dirty pages, so the node accepts no
-    // mail until it is restarted.
-    if let Ok(reply) = deliver(&node, "after it failed") {
-        assert!(!reply.starts_with("250"), "{reply}\n{}", node.log());
-    }
-    assert!(
-        node.log().to_lowercase().contains("i/o error") || node.log().contains("os error 5"),
-        "{}",
-        node.log()
-    );
-    let _ = node.kill();
-    node.spawn().unwrap();
-    assert!(deliver(&node, "restarted").unwrap().starts_with("250"));
-    let ids = imap(&node, "anna").message_ids("INBOX").unwrap();
-    let count = |id: &str| ids.iter().filter(|found| *found == id).count();
-    assert_eq!((count("before"), count("restarted")), (1, 1), "{ids:?}");
-    assert!(count("while the disk fails") <= 1, "{ids:?}");
-}
-
 /// Attack A48.
 #[test]
 fn client_supplied_names_cannot_forge_log_lines() {
@@ -567,4 +533,42 @@ fn lockout_counts_all_protocols_and_affects_only_one_account() {
     imap(&node, "bob");
     assert!(node.command(["user", "unlock", "anna"]).unwrap().status.success());
     imap(&node, "anna");
+}
+
+mod privileged {
+    use super::*;
+
+    /// Attack A44.
+    #[test]
+    fn failed_fsync_is_never_treated_as_durable() {
+        let mut node = TestNode::start().unwrap();
+        let deliver = |node: &TestNode, id: &str| {
+            let client = Smtp::connect(node.port("smtp"));
+            client.and_then(|mut smtp| smtp.deliver("anna@example.test", &message(id)))
+        };
+        assert!(deliver(&node, "before").unwrap().starts_with("250"));
+        let injector = IoErrorInjector::attach(node.pid(), SYNCS, 1, None).unwrap();
+        let failed = deliver(&node, "while the disk fails");
+        assert!(injector.detach().unwrap() > 0, "no sync has failed");
+        if let Ok(reply) = &failed {
+            assert!(reply.starts_with('4'), "no 250 without a sync: {reply}");
+        }
+        // The disk works again, but the kernel may have discarded dirty pages, so the node accepts no
+        // mail until it is restarted.
+        if let Ok(reply) = deliver(&node, "after it failed") {
+            assert!(!reply.starts_with("250"), "{reply}\n{}", node.log());
+        }
+        assert!(
+            node.log().to_lowercase().contains("i/o error") || node.log().contains("os error 5"),
+            "{}",
+            node.log()
+        );
+        let _ = node.kill();
+        node.spawn().unwrap();
+        assert!(deliver(&node, "restarted").unwrap().starts_with("250"));
+        let ids = imap(&node, "anna").message_ids("INBOX").unwrap();
+        let count = |id: &str| ids.iter().filter(|found| *found == id).count();
+        assert_eq!((count("before"), count("restarted")), (1, 1), "{ids:?}");
+        assert!(count("while the disk fails") <= 1, "{ids:?}");
+    }
 }

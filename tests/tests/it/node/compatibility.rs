@@ -88,11 +88,16 @@ fn check_delivery(server: &Server, recipient: &str, folder: &str) -> Result<()> 
 fn check_reply_record(artefact: Artefact, server: &Server) -> Result<()> {
     let anna = server.anna()?;
     // The reply to a later message from another sender shows that replies are sent at all.
-    let stranger = "stranger@remote.example";
-    send(&mut Smtp::connect(server.node.port("smtp"))?, stranger, &anna.address("anna"), "First")?;
+    let new_sender = "new-sender@remote.example";
+    send(
+        &mut Smtp::connect(server.node.port("smtp"))?,
+        new_sender,
+        &anna.address("anna"),
+        "First",
+    )?;
     let queue = wait(TIMEOUT, || {
         let queue = anna.cli("queue list")?.to_string();
-        ensure!(queue.contains(stranger), "{queue}");
+        ensure!(queue.contains(new_sender), "{queue}");
         Ok(queue)
     })?;
     // The original reply is still queued, unless a restore has dropped the queue.

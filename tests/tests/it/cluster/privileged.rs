@@ -1,0 +1,3 @@
+//! Cluster tests that need root.
+
+mod disk_errors;
