@@ -257,8 +257,9 @@ pub fn windows_name(zone: &TimeZone, zones: &TimeZones, from: i64) -> Option<&'s
     let listed = windows_zones().find(|(windows, iana)| own == *windows || own == *iana);
     let equivalent = || {
         let rule = TimeZoneRule::unnamed(zone, from);
+        // A rule omits a change that does not recur, so the end of the year is compared too.
         let is_equivalent = |other: Arc<TimeZone>| {
-            other.to_local(from) == zone.to_local(from)
+            [from, from + YEAR].into_iter().all(|at| other.to_local(at) == zone.to_local(at))
                 && TimeZoneRule::unnamed(&other, from) == rule
         };
         windows_zones().find(|(_, iana)| zones.by_name(iana).is_some_and(is_equivalent))

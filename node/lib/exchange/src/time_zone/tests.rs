@@ -37,6 +37,19 @@ fn unlisted_zones_get_the_windows_name_with_the_same_offsets() {
 }
 
 #[test]
+fn a_zone_is_not_named_after_one_that_changes_its_offset_during_the_year() {
+    /// 1 January 2014. These zones were at UTC+4, which Kirov and Moscow left in October.
+    const FROM: i64 = 1_388_534_400;
+    let zones = TimeZones::default();
+    for name in ["Asia/Muscat", "Indian/Reunion", "Europe/Kirov"] {
+        let zone = zones.by_name(name).unwrap();
+        let back = TimeZoneRule::from_zone(&zone, &zones, FROM).to_zone(&zones, FROM).unwrap();
+        let december = FROM + 350 * DAY;
+        assert_eq!(back.to_local(december), zone.to_local(december), "{name} as {}", back.name());
+    }
+}
+
+#[test]
 fn the_users_zone_is_preferred_and_then_the_named_one() {
     let chosen = |own: &str, rule: &TimeZoneRule| {
         let zones = TimeZones::default().with_default(own).unwrap();
@@ -57,8 +70,12 @@ fn every_iana_zone_comes_back_with_the_same_offsets() {
         let rule = TimeZoneRule::from_zone(&zone, &zones, NOW);
         let decoded = TimeZoneRule::from_bytes(&rule.to_bytes()).unwrap();
         let back = decoded.to_zone(&zones, NOW).unwrap();
+        // A yearly rule cannot express a lasting change, and keeps the initial offset.
+        let offset = |at| zone.to_local(at) - at;
+        let is_yearly = offset(NOW) == offset(NOW + YEAR);
         for at in (0..364 * 4).map(|step| NOW + step * DAY / 4 + 1800) {
-            assert_eq!(decoded.to_local(at), zone.to_local(at), "rule of {name} at {at}");
+            let expected = at + offset(if is_yearly { at } else { NOW });
+            assert_eq!(decoded.to_local(at), expected, "rule of {name} at {at}");
             assert_eq!(back.to_local(at), zone.to_local(at), "{name} as {} at {at}", back.name());
         }
         count += 1;
