@@ -84,7 +84,7 @@ pub struct ServeOptions {
     pub is_reverse_proxy: Arc<dyn Fn(IpAddr) -> bool + Send + Sync>,
 }
 
-/// Serves `router` on `listener` until `stop` is cancelled. It then stops accepting connections and
+/// Serves `router` on `socket` until `stop` is cancelled. It then stops accepting connections and
 /// gives requests in progress a few seconds to finish.
 pub fn serve(
     socket: ListenSocket,
