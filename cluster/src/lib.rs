@@ -44,7 +44,8 @@
 /// 27. Changes to the results of email queries.
 /// 28. Exchange Web Services: its switch and the data that clients store.
 /// 29. Compressed message bodies and backups.
-pub const LEVEL: u32 = 29;
+/// 30. The guarded time, by which data expires.
+pub const LEVEL: u32 = 30;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
