@@ -45,7 +45,8 @@
 /// 28. Exchange Web Services: its switch and the data that clients store.
 /// 29. Compressed message bodies and backups.
 /// 30. The guarded time, by which data expires.
-pub const LEVEL: u32 = 30;
+/// 31. Renewal of synchronisation states after a store has lost changes.
+pub const LEVEL: u32 = 31;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
