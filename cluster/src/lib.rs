@@ -46,7 +46,9 @@
 /// 29. Compressed message bodies and backups.
 /// 30. The guarded time, by which data expires.
 /// 31. Renewal of synchronisation states after a store has lost changes.
-pub const LEVEL: u32 = 31;
+/// 32. DKIM signing that does not depend on the name servers.
+/// 33. Holding spam instead of forwarding it to external addresses.
+pub const LEVEL: u32 = 33;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
