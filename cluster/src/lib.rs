@@ -48,7 +48,8 @@
 /// 31. Renewal of synchronisation states after a store has lost changes.
 /// 32. DKIM signing that does not depend on the name servers.
 /// 33. Holding spam instead of forwarding it to external addresses.
-pub const LEVEL: u32 = 33;
+/// 34. Skipping a log entry that cannot be applied.
+pub const LEVEL: u32 = 34;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
