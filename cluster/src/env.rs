@@ -151,6 +151,8 @@ pub struct Environment {
     pub disk: Arc<dyn Disk>,
     pub random: Arc<dyn Random>,
     pub spawner: Arc<dyn Spawner>,
+    /// The jobs that are supervised in this environment.
+    pub jobs: JobRegistry,
 }
 
 impl fmt::Debug for Environment {
@@ -160,8 +162,11 @@ impl fmt::Debug for Environment {
 }
 
 mod block_on;
+mod job_registry;
 mod real;
 pub(crate) mod seeded_rng;
+
+pub use job_registry::{JobFailure, JobRegistry, JobStatus};
 
 impl Environment {
     /// Returns the environment of the real machine. Tasks run on the tokio runtime.

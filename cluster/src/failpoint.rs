@@ -24,7 +24,10 @@ pub const CHECKPOINT_AFTER: &str = "checkpoint-after";
 /// After a purge is on disk.
 pub const PURGE_AFTER: &str = "purge-after";
 
-/// All fail points of this crate. Dependent crates have their own lists.
+/// `job-panic=<name>` makes a supervised job panic whenever it starts.
+pub const JOB_PANIC: &str = "job-panic";
+
+/// The fail points of this crate that abort the process. Dependent crates have their own lists.
 pub const POINTS: &[&str] = &[
     LOG_BEFORE_WRITE,
     LOG_AFTER_WRITE,
@@ -47,6 +50,20 @@ pub fn hit(name: &str) {
     let _ = name;
 }
 
+/// Returns whether the fail point `name=subject` is set. The caller injects the failure.
+pub fn is_set(name: &str, subject: &str) -> bool {
+    subject_of(name) == Some(subject)
+}
+
+/// Returns the subject if the fail point `name=subject` is set.
+pub fn subject_of(name: &str) -> Option<&'static str> {
+    #[cfg(debug_assertions)]
+    let point = armed::name();
+    #[cfg(not(debug_assertions))]
+    let point: Option<&str> = None;
+    point?.strip_prefix(name)?.strip_prefix('=')
+}
+
 #[cfg(debug_assertions)]
 mod armed {
     use std::sync::{
@@ -63,6 +80,10 @@ mod armed {
             Some((name, visit)) => Some((name.to_owned(), visit.parse().ok()?)),
             None => Some((value, 1)),
         }
+    }
+
+    pub(super) fn name() -> Option<&'static str> {
+        POINT.get_or_init(parse).as_ref().map(|(name, _)| name.as_str())
     }
 
     pub(super) fn hit(name: &str) {

@@ -81,6 +81,7 @@ mod raft;
 mod secret;
 pub mod sim;
 pub mod sqlite;
+pub mod supervisor;
 mod tls;
 pub mod watch;
 

@@ -22,6 +22,7 @@ const MODULE_ORDER: &[&str] = &[
     "ca",
     "sqlite",
     "secret",
+    "supervisor",
     "backoff",
     "copy_rate",
     "error",

@@ -85,6 +85,7 @@ pub fn environment(seed: u64, disk: &SimDisk, clock: &SimClock) -> Environment {
         disk: Arc::new(disk.clone()),
         random: Arc::new(SimRandom::new(seed)),
         spawner: Arc::new(SimSpawner),
+        jobs: Default::default(),
     }
 }
 

@@ -19,6 +19,7 @@ pub(super) fn environment() -> Environment {
         disk: Arc::new(SystemDisk),
         random: Arc::new(SystemRandom),
         spawner: Arc::new(TokioSpawner),
+        jobs: Default::default(),
     }
 }
 

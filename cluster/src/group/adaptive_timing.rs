@@ -39,7 +39,7 @@ pub(crate) fn max_round_trip(network: &dyn Network, voters: &BTreeSet<NodeId>) -
 /// Spawns the task that adapts the timings and runs periodic maintenance until the group stops.
 pub(crate) fn spawn_maintenance(group: &Group) {
     let (env, weak) = (group.inner.env.clone(), Arc::downgrade(&group.inner));
-    env.spawner.spawn("group-pace", Box::pin(maintenance_loop(weak)));
+    env.spawn_group_job("group-timing", group.inner.spec.id, weak, maintenance_loop);
 }
 
 async fn maintenance_loop(weak: Weak<GroupInner>) {

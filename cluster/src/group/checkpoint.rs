@@ -106,7 +106,7 @@ fn purge_before(group: &GroupInner) -> u64 {
 /// Spawns a task that checkpoints `group` whenever a checkpoint is due, until the group stops.
 pub(crate) fn spawn_checkpointer(group: &Group) {
     let (env, weak) = (group.inner.env.clone(), Arc::downgrade(&group.inner));
-    env.spawner.spawn("checkpoint", Box::pin(checkpoint_loop(weak)));
+    env.spawn_group_job("checkpoint", group.inner.spec.id, weak, checkpoint_loop);
 }
 
 async fn checkpoint_loop(group: Weak<GroupInner>) {

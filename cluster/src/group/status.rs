@@ -285,7 +285,7 @@ impl Group {
 pub(crate) fn spawn_state_publisher(group: &Group) {
     group.inner.state.send_replace(group.current_state());
     let (env, weak) = (group.inner.env.clone(), Arc::downgrade(&group.inner));
-    env.spawner.spawn("group-state", Box::pin(publish_loop(weak)));
+    env.spawn_group_job("group-state", group.inner.spec.id, weak, publish_loop);
 }
 
 async fn publish_loop(weak: Weak<GroupInner>) {

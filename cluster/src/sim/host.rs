@@ -147,6 +147,7 @@ impl Host {
             disk: Arc::new(self.disk.clone()),
             random: Arc::new(SimRandom::new(self.random.random())),
             spawner: Arc::new(HostSpawner { shared: self.shared.clone(), random }),
+            jobs: Default::default(),
         })
     }
 

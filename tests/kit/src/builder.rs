@@ -87,6 +87,7 @@ impl Machine {
             disk: real.disk,
             random: Arc::new(SimRandom::new(1)),
             spawner: Arc::new(spawner),
+            jobs: real.jobs,
         };
         let data_dir = tempfile::tempdir().unwrap();
         Self { config, env, domain: DomainId(new_id()), clock, follow_ups, data_dir }
