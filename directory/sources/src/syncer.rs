@@ -180,7 +180,9 @@ impl Syncer {
     /// Spawns the scheduler.
     pub fn start(directory: Directory, options: SyncerOptions) -> Self {
         let inner = Arc::new(SyncerInner { directory, options, slots: Mutex::default() });
-        let task = tokio::spawn(run_scheduler(Arc::downgrade(&inner)));
+        let env = inner.directory.environment();
+        let task =
+            tokio::spawn(env.supervise("directory-sync", Arc::downgrade(&inner), run_scheduler));
         Self { inner, _task: Arc::new(AbortOnDrop(task)) }
     }
 

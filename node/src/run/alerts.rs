@@ -60,8 +60,8 @@ async fn send_mail(
 }
 
 pub(super) fn start(context: Arc<HttpContext>, tasks: &mut ServiceTasks) {
-    tasks.spawn_interruptible(scan_queue(context.clone()));
-    tasks.spawn_interruptible(dispatch(context));
+    tasks.spawn_job("queue-scan", &context, scan_queue);
+    tasks.spawn_job("alerts", &context, dispatch);
 }
 
 async fn scan_queue(context: Arc<HttpContext>) {

@@ -44,8 +44,8 @@ impl Antivirus {
     }
 
     pub(super) fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
-        tasks.spawn_interruptible(self.clone().run_scanner());
-        tasks.spawn_interruptible(self.clone().run_updates());
+        tasks.spawn_job("virus-scanner", self, Self::run_scanner);
+        tasks.spawn_job("virus-signatures", self, Self::run_updates);
     }
 
     fn is_enabled(&self) -> bool {

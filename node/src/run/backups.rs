@@ -15,6 +15,8 @@ use posthouse_datadir::{DataDirectory, NodeConfig};
 use posthouse_directory::{Actor, Change};
 use tokio::sync::{Semaphore, mpsc};
 
+use super::{low_priority, tasks::ServiceTasks};
+
 /// The number of 1 MiB chunks that are buffered for the client.
 const MAX_QUEUED_CHUNKS: usize = 4;
 /// The ephemeral space in the directory that holds the summary of the last backup.
@@ -39,18 +41,26 @@ impl BackupService {
         Self { parts, layout, host, site, exclusive: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Runs scheduled backup jobs and requested restores until the future is dropped.
-    pub(super) async fn run_plans(self) {
-        let (parts, folder) = (self.parts.clone(), self.layout.data.join("backups"));
-        let plans =
-            BackupPlans::new(parts.directory.clone(), parts.auth.clone(), parts.env.clone());
-        let restores =
-            RestoreService::new(parts.directory.clone(), parts.stores.clone(), plans.clone());
-        let restores = restore::run(restores, parts.node, self.layout.data.join("restore-scratch"));
-        let runner =
-            BackupRunner::new(parts, plans, folder, Arc::new(move |at| self.backup_header(at)));
-        let backups = super::low_priority::run("backup", async move { runner.run().await });
-        tokio::join!(backups, restores);
+    /// Starts the jobs that run scheduled backups and requested restores.
+    pub(super) fn start(self, tasks: &mut ServiceTasks) {
+        let NodeState { directory, auth, env, .. } = self.parts.clone();
+        let plans = BackupPlans::new(directory, auth, env.clone());
+        let service = self.clone();
+        tasks.spawn_job("restores", &plans, move |plans| service.clone().run_restores(plans));
+        let backups = env.supervise("backups", plans, move |plans| self.clone().run_plans(plans));
+        tasks.spawn_interruptible(low_priority::run("backup", backups));
+    }
+
+    async fn run_restores(self, plans: BackupPlans) {
+        let restores = RestoreService::new(self.parts.directory, self.parts.stores, plans);
+        restore::run(restores, self.parts.node, self.layout.data.join("restore-scratch")).await;
+    }
+
+    async fn run_plans(self, plans: BackupPlans) {
+        let parts = self.parts.clone();
+        let folder = self.layout.data.join("backups");
+        let header = Arc::new(move |at| self.backup_header(at));
+        BackupRunner::new(parts, plans, folder, header).run().await;
     }
 
     async fn export_restore_point(

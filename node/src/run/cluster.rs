@@ -163,23 +163,28 @@ impl Cluster {
             Service::NODE,
             Arc::new(request_handler::NodeRequestHandler(Arc::downgrade(self))),
         );
-        tasks.spawn_interruptible(local_state::run(self.clone()));
-        tasks.spawn_interruptible(registration::run(self.clone()));
-        tasks.spawn_interruptible(status::run(self.clone()));
-        tasks.spawn_interruptible(controller::run(self.clone()));
-        tasks.spawn_interruptible(expiry::run(self.clone()));
-        tasks.spawn_interruptible(store_membership::run(self.clone()));
+        tasks.spawn_job("local-replicas", self, local_state::run);
+        tasks.spawn_job("node-registration", self, registration::run);
+        tasks.spawn_job("node-status", self, status::run);
+        tasks.spawn_job("cluster-controller", self, controller::run);
+        tasks.spawn_job("session-expiry", self, expiry::run);
+        tasks.spawn_job("store-membership", self, store_membership::run);
+        // The holder is not restarted: without its lease, the node must stop and release the addresses.
         tasks.spawn_interruptible(floating_address::holder::run(self.clone()));
-        tasks.spawn_interruptible(mailbox_moves::run(self.clone()));
-        tasks.spawn_interruptible(mailbox_transfer::run(self.clone()));
-        tasks.spawn_interruptible(archive::run(self.clone()));
+        tasks.spawn_job("mailbox-move-settings", self, mailbox_moves::run);
+        tasks.spawn_job("mailbox-transfers", self, mailbox_transfer::run);
+        tasks.spawn_job("archive", self, archive::run);
+        tasks.spawn_job("migrations", self, Self::run_migrations);
+        tasks.spawn_job("retention", self, retention::run);
+        tasks.spawn_job("recoverable-items", self, retention::purge_recoverable_items);
+        tasks.spawn_job("cluster-recovery", self, recovery::run);
+    }
+
+    async fn run_migrations(self: Arc<Self>) {
         let NodeState { directory, auth, stores, node, .. } = self.parts.clone();
         let migrations = Migrations::new(directory, auth, stores);
         let runner = MigrationScheduler::new(migrations, node, self.node.copy_rate().clone());
-        tasks.spawn_interruptible(runner.with_scratch_dir(self.layout.unpacked()).run());
-        tasks.spawn_interruptible(retention::run(self.clone()));
-        tasks.spawn_interruptible(retention::purge_recoverable_items(self.clone()));
-        tasks.spawn_interruptible(recovery::run(self.clone()));
+        runner.with_scratch_dir(self.layout.unpacked()).run().await;
     }
 
     /// Completes when the process should restart.

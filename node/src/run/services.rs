@@ -67,7 +67,7 @@ pub(super) async fn run(
     let _proxy = super::http_proxy::install(node.open.parts.clone());
     // The services have their own token, because they outlive `stop` during the handover of the
     // floating addresses.
-    let mut tasks = ServiceTasks::new(CancellationToken::new());
+    let mut tasks = ServiceTasks::new(node.open.parts.env.clone(), CancellationToken::new());
     let (training, pending) = TrainingQueue::new();
     let components = ServiceComponents::new(&node, training, stop.clone())?;
     let mut bound = local_addresses(&listeners)?;
@@ -100,8 +100,10 @@ pub(super) async fn run(
     };
     tasks.spawn(nntp.run(tasks.stop.clone()));
     let context = TrainingContext { directory, stores, env };
-    tasks.spawn(bayes_training::run(context, pending, tasks.stop.clone()));
-    tasks.spawn_interruptible(posthouse_jmap::run_push(servers.jmap.clone()));
+    tasks.spawn_graceful_job("spam-training", &context, move |context, stop| {
+        bayes_training::run(context, pending.clone(), stop)
+    });
+    tasks.spawn_job("web-push", &servers.jmap, posthouse_jmap::run_push);
     start_jobs(&node, &components, &api, &mut tasks);
     alerts::start(api, &mut tasks);
     tracing::info!(target: "operation", host = node.config.host, version = VERSION, listening = shown.join(", "), "serving");
@@ -137,6 +139,16 @@ pub(super) async fn run(
     outcome
 }
 
+/// The components from which a job is started, and restarted after a panic.
+#[derive(Clone)]
+struct JobContext {
+    parts: NodeState,
+    cluster: Arc<super::cluster::Cluster>,
+    api: Arc<posthouse_api::HttpContext>,
+    mta: Arc<posthouse_mta::Mta>,
+    queue: Arc<posthouse_mta::QueueContext>,
+}
+
 /// Starts the background jobs, the cluster tasks and the queue runner.
 fn start_jobs(
     node: &NodeResources<'_>,
@@ -145,30 +157,48 @@ fn start_jobs(
     tasks: &mut ServiceTasks,
 ) {
     let ServiceComponents { cluster, updates, mta, queue, mail, .. } = components;
-    let (parts, stop) = (&node.open.parts, tasks.stop.clone());
-    tasks.spawn(mailbox_provisioner::run(parts.clone(), stop.clone()));
-    tasks.spawn_interruptible(low_priority::run("scrub", scrubber::run(parts.clone())));
-    tasks.spawn_interruptible(write_back::run(parts.clone()));
-    tasks.spawn_interruptible(parts.stores.index_attachments(Arc::new(ChildProcessExtractor)));
-    tasks.spawn_interruptible(snooze::run(parts.clone()));
-    tasks.spawn_interruptible(machine_accounts::run(parts.clone()));
-    tasks.spawn_interruptible(acme::challenges::run(parts.clone(), node.tls.clone()));
-    tasks.spawn_interruptible(acme::run(parts.clone()));
-    let directory = parts.directory.clone();
-    let server = move || directory.text(key::SYSLOG);
-    tasks.spawn(logging::forward_to_syslog(node.config.host.clone(), server, stop.clone()));
-    tasks.spawn(mail.clone().check_dns_daily(stop.clone()));
-    tasks.spawn(dkim_keys::run(parts.clone(), queue.clone(), stop.clone()));
-    tasks.spawn_interruptible(quota_warnings::run(parts.clone(), mta.clone()));
-    let held = posthouse_mta::Quarantine::new(mta.clone());
-    tasks.spawn_interruptible(quarantine::run(parts.clone(), cluster.clone(), api.clone(), held));
-    tasks.spawn_interruptible(mail.collector.clone().run_schedules(parts.node));
-    tasks.spawn(etrn::run(parts.clone(), mta.clone(), stop.clone()));
+    let parts = &node.open.parts;
+    let context = JobContext {
+        parts: parts.clone(),
+        cluster: cluster.clone(),
+        api: api.clone(),
+        mta: mta.clone(),
+        queue: queue.clone(),
+    };
+    tasks.spawn_graceful_job("mailbox-provisioning", parts, mailbox_provisioner::run);
+    let scrub = parts.env.supervise("scrub", parts.clone(), scrubber::run);
+    tasks.spawn_interruptible(low_priority::run("scrub", scrub));
+    tasks.spawn_job("write-back", parts, write_back::run);
+    tasks.spawn_job("attachment-index", &parts.stores, |stores| {
+        stores.index_attachments(Arc::new(ChildProcessExtractor))
+    });
+    tasks.spawn_job("snooze", parts, snooze::run);
+    tasks.spawn_job("machine-accounts", parts, machine_accounts::run);
+    let tls = node.tls.clone();
+    tasks.spawn_job("acme-challenges", parts, move |parts| {
+        acme::challenges::run(parts, tls.clone())
+    });
+    tasks.spawn_job("acme", parts, acme::run);
+    let host = node.config.host.clone();
+    tasks.spawn_graceful_job("syslog", &parts.directory, move |directory, stop| {
+        logging::forward_to_syslog(host.clone(), move || directory.text(key::SYSLOG), stop)
+    });
+    tasks.spawn_graceful_job("dns-check", mail, |mail, stop| mail.check_dns_daily(stop));
+    tasks.spawn_graceful_job("dkim-keys", &context, |it, stop| {
+        dkim_keys::run(it.parts, it.queue, stop)
+    });
+    tasks.spawn_job("quota-warnings", &context, |it| quota_warnings::run(it.parts, it.mta));
+    tasks.spawn_job("quarantine", &context, |it| {
+        quarantine::run(it.parts, it.cluster, it.api, posthouse_mta::Quarantine::new(it.mta))
+    });
+    let id = parts.node;
+    tasks.spawn_job("collection", &mail.collector, move |collector| collector.run_schedules(id));
+    tasks.spawn_graceful_job("etrn", &context, |it, stop| etrn::run(it.parts, it.mta, stop));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
-    tasks.spawn_interruptible(backups.run_plans());
+    backups.start(tasks);
     tasks.spawn_interruptible(components.devices.clone().run_maintenance());
     cluster.start(tasks);
     updates.start(tasks);
     components.antivirus.start(tasks);
-    tasks.spawn(posthouse_mta::run_queue(queue.clone(), stop));
+    tasks.spawn_graceful_job("queue", queue, posthouse_mta::run_queue);
 }

@@ -1,18 +1,48 @@
-//! The long-running tasks of a node. The node stops when any of them ends.
+//! The long-running tasks of a node. The node stops when any of them ends, except that a job
+//! is restarted after a panic.
 
 use anyhow::{Context, Result};
+use posthouse_cluster::Environment;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// The tasks of all services, and the token that tells them to stop.
 pub(super) struct ServiceTasks {
     running: JoinSet<Result<()>>,
+    env: Environment,
     pub(super) stop: CancellationToken,
 }
 
 impl ServiceTasks {
-    pub(super) fn new(stop: CancellationToken) -> Self {
-        Self { running: JoinSet::new(), stop }
+    pub(super) fn new(env: Environment, stop: CancellationToken) -> Self {
+        Self { running: JoinSet::new(), env, stop }
+    }
+
+    /// Starts `run(state)` as a supervised job, which is dropped when `stop` is cancelled.
+    pub(super) fn spawn_job<S, F>(
+        &mut self,
+        name: &str,
+        state: &S,
+        run: impl Fn(S) -> F + Send + 'static,
+    ) where
+        S: Clone + Send + 'static,
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.spawn_interruptible(self.env.supervise(name, state.clone(), run));
+    }
+
+    /// Starts `run(state, stop)` as a supervised job that ends by itself when `stop` is cancelled.
+    pub(super) fn spawn_graceful_job<S, F>(
+        &mut self,
+        name: &str,
+        state: &S,
+        run: impl Fn(S, CancellationToken) -> F + Send + 'static,
+    ) where
+        S: Clone + Send + 'static,
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let stop = self.stop.clone();
+        self.spawn(self.env.supervise(name, state.clone(), move |state| run(state, stop.clone())));
     }
 
     /// Starts a task that ends by itself when `stop` is cancelled.
@@ -55,7 +85,7 @@ mod tests {
 
     #[tokio::test]
     async fn failure_names_its_task_and_stop_interrupts_the_others() {
-        let mut tasks = ServiceTasks::new(CancellationToken::new());
+        let mut tasks = ServiceTasks::new(Environment::real(), CancellationToken::new());
         tasks.spawn_interruptible(std::future::pending());
         tasks.spawn_fallible("https", async { Err(std::io::Error::other("no socket")) });
         let error = tasks.join_next().await.unwrap().unwrap_err();

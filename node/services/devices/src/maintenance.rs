@@ -21,10 +21,13 @@ const CLEANUP_INTERVAL: Duration = Duration::from_secs(3600);
 impl DeviceService {
     /// Runs the periodic jobs until the future is dropped.
     pub async fn run_maintenance(self: Arc<Self>) {
-        tokio::join!(self.run_leaver_job(), self.run_cleanup_job());
+        tokio::join!(
+            self.env.supervise("device-wipes", self.clone(), Self::run_leaver_job),
+            self.env.supervise("device-cleanup", self.clone(), Self::run_cleanup_job),
+        );
     }
 
-    async fn run_leaver_job(&self) {
+    async fn run_leaver_job(self: Arc<Self>) {
         let mut job = Job::every(LEAVER_INTERVAL, &self.env)
             .wake_on(self.directory.updates(), |update| {
                 matches!(update, DirectoryUpdate::Account(_))
@@ -37,7 +40,7 @@ impl DeviceService {
         }
     }
 
-    async fn run_cleanup_job(&self) {
+    async fn run_cleanup_job(self: Arc<Self>) {
         let mut job = Job::every(CLEANUP_INTERVAL, &self.env);
         while job.next_run().await {
             let now = self.env.clock.now();

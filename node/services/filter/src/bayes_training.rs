@@ -61,7 +61,7 @@ impl TrainingQueue {
     /// Creates the queue and the receiver that [`run`] consumes.
     pub fn new() -> (Self, TrainingReceiver) {
         let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
-        (Self(sender), TrainingReceiver(receiver))
+        (Self(sender), TrainingReceiver(Arc::new(receiver.into())))
     }
 
     /// Queues a message that is known to be spam or ham.
@@ -81,8 +81,9 @@ impl TrainingQueue {
     }
 }
 
-/// The receiving end of the training queue.
-pub struct TrainingReceiver(mpsc::Receiver<TrainingEvent>);
+/// The receiving end of the training queue. Clones share it, so that [`run`] can be restarted.
+#[derive(Clone)]
+pub struct TrainingReceiver(Arc<tokio::sync::Mutex<mpsc::Receiver<TrainingEvent>>>);
 
 /// The services that training uses.
 #[derive(Clone)]
@@ -170,7 +171,7 @@ pub fn training_changes(mut samples: Vec<TrainingSample>) -> Vec<Change> {
 /// Processes training events until `stop` is cancelled.
 pub async fn run(context: TrainingContext, pending: TrainingReceiver, stop: CancellationToken) {
     let mut sorted = context.stores.spam_feedback();
-    let TrainingReceiver(mut received) = pending;
+    let mut received = pending.0.lock().await;
     let mut trainer = Trainer {
         context,
         day: 0,

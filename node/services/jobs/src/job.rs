@@ -2,7 +2,7 @@
 
 use std::{future::pending, sync::Arc, time::Duration};
 
-use posthouse_cluster::{Backoff, Environment, env::Clock};
+use posthouse_cluster::{Backoff, Environment, env::Clock, supervisor};
 use posthouse_directory::{Directory, DirectoryUpdate};
 use tokio::sync::broadcast::Receiver;
 use tokio_util::sync::CancellationToken;
@@ -24,6 +24,8 @@ pub struct Job {
     /// The number of consecutive runs that have failed.
     failures: u32,
     last_run_failed: bool,
+    /// Whether a run has begun whose result is yet to be recorded.
+    has_result: bool,
     wakeup: Option<Wakeup>,
     runs_on_this_node: Box<dyn Fn() -> bool + Send + Sync>,
     stop: CancellationToken,
@@ -39,6 +41,7 @@ impl Job {
             delay: Some(interval),
             failures: 0,
             last_run_failed: false,
+            has_result: false,
             wakeup: None,
             runs_on_this_node: Box::new(|| true),
             stop: CancellationToken::new(),
@@ -76,8 +79,13 @@ impl Job {
         Self { stop, ..self }
     }
 
-    /// Waits until a run is due on this node. Returns false if the job is stopped first.
+    /// Records the result of the previous run, which has succeeded unless it called
+    /// [`crate::fail_run`], and waits until a run is due on this node. Returns false if the job is
+    /// stopped first.
     pub async fn next_run(&mut self) -> bool {
+        if std::mem::take(&mut self.has_result) {
+            supervisor::finish_run();
+        }
         if !std::mem::take(&mut self.last_run_failed) {
             self.failures = 0;
         }
@@ -90,13 +98,26 @@ impl Job {
                 }
             }
             if (self.runs_on_this_node)() {
+                self.has_result = true;
                 return true;
             }
+            supervisor::stand_by();
         }
     }
 
-    /// Records that the current run has failed. `backoff` then determines the delay before the next
-    /// run, in place of the interval.
+    /// Declares that the current run found no work due, so that it does not replace the result of
+    /// the last run that did work.
+    pub fn keep_last_result(&mut self) {
+        self.has_result = false;
+    }
+
+    /// Declares that the current run is left to another node.
+    pub fn stand_by(&mut self) {
+        self.has_result = false;
+        supervisor::stand_by();
+    }
+
+    /// Lets `backoff` determine the delay after the current, failed run, in place of the interval.
     pub fn back_off(&mut self, backoff: Backoff) {
         self.delay = Some(backoff.delay(self.failures));
         self.failures = self.failures.saturating_add(1);

@@ -3,6 +3,9 @@
 //! A [`Job`] declares when its work runs, on which node, and how it stops. By default, a job runs
 //! on every node. [`Leadership`] restricts it to the leader of the domain group.
 //!
+//! The loop of a job runs under [`posthouse_cluster::Environment::supervise`], which names it, keeps
+//! its last result and restarts it after a panic. A run reports an error with [`fail_run`].
+//!
 //! The runs of a job never overlap on one node. They can overlap between nodes after a change of
 //! leader, because losing the leadership does not interrupt a run. Work that must not be repeated
 //! therefore needs its own guard in the directory.
@@ -19,3 +22,4 @@ mod tests;
 pub use event::wait_for_event;
 pub use job::Job;
 pub use leadership::Leadership;
+pub use posthouse_cluster::supervisor::fail_run;

@@ -80,7 +80,7 @@ impl UpdateManager {
         self.cluster
             .links
             .serve(Service::UPDATES, Arc::new(UpdateRequestHandler(Arc::downgrade(self))));
-        tasks.spawn_interruptible(self.clone().coordinate_rollout());
+        tasks.spawn_job("update-rollout", self, Self::coordinate_rollout);
     }
 
     /// Drives the rollout, one step at a time.

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
+    panic::AssertUnwindSafe,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -9,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use posthouse_cluster::{Backoff, Environment, GroupId};
 
@@ -108,8 +110,7 @@ impl MoveRunner {
             schedule: RateSchedule::default(),
         };
         let runner = Self { inner: Arc::new(inner) };
-        let task = runner.clone();
-        env.spawner.spawn("moves", Box::pin(async move { task.run().await }));
+        env.spawner.spawn("moves", env.supervise("mailbox-moves", runner.clone(), Self::run));
         runner
     }
 
@@ -140,7 +141,7 @@ impl MoveRunner {
         self.inner.finished.lock().clone()
     }
 
-    async fn run(&self) {
+    async fn run(self) {
         while !self.is_stopped() {
             for due in self.due_moves().await {
                 self.spawn_driver(due);
@@ -275,7 +276,10 @@ impl MoveRunner {
         drop(running);
         let runner = self.clone();
         let task = async move {
-            let outcome = driver.drive().await;
+            // A panic is retried like an error, or the move would count as running forever.
+            let outcome = AssertUnwindSafe(driver.drive()).catch_unwind().await;
+            let outcome = outcome
+                .unwrap_or_else(|_| Err(MoveError::Transient("internal error (panic)".into())));
             runner.on_driver_exit(
                 request,
                 store_lost,

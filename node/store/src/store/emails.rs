@@ -189,8 +189,13 @@ impl Store {
         }
         let mut backlog = backlog.lock();
         if backlog.insert(mailbox) && backlog.len() == 1 {
-            let work = drain_backlog(Arc::downgrade(&self.inner), mailbox);
-            self.inner.env.spawner.spawn("store-number", Box::pin(work));
+            let run = move |store| drain_backlog(store, mailbox);
+            self.inner.env.spawn_group_job(
+                "store-number",
+                self.id(),
+                Arc::downgrade(&self.inner),
+                run,
+            );
         }
         Ok(Ok(()))
     }

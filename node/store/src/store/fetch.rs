@@ -9,7 +9,7 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::{StreamExt, future::select, stream};
-use posthouse_cluster::NodeId;
+use posthouse_cluster::{NodeId, supervisor};
 
 use super::{Inner, Store};
 use crate::{BodyHash, StoreError, read, status::ReplicaState, stored_body::matches_hash};
@@ -179,7 +179,7 @@ impl Store {
 /// dropped.
 pub(super) fn start(store: &Store) {
     let weak = Arc::downgrade(&store.inner);
-    store.inner.env.spawner.spawn("store-bodies", Box::pin(run(weak)));
+    store.inner.env.spawn_group_job("store-bodies", store.id(), weak, run);
 }
 
 async fn run(weak: Weak<Inner>) {
@@ -187,6 +187,10 @@ async fn run(weak: Weak<Inner>) {
         let Some(inner) = weak.upgrade() else { return };
         let store = Store { inner };
         let done = fetch_batch(&store).await;
+        if !done {
+            supervisor::fail_run("cannot fetch all missing message bodies");
+        }
+        supervisor::finish_run();
         let (missing_bodies, clock) =
             (store.inner.missing_bodies.clone(), store.inner.env.clock.clone());
         let more = store.missing_bodies() > 0;

@@ -13,6 +13,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use posthouse_cluster::supervisor;
 use tokio::sync::{Semaphore, oneshot};
 
 use super::{Inner, Store, query::QueryResult};
@@ -160,7 +161,7 @@ impl Store {
 pub(super) fn start(store: &Store) {
     IndexingCoordinator::default().add(store);
     let weak = Arc::downgrade(&store.inner);
-    store.inner.env.spawner.spawn("store-words", Box::pin(run(weak)));
+    store.inner.env.spawn_group_job("store-full-text", store.id(), weak, run);
 }
 
 async fn run(weak: Weak<Inner>) {
@@ -181,6 +182,10 @@ async fn run(weak: Weak<Inner>) {
         indexer.queue.is_busy = !indexer.load.is_idle(coordinator.changes(), started);
         indexer.queue.is_eager = coordinator.has_extractor.load(Ordering::Relaxed);
         let worked = indexer.step(&Store { inner }, started).await;
+        if let Err(error) = &worked {
+            supervisor::fail_run(error);
+        }
+        supervisor::finish_run();
         if !matches!(worked, Ok(true)) {
             drop(guard);
             clock.sleep(POLL_INTERVAL).await;

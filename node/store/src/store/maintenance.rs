@@ -5,6 +5,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 use posthouse_cluster::{
     env::Clock,
     sqlite::{check_integrity, sync_wal},
+    supervisor,
 };
 
 use super::{Store, garbage::GC_INTERVAL};
@@ -145,15 +146,16 @@ fn repeat<F>(store: &Store, what: &'static str, interval: Duration, work: fn(Sto
 where
     F: Future<Output = Result<(), StoreError>> + Send + 'static,
 {
-    let (weak, clock) = (Arc::downgrade(&store.inner), store.inner.env.clock.clone());
-    let task = async move {
+    let state = (Arc::downgrade(&store.inner), store.inner.env.clock.clone());
+    store.inner.env.spawn_group_job(what, store.id(), state, move |(weak, clock)| async move {
         for run in 0.. {
             clock.sleep(interval).await;
             let Some(inner) = weak.upgrade() else { return };
             if let Err(error) = work(Store { inner }, run).await {
                 tracing::warn!(target: "warning", what, %error, "store maintenance failed");
+                supervisor::fail_run(error);
             }
+            supervisor::finish_run();
         }
-    };
-    store.inner.env.spawner.spawn(what, Box::pin(task));
+    });
 }

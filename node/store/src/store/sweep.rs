@@ -7,6 +7,7 @@ use std::{
 };
 
 use futures_util::future::select;
+use posthouse_cluster::supervisor;
 
 use super::{Inner, Store};
 use crate::{
@@ -20,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Starts the sweep task. It exits when the last handle to the store is dropped.
 pub(super) fn start(store: &Store) {
     let weak = Arc::downgrade(&store.inner);
-    store.inner.env.spawner.spawn("store-sweep", Box::pin(run(weak)));
+    store.inner.env.spawn_group_job("store-sweep", store.id(), weak, run);
 }
 
 async fn run(store: Weak<Inner>) {
@@ -31,6 +32,7 @@ async fn run(store: Weak<Inner>) {
         select(timer, pin!(discarded.notified())).await;
         let Some(inner) = store.upgrade() else { return };
         Store { inner }.sweep().await;
+        supervisor::finish_run();
     }
 }
 
@@ -47,13 +49,14 @@ impl Store {
                 .read(move |db| Ok(is_swept(db)? && !has_expired_uploads(db, now)?));
             match is_done.await {
                 Ok(false) => {}
-                Ok(true) | Err(_) => return,
+                Ok(true) => return,
+                Err(error) => return supervisor::fail_run(error),
             }
             let started = clock.monotonic();
             if let Err(error) = self.request(Request::Sweep).await {
                 tracing::debug!(target: "debug", store = self.inner.id.0, %error,
                     "purge of deleted folders deferred");
-                return;
+                return supervisor::fail_run(error);
             }
             // Pause for as long as the batch took, to leave time for other requests.
             clock.sleep(clock.monotonic().saturating_sub(started)).await;

@@ -75,37 +75,44 @@ impl EventBuffer {
 /// Forwards the events of a local store to this node's subscribers, as long as the replica is
 /// registered.
 pub(super) fn forward_local_events(inner: &Arc<Inner>, store: &Store, buffer: Arc<EventBuffer>) {
-    let (weak, id) = (Arc::downgrade(inner), store.id());
-    let mut changes = store.events();
-    let forward = async move {
-        loop {
-            let event = match changes.recv().await {
-                Ok(event) => event,
-                Err(RecvError::Lagged(_)) => Event::Missed,
-                Err(RecvError::Closed) => return,
-            };
-            let Some(inner) = weak.upgrade() else { return };
-            let is_local = inner
-                .local
-                .read()
-                .get(&id)
-                .is_some_and(|local| Arc::ptr_eq(&local.event_buffer, &buffer));
-            if !is_local {
-                return;
+    let id = store.id();
+    // The receiver outlives a restart of the job, so that later events are not lost.
+    let changes = Arc::new(tokio::sync::Mutex::new(store.events()));
+    let state = (Arc::downgrade(inner), changes, buffer);
+    inner.env.spawn_group_job(
+        "store-events",
+        id,
+        state,
+        move |(weak, changes, buffer)| async move {
+            let mut changes = changes.lock().await;
+            loop {
+                let event = match changes.recv().await {
+                    Ok(event) => event,
+                    Err(RecvError::Lagged(_)) => Event::Missed,
+                    Err(RecvError::Closed) => return,
+                };
+                let Some(inner) = weak.upgrade() else { return };
+                let is_local = inner
+                    .local
+                    .read()
+                    .get(&id)
+                    .is_some_and(|local| Arc::ptr_eq(&local.event_buffer, &buffer));
+                if !is_local {
+                    return;
+                }
+                buffer.add(event.clone());
+                // Sending fails only if there are no subscribers.
+                let _ = inner.events.send(event);
             }
-            buffer.add(event.clone());
-            // Sending fails only if there are no subscribers.
-            let _ = inner.events.send(event);
-        }
-    };
-    inner.env.spawner.spawn("store-events", Box::pin(forward));
+        },
+    );
 }
 
 /// Starts the task that polls the events of remote stores. It exits when the last `Stores` handle
 /// is dropped.
 pub(super) fn start(inner: &Arc<Inner>) {
     let weak = Arc::downgrade(inner);
-    inner.env.spawner.spawn("store-feeds", Box::pin(watch(weak)));
+    inner.env.spawner.spawn("store-feeds", inner.env.supervise("store-feeds", weak, watch));
 }
 
 async fn watch(weak: Weak<Inner>) {
@@ -118,8 +125,8 @@ async fn watch(weak: Weak<Inner>) {
             if inner.is_remote(store) && !running.contains_key(&store) {
                 let alive = Arc::new(());
                 running.insert(store, alive.clone());
-                let feed = feed(weak.clone(), store, alive);
-                inner.env.spawner.spawn("store-feed", Box::pin(feed));
+                let run = move |weak| feed(weak, store, alive.clone());
+                inner.env.spawn_group_job("store-feed", store, weak.clone(), run);
             }
         }
         let clock = inner.env.clock.clone();
