@@ -14,6 +14,7 @@ mod dial;
 mod frame;
 pub(crate) mod fuzz;
 mod hello;
+mod instance;
 mod limiter;
 mod output;
 mod peer;
@@ -43,8 +44,8 @@ use tokio::{
 };
 
 use self::{
-    limiter::HandshakeLimiter, peer::PeerLinks, registry::ConnectionRegistry, roles::Handlers,
-    trust::TrustStore,
+    instance::Instances, limiter::HandshakeLimiter, peer::PeerLinks, registry::ConnectionRegistry,
+    roles::Handlers, trust::TrustStore,
 };
 use crate::{
     Environment, NodeId,
@@ -54,6 +55,7 @@ use crate::{
     network::{LinkError, Network, PeerEvent, PeerState, PeerWatcher, RequestHandler, Service},
 };
 
+pub use self::instance::DuplicateInstance;
 pub use crate::network::Peer;
 
 /// The configuration of a node's links.
@@ -136,6 +138,7 @@ struct LinksInner {
     listening: Mutex<Vec<oneshot::Receiver<()>>>,
     watchers: RwLock<Vec<PeerWatcher>>,
     removed: AtomicBool,
+    instances: Instances,
     /// The minute of the last refusal, and the number of refusals in that minute.
     refusals_logged: Mutex<(u64, u64)>,
 }
@@ -155,6 +158,7 @@ impl Links {
         let inner = Arc::new(LinksInner {
             trust: Arc::new(TrustStore::new(&env, id, key, certificate, ca_certificates)?),
             address: RwLock::new(listener.local_addr()?),
+            instances: Instances::new(env.random.u64()),
             env,
             timing,
             level,

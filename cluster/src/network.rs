@@ -49,6 +49,8 @@ impl Service {
     pub const GROUP: Self = Self(1);
     /// Snapshot chunks.
     pub const SNAPSHOT: Self = Self(2);
+    /// Has no handler. The refusal of a request shows that the peer's process is running.
+    pub(crate) const PROBE: Self = Self(15);
     /// Store requests (`posthouse-store`).
     pub const STORE: Self = Self(16);
     /// Change events of a store.

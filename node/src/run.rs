@@ -7,6 +7,7 @@ mod backups;
 mod certificate_sync;
 mod cluster;
 mod dkim_keys;
+mod duplicate;
 mod etrn;
 mod http_proxy;
 mod listeners;
@@ -107,15 +108,16 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     // A killed process may have left the address file behind, which would suggest that this process
     // is already serving.
     let _ = std::fs::remove_file(layout.addresses());
-    if !wait_for_directory(&open, &stop).await {
-        return close(Some(open)).await;
+    let stop_serving = duplicate::stop_when_refused(&open.links, &stop);
+    if !wait_for_directory(&open, &stop_serving).await {
+        return close(Some(open), &stop).await;
     }
     if let Err(error) = cluster::renew_at_startup(&mut open, &layout) {
         // The running node tries again.
         tracing::warn!(target: "warning", "cannot renew the cluster certificate: {error:#}");
     }
-    if !is_still_member(&open).await {
-        return close(Some(open)).await;
+    if stop_serving.run_until_cancelled(is_still_member(&open)).await != Some(true) {
+        return close(Some(open), &stop).await;
     }
     catch_up(&open).await;
     let mut certificate = CertificateSync::new(open.parts.clone(), layout.tls());
@@ -130,13 +132,13 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
         Ok(listeners) => {
             let node =
                 NodeResources { layout: &layout, config: &config, tls, open: &open, metrics };
-            services::run(node, listeners, stop).await
+            services::run(node, listeners, stop_serving).await
         }
         Err(error) => Err(error),
     };
-    let closed = close(Some(open)).await;
     // The address file of a stopped node must not suggest that the node is running.
     let _ = std::fs::remove_file(layout.addresses());
+    let closed = close(Some(open), &stop).await;
     match outcome {
         // A failed shutdown is ignored, because the restart recovers from it.
         Ok(services::ExitReason::Restart) => Err(restart_process()),
@@ -163,7 +165,7 @@ async fn open_or_set_up(
     if !is_set_up {
         let lazy = LazyNode::new(layout.clone(), config.clone(), opened.take());
         if !set_up(layout, config, tls, arguments, &lazy, stop).await? {
-            return close(lazy.take().await).await.map(|()| None);
+            return close(lazy.take().await, stop).await.map(|()| None);
         }
         let profile = config.profile;
         let trial_level = arguments.max_level;
@@ -254,10 +256,14 @@ async fn catch_up(open: &OpenNode) {
     }
 }
 
-async fn close(open: Option<OpenNode>) -> Result<()> {
+/// Stops the node. A duplicate keeps its links until `stop`, so that its peers keep reporting it.
+async fn close(open: Option<OpenNode>, stop: &CancellationToken) -> Result<()> {
     match open {
         Some(open) => {
             let stopped = open.node.shutdown().await.context("the node did not stop cleanly");
+            if open.links.is_duplicate() {
+                duplicate::idle(stop).await;
+            }
             open.links.stop().await;
             stopped
         }

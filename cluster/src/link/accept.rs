@@ -15,6 +15,7 @@ use super::{
     connection::{Connection, ConnectionControl, KeepaliveConfig},
     frame::{FrameKind, Hello, VERSION},
     hello,
+    instance::OTHER_INSTANCE,
     limiter::HandshakePermit,
     registry::LiveConnection,
     roles::ServerRole,
@@ -34,6 +35,7 @@ const IDLE_TIMEOUT_FACTOR: u32 = 6;
 struct InboundConnection {
     node: NodeId,
     class: TrafficClass,
+    instance: Option<u64>,
     certificate: CertificateDer<'static>,
     stream: TlsStream<TcpStream>,
 }
@@ -149,20 +151,35 @@ async fn accept_peer(
     let theirs = hello::receive(&mut stream).await.ok()?;
     match hello::validate(&theirs, node.0, inner.trust.id.0) {
         Ok(class) => {
-            let (level, id) = (inner.level, inner.trust.id.0);
-            let ours = Hello { version: VERSION, level, from: id, to: node.0, class: theirs.class };
+            if let Err(reason) = inner.admit_instance(node, theirs.instance, from.ip()).await {
+                refuse(stream, reason).await;
+                return None;
+            }
+            let ours = Hello {
+                version: VERSION,
+                level: inner.level,
+                from: inner.trust.id.0,
+                to: node.0,
+                class: theirs.class,
+                instance: Some(inner.instances.own()),
+            };
             hello::send(&mut stream, FrameKind::Hello, &ours.encode()).await.ok()?;
             inner.peer_connected(node, theirs.level);
-            Some(InboundConnection { node, class, certificate, stream })
+            let instance = theirs.instance.map(|instance| instance.id);
+            Some(InboundConnection { node, class, instance, certificate, stream })
         }
         Err(reason) => {
             tracing::warn!(target: "operation", %node, why = ?reason,
                 "connection from a node rejected");
-            let _ = hello::send(&mut stream, FrameKind::Close, reason.as_bytes()).await;
-            let _ = stream.shutdown().await;
+            refuse(stream, &reason).await;
             None
         }
     }
+}
+
+async fn refuse(mut stream: TlsStream<TcpStream>, reason: &str) {
+    let _ = hello::send(&mut stream, FrameKind::Close, reason.as_bytes()).await;
+    let _ = stream.shutdown().await;
 }
 
 fn log_refusal(
@@ -207,7 +224,7 @@ async fn serve_peer(
     accepted: InboundConnection,
     mut stop: watch::Receiver<bool>,
 ) {
-    let InboundConnection { node, class, certificate, stream } = accepted;
+    let InboundConnection { node, class, instance, certificate, stream } = accepted;
     let number = inner.registry.next_id();
     let control = Arc::new(ConnectionControl::default());
     let presented = certificate.clone();
@@ -215,6 +232,7 @@ async fn serve_peer(
         node,
         class,
         certificate,
+        instance,
         control: Arc::clone(&control),
         renew: None,
         invalid_since: None,
@@ -224,6 +242,10 @@ async fn serve_peer(
     // settings may have changed during the handshake.
     if let Err(rejection) = inner.trust.verify(&presented) {
         control.abort(&rejection.to_string());
+    }
+    // Likewise, another process of the node may have been dialled in the meantime.
+    if inner.registry.rival_of(node, instance).is_some() {
+        control.abort(OTHER_INSTANCE);
     }
     let role = ServerRole {
         env: inner.env.clone(),

@@ -25,6 +25,7 @@ use super::{
     connection::{CloseReason, Connection, ConnectionControl, KeepaliveConfig},
     frame::{FrameKind, Hello, VERSION},
     hello::{self, HelloError},
+    instance::{DUPLICATE_CODE, OTHER_INSTANCE},
     peer::{CLASSES, PeerLinks},
     registry::LiveConnection,
     roles::ClientRole,
@@ -51,6 +52,7 @@ const SLOW_PING_FACTOR: u32 = 5;
 struct OutboundConnection {
     stream: TlsStream<TcpStream>,
     certificate: CertificateDer<'static>,
+    instance: Option<u64>,
 }
 
 /// The reason why a connection attempt failed.
@@ -269,11 +271,13 @@ impl Dialer {
             node: self.peer.node,
             class: self.class,
             certificate: outbound.certificate,
+            instance: outbound.instance,
             control: Arc::clone(&control),
             renew: Some(Arc::clone(renew)),
             invalid_since: None,
         };
         inner.registry.add(number, live);
+        inner.registry.abort_other_instances(self.peer.node, outbound.instance, OTHER_INSTANCE);
         let request = self.class == TrafficClass::Request;
         let tick = inner.timing.ping_interval * if request { 1 } else { SLOW_PING_FACTOR };
         let max_idle_ticks =
@@ -375,10 +379,19 @@ impl Dialer {
         let mut stream = TlsStream::from(stream);
         let theirs = self.exchange_hello(&mut stream).await.map_err(|error| match error {
             HelloError::Io(error) => DialError::from_io(&error),
+            HelloError::Closed(reason) if reason == DUPLICATE_CODE => {
+                inner.note_duplicate();
+                DialError::new(reason)
+            }
             other => DialError::new(other.to_string()),
         })?;
+        // A peer of an earlier release accepts a duplicate.
+        if inner.instances.own().is_duplicate {
+            return Err(DialError::new(DUPLICATE_CODE));
+        }
         self.peer.level.store(theirs.level, Ordering::Relaxed);
-        Ok(OutboundConnection { stream, certificate })
+        let instance = theirs.instance.map(|instance| instance.id);
+        Ok(OutboundConnection { stream, certificate, instance })
     }
 
     async fn exchange_hello(&self, stream: &mut TlsStream<TcpStream>) -> Result<Hello, HelloError> {
@@ -388,6 +401,7 @@ impl Dialer {
             from: self.inner.trust.id.0,
             to: self.peer.node.0,
             class: hello::encode_class(self.class),
+            instance: Some(self.inner.instances.own()),
         };
         // If the peer refuses the connection, its reason can be read even if sending failed.
         let sent = hello::send(stream, FrameKind::Hello, &ours.encode()).await;

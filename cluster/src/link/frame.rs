@@ -167,6 +167,24 @@ pub(crate) struct Hello {
     pub(crate) to: u64,
     /// The traffic class of the connection.
     pub(crate) class: u8,
+    /// The sender's process. Earlier releases omit it.
+    pub(crate) instance: Option<Instance>,
+}
+
+/// One process that runs with a node's identity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Instance {
+    /// A random number that the process chooses at startup.
+    pub(crate) id: u64,
+    /// The process was refused as a duplicate, and connects only to report that it still runs.
+    pub(crate) is_duplicate: bool,
+}
+
+impl Instance {
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let &[id @ .., flag] = bytes.first_chunk::<9>()?;
+        (flag <= 1).then_some(Self { id: u64::from_be_bytes(id), is_duplicate: flag == 1 })
+    }
 }
 
 const HELLO_LEN: usize = 22;
@@ -178,6 +196,10 @@ impl Hello {
         bytes.extend_from_slice(&self.from.to_be_bytes());
         bytes.extend_from_slice(&self.to.to_be_bytes());
         bytes.push(self.class);
+        if let Some(instance) = self.instance {
+            bytes.extend_from_slice(&instance.id.to_be_bytes());
+            bytes.push(instance.is_duplicate.into());
+        }
         bytes
     }
 
@@ -192,6 +214,7 @@ impl Hello {
             from: number(&level[4..12]),
             to: number(&level[12..20]),
             class,
+            instance: bytes.get(HELLO_LEN..).and_then(Instance::decode),
         })
     }
 }

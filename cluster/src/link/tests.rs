@@ -1,4 +1,5 @@
 mod identity;
+mod instances;
 mod rotation;
 pub(crate) mod support;
 mod traffic;

@@ -82,6 +82,11 @@ async fn replayed_traffic_is_rejected() {
 
 /// Opens a connection from node 1 to node 2 on which the test writes the frames itself.
 async fn raw_connection(nodes: &[TestNode], greeting: &Hello) -> TlsStream<TcpStream> {
+    let instance = Some(nodes[0].links.inner.instances.own());
+    connect_with_hello(nodes, &Hello { instance, ..*greeting }).await
+}
+
+async fn connect_with_hello(nodes: &[TestNode], greeting: &Hello) -> TlsStream<TcpStream> {
     let trust = nodes[0].links.trust();
     let verifier = PeerCertVerifier::new(&trust, Some(NodeId(2)));
     let config = verifier::client_config(&trust, verifier).unwrap();
@@ -94,7 +99,7 @@ async fn raw_connection(nodes: &[TestNode], greeting: &Hello) -> TlsStream<TcpSt
 }
 
 fn greeting() -> Hello {
-    Hello { version: VERSION, level: 2, from: 1, to: 2, class: 1 }
+    Hello { version: VERSION, level: 2, from: 1, to: 2, class: 1, instance: None }
 }
 
 /// Reads the next frame that is not a keepalive.
@@ -114,7 +119,11 @@ async fn next_frame(stream: &mut TlsStream<TcpStream>) -> Option<(FrameKind, u64
 async fn unknown_frame_kind_is_reported_and_connection_survives() {
     let nodes = nodes(&authority(), 2).await;
     let mut stream = raw_connection(&nodes, &greeting()).await;
-    assert_eq!(hello::receive(&mut stream).await.unwrap(), Hello { from: 2, to: 1, ..greeting() });
+    let instance = Some(nodes[1].links.inner.instances.own());
+    assert_eq!(
+        hello::receive(&mut stream).await.unwrap(),
+        Hello { from: 2, to: 1, instance, ..greeting() }
+    );
     let newer = FrameHeader {
         frame_len: 3,
         message_len: 3,
@@ -322,4 +331,14 @@ fn inconsistent_frames_and_excess_partial_messages_are_rejected() {
     }
     let many: Vec<u8> = (0..17).flat_map(|id| frame_len(id, 1, 2, 1)).collect();
     assert_eq!(messages(&many, 64), Err(FrameError::TooManyIncomplete));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn hello_of_an_earlier_release_is_refused_only_while_the_original_runs() {
+    let nodes = nodes(&authority(), 2).await;
+    let mut clone = connect_with_hello(&nodes, &greeting()).await;
+    assert!(hello::receive(&mut clone).await.is_err());
+    nodes[0].links.stop().await;
+    let mut rolled_back = connect_with_hello(&nodes, &greeting()).await;
+    hello::receive(&mut rolled_back).await.unwrap();
 }
