@@ -21,7 +21,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::Semaphore;
 
 use crate::{
-    Environment, GroupId, NodeId, failpoint,
+    CompletenessCheck, Environment, GroupId, NodeId, failpoint,
     log::LogEngine,
     network::Network,
     raft::{
@@ -45,8 +45,10 @@ mod latency_jump;
 pub(crate) mod leader_change;
 mod membership;
 mod peers;
+mod refill;
 mod registry;
 mod service;
+mod staleness;
 mod status;
 
 pub(crate) use adaptive_timing::{max_round_trip, spawn_maintenance, unpin_log};
@@ -56,8 +58,10 @@ pub(crate) use forward::GroupService;
 pub(crate) use granted_lease::GrantedLease;
 pub use membership::MembershipError;
 pub(crate) use peers::PeerFactory;
+pub(crate) use refill::{RefillMarker, RefillState};
 pub(crate) use registry::{GroupRegistry, WeakGroupRegistry};
 pub(crate) use service::{RaftService, SnapshotService};
+pub(crate) use staleness::CommitTracker;
 pub(crate) use status::spawn_state_publisher;
 pub use status::{GroupState, GroupStatus, LogEnd, MemberStatus, Members};
 
@@ -117,6 +121,10 @@ pub(crate) struct GroupInner {
     pub node: NodeId,
     pub registry: WeakGroupRegistry,
     pub divergence: DivergenceState,
+    pub refill: Mutex<RefillState>,
+    pub refill_marker: RefillMarker,
+    pub commits: Mutex<CommitTracker>,
+    pub is_complete: CompletenessCheck,
     pub env: Environment,
     pub network: Arc<dyn Network>,
     /// The Raft instance, which is restarted when the timings change.

@@ -95,7 +95,8 @@ pub use group::{
 };
 pub use ids::{GroupId, NodeId};
 pub use machine::{
-    AppliedPosition, Command, MachineError, SchemaVersion, SnapshotJob, StateMachine,
+    AppliedPosition, Command, CompletenessCheck, MachineError, SchemaVersion, SnapshotJob,
+    StateMachine,
 };
 pub use node::{ForceError, ForceReport, Node, NodeOptions};
 pub use raft::snapshot::SnapshotProgress;

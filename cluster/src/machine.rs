@@ -69,6 +69,9 @@ impl From<std::io::Error> for MachineError {
 /// machine keeps running.
 pub type SnapshotJob = Box<dyn FnOnce() -> Result<(), MachineError> + Send>;
 
+/// Returns whether a replica has all the data that its applied commands refer to. Must not block.
+pub type CompletenessCheck = Box<dyn Fn() -> bool + Send + Sync>;
+
 /// A deterministic state machine: the same commands in the same order produce the same state and
 /// responses on every node. Time, random numbers and external results must be part of the command.
 ///
@@ -101,6 +104,11 @@ pub trait StateMachine: Send + 'static {
     /// is refused, because its sender was upgraded first.
     fn schema(&self) -> SchemaVersion {
         SchemaVersion::default()
+    }
+
+    /// Returns the check for data that is replicated outside the log.
+    fn completeness_check(&self) -> CompletenessCheck {
+        Box::new(|| true)
     }
 }
 

@@ -75,6 +75,8 @@ pub(crate) fn config(name: &str, timing: &RaftTiming) -> Result<Arc<openraft::Co
         // `apply` does not sync the state machine to disk, so a restarted leader must win a new
         // election instead of resuming its leadership.
         enable_leader_restore: Some(false),
+        // A follower that has lost entries is refilled. `group::refill` restricts its vote meanwhile.
+        allow_log_reversion: Some(true),
         // Automatic snapshots are disabled, because the checkpoint policy in `crate::group`
         // triggers them.
         snapshot_policy: openraft::SnapshotPolicy::Never,

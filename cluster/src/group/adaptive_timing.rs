@@ -85,7 +85,7 @@ impl Group {
     /// Returns whether an election is probably in progress, which a restart would abort.
     fn is_replacing_leader(&self) -> bool {
         let is_recent = |ago| ago < TOLERANT_TIMING.failover_time();
-        !self.has_quorum() && self.last_contact().is_some_and(is_recent)
+        !self.has_working_leader() && self.last_contact().is_some_and(is_recent)
     }
 
     /// Returns the timings for the measured round-trip time if they differ from the current ones.
@@ -146,6 +146,7 @@ impl Group {
         let raft = started.await.inspect_err(|reason| inner.machine.fail(reason))?;
         *inner.timing.write() = timing;
         *inner.raft.write() = raft;
+        self.restore_candidacy();
         Ok(())
     }
 }

@@ -5,26 +5,17 @@
 //! the only member may have had fewer entries than another member ([`crate::Node::force_members`]).
 //! The member with the extra entries must be rebuilt, or it would differ permanently.
 
-use openraft::{entry::RaftEntry, raft::AppendEntriesRequest};
+use openraft::{RaftLogReader, entry::RaftEntry, raft::AppendEntriesRequest};
 use parking_lot::Mutex;
 
 use super::Group;
-use crate::{
-    NodeId,
-    network::LinkError,
-    raft::{Raft, Types, Vote},
-};
+use crate::raft::{Raft, Types, Vote};
 
 /// The protocol code with which a diverged member refuses `AppendEntries`. A refusal carries only a string on the wire, and nodes of
 /// other releases compare these bytes, so the value must never change.
 const DIVERGED_CODE: &str = "this member has another history of the group";
 /// The failure that the log and the status report for a diverged member.
 const DIVERGED: &str = "the Raft log of this replica has diverged from the leader's";
-
-/// Whether a member refused a request because its log has diverged.
-pub(super) fn is_diverged(error: &LinkError) -> bool {
-    matches!(error, LinkError::Refused(_, code) if code == DIVERGED_CODE)
-}
 
 /// The result of comparing the local log with the logs of leaders.
 #[derive(Debug, Default)]
@@ -52,6 +43,11 @@ impl Group {
         if self.has_diverged() {
             return Err(DIVERGED_CODE.into());
         }
+        if let Some(index) = self.find_reused_id(request).await
+            && raft.with_raft_state(move |state| vote >= *state.vote_ref()).await == Ok(true)
+        {
+            return Err(self.mark_diverged(index));
+        }
         if *divergence.verified_vote.lock() == Some(vote) {
             return Ok(());
         }
@@ -76,11 +72,7 @@ impl Group {
             }
         };
         if own.is_some_and(|own| own != last) {
-            let group = &self.inner.spec.name;
-            tracing::error!(target: "error", group, index = last.index, "{DIVERGED}: the replica must be rebuilt");
-            divergence.diverged.store(true, std::sync::atomic::Ordering::SeqCst);
-            self.inner.machine.fail(DIVERGED);
-            return Err(DIVERGED_CODE.into());
+            return Err(self.mark_diverged(last.index));
         }
         if last.index == committed.index {
             *divergence.verified_vote.lock() = Some(vote);
@@ -88,13 +80,27 @@ impl Group {
         Ok(())
     }
 
-    /// On the leader, allows a learner that was rebuilt to report a shorter log than before. This
-    /// is never allowed for a voter, because the quorum relies on the entries that a voter has
-    /// acknowledged.
-    pub(super) async fn allow_learner_reset(&self, node: NodeId) {
-        if self.members().learners.contains(&node) {
-            let _ = self.inner.raft().trigger().allow_next_revert(&node.0, true).await;
-        }
+    /// Returns the index of an entry that has the same id in the request and in the local log, but
+    /// different content. A reverted leader issues ids again if no election with other voters gives
+    /// it a new term: it is the only voter, or its memory was restored too.
+    async fn find_reused_id(&self, request: &AppendEntriesRequest<Types>) -> Option<u64> {
+        let first = request.entries.first()?.index();
+        let range = first..first + request.entries.len() as u64;
+        let stored = self.inner.log.clone().try_get_log_entries(range).await.ok()?;
+        let sent = request.entries.iter().skip((stored.first()?.index() - first) as usize);
+        let mut pairs = stored.iter().zip(sent);
+        let reused =
+            pairs.find(|(own, sent)| own.log_id == sent.log_id && own.payload != sent.payload);
+        reused.map(|(own, _)| own.index())
+    }
+
+    /// Stops this replica, and returns the code with which it refuses the leader's requests.
+    fn mark_diverged(&self, index: u64) -> String {
+        let group = &self.inner.spec.name;
+        tracing::error!(target: "error", group, index, "{DIVERGED}: the replica must be rebuilt");
+        self.inner.divergence.diverged.store(true, std::sync::atomic::Ordering::SeqCst);
+        self.inner.machine.fail(DIVERGED);
+        DIVERGED_CODE.into()
     }
 }
 
@@ -104,8 +110,6 @@ mod tests {
 
     #[test]
     fn the_divergence_code_is_the_one_that_earlier_releases_send() {
-        let refused = |code: &str| LinkError::Refused(NodeId(2), code.into());
-        assert!(is_diverged(&refused("this member has another history of the group")));
-        assert!(!is_diverged(&refused("group 1 is not running on node 2")));
+        assert_eq!(DIVERGED_CODE, "this member has another history of the group");
     }
 }

@@ -64,7 +64,7 @@ async fn campaign_in_turn(group: &Group, dead: NodeId) {
         let turn = timing.heartbeat * u32::try_from(turn).unwrap_or(u32::MAX);
         let due = Duration::from_millis(heard) + timing.lease() + ROUNDING_MARGIN + turn;
         inner.env.clock.sleep(due.saturating_sub(inner.env.clock.monotonic())).await;
-        if term() != before {
+        if term() != before || group.refill_target().is_some() {
             return;
         }
         if inner.leader_heard_ms.load(Ordering::Relaxed) == heard {

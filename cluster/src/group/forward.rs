@@ -21,6 +21,9 @@ const SUBMIT: u8 = 1;
 const READ_INDEX: u8 = 2;
 /// Asks whether the node would accept leadership. Earlier releases do not support this request.
 const TAKE_OVER: u8 = 3;
+/// Tells a member that it has lost acknowledged entries. Earlier releases refuse this request, which
+/// the sender ignores.
+const REVERTED: u8 = 4;
 const HEADER_LEN: usize = 10;
 
 const DONE: u8 = 0;
@@ -32,8 +35,7 @@ const STOPPING: u8 = 5;
 
 /// The total time for retries while looking for a responsive leader.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a command is retried while no leader accepts it. A leader without a quorum still sends
-/// heartbeats, so its rejections are the only sign of the lost quorum that its followers get.
+/// How long a command is retried while no leader accepts it.
 const REJECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout of one request. It exceeds the leader's own timeout for a proposal.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(12);
@@ -135,10 +137,14 @@ impl RequestHandler for GroupService {
                     };
                     Ok(encode_response(index.map(|index| (index, Bytes::new()))))
                 }
-                TAKE_OVER if group.inner.leaving.load(Ordering::SeqCst) => {
+                TAKE_OVER if group.inner.leaving.load(Ordering::SeqCst) || group.is_reverted() => {
                     Ok(encode_response(Err(ProposeError::Stopping)))
                 }
                 TAKE_OVER => Ok(encode_response(Ok((0, Bytes::new())))),
+                REVERTED => {
+                    group.confirm_revert();
+                    Ok(Bytes::new())
+                }
                 kind => Err(format!("unsupported request type {kind}")),
             }
         })
@@ -160,6 +166,15 @@ pub(super) async fn accepts_leadership(group: &Group, node: NodeId) -> bool {
         Err(LinkError::Refused(..)) => request(READ_INDEX).await.is_ok(),
         Err(LinkError::Unreachable(..) | LinkError::Lost(..)) => false,
     }
+}
+
+/// Tells `node` in the background that it has lost acknowledged entries. Its refill does not depend
+/// on this request.
+pub(super) fn report_revert(group: &Group, node: NodeId) {
+    let inner = &group.inner;
+    let payload = encode_request(REVERTED, inner.spec.id, &Bytes::new());
+    let request = inner.network.request(node, Service::GROUP, payload, REQUEST_TIMEOUT);
+    inner.env.spawner.spawn("group-revert", Box::pin(async move { drop(request.await) }));
 }
 
 /// See [`Group::submit`].

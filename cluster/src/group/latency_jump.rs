@@ -60,7 +60,7 @@ impl Group {
         let silence = self.last_contact().unwrap_or(NO_VOTE_PERIOD);
         self.inner.env.clock.sleep(NO_VOTE_PERIOD.saturating_sub(silence) + ROUNDING_MARGIN).await;
         let heard_leader = self.last_contact().is_some_and(|ago| ago < NO_VOTE_PERIOD);
-        if !heard_leader {
+        if !heard_leader && self.refill_target().is_none() {
             // The election begins with a pre-vote. An error means that the group is stopping.
             let _ = self.inner.raft().trigger().elect(true).await;
         }

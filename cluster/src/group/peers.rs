@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures_util::future::{Either, select};
 use openraft::{
     RaftNetworkFactory, RaftNetworkV2,
+    async_runtime::WatchReceiver,
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::RPCOption,
     raft::{
@@ -16,12 +17,12 @@ use openraft::{
     },
 };
 
-use super::{WeakGroupRegistry, divergence};
+use super::{WeakGroupRegistry, forward};
 use crate::{
     GroupId, NodeId,
     network::{LinkError, Network, Service},
     raft::{
-        Types, Vote,
+        LogId, Types, Vote,
         election_timing::RPC_TIMEOUT_FACTOR,
         machine::SnapshotData,
         snapshot::SnapshotTransfers,
@@ -85,11 +86,35 @@ fn timeout_of(option: &RPCOption) -> Duration {
 impl RaftClient {
     async fn append(
         &self,
-        request: AppendEntriesRequest<Types>,
+        mut request: AppendEntriesRequest<Types>,
         timeout: Duration,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+        // A leader without a quorum still sends heartbeats. It announces no commit position in them,
+        // so that its followers do not take them for a sign that the group is working.
+        if !self.peers.registry.get(self.peers.group).is_ok_and(|group| group.has_quorum()) {
+            request.leader_commit = None;
+        }
+        let vote = request.vote;
+        let prev = request.prev_log_id;
         let response = self.call(&RaftRequest::Append(request), timeout).await?;
-        wire::decode_append_response(response).map_err(unreachable_error)
+        let response = wire::decode_append_response(response).map_err(unreachable_error)?;
+        if let Some(missing) = prev.filter(|_| response.is_conflict()) {
+            self.detect_revert(vote, missing);
+        }
+        Ok(response)
+    }
+
+    /// Reports a revert if the peer has acknowledged the entry that it now lacks. Each heartbeat
+    /// names the last acknowledged entry, so this also works in an idle group.
+    fn detect_revert(&self, vote: Vote, missing: LogId) {
+        let Ok(group) = self.peers.registry.get(self.peers.group) else { return };
+        let metrics = group.inner.raft().metrics().borrow_watched().clone();
+        let acknowledged = metrics.replication.and_then(|all| *all.get(&self.to.0)?);
+        if metrics.vote == vote && acknowledged >= Some(missing) {
+            tracing::warn!(target: "warning", group = group.inner.spec.name, node = %self.to,
+                index = missing.index, "a replica has lost acknowledged entries and will be refilled");
+            forward::report_revert(&group, self.to);
+        }
     }
 
     async fn wait_until_free_to_vote(
@@ -98,7 +123,7 @@ impl RaftClient {
     ) -> Result<(), RPCError<Types>> {
         let group = self.peers.registry.get(self.peers.group).map_err(unreachable_error)?;
         group.wait_until_free_to_vote(request).await;
-        Ok(())
+        group.check_candidate_log(request).map_err(unreachable_error)
     }
 
     async fn call(
@@ -109,11 +134,6 @@ impl RaftClient {
         let PeerFactory { network, group, .. } = &self.peers;
         let bytes = request.encode(*group).map_err(unreachable_error)?;
         let response = network.request(self.to, Service::RAFT, bytes, timeout).await;
-        if response.as_ref().is_err_and(divergence::is_diverged)
-            && let Ok(group) = self.peers.registry.get(*group)
-        {
-            group.allow_learner_reset(self.to).await;
-        }
         response.map_err(to_rpc_error)
     }
 }

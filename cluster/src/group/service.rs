@@ -64,6 +64,13 @@ async fn handle_raft_request(
                     request.vote = known;
                 }
             }
+            let own_vote = raft.server_metrics().borrow_watched().vote;
+            if request.vote >= own_vote {
+                group.track_leader(&raft, &request);
+                if let Some(committed) = request.leader_commit {
+                    group.track_commit(committed);
+                }
+            }
             group.check_divergence(&raft, &request).await?;
             group.extend_granted_lease();
             let response = raft.append_entries(request).await.map_err(|error| failed(&error))?;
@@ -78,6 +85,7 @@ async fn handle_raft_request(
             check_candidate(&raft, from, &request)?;
             group.wait_until_free_to_vote(&request).await;
             wait_for_lease_expiry(group, &request).await;
+            group.check_candidate_log(&request)?;
             let response = raft.vote(request).await.map_err(|error| failed(&error))?;
             Ok(wire::encode_vote_response(&response))
         }
@@ -86,6 +94,7 @@ async fn handle_raft_request(
             check_candidate(&raft, from, &request)?;
             group.wait_until_free_to_vote(&request).await;
             wait_for_lease_expiry(group, &request).await;
+            group.check_candidate_log(&request)?;
             let response = raft.pre_vote(request).await.map_err(|error| failed(&error))?;
             Ok(wire::encode_vote_response(&response))
         }

@@ -14,7 +14,7 @@ use openraft::{
     storage::RaftLogStorage,
 };
 
-use super::{Group, GroupInner};
+use super::{Group, GroupInner, refill};
 use crate::{GroupId, NodeId, SnapshotProgress, watch};
 
 /// The status of a group. Nodes exchange it, and fields that another release omits take their
@@ -34,7 +34,7 @@ pub struct GroupStatus {
     /// The last index in a durable checkpoint of the state machine.
     pub checkpoint: u64,
     /// On the leader, whether it is in contact with a quorum. On other members, whether they are in
-    /// contact with a leader.
+    /// contact with such a leader.
     pub quorum: bool,
     /// Whether [`Self::quorum`] is probably false only because the leader is changing.
     pub changing_leader: bool,
@@ -50,6 +50,14 @@ pub struct GroupStatus {
     pub stopped_by_full_disk: bool,
     /// Whether the Raft log of this node refuses proposals because the disk is full. It accepts them again when there is space.
     pub log_full: bool,
+    /// Whether this replica has lost acknowledged data, and has not been refilled yet.
+    pub reverted: bool,
+    /// Whether such a refill has ended within the last hour.
+    pub recently_reverted: bool,
+    /// Whether the log lacks an entry that is known to be committed, so that it cannot be elected.
+    pub lacks_committed: bool,
+    /// See [`Group::is_stale`].
+    pub stale: bool,
 }
 
 impl GroupStatus {
@@ -193,6 +201,10 @@ impl Group {
             failed,
             stopped_by_full_disk: inner.machine.stopped_by_full_disk(),
             log_full: inner.engine.is_full(),
+            reverted: self.is_reverted(),
+            recently_reverted: self.was_recently_reverted(),
+            lacks_committed: self.is_before_committed(refill::last_log(&inner.raft())),
+            stale: self.is_stale(),
         }
     }
 
@@ -243,8 +255,15 @@ impl Group {
     }
 
     /// Returns whether this node is a leader in contact with a quorum, or a member in contact with
-    /// a leader.
+    /// such a leader.
     pub(super) fn has_quorum(&self) -> bool {
+        let lease = self.inner.timing.read().lease();
+        self.has_working_leader()
+            && (self.inner.raft().is_leader() || self.heard_commit_within(lease))
+    }
+
+    /// Like [`Self::has_quorum`], but a follower does not consider whether its leader has a quorum.
+    pub(super) fn has_working_leader(&self) -> bool {
         let inner = &self.inner;
         if self.failure().is_some() {
             return false;

@@ -92,6 +92,7 @@ impl Node {
         // No other node can have led in this term, because this node never voted in it.
         log.save_vote(&Vote { leader_id, committed: false }).await?;
         self.append_sole_voter(&log, LogId::new(leader_id, last.index + 1)).await?;
+        self.refill_marker(id).remove().await?;
         let group = id.0;
         tracing::warn!(target: "warning", group, last_index = forced.last_index,
             committed = forced.committed, uncertain = forced.uncertain,

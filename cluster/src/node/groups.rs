@@ -10,13 +10,17 @@ use std::{
 };
 
 use futures_util::future::BoxFuture;
+use openraft::storage::RaftLogStorage;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Semaphore, oneshot};
 
 use super::Node;
 use crate::{
     Group, GroupId, GroupSpec, NodeId, OpenError, StateMachine,
-    group::{DivergenceState, GrantedLease, PeerFactory, WeakGroupRegistry, checkpoint},
+    group::{
+        DivergenceState, GrantedLease, PeerFactory, RefillMarker, RefillState, WeakGroupRegistry,
+        checkpoint,
+    },
     log::LogError,
     raft::{
         self,
@@ -63,6 +67,9 @@ impl Node {
             if inner.groups.get(spec.id).is_some() {
                 return Err(OpenError::Group(format!("group {} is already running", spec.id.0)));
             }
+            let is_complete = machine.completeness_check();
+            let refill_marker = self.refill_marker(spec.id);
+            let refill = refill_marker.read().await.map_err(marker_error)?;
             let OpenedMachine { handle, snapshots, raft_machine } =
                 self.open_machine(&spec, machine, others).await?;
             let log = self.raft_log(spec.id);
@@ -81,11 +88,16 @@ impl Node {
             let raft = raft::start(id, &spec.name, &timing, peers, log.clone(), machine)
                 .await
                 .map_err(|error| self.start_error(&handle, error))?;
+            raft.runtime_config().elect(refill.is_none());
             let group = Group {
                 inner: Arc::new(crate::group::GroupInner {
                     node: inner.options.id,
                     registry,
                     divergence: DivergenceState::default(),
+                    refill: Mutex::new(RefillState::new(refill, inner.env.clock.monotonic())),
+                    refill_marker,
+                    commits: Mutex::default(),
+                    is_complete,
                     env: inner.env.clone(),
                     network,
                     raft: RwLock::new(raft),
@@ -108,8 +120,16 @@ impl Node {
                     spec,
                 }),
             };
+            if refill.is_some() {
+                group.spawn_refill_monitor();
+            }
             self.activate(group).await
         })
+    }
+
+    pub(super) fn refill_marker(&self, group: GroupId) -> RefillMarker {
+        let inner = &self.inner;
+        RefillMarker::new(inner.env.disk.clone(), inner.files.clone(), &inner.options.log, group)
     }
 
     /// Starts a group's state machine, and restores it from one of `others` if it is behind the log.
@@ -170,6 +190,7 @@ impl Node {
     /// directory, and must delete it before the group is started on this node again.
     pub async fn forget_group(&self, id: GroupId) -> Result<(), OpenError> {
         self.stop_group(id).await?;
+        self.refill_marker(id).remove().await.map_err(marker_error)?;
         let (done, erased) = oneshot::channel();
         let done = Box::new(move |outcome| drop(done.send(outcome)));
         let storage = |error: LogError| OpenError::Storage(error.to_string());
@@ -255,6 +276,10 @@ impl Node {
     }
 }
 
+fn marker_error(error: std::io::Error) -> OpenError {
+    OpenError::Storage(format!("cannot access the refill marker of a replica: {error}"))
+}
+
 impl Group {
     /// Makes the only member of a new group, or a restarted sole voter, the leader without waiting
     /// for an election timeout. Then waits until the state machine is current.
@@ -273,7 +298,10 @@ impl Group {
             .with_raft_state(move |state| state.membership_state.effective().voter_ids().eq([me]))
             .await
             .map_err(|fatal| fatal.to_string())?;
-        if !sole {
+        let log =
+            self.inner.log.clone().get_log_state().await.map_err(|error| error.to_string())?;
+        // The membership in an incomplete log may be out of date.
+        if !sole || self.is_before_committed(log.last_log_id) {
             return Ok(());
         }
         if initialized {

@@ -26,7 +26,7 @@ const MEMBERSHIP: u8 = 2;
 type Members = openraft::Membership<u64, BasicNode>;
 
 /// The term, leader and index.
-type StoredLogId = (u64, u64, u64);
+pub(crate) type StoredLogId = (u64, u64, u64);
 
 #[derive(Serialize, Deserialize)]
 struct StoredVote {
@@ -63,11 +63,11 @@ pub(crate) fn from_bytes<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     postcard::from_bytes(bytes).map_err(|_| unreadable("a value"))
 }
 
-fn store_log_id(log_id: &LogId) -> StoredLogId {
+pub(crate) fn store_log_id(log_id: &LogId) -> StoredLogId {
     (log_id.leader_id.term, log_id.leader_id.node_id, log_id.index)
 }
 
-fn load_log_id((term, node_id, index): StoredLogId) -> LogId {
+pub(crate) fn load_log_id((term, node_id, index): StoredLogId) -> LogId {
     LogId::new(LeaderId { term, node_id }, index)
 }
 

@@ -163,6 +163,12 @@ impl SimDisk {
         }
     }
 
+    /// Returns an independent copy, as a hypervisor takes it of a running machine.
+    pub fn snapshot(&self) -> Self {
+        let state = self.0.lock().clone();
+        Self(Arc::new(Mutex::new(state))).crash(CrashKind::Power)
+    }
+
     /// Returns the disk as it is after a crash, with the power restored. The original stays off.
     pub fn crash(&self, how: CrashKind) -> Self {
         let mut old = self.0.lock();

@@ -157,6 +157,13 @@ impl World {
         self.hosts.get(&node).map(|host| host.disk.clone())
     }
 
+    /// Replaces the disk of a machine that has no process.
+    pub fn replace_disk(&mut self, node: NodeId, disk: SimDisk) {
+        if let Some(host) = self.hosts.get_mut(&node) {
+            host.disk = disk;
+        }
+    }
+
     /// Returns whether a process is running on a machine.
     pub fn is_up(&self, node: NodeId) -> bool {
         self.hosts.get(&node).is_some_and(|host| host.runtime.is_some() && !host.disk.is_off())

@@ -17,6 +17,8 @@ mod faults;
 mod injected_bugs;
 mod invariants;
 mod registers;
+mod revert_fault;
+mod reverts;
 mod slow_links;
 
 use clients::Clients;

@@ -185,6 +185,15 @@ impl SimCluster {
         old.lock().running = None;
     }
 
+    /// Powers a node off, and restarts it from a copy of `snapshot`.
+    pub(super) fn revert(&mut self, node: NodeId, snapshot: &SimDisk) {
+        self.crash(node, CrashKind::Power, ms(1));
+        let disk = snapshot.snapshot();
+        disk.set_capacity(u64::MAX);
+        self.world.replace_disk(node, disk);
+        self.checks.forget_promises(node);
+    }
+
     /// Shuts a node down cleanly, then restarts it.
     pub(super) fn restart(&mut self, node: NodeId) {
         let Some((_, running)) = self.running(node) else { return };

@@ -4,7 +4,10 @@ use std::{io::ErrorKind, path::Path, time::Duration};
 
 use rand::{Rng, seq::SliceRandom};
 
-use super::cluster::{SimCluster, ms};
+use super::{
+    cluster::{SimCluster, ms},
+    revert_fault::RevertFault,
+};
 use crate::{
     NodeId,
     env::Disk,
@@ -36,10 +39,12 @@ pub(super) enum FaultKind {
     Members,
     Checkpoint,
     Restart,
+    Revert,
+    Clone,
 }
 
 /// All fault kinds, with their names in the report.
-pub(super) const FAULT_KINDS: [(FaultKind, &str); 23] = [
+pub(super) const FAULT_KINDS: [(FaultKind, &str); 25] = [
     (FaultKind::Kill, "process killed"),
     (FaultKind::PowerCut, "power cut"),
     (FaultKind::PowerCutInDiskOperation, "power cut at the nth disk operation, armed"),
@@ -63,6 +68,8 @@ pub(super) const FAULT_KINDS: [(FaultKind, &str); 23] = [
     (FaultKind::Members, "members changed"),
     (FaultKind::Checkpoint, "checkpoint"),
     (FaultKind::Restart, "restart in order"),
+    (FaultKind::Revert, "snapshot taken for a revert"),
+    (FaultKind::Clone, "clone taken"),
 ];
 
 /// A scheduled action, which usually ends a fault.
@@ -82,6 +89,7 @@ pub(super) struct FaultInjector {
     interval: (u64, u64),
     next: Duration,
     scheduled: Vec<(Duration, ScheduledAction)>,
+    revert: Option<RevertFault>,
 }
 
 fn default_link() -> LinkConditions {
@@ -100,7 +108,7 @@ impl FaultInjector {
             kinds.truncate(random.random_range(2..10));
         }
         let longest = random.random_range(200..3000);
-        Self { kinds, interval: (20, longest), next: ms(1500), scheduled: Vec::new() }
+        Self { kinds, interval: (20, longest), next: ms(1500), scheduled: Vec::new(), revert: None }
     }
 
     /// Injects only the given kinds.
@@ -111,7 +119,7 @@ impl FaultInjector {
     ) -> Self {
         cluster.world.fabric().set_default_link(default_link());
         let kinds = FAULT_KINDS.iter().filter(|(kind, _)| kinds.contains(kind)).copied().collect();
-        Self { kinds, interval, next: ms(1500), scheduled: Vec::new() }
+        Self { kinds, interval, next: ms(1500), scheduled: Vec::new(), revert: None }
     }
 
     /// Advances by one millisecond.
@@ -124,6 +132,7 @@ impl FaultInjector {
         for (_, heal) in due {
             apply(cluster, heal);
         }
+        self.revert = self.revert.take().and_then(|revert| revert.step(cluster));
         if now >= self.next && !self.kinds.is_empty() {
             self.next = now + ms(cluster.random.random_range(self.interval.0..self.interval.1));
             let (kind, name) = self.kinds[cluster.random.random_range(0..self.kinds.len())];
@@ -228,6 +237,12 @@ impl FaultInjector {
             }
             FaultKind::Transfer | FaultKind::Checkpoint => run_admin_action(cluster, kind),
             FaultKind::Members => change_members(cluster),
+            FaultKind::Revert | FaultKind::Clone if self.revert.is_some() => None,
+            FaultKind::Revert | FaultKind::Clone => {
+                let node = cluster.any_node();
+                self.revert = Some(RevertFault::begin(cluster, node, kind == FaultKind::Clone)?);
+                Some(())
+            }
         }
     }
 

@@ -199,6 +199,11 @@ impl InvariantChecker {
         }
     }
 
+    /// Releases a node from what it has acknowledged, because its disk was replaced.
+    pub(super) fn forget_promises(&self, node: NodeId) {
+        self.0.lock().promises.remove(&node);
+    }
+
     /// Checks that a restarted node still has everything that it acknowledged.
     pub(super) fn check_restart(
         &self,

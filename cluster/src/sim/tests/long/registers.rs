@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use super::invariants::InvariantChecker;
 use crate::{
-    AppliedPosition, Command, MachineError, NodeId, SnapshotJob, StateMachine,
+    AppliedPosition, Command, CompletenessCheck, MachineError, NodeId, SnapshotJob, StateMachine,
     sim::{
         SimDisk,
         injected_bug::{self, InjectedBug},
@@ -49,6 +49,8 @@ pub(super) struct ReplicaView {
     pub effects: Vec<u64>,
     seen: BTreeSet<u64>,
     pub applied: u64,
+    /// Whether the replica pretends to lack data that is replicated outside the log.
+    pub lacks_bodies: bool,
 }
 
 impl ReplicaView {
@@ -115,6 +117,11 @@ impl StateMachine for Registers {
         view.applied = applied.index;
         self.checks.check_effects(self.node, view.applied, &view.effects);
         Ok(answers)
+    }
+
+    fn completeness_check(&self) -> CompletenessCheck {
+        let view = self.view.clone();
+        Box::new(move || !view.lock().lacks_bodies)
     }
 
     fn checkpoint(&mut self) -> Result<(), MachineError> {
