@@ -26,6 +26,10 @@ pub const PURGE_AFTER: &str = "purge-after";
 
 /// `job-panic=<name>` makes a supervised job panic whenever it starts.
 pub const JOB_PANIC: &str = "job-panic";
+/// `apply-panic=<kind>` makes every command of that kind panic before its transaction commits.
+pub const APPLY_PANIC: &str = "apply-panic";
+/// `apply-error=<kind>` makes every command of that kind end with an invalid SQL statement.
+pub const APPLY_ERROR: &str = "apply-error";
 
 /// The fail points of this crate that abort the process. Dependent crates have their own lists.
 pub const POINTS: &[&str] = &[
@@ -55,8 +59,15 @@ pub fn is_set(name: &str, subject: &str) -> bool {
     subject_of(name) == Some(subject)
 }
 
+/// Injects the failures [`APPLY_PANIC`] and [`APPLY_ERROR`] into a command of the given kind.
+pub fn after_command(db: &rusqlite::Connection, kind: impl Fn() -> String) -> rusqlite::Result<()> {
+    let is_selected = |name| subject_of(name).is_some_and(|subject| kind().contains(subject));
+    assert!(!is_selected(APPLY_PANIC), "fail point");
+    if is_selected(APPLY_ERROR) { db.execute_batch("SELECT fail_point") } else { Ok(()) }
+}
+
 /// Returns the subject if the fail point `name=subject` is set.
-pub fn subject_of(name: &str) -> Option<&'static str> {
+fn subject_of(name: &str) -> Option<&'static str> {
     #[cfg(debug_assertions)]
     let point = armed::name();
     #[cfg(not(debug_assertions))]

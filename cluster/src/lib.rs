@@ -95,9 +95,9 @@ pub use group::{
 };
 pub use ids::{GroupId, NodeId};
 pub use machine::{
-    AppliedPosition, Command, CompletenessCheck, MachineError, SchemaVersion, SnapshotJob,
-    StateMachine,
+    AppliedPosition, Command, CompletenessCheck, FailedEntry, MachineError, SchemaVersion,
+    SnapshotJob, StateMachine, variant_name,
 };
-pub use node::{ForceError, ForceReport, Node, NodeOptions};
+pub use node::{ForceError, ForceReport, Node, NodeOptions, SkipError, SkipPlan};
 pub use raft::snapshot::SnapshotProgress;
 pub use secret::DirSecret;

@@ -1,6 +1,9 @@
 //! The interface of a replicated state machine.
 
-use std::path::Path;
+use std::{
+    fmt::{self, Write},
+    path::Path,
+};
 
 use bytes::Bytes;
 use rusqlite::ErrorCode;
@@ -45,6 +48,46 @@ pub enum MachineError {
     /// the file are unknown.
     #[error("state machine storage failed: {0}")]
     DiskFull(String),
+    /// An SQL statement failed for a reason other than storage, such as a violated constraint.
+    #[error("a database statement failed: {0}")]
+    Statement(String),
+    /// A committed command cannot be applied, although the storage works.
+    #[error("{0}")]
+    Entry(FailedEntry),
+}
+
+/// A log entry whose command panics or fails when it is applied. It contains no user data.
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(default)]
+pub struct FailedEntry {
+    pub index: u64,
+    /// The result of [`StateMachine::command_kind`].
+    pub kind: String,
+    /// A hash of the command. A forced recovery can assign the index to another command.
+    pub digest: u64,
+}
+
+impl fmt::Display for FailedEntry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "log entry {} ({}) cannot be applied", self.index, self.kind)
+    }
+}
+
+/// Returns the name of the variant of an enum that derives `Debug`, without formatting its fields.
+pub fn variant_name(value: &dyn fmt::Debug) -> String {
+    struct FirstWord(String);
+
+    impl Write for FirstWord {
+        fn write_str(&mut self, text: &str) -> fmt::Result {
+            self.0.extend(text.chars().take_while(char::is_ascii_alphanumeric));
+            Err(fmt::Error)
+        }
+    }
+
+    let mut name = FirstWord(String::new());
+    // The writer ends the formatting with an error once it has the name.
+    let _ = write!(name, "{value:?}");
+    name.0
 }
 
 impl From<rusqlite::Error> for MachineError {
@@ -54,6 +97,16 @@ impl From<rusqlite::Error> for MachineError {
                 Self::Damaged(error.to_string())
             }
             Some(ErrorCode::DiskFull) => Self::DiskFull(error.to_string()),
+            // `Unknown` is SQLITE_ERROR, and errors without a code come from the conversion of values.
+            None
+            | Some(
+                ErrorCode::ConstraintViolation
+                | ErrorCode::TooBig
+                | ErrorCode::TypeMismatch
+                | ErrorCode::ParameterOutOfRange
+                | ErrorCode::ApiMisuse
+                | ErrorCode::Unknown,
+            ) => Self::Statement(error.to_string()),
             _ => Self::Storage(error.to_string()),
         }
     }
@@ -88,6 +141,11 @@ pub trait StateMachine: Send + 'static {
         batch: &[Command],
         applied: &AppliedPosition,
     ) -> Result<Vec<Bytes>, MachineError>;
+
+    /// Names the kind of a command for reports. The result must contain no user data.
+    fn command_kind(&self, _command: &[u8]) -> String {
+        "unknown".to_owned()
+    }
 
     /// Makes all applied commands durable. The log may be purged only up to a checkpoint.
     fn checkpoint(&mut self) -> Result<(), MachineError>;

@@ -51,6 +51,8 @@ impl Service {
     pub const SNAPSHOT: Self = Self(2);
     /// Has no handler. The refusal of a request shows that the peer's process is running.
     pub(crate) const PROBE: Self = Self(15);
+    /// The agreement to skip a log entry that cannot be applied.
+    pub const SKIP: Self = Self(8);
     /// Store requests (`posthouse-store`).
     pub const STORE: Self = Self(16);
     /// Change events of a store.

@@ -15,8 +15,10 @@ use crate::{
 
 mod force;
 mod groups;
+mod skip;
 
 pub use force::{ForceError, ForceReport};
+pub use skip::{SkipError, SkipPlan};
 
 /// The options for opening a node.
 #[derive(Clone)]
@@ -62,6 +64,7 @@ struct NodeInner {
     snapshot_io: SnapshotIo,
     in_flight: Arc<Semaphore>,
     groups: Arc<GroupRegistry>,
+    skip: skip::SkipService,
 }
 
 impl Node {
@@ -89,12 +92,22 @@ impl Node {
         let in_flight = Arc::new(Semaphore::new(engine.in_flight_limit()));
         spawn_space_monitor(&env, &engine);
         let (snapshot_io, groups) = (SnapshotIo::start(&env)?, GroupRegistry::new(options.id));
-        let inner =
-            Arc::new(NodeInner { env, options, engine, files, snapshot_io, in_flight, groups });
+        let skip = skip::SkipService::new(WeakGroupRegistry::new(&groups));
+        let inner = Arc::new(NodeInner {
+            env,
+            options,
+            engine,
+            files,
+            snapshot_io,
+            in_flight,
+            groups,
+            skip,
+        });
         let (network, groups) = (&inner.options.network, WeakGroupRegistry::new(&inner.groups));
         network.serve(Service::RAFT, Arc::new(RaftService(groups.clone())));
         network.serve(Service::GROUP, Arc::new(GroupService(groups.clone())));
         network.serve(Service::SNAPSHOT, Arc::new(SnapshotService(groups.clone())));
+        network.serve(Service::SKIP, Arc::new(inner.skip.clone()));
         crate::group::watch_leader_deaths(network.as_ref(), groups);
         Ok(Self { inner })
     }

@@ -9,11 +9,13 @@ use openraft::{RaftNetworkFactory, network::NetSnapshot};
 use crate::{NodeId, OpenError};
 use election_timing::RaftTiming;
 
+mod apply;
 pub(crate) mod codec;
 pub(crate) mod election_timing;
 pub(crate) mod fuzz;
 pub(crate) mod machine;
 pub(crate) mod runtime;
+pub(crate) mod skip_markers;
 pub(crate) mod snapshot;
 pub(crate) mod snapshot_dir;
 pub(crate) mod storage;

@@ -157,3 +157,6 @@ impl SupervisedJob {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -239,6 +239,9 @@ impl Directory {
         if status.quorum || status.changing_leader {
             return None;
         }
+        if status.failed_entry.is_some() {
+            return Some("an internal error has stopped the configuration database".to_owned());
+        }
         Some(match submit::read_only_error(&self.inner.group, &*self.inner.network) {
             ChangeError::NoQuorum(missing) => {
                 format!("this node cannot reach a quorum of the cluster{missing}")

@@ -25,12 +25,12 @@ mod sync;
 mod tests;
 mod validate;
 
-use std::{path::Path, sync::Arc};
+use std::{collections::BTreeSet, path::Path, sync::Arc};
 
 use bytes::Bytes;
 use posthouse_cluster::{
     AppliedPosition, Command, LEVEL, MachineError, SchemaVersion, SnapshotJob, StateMachine,
-    Timestamp, sqlite::Database,
+    Timestamp, failpoint, sqlite::Database, variant_name,
 };
 use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
@@ -117,6 +117,10 @@ impl StateMachine for DirectoryMachine {
         Ok(responses)
     }
 
+    fn command_kind(&self, command: &[u8]) -> String {
+        command_kind(command)
+    }
+
     fn schema(&self) -> SchemaVersion {
         self.db.schema()
     }
@@ -147,6 +151,22 @@ impl StateMachine for DirectoryMachine {
 /// command comes from an incompatible version.
 pub fn proposed_at(command: &[u8]) -> Option<Timestamp> {
     postcard::from_bytes::<Proposal>(command).ok().map(|proposal| proposal.at)
+}
+
+/// Returns the names of the changes in a command.
+fn command_kind(command: &[u8]) -> String {
+    let Ok(proposal) = postcard::from_bytes::<Proposal>(command) else {
+        return "unknown".to_owned();
+    };
+    let mut names = BTreeSet::new();
+    let mut changes = vec![proposal.change];
+    while let Some(change) = changes.pop() {
+        match change {
+            Change::All(nested) => changes.extend(nested),
+            change => drop(names.insert(variant_name(&change))),
+        }
+    }
+    Vec::from_iter(names).join(", ")
 }
 
 /// Reads the cluster level from the database in `folder`, which may be in use.
@@ -203,6 +223,7 @@ fn apply_command(
     let (actor, at) = (&proposal.actor, proposal.at);
     let mut context = CommandContext { db, proposal: proposal.id, at, actor, effect };
     context.execute(proposal.change)?;
+    failpoint::after_command(db, || command_kind(&command.data))?;
     let collisions = std::mem::take(&mut context.effect.collisions);
     let joined = context.effect.joined.take();
     let bytes = encode_response(&Ok(ChangeOutcome { collisions, joined }))?;

@@ -15,7 +15,7 @@ use openraft::{
 };
 
 use super::{Group, GroupInner, refill};
-use crate::{GroupId, NodeId, SnapshotProgress, watch};
+use crate::{FailedEntry, GroupId, NodeId, SnapshotProgress, watch};
 
 /// The status of a group. Nodes exchange it, and fields that another release omits take their
 /// defaults.
@@ -46,6 +46,8 @@ pub struct GroupStatus {
     pub snapshots: Vec<SnapshotProgress>,
     /// The failure that stopped the group from acknowledging commands, if any.
     pub failed: Option<String>,
+    /// The entry whose command is the cause of [`Self::failed`].
+    pub failed_entry: Option<FailedEntry>,
     /// Whether the cause of [`Self::failed`] is a full disk. A restart with free space recovers from that failure.
     pub stopped_by_full_disk: bool,
     /// Whether the Raft log of this node refuses proposals because the disk is full. It accepts them again when there is space.
@@ -199,6 +201,7 @@ impl Group {
             known: self.members(),
             snapshots: inner.snapshots.progress(),
             failed,
+            failed_entry: inner.machine.failed_entry(),
             stopped_by_full_disk: inner.machine.stopped_by_full_disk(),
             log_full: inner.engine.is_full(),
             reverted: self.is_reverted(),

@@ -25,6 +25,7 @@ mod local;
 
 mod disk;
 mod lease;
+mod skip;
 mod snapshots;
 
 use local::{Failure, Switch};

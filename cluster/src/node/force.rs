@@ -118,6 +118,6 @@ impl Node {
     }
 
     pub(super) fn raft_log(&self, group: GroupId) -> RaftLog {
-        RaftLog { engine: self.inner.engine.clone(), group, files: self.inner.files.clone() }
+        RaftLog::new(self.inner.engine.clone(), group, self.inner.files.clone())
     }
 }

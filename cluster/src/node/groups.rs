@@ -27,6 +27,7 @@ use crate::{
         election_timing::RaftTiming,
         machine::{MachineHandle, RaftMachine},
         snapshot::{SnapshotSource, SnapshotTransfers},
+        storage::RaftLog,
     },
     watch,
 };
@@ -72,23 +73,34 @@ impl Node {
             let refill = refill_marker.read().await.map_err(marker_error)?;
             let OpenedMachine { handle, snapshots, raft_machine } =
                 self.open_machine(&spec, machine, others).await?;
-            let log = self.raft_log(spec.id);
+            let log =
+                RaftLog { skip_markers: handle.skip_markers.clone(), ..self.raft_log(spec.id) };
             let network = inner.options.network.clone();
             let voters = raft_machine.voters().into_iter().map(NodeId).collect();
             let measured = crate::group::max_round_trip(network.as_ref(), &voters);
             let timing = RaftTiming::initial(measured.unwrap_or_default());
             let registry = WeakGroupRegistry::new(&inner.groups);
-            let peers = PeerFactory {
+            let peers = || PeerFactory {
                 network: network.clone(),
                 group: spec.id,
                 snapshots: snapshots.clone(),
                 registry: registry.clone(),
             };
-            let (id, machine) = (inner.options.id, raft_machine.clone());
-            let raft = raft::start(id, &spec.name, &timing, peers, log.clone(), machine)
-                .await
-                .map_err(|error| self.start_error(&handle, error))?;
-            raft.runtime_config().elect(refill.is_none());
+            let start = |log| {
+                raft::start(
+                    inner.options.id,
+                    &spec.name,
+                    &timing,
+                    peers(),
+                    log,
+                    raft_machine.clone(),
+                )
+            };
+            let mut started = start(log.clone()).await;
+            if started.is_err() && handle.failed_entry().is_some() {
+                started = start(RaftLog { replays: false, ..log.clone() }).await;
+            }
+            let raft = started.map_err(|error| self.start_error(&handle, error))?;
             let group = Group {
                 inner: Arc::new(crate::group::GroupInner {
                     node: inner.options.id,
@@ -141,7 +153,9 @@ impl Node {
     ) -> Result<OpenedMachine, OpenError> {
         let inner = &self.inner;
         let scratch = inner.options.log.join("copies").join(spec.id.0.to_string());
-        let handle = MachineHandle::start(&inner.env, &spec.name, machine, scratch.clone())?;
+        let markers = self.load_skip_markers(spec.id).await?;
+        let handle =
+            MachineHandle::start(&inner.env, &spec.name, machine, scratch.clone(), markers)?;
         let (snapshot_io, engine) = (inner.snapshot_io.clone(), inner.engine.clone());
         let snapshots =
             SnapshotTransfers::new(spec.id, scratch, snapshot_io, handle.clone(), engine);
@@ -161,7 +175,14 @@ impl Node {
     async fn activate(&self, group: Group) -> Result<Group, OpenError> {
         let inner = &self.inner;
         inner.groups.insert(group.clone());
-        if let Err(reason) = group.initialise().await {
+        // A member that cannot apply an entry starts in the stopped state, so that the node can run
+        // and an administrator can skip the entry.
+        let has_failed_entry = || group.inner.machine.failed_entry().is_some();
+        if has_failed_entry() {
+            let _ = group.inner.raft().shutdown().await;
+        } else if let Err(reason) = group.initialise().await
+            && !has_failed_entry()
+        {
             inner.groups.remove(group.inner.spec.id);
             return Err(self.start_error(&group.inner.machine, OpenError::Group(reason)));
         }

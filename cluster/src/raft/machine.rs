@@ -10,7 +10,6 @@ use std::{
     },
 };
 
-use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use openraft::{
     EntryPayload, OptionalSend, RaftSnapshotBuilder,
@@ -21,12 +20,15 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{
-    Entry, LogId, Membership, SnapshotMeta, Types, codec,
+    Entry, LogId, Membership, SnapshotMeta, Types,
+    apply::{BatchOutcome, apply_commands, entry_error},
+    codec,
+    skip_markers::SkipMarkers,
     snapshot_dir::{SnapshotDir, clear_dir},
 };
 use crate::{
-    AppliedPosition, Command, Environment, MachineError, OpenError, SchemaVersion, StateMachine,
-    failpoint, watch,
+    AppliedPosition, Command, Environment, FailedEntry, MachineError, OpenError, SchemaVersion,
+    StateMachine, failpoint, watch,
 };
 
 /// The maximum number of entries in one transaction.
@@ -50,6 +52,10 @@ pub(crate) struct MachineHandle {
     damaged: Arc<AtomicBool>,
     /// Whether the failure was [`MachineError::DiskFull`].
     disk_full: Arc<AtomicBool>,
+    /// Set if the failure was [`MachineError::Entry`].
+    failed_entry: Arc<OnceLock<FailedEntry>>,
+    /// Changed only on the state machine's thread, so that no change races with `apply`.
+    pub skip_markers: SkipMarkers,
     pub counters: Arc<CheckpointCounters>,
     /// The metadata of the snapshot that is cached for sending.
     cached_snapshot: Arc<Mutex<Option<SnapshotMeta>>>,
@@ -74,6 +80,7 @@ impl MachineHandle {
         name: &str,
         mut machine: Box<dyn StateMachine>,
         scratch: PathBuf,
+        skip_markers: SkipMarkers,
     ) -> Result<Self, OpenError> {
         let schema = machine.schema();
         let (jobs, mut queue) = mpsc::unbounded_channel::<Job>();
@@ -89,7 +96,18 @@ impl MachineHandle {
             Arc::new(SnapshotScratch { dir: scratch, env: env.clone(), building: Arc::default() });
         let (failure, damaged, disk_full) = (Arc::default(), Arc::default(), Arc::default());
         let (counters, cached_snapshot) = (Arc::default(), Arc::default());
-        Ok(Self { jobs, failure, damaged, disk_full, counters, cached_snapshot, scratch, schema })
+        Ok(Self {
+            jobs,
+            failure,
+            damaged,
+            disk_full,
+            failed_entry: Arc::default(),
+            skip_markers,
+            counters,
+            cached_snapshot,
+            scratch,
+            schema,
+        })
     }
 
     /// Records the position of the cached snapshot that the next receiver will get, or `None` if a
@@ -114,18 +132,15 @@ impl MachineHandle {
         &self,
         job: impl FnOnce(&mut dyn StateMachine) -> Result<T, MachineError> + Send + 'static,
     ) -> Result<T, MachineError> {
-        let ended = || MachineError::Storage("the state machine thread has exited".into());
-        let (sender, result) = oneshot::channel();
         let failure = self.failure.clone();
-        let work: Job = Box::new(move |machine| {
-            let outcome = match failure.get() {
-                Some(reason) => Err(MachineError::Storage(reason.clone())),
-                None => job(machine),
-            };
-            let _ = sender.send(outcome);
+        let job = self.run_even_if_failed(move |machine| match failure.get() {
+            Some(reason) => Err(MachineError::Storage(reason.clone())),
+            None => job(machine),
         });
-        self.jobs.send(work).map_err(|_| ended())?;
-        let outcome = result.await.unwrap_or_else(|_| Err(ended()));
+        let outcome = job.await;
+        if let Err(MachineError::Entry(entry)) = &outcome {
+            let _ = self.failed_entry.set(entry.clone());
+        }
         if let Err(error) = &outcome
             && self.failure.set(error.to_string()).is_ok()
         {
@@ -135,6 +150,23 @@ impl MachineHandle {
                 "a state machine failed and no longer applies entries");
         }
         outcome
+    }
+
+    /// Runs `job` on the state machine's thread. An error does not stop the state machine.
+    pub(crate) async fn run_even_if_failed<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&mut dyn StateMachine) -> Result<T, MachineError> + Send + 'static,
+    ) -> Result<T, MachineError> {
+        let ended = || MachineError::Storage("the state machine thread has exited".into());
+        let (sender, result) = oneshot::channel();
+        let work: Job = Box::new(move |machine| drop(sender.send(job(machine))));
+        self.jobs.send(work).map_err(|_| ended())?;
+        result.await.unwrap_or_else(|_| Err(ended()))
+    }
+
+    /// Returns the entry that stopped the state machine, if the cause was its command.
+    pub(crate) fn failed_entry(&self) -> Option<FailedEntry> {
+        self.failed_entry.get().cloned()
     }
 
     /// Marks the state machine as failed, so that nothing more is applied.
@@ -314,63 +346,71 @@ impl RaftMachine {
         self.state.lock().applied.map(|log_id| log_id.index)
     }
 
-    async fn apply_batch(
-        &self,
-        batch: Vec<(Entry, Option<ApplyResponder<Types>>)>,
-    ) -> io::Result<()> {
+    /// Applies a batch in one transaction. If a command fails, the entries are applied one by one,
+    /// so that the state machine stops exactly before that command.
+    async fn apply_batch(&self, mut batch: Vec<PendingEntry>) -> io::Result<()> {
         let _guard = self.lock_for_change().await?;
-        let (mut commands, mut responders) = (Vec::new(), Vec::new());
-        let (mut last, mut membership) = (None, self.state.lock().membership.clone());
-        let mut bytes = 0;
-        for (entry, responder) in batch {
-            let log_id = entry.log_id();
-            last = Some(log_id);
-            let command = match entry.payload {
-                EntryPayload::Blank => None,
-                EntryPayload::Normal(proposal) => Some(proposal.0),
-                EntryPayload::Membership(new) => {
-                    membership = Membership::new(last, new);
-                    None
-                }
-            };
-            responders.push((command.is_some(), responder));
-            bytes += command.as_ref().map_or(0, Bytes::len) as u64;
-            commands.extend(command.map(|data| Command { index: log_id.index, data }));
+        if self.apply_transaction(&mut batch).await?.is_none() {
+            return Ok(());
         }
-        let Some(log_id) = last else { return Ok(()) };
-        self.handle.counters.entries.fetch_add(responders.len() as u64, Ordering::Relaxed);
-        self.handle.counters.bytes.fetch_add(bytes, Ordering::Relaxed);
-        let applied = codec::encode_position(&log_id, &membership)?;
-        let responses = self
-            .handle
-            .run(move |machine| {
-                failpoint::hit(failpoint::BEFORE_APPLY);
-                let responses = machine.apply(&commands, &applied)?;
-                failpoint::hit(failpoint::AFTER_APPLY);
-                match responses.len() == commands.len() {
-                    true => Ok(responses),
-                    false => Err(MachineError::Corrupt(
-                        "the number of responses does not match the number of commands".into(),
-                    )),
-                }
-            })
-            .await
-            .map_err(io::Error::other)?;
-        {
-            let mut state = self.state.lock();
-            state.applied = last;
-            state.membership = membership;
-        }
-        self.progress.send_replace(ApplyProgress::after(last.as_ref()));
-        let mut responses = responses.into_iter();
-        for (command, responder) in responders {
-            let response = if command { responses.next() } else { None };
-            if let Some(responder) = responder {
-                responder.send(response.unwrap_or_default());
-            }
+        for single in batch.chunks_mut(1) {
+            let Some(reason) = self.apply_transaction(single).await? else { continue };
+            let command = command_of(&single[0].0);
+            let stop = self.handle.run(move |machine| {
+                Err(match command {
+                    Some(command) => entry_error(machine, &command, &reason),
+                    None => MachineError::Storage(reason),
+                })
+            });
+            return stop.await.map_err(io::Error::other);
         }
         Ok(())
     }
+
+    /// Applies entries and sends their responses. Returns the reason if they were rolled back.
+    async fn apply_transaction(&self, batch: &mut [PendingEntry]) -> io::Result<Option<String>> {
+        let Some(last) = batch.last().map(|(entry, _)| entry.log_id()) else { return Ok(None) };
+        let mut membership = self.state.lock().membership.clone();
+        for (entry, _) in &*batch {
+            if let EntryPayload::Membership(new) = &entry.payload {
+                membership = Membership::new(Some(entry.log_id()), new.clone());
+            }
+        }
+        let commands: Vec<_> = batch.iter().filter_map(|(entry, _)| command_of(entry)).collect();
+        let bytes = commands.iter().map(|command| command.data.len() as u64).sum();
+        self.handle.counters.entries.fetch_add(batch.len() as u64, Ordering::Relaxed);
+        self.handle.counters.bytes.fetch_add(bytes, Ordering::Relaxed);
+        let position = codec::encode_position(&last, &membership)?;
+        let markers = self.handle.skip_markers.clone();
+        let outcome =
+            self.handle.run(move |machine| apply_commands(machine, &markers, &commands, &position));
+        let mut responses = match outcome.await.map_err(io::Error::other)? {
+            BatchOutcome::Applied(responses) => responses.into_iter(),
+            BatchOutcome::RolledBack(reason) => return Ok(Some(reason)),
+        };
+        {
+            let mut state = self.state.lock();
+            state.applied = Some(last);
+            state.membership = membership;
+        }
+        self.progress.send_replace(ApplyProgress::after(Some(&last)));
+        for (entry, responder) in batch {
+            let is_command = matches!(entry.payload, EntryPayload::Normal(_));
+            let response = if is_command { responses.next() } else { None };
+            if let Some(responder) = responder.take() {
+                responder.send(response.unwrap_or_default());
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// A committed entry, with the channel to its proposer if that is on this node.
+type PendingEntry = (Entry, Option<ApplyResponder<Types>>);
+
+fn command_of(entry: &Entry) -> Option<Command> {
+    let EntryPayload::Normal(proposal) = &entry.payload else { return None };
+    Some(Command { index: entry.index(), data: proposal.0.clone() })
 }
 
 impl RaftStateMachine<Types> for RaftMachine {

@@ -9,13 +9,16 @@ use std::{
 
 use futures_util::{Stream, stream};
 use openraft::{
-    LogState, OptionalSend, RaftLogReader,
+    EntryPayload, LogState, OptionalSend, RaftLogReader,
     entry::RaftEntry,
     storage::{IOFlushed, RaftLogStorage},
 };
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Entry, LogId, Types, Vote, codec};
+use super::{
+    Entry, LogId, Types, Vote, codec,
+    skip_markers::{Mark, SkipMarkers},
+};
 use crate::{
     Environment, GroupId, OpenError, failpoint,
     log::{Completion, LogEngine, LogError},
@@ -70,9 +73,28 @@ pub(crate) struct RaftLog {
     pub engine: Arc<dyn LogEngine>,
     pub group: GroupId,
     pub files: IoThread,
+    pub skip_markers: SkipMarkers,
+    /// Whether Raft applies the committed entries when it starts.
+    pub replays: bool,
 }
 
 impl RaftLog {
+    pub(crate) fn new(engine: Arc<dyn LogEngine>, group: GroupId, files: IoThread) -> Self {
+        Self { engine, group, files, skip_markers: SkipMarkers::default(), replays: true }
+    }
+
+    /// Decodes an entry. A skipped entry is blank for the state machine and also for the members
+    /// that are sent it, so that a member that is added later never sees its command.
+    fn decode(&self, index: u64, bytes: &bytes::Bytes) -> io::Result<Entry> {
+        let mut entry = codec::decode_entry(index, bytes)?;
+        if let EntryPayload::Normal(proposal) = &entry.payload
+            && self.skip_markers.of_command(index, &proposal.0) == Some(Mark::Skipped)
+        {
+            entry.payload = EntryPayload::Blank;
+        }
+        Ok(entry)
+    }
+
     /// Reads the entries in `from..to`, up to [`MAX_READ_BYTES`].
     async fn entries(&self, from: u64, to: u64) -> io::Result<Vec<Entry>> {
         let cached = self.engine.read_cached(self.group, from, to, MAX_READ_BYTES);
@@ -84,7 +106,7 @@ impl RaftLog {
                 self.files.run(read).await.map_err(io_error)?
             }
         };
-        (from..).zip(&found).map(|(index, bytes)| codec::decode_entry(index, bytes)).collect()
+        (from..).zip(&found).map(|(index, bytes)| self.decode(index, bytes)).collect()
     }
 
     fn bounds(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
@@ -231,7 +253,8 @@ impl RaftLogStorage<Types> for RaftLog {
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
-        let Some(bytes) = self.engine.state(self.group).committed else { return Ok(None) };
+        let committed = self.engine.state(self.group).committed.filter(|_| self.replays);
+        let Some(bytes) = committed else { return Ok(None) };
         let committed = codec::decode_log_id(&bytes)?;
         // The stored commit index can exceed the local log, because a quorum of other members may
         // have committed entries that were not on this disk when the power failed. The result is

@@ -34,10 +34,16 @@ impl StoreBuilder<Types, RaftLog, RaftMachine, tempfile::TempDir> for Builder {
         let options = LogOptions { segment_size: 64 << 10, min_free: 0, cache_size: 256 };
         let engine = SegmentedLog::open(&env, &dir.path().join("log"), options).unwrap();
         let files = IoThread::start(&env, "log-reader").unwrap();
-        let log = RaftLog { engine: Arc::new(engine), group: GroupId(3), files };
+        let log = RaftLog::new(Arc::new(engine), GroupId(3), files);
         let machine = Box::new(Ledger::open(&dir.path().join("ledger")));
-        let handle =
-            MachineHandle::start(&env, "suite", machine, dir.path().join("copies")).unwrap();
+        let handle = MachineHandle::start(
+            &env,
+            "suite",
+            machine,
+            dir.path().join("copies"),
+            log.skip_markers.clone(),
+        )
+        .unwrap();
         let machine = RaftMachine::open(handle).await.unwrap();
         Ok((dir, log, machine))
     }

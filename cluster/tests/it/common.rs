@@ -22,6 +22,15 @@ pub const POISON: &[u8] = b"poison";
 /// A command that makes SQLite report a full disk.
 pub const OVERFLOW: &[u8] = b"overflow";
 
+/// Commands that panic and violate a constraint, respectively, until [`correct_bugs`] is called.
+pub const PANIC: &[u8] = b"panic";
+pub const VIOLATION: &[u8] = b"violation";
+
+/// Simulates a corrected release for the ledger at `path`.
+pub fn correct_bugs(path: &Path) {
+    std::fs::write(path.with_extension("corrected"), "").unwrap();
+}
+
 const REQUEST_ID_MARK: &[u8] = b"\0request";
 
 /// Gives a command a new request id. The ledger stores it once, however often `Group::submit` proposes it.
@@ -57,6 +66,7 @@ impl StateMachine for Ledger {
         batch: &[Command],
         applied: &AppliedPosition,
     ) -> Result<Vec<Bytes>, MachineError> {
+        let corrected = self.0.path().with_extension("corrected");
         let transaction = self.0.connection().transaction()?;
         let mut responses = Vec::new();
         for command in batch {
@@ -73,6 +83,10 @@ impl StateMachine for Ledger {
             let insert = "INSERT INTO entry SELECT ?1, ?2, ?3 \
                           WHERE NOT EXISTS (SELECT 1 FROM entry WHERE request = ?2 AND position != ?1)";
             transaction.prepare_cached(insert)?.execute((command.index as i64, request, data))?;
+            assert!(data != PANIC || corrected.exists(), "a bug in the ledger");
+            if data == VIOLATION && !corrected.exists() {
+                transaction.execute("INSERT INTO entry VALUES (-1, NULL, NULL)", [])?;
+            }
             let count: i64 = transaction
                 .prepare_cached("SELECT count(*) FROM entry")?
                 .query_row([], |row| row.get(0))?;

@@ -1,10 +1,10 @@
 //! The commands in a store's Raft log: a write call with the metadata of its messages.
 
 use bytes::Bytes;
-use posthouse_cluster::Timestamp;
+use posthouse_cluster::{Timestamp, variant_name};
 use serde::{Deserialize, Serialize};
 
-use crate::{BodyHash, Call, Response};
+use crate::{BodyHash, Call, Request, Response};
 
 /// The first byte of an encoded command.
 pub(crate) const VERSION: u8 = 1;
@@ -70,6 +70,19 @@ impl Command {
 /// cannot decode it.
 pub fn proposed_at(command: &[u8]) -> Option<Timestamp> {
     Command::decode(command).ok().map(|command| command.call.at)
+}
+
+/// Returns the name of the request in a command, without the requests that only wrap it.
+pub(crate) fn command_kind(command: &[u8]) -> String {
+    let Ok(command) = Command::decode(command) else { return "unknown".to_owned() };
+    let mut inner = &command.call.request;
+    while let Request::Audited { request, .. }
+    | Request::AfterCopies { request, .. }
+    | Request::Archived { request, .. } = inner
+    {
+        inner = request;
+    }
+    variant_name(inner)
 }
 
 /// Encodes a response as the state machine returns and caches it.

@@ -48,7 +48,7 @@ use tokio::sync::broadcast;
 use crate::{
     BodyHash, Event, FAIL_POINTS, FolderId, MailboxId, Refusal, Request, Response,
     bodylog::BodyLog,
-    command::{Command, NewBody, encode_response},
+    command::{Command, NewBody, command_kind, encode_response},
     error::{OperationError, OperationResult, into_response},
     folder_names::{self, NameLimits},
     missing_bodies::MissingBodies,
@@ -152,6 +152,10 @@ impl StateMachine for StoreMachine {
         Ok(responses)
     }
 
+    fn command_kind(&self, command: &[u8]) -> String {
+        command_kind(command)
+    }
+
     fn schema(&self) -> SchemaVersion {
         self.database.schema()
     }
@@ -202,6 +206,7 @@ fn apply_command(
     let mut step = ApplyContext { db, at: command.call.at, events, is_copying, audit: None };
     let owner = response_cache::owner(&command.call.request);
     let response = into_response(step.dispatch(command.call.request, command.bodies))?;
+    failpoint::after_command(db, || command_kind(data))?;
     let encoded = encode(&response)?;
     if !matches!(&response, Response::Refused(refusal) if refusal.is_transient()) {
         response_cache::insert(db, id, owner, &encoded)?;

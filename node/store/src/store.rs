@@ -472,7 +472,10 @@ impl From<ProposeError> for StoreError {
 impl From<MachineError> for StoreError {
     fn from(error: MachineError) -> Self {
         match error {
-            MachineError::Storage(text) | MachineError::DiskFull(text) => Self::Storage(text),
+            MachineError::Storage(text)
+            | MachineError::DiskFull(text)
+            | MachineError::Statement(text) => Self::Storage(text),
+            MachineError::Entry(entry) => Self::Storage(entry.to_string()),
             MachineError::Corrupt(text) | MachineError::Damaged(text) => Self::Damaged(text),
         }
     }
