@@ -11,6 +11,7 @@ mod meeting;
 mod merge;
 pub(crate) mod object;
 mod organizer;
+mod outlook;
 mod partstat;
 mod personal;
 mod receive;
@@ -25,6 +26,7 @@ mod tests;
 pub use address::{with_attendee_address, with_member};
 pub use counter::{ProposalAction, ProposalError, original_start, proposal_message};
 pub use merge::{after_removal, cancel_sequence};
+pub use outlook::{is_client_scheduled, with_server_scheduling};
 pub use partstat::{ParticipationStatus, with_partstat};
 pub use receive::{IgnoreReason, ReceiveResult, receive, receive_external};
 pub use refresh::refresh_attendees;
@@ -180,6 +182,24 @@ pub fn on_store(
     new: &Calendar<'_>,
     owner: CalendarOwner<'_>,
 ) -> Result<SchedulingResult, SchedulingError> {
+    let Some(repaired_old) = old.and_then(|old| outlook::repair(old, owner)) else {
+        return schedule_change(old, new, owner);
+    };
+    // Other clients send the add-in's parameters back as they found them.
+    let repaired_new = with_server_scheduling(None, new, owner);
+    let mut scheduled = match (Calendar::parse(&repaired_old), Calendar::parse(&repaired_new)) {
+        (Ok(old), Ok(new)) => schedule_change(Some(&old), &new, owner)?,
+        _ => return schedule_change(old, new, owner),
+    };
+    scheduled.replacement.get_or_insert(repaired_new);
+    Ok(scheduled)
+}
+
+fn schedule_change(
+    old: Option<&Calendar<'_>>,
+    new: &Calendar<'_>,
+    owner: CalendarOwner<'_>,
+) -> Result<SchedulingResult, SchedulingError> {
     let last_sent = old.and_then(state::last_sent);
     let owner = CalendarOwner { previous_stamp: owner.previous_stamp.max(last_sent), ..owner };
     let old = old.map(|old| Meeting::new(old, owner.zones));
@@ -244,7 +264,9 @@ pub fn on_remove(
 ) -> Result<Vec<ItipMessage>, SchedulingError> {
     let owner =
         CalendarOwner { previous_stamp: owner.previous_stamp.max(state::last_sent(old)), ..owner };
-    let old = Meeting::new(old, owner.zones);
+    let repaired = outlook::repair(old, owner);
+    let repaired = repaired.as_deref().and_then(|text| Calendar::parse(text).ok());
+    let old = Meeting::new(repaired.as_ref().unwrap_or(old), owner.zones);
     match &old.organizer {
         Some(organizer) if owner.addresses.contains(organizer) => organizer::on_remove(&old, owner),
         Some(_) if send_reply => Ok(attendee::on_remove(&old, owner)),

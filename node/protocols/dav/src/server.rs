@@ -36,7 +36,7 @@ use axum::{
     routing::any,
 };
 use posthouse_auth::Identity;
-use posthouse_calendar::CalendarService;
+use posthouse_calendar::{CalendarService, SchedulingAgent};
 use posthouse_store::Request as StoreRequest;
 
 use crate::codec::{DavHeaders, DavPath, MAX_BODY_SIZE};
@@ -81,6 +81,7 @@ struct DavRequest {
     /// The URI that the client requested, if it is outside `/dav/`.
     original_uri: Option<Uri>,
     headers: DavHeaders,
+    scheduling_agent: SchedulingAgent,
     /// The media type of the body.
     content_type: String,
     /// The charset parameter of the media type.
@@ -125,6 +126,16 @@ fn parse_path(uri: &Uri) -> Result<DavPath, DavError> {
 
 fn parse_headers(headers: &HeaderMap) -> Result<DavHeaders, DavError> {
     Ok(DavHeaders::parse(headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes())))?)
+}
+
+/// Recognises the Outlook add-in CalDav Synchronizer.
+fn scheduling_agent(headers: &HeaderMap) -> SchedulingAgent {
+    match headers.get(header::USER_AGENT) {
+        Some(name) if name.as_bytes().starts_with(b"CalDavSynchronizer") => {
+            SchedulingAgent::Outlook
+        }
+        _ => SchedulingAgent::Server,
+    }
 }
 
 fn media_type(headers: &HeaderMap) -> String {
@@ -172,6 +183,7 @@ impl DavContext {
             path,
             original_uri: parts.extensions.get::<Uri>().cloned(),
             headers,
+            scheduling_agent: scheduling_agent(&parts.headers),
             content_type: media_type(&parts.headers),
             charset: charset(&parts.headers),
             body: read_body(&parts.headers, body, limit).await?,

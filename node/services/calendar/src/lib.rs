@@ -35,6 +35,7 @@ pub use free_busy::MAX_FREE_BUSY_RANGE;
 pub use global_address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressList};
 pub use proposals::ProposalRequest;
 pub use room_booking::is_orphaned_booking;
+pub use scheduling::SchedulingAgent;
 pub use stamps::modified;
 pub use uid::check_same_uid;
 pub use view::{CollectionView, SHARED_PREFIX};

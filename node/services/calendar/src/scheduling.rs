@@ -11,10 +11,38 @@ use posthouse_store::{Object, ObjectMetadata, ObjectSelector, Precondition};
 
 use crate::{CalendarError, CalendarService, CollectionView, NotifyScope, PreparedPut};
 
+/// The sender of the scheduling messages for one change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SchedulingAgent {
+    Server,
+    /// Outlook if the object has `SCHEDULE-AGENT=CLIENT`, and otherwise the server.
+    Outlook,
+    Nobody,
+}
+
 impl CalendarService {
     /// Computes the scheduling effects of storing a meeting. `cancelled` is the SEQUENCE of the
     /// last message for a removed object with the same UID.
     pub(crate) fn schedule(
+        &self,
+        (old, new): (Option<&Calendar<'_>>, &Calendar<'_>),
+        owner: CalendarOwner<'_>,
+        cancelled: Option<i64>,
+        agent: SchedulingAgent,
+    ) -> Result<SchedulingResult, CalendarError> {
+        // Outlook also writes to rooms and to removed attendees, which carry no parameter.
+        let is_sent = agent == SchedulingAgent::Outlook && itip::is_client_scheduled(new);
+        let send_messages = !is_sent && agent != SchedulingAgent::Nobody;
+        let mut scheduled = self.schedule_change((old, new), owner, cancelled, send_messages)?;
+        if is_sent {
+            let text = scheduled.replacement.take().unwrap_or_else(|| new.to_bytes());
+            let merged = Calendar::parse(&text)?;
+            scheduled.replacement = Some(itip::with_server_scheduling(old, &merged, owner));
+        }
+        Ok(scheduled)
+    }
+
+    fn schedule_change(
         &self,
         (old, new): (Option<&Calendar<'_>>, &Calendar<'_>),
         owner: CalendarOwner<'_>,

@@ -14,7 +14,7 @@ use posthouse_store::{
 
 use crate::{
     CalendarError, CalendarService, CollectionView, are_cheap, is_cheap_data, modified,
-    stamps::Removal,
+    scheduling::SchedulingAgent, stamps::Removal,
 };
 
 /// The number of attempts at a write that conflicts with concurrent changes.
@@ -83,7 +83,19 @@ impl CalendarService {
         view: &CollectionView,
         request: PutRequest,
     ) -> Result<PutResult, CalendarError> {
+        self.put_object_with_agent(viewer, view, request, SchedulingAgent::Server).await
+    }
+
+    /// Like [`Self::put_object`], for a client that may have sent the messages itself.
+    pub async fn put_object_with_agent(
+        self: &Arc<Self>,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        request: PutRequest,
+        agent: SchedulingAgent,
+    ) -> Result<PutResult, CalendarError> {
         let PutRequest { name, existing, text, send_messages } = request;
+        let agent = if send_messages { agent } else { SchedulingAgent::Nobody };
         let mut precondition = existing
             .as_ref()
             .map_or(Precondition::NotExists, |object| Precondition::Body(object.body));
@@ -95,7 +107,7 @@ impl CalendarService {
         let (actor, target) = (viewer.clone(), view.clone());
         let prepare = move |service: &Self| match target.is_address_book() {
             true => service.prepare_card(existing.as_ref(), &text),
-            false => service.prepare_event(&actor, &target, existing.as_ref(), text, send_messages),
+            false => service.prepare_event(&actor, &target, existing.as_ref(), text, agent),
         };
         let prepared = self.compute(is_cheap, prepare).await?;
         check_delegate(view, &prepared.mail)?;
@@ -240,7 +252,7 @@ impl CalendarService {
         view: &CollectionView,
         before: Option<&Object>,
         sent: Bytes,
-        send_messages: bool,
+        agent: SchedulingAgent,
     ) -> Result<PreparedPut, CalendarError> {
         before.map_or(Ok(()), |before| view.check_modifiable(before))?;
         let zones = self.time_zones(view);
@@ -278,7 +290,7 @@ impl CalendarService {
             let (now, previous_stamp) = (self.now(), before.map(modified).max(stamp));
             let owner =
                 itip::CalendarOwner { addresses: &addresses, zones: &zones, now, previous_stamp };
-            scheduled = self.schedule((old.as_ref(), &calendar), owner, sequence, send_messages)?;
+            scheduled = self.schedule((old.as_ref(), &calendar), owner, sequence, agent)?;
         }
         if let Some(instead) = &scheduled.replacement {
             found = extract_metadata(&Calendar::parse(instead)?, &zones)?;

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// The message was sent, and its delivery is not confirmed.
-const SENT: &str = "1.1";
+pub(super) const SENT: &str = "1.1";
 /// The address is not that of a calendar user.
 const INVALID_USER: &str = "3.7";
 

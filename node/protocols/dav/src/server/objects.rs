@@ -9,7 +9,7 @@ use axum::{
 };
 use posthouse_calendar::{
     CalendarError, MAX_ATTEMPTS, MAX_INLINE_BYTES, NotifyScope, PreparedPut, PutRequest, PutResult,
-    are_cheap, check_same_uid,
+    SchedulingAgent, are_cheap, check_same_uid,
 };
 use posthouse_directory::ShareAccess;
 use posthouse_groupware::{Calendar, ics_file, sharing, upgrade_vcard_21};
@@ -188,7 +188,8 @@ impl DavContext {
                 text: converted.as_ref().unwrap_or(&request.body).clone(),
                 send_messages: true,
             };
-            match self.put_object(&request.viewer.account, &view, put).await {
+            let account = &request.viewer.account;
+            match self.put_object_with_agent(account, &view, put, request.scheduling_agent).await {
                 // A concurrent write has won, so the scheduling effects must be computed again.
                 Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
                 Err(error) => return Err(view.to_dav_error(error)),
@@ -236,7 +237,13 @@ impl DavContext {
             let (tag, schedule) = (etag(view, &object), schedule_tag(&object));
             let precondition = &request.headers.preconditions;
             precondition.check(Some(&tag), Some(&schedule), false).map_err(DavError::Status)?;
-            let notify = NotifyScope::with_replies(request.headers.schedule_reply);
+            let notify = match request.scheduling_agent {
+                SchedulingAgent::Server => {
+                    NotifyScope::with_replies(request.headers.schedule_reply)
+                }
+                // Outlook sends its own cancellation or reply, and a DELETE cannot say so.
+                SchedulingAgent::Outlook | SchedulingAgent::Nobody => NotifyScope::Nobody,
+            };
             match self.service.remove_object(&request.viewer.account, view, &object, notify).await {
                 Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
                 outcome => return outcome.map_err(|error| view.to_dav_error(error)),

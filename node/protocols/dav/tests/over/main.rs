@@ -5,6 +5,7 @@
 mod attacks;
 mod encodings;
 mod exported_files;
+mod outlook;
 mod preconditions;
 mod properties;
 mod reports;

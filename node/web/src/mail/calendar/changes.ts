@@ -145,7 +145,7 @@ async function split(series: CalendarEvent, end: Patch, rest: Patch, tries = 3):
 /** For a new series all are asked again; but not those whom an imported event only lists. */
 function asked(event: CalendarEvent): CalendarEvent {
   const anew = event.organizerCalendarAddress ? { participationStatus: "needs-action", participationComment: undefined } : { scheduleAgent: "none" };
-  const entries = Object.entries(event.participants ?? {}).map(([key, one]) => [key, one.roles?.owner ? one : { ...one, ...anew }]);
+  const entries = Object.entries(event.participants ?? {}).map(([key, one]) => [key, one.roles?.owner ? one : { ...one, ...(one.scheduleAgent === "client" && { scheduleAgent: undefined }), ...anew }]);
   return { ...event, participants: orNull(Object.fromEntries(entries)) };
 }
 

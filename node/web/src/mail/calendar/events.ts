@@ -25,6 +25,7 @@ export interface Participant {
   participationStatus?: string;
   participationComment?: string;
   expectReply?: boolean;
+  scheduleAgent?: string;
 }
 
 /** A link has either an `href` or, if it is an attachment, a `blobId`. */
