@@ -1,6 +1,8 @@
 //! Principal lookup and search: users, groups and resources.
 
-use posthouse_directory::{AccountId, AccountKindView, AccountView, PersonQuery, ResourceKind};
+use posthouse_directory::{
+    AccountId, AccountKind, AccountKindView, AccountView, PersonQuery, ResourceKind,
+};
 use posthouse_groupware::filter::{MatchType, TextMatch};
 use uuid::Uuid;
 
@@ -62,7 +64,7 @@ fn matches_text(condition: &TextMatch, value: &str) -> bool {
 }
 
 impl DavContext {
-    /// Returns a principal by ID. A user who is hidden from the address list is visible only to
+    /// Returns a principal by ID. A user who is hidden from the address list is found only by
     /// themselves.
     pub(super) fn find_principal(&self, viewer: &Viewer, id: Uuid) -> Option<Principal> {
         if id == viewer.id() {
@@ -83,6 +85,21 @@ impl DavContext {
             false
         });
         found
+    }
+
+    /// Returns the owner of a folder that is shared with the viewer, because `DAV:owner` must resolve
+    /// (RFC 3744 §5.1). The principal has only the name and address that the folder reveals.
+    pub(super) fn find_folder_owner(&self, viewer: &Viewer, id: Uuid) -> Option<Principal> {
+        let access = self.directory.mailbox_access(viewer.account.id, AccountId(id))?;
+        let owner = self.directory.account(access.owner)?;
+        let address = self.directory.address_of(&owner).filter(|_| !owner.is_public());
+        let kind = match &owner.kind {
+            AccountKind::Resource(resource) if resource.kind == ResourceKind::Room => "ROOM",
+            AccountKind::Resource(_) => "RESOURCE",
+            _ => "INDIVIDUAL",
+        };
+        let name = owner.display_name_or_login().to_owned();
+        Some(Principal { id, name, addresses: Vec::from_iter(address), kind })
     }
 
     /// Returns the principals whose properties match the searches.

@@ -67,7 +67,9 @@ impl DavContext {
             DavPath::Root => LoadedResource::Root,
             DavPath::Principals => LoadedResource::Principals,
             DavPath::Principal(id) => {
-                LoadedResource::Principal(self.find_principal(viewer, *id).ok_or_else(missing)?)
+                let listed = self.find_principal(viewer, *id);
+                let principal = listed.or_else(|| self.find_folder_owner(viewer, *id));
+                LoadedResource::Principal(principal.ok_or_else(missing)?)
             }
             DavPath::Home(home) => LoadedResource::Home(*home),
             DavPath::Inbox(_) => LoadedResource::Inbox(self.own_collections(viewer).await?),

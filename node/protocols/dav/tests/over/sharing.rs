@@ -1,8 +1,8 @@
 //! Tests shared folders and published calendars.
 
 use posthouse_directory::{
-    AccountKind, AccountState, Change, Delegate, Publication, ResourceInfo, Share, ShareAccess,
-    User,
+    Account, AccountKind, AccountState, Change, Delegate, Publication, ResourceInfo, Share,
+    ShareAccess, User,
 };
 use posthouse_store::{FolderUse, MailboxId, ObjectChange, Property, Request, Response};
 
@@ -254,4 +254,35 @@ async fn published_calendar_is_readable_until_its_url_is_revoked() {
             (404, &responses[0].headers, "")
         );
     }
+}
+
+#[tokio::test]
+async fn owner_of_every_listed_calendar_resolves() {
+    let site = TestServer::new().await;
+    let ben = &site.ben;
+    let user = || AccountKind::User(User::default());
+    let disabled = |reason: &str| AccountState::Disabled(reason.to_owned());
+    for (name, kind, state) in [
+        ("public", user(), disabled(AccountState::PUBLIC)),
+        ("shared", user(), disabled(AccountState::SHARED)),
+        ("disabled", user(), disabled("on leave")),
+        ("hidden", user(), AccountState::Enabled),
+        ("room", AccountKind::Resource(ResourceInfo::default()), AccountState::Enabled),
+    ] {
+        let account = posthouse_testkit::account(site.domain, name, kind);
+        let owner = site.put_account(Account { state, published: false, ..account }).await;
+        site.create_mailbox(owner, None).await;
+        site.folder_id(owner, FolderUse::Calendar).await;
+        site.change(Share::set(owner, Share::ALL, ben.id, Some(ShareAccess::Read))).await;
+        let principal = format!("/dav/principals/{}/", owner.0);
+        let listing = ben.propfind(&ben.path(""), "1", "<owner/>").await;
+        assert!(listing.element_texts("href").contains(&principal), "{name}");
+        let response = ben.propfind(&principal, "0", "<C:calendar-user-address-set/>").await;
+        assert_eq!(response.status, 207, "{name}");
+        assert_eq!(response.text.contains("mailto:"), name != "public", "{name}");
+    }
+    let hidden = site.directory.address_owner("hidden@example.test").unwrap();
+    site.change(Share::set(hidden.id, Share::ALL, ben.id, None)).await;
+    let principal = format!("/dav/principals/{}/", hidden.id.0);
+    assert_eq!(ben.propfind(&principal, "0", "<displayname/>").await.status, 404);
 }
