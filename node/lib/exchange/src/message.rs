@@ -159,10 +159,21 @@ impl<'a> Message<'a> {
         conversation::topic(&self.subject)
     }
 
-    /// Returns the distinct addresses in To, Cc and Bcc, sorted.
+    /// Returns the envelope sender: the user who redirects the message, or else its author.
+    pub fn envelope_sender(&self) -> Option<Mailbox> {
+        let resent_from =
+            self.header().resent_addresses().map(|resent| Mailbox::list(&resent.from));
+        resent_from.into_iter().flatten().next().or_else(|| self.from.clone())
+    }
+
+    /// Returns the distinct envelope recipients, sorted: the addresses in To, Cc and Bcc, or in
+    /// their Resent counterparts if the message is redirected.
     pub fn recipients(&self) -> Vec<String> {
-        let all = [&self.to, &self.cc, &self.bcc].into_iter().flatten();
-        let mut addresses: Vec<_> = all.map(|one| one.address.clone()).collect();
+        let all = match self.header().resent_addresses() {
+            Some(resent) => Mailbox::list(&resent.recipients),
+            None => [&self.to[..], &self.cc, &self.bcc].concat(),
+        };
+        let mut addresses: Vec<_> = all.into_iter().map(|one| one.address).collect();
         addresses.sort_by_cached_key(|address| address.to_lowercase());
         addresses.dedup_by(|a, b| a.to_lowercase() == b.to_lowercase());
         addresses

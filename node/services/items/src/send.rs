@@ -114,8 +114,8 @@ impl Attempt {
             origin(session, self.key ^ (u128::from(client_id) << 64 | u128::from(content)));
         let complete = move |bytes: &[u8]| {
             let message = Message::parse(bytes);
-            let from = message.from.as_ref().filter(|from| from.address.contains('@'));
-            let sender = from.unwrap_or(&origin.author).address.clone();
+            let from = message.envelope_sender().filter(|from| from.address.contains('@'));
+            let sender = from.as_ref().unwrap_or(&origin.author).address.clone();
             (Bytes::from(complete_header(&message, &origin)), sender, message.recipients())
         };
         let (message, sender, recipients) = compute(session, &message, complete).await?;

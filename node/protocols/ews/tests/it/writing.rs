@@ -1,5 +1,6 @@
 //! Tests saving, changing and sending messages, and their attachments.
 
+mod recipients;
 mod transfer;
 
 use base64::{Engine, engine::general_purpose::STANDARD};

@@ -356,3 +356,16 @@ async fn preferences_quota_and_principals() {
     let quota = anna.call("Quota/get", json!({ "accountId": id(bernd), "ids": ["count"] })).await;
     assert_eq!((&quota["list"][0]["hardLimit"], &quota["list"][0]["used"]), (&json!(7), &json!(0)));
 }
+
+#[tokio::test]
+async fn redirected_message_goes_to_its_resent_recipients() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    let message = "Resent-From: anna@example.test\r\nResent-To: new@far.test\r\n\
+        From: author@far.test\r\nTo: first@far.test\r\n\r\nHello\r\n";
+    server.deliver(server.mailbox("anna"), message.as_bytes()).await;
+    let email = anna.call("Email/query", json!({})).await["ids"][0].take();
+    let identity = list(anna, "Identity").await[0]["id"].take();
+    create(anna, "EmailSubmission", json!({ "emailId": email, "identityId": identity })).await;
+    assert_eq!(spooled_recipients(&server).await, [["new@far.test"]]);
+}
