@@ -3,10 +3,12 @@
 use std::collections::HashSet;
 
 use bytes::Bytes;
+use posthouse_directory::{AccountId, Directory};
 use posthouse_exchange::message::{
     Attachment, BodyFormat, DraftPatch, Mailbox, Message, NewAttachment, Response, ResponseKind,
 };
 use posthouse_items::mail;
+use posthouse_store::FolderUse;
 
 use crate::{
     error::{Error, Result},
@@ -48,12 +50,18 @@ impl Reply {
     /// `NewBodyContent` precedes the quoted original. `Body` and `MimeContent` are complete.
     pub(super) async fn build(&self, session: &Session, content: ContentEdit) -> Result<Bytes> {
         let bytes = mail::read(session, &self.original.folder, &self.original.item).await?;
-        let user = session.service.calendar.addresses(session.account().id);
+        let directory = session.service.directory.clone();
+        let user = session.account().id;
+        let is_in_sent = self.original.folder.folder.purpose == FolderUse::Sent;
         let (kind, is_to_all) = (self.kind, self.is_to_all);
         let build = move || {
             let original = Message::parse(&bytes);
             let header = match kind {
-                ResponseKind::Reply => reply_header(&original, is_to_all, user),
+                ResponseKind::Reply => {
+                    let own = own_addresses(&directory, user, &content, &original)?;
+                    let to = reply_recipients(&original, is_in_sent, &own);
+                    reply_header(&original, to, is_to_all, own)
+                }
                 ResponseKind::Forward => with_subject("FW", &original),
             };
             let mut own = content.apply(&header.apply(&Message::parse(&[])))?;
@@ -83,18 +91,48 @@ fn with_subject(prefix: &str, original: &Message<'_>) -> DraftPatch {
     DraftPatch { subject: Some(format!("{prefix}: {}", original.topic())), ..DraftPatch::default() }
 }
 
-/// Returns the default subject and recipients. `user` has the user's addresses in lower case.
-fn reply_header(original: &Message<'_>, is_to_all: bool, user: Vec<String>) -> DraftPatch {
-    let is_own = original.from.iter().any(|one| user.contains(&one.address.to_lowercase()));
-    let mut to = match original.reply_to.as_slice() {
-        _ if is_own && !original.to.is_empty() => original.to.clone(),
+/// Returns the addresses in `original`, in lower case, that belong to the user or to the mailbox in
+/// whose name the reply is written.
+fn own_addresses(
+    directory: &Directory,
+    user: AccountId,
+    content: &ContentEdit,
+    original: &Message<'_>,
+) -> Result<Vec<String>> {
+    let from = if content.has("From") { Message::parse(&content.apply(&[])?).from } else { None };
+    let represented = from.and_then(|from| directory.sends_for(user, &from.address));
+    let fields = [original.from.as_slice(), &original.reply_to, &original.to, &original.cc];
+    let named = fields.into_iter().flatten().map(|mailbox| mailbox.address.to_lowercase());
+    let accounts = represented.into_iter().chain([user]);
+    Ok(accounts.flat_map(|id| directory.own_addresses_among(id, named.clone())).collect())
+}
+
+/// Returns the recipients of a plain reply. A reply to the user's own message goes to its
+/// recipients. From does not prove authorship: a contact form puts the mailbox's address there, and
+/// the customer's in Reply-To.
+fn reply_recipients(original: &Message<'_>, is_in_sent: bool, own: &[String]) -> Vec<Mailbox> {
+    let is_own = |mailbox: &Mailbox| own.contains(&mailbox.address.to_lowercase());
+    let recipients = if original.to.is_empty() { &original.cc } else { &original.to };
+    let is_outgoing = (is_in_sent && !recipients.iter().all(is_own))
+        || (original.from.iter().any(is_own) && original.reply_to.iter().all(is_own));
+    match original.reply_to.as_slice() {
+        _ if is_outgoing && !recipients.is_empty() => recipients.clone(),
         [] => Vec::from_iter(original.from.clone()),
         reply_to => reply_to.to_vec(),
-    };
+    }
+}
+
+/// Returns the default subject and recipients. `to` has the recipients of a plain reply.
+fn reply_header(
+    original: &Message<'_>,
+    mut to: Vec<Mailbox>,
+    is_to_all: bool,
+    own: Vec<String>,
+) -> DraftPatch {
     let mut cc = Vec::new();
     if is_to_all {
         let mut seen: HashSet<_> = to.iter().map(|one| one.address.to_lowercase()).collect();
-        seen.extend(user);
+        seen.extend(own);
         let mut is_new = |one: &&Mailbox| seen.insert(one.address.to_lowercase());
         to.extend(original.to.iter().filter(&mut is_new).cloned());
         cc.extend(original.cc.iter().filter(&mut is_new).cloned());

@@ -1,5 +1,6 @@
 //! Tests the recipients that the server derives from header fields.
 
+use posthouse_directory::{AccountKind, AccountState, AliasInfo, Delegate};
 use posthouse_testkit::TestNode;
 
 use super::*;
@@ -33,4 +34,35 @@ async fn redirected_message_goes_to_its_newest_resent_recipients() {
     }
     let response = server.anna.call(&redirect("Resent-To: undisclosed:;")).await;
     assert_eq!(response.codes(), ["ErrorInvalidRecipients"]);
+}
+
+#[tokio::test]
+async fn reply_goes_to_the_other_party() {
+    let server = TestServer::new().await;
+    for (name, target) in [("sales", "anna"), ("returns", "ben")] {
+        let alias = AccountKind::Alias(AliasInfo { targets: vec![target.into()] });
+        server.add_account(name, alias, AccountState::Enabled).await;
+    }
+    server.change(Delegate { owner: server.ben.id, delegate: server.anna.id }.set(true)).await;
+    let as_ben = format!("<t:From>{}</t:From>", mailbox("ben@example.test"));
+    let contact_form = "From: anna@example.test\r\nTo: anna@example.test\r\nReply-To: c@x.test";
+    for (folder, header, from) in [
+        ("INBOX", contact_form, ""),
+        ("Sent", contact_form, ""),
+        ("Sent", "From: anna@former.test\r\nTo: c@x.test", ""),
+        ("Sent", "From: anna@former.test\r\nCc: c@x.test", ""),
+        ("Sent", "From: anna@example.test\r\nTo: c@x.test\r\nReply-To: team@x.test", ""),
+        ("INBOX", "From: sales@example.test\r\nTo: c@x.test", ""),
+        ("INBOX", "From: c@x.test\r\nTo: Sales@example.test", ""),
+        ("INBOX", "From: c@x.test\r\nTo: returns@example.test", &as_ben),
+    ] {
+        let id = add(&server.anna, folder, &format!("{header}\r\n\r\nHello\r\n")).await;
+        let fields = format!("{from}{}", id.replace("ItemId", "ReferenceItemId"));
+        for kind in ["ReplyToItem", "ReplyAllToItem"] {
+            server.anna.ok(&create(SAVE, "", kind, &fields)).await;
+            let (_, draft) = stored(&server.anna, "Drafts").await.pop().unwrap();
+            let recipients = Message::parse(draft.as_bytes()).recipients();
+            assert_eq!(recipients, ["c@x.test"], "{kind} in {folder}: {header}");
+        }
+    }
 }
