@@ -554,6 +554,12 @@ impl Directory {
         self.read(|index| index.may_send_as(user, address, now))
     }
 
+    /// Returns the sorted addresses of the non-wildcard aliases that expand only to `user`.
+    pub fn aliases_of(&self, user: AccountId) -> Vec<String> {
+        let now = self.inner.environment.clock.now();
+        self.read(|index| index.aliases_of(user, now)).into_iter().collect()
+    }
+
     /// Returns the Send As permission of a group.
     pub fn send_as(&self, group: AccountId) -> SendAs {
         self.read(|index| index.send_as(group))

@@ -92,6 +92,8 @@ pub(crate) struct Index {
     by_implicit_address: HashedNameMap,
     /// Non-wildcard aliases, keyed by domain and local part.
     aliases: HashedNameMap,
+    /// Non-wildcard aliases, keyed by the [`send_as::target_key`] of their first target.
+    aliases_by_target: HashedNameMap,
     /// Contact addresses and non-ASCII addresses, keyed by their search form.
     by_search_address: HashedNameMap,
     patterns: HashMap<DomainId, WildcardAliases>,
@@ -247,7 +249,12 @@ impl Index {
             AccountKind::Alias(_) if name::is_wildcard(&account.name) => {
                 self.patterns.entry(account.domain).or_default().add(&account.name, id);
             }
-            AccountKind::Alias(_) => self.aliases.add((account.domain, account.name.as_str()), id),
+            AccountKind::Alias(alias) => {
+                self.aliases.add((account.domain, account.name.as_str()), id);
+                if let Some(target) = alias.targets.first() {
+                    self.aliases_by_target.add(send_as::target_key(target), id);
+                }
+            }
             AccountKind::Resource(room) => self.sharing.add_room(id, &room.managers),
             AccountKind::Contact(_) => {}
         }
@@ -300,8 +307,11 @@ impl Index {
                     patterns.remove(&account.name, id);
                 }
             }
-            AccountKind::Alias(_) => {
-                self.aliases.remove((account.domain, account.name.as_str()), id)
+            AccountKind::Alias(alias) => {
+                self.aliases.remove((account.domain, account.name.as_str()), id);
+                if let Some(target) = alias.targets.first() {
+                    self.aliases_by_target.remove(send_as::target_key(target), id);
+                }
             }
             AccountKind::Resource(room) => self.sharing.remove_room(id, &room.managers),
             AccountKind::Contact(_) => {}

@@ -1,9 +1,17 @@
 //! Decides which addresses a user may send as.
 
+use std::collections::BTreeSet;
+
 use posthouse_cluster::Timestamp;
 
 use super::Index;
 use crate::{AccountId, AccountKindView, AccountStateView, AccountView, DomainId, SendAs};
+
+/// Returns the key that selects the aliases that may lead to an address. It omits the domain, which
+/// has several names, and a `+` subaddress.
+pub(super) fn target_key(address: &str) -> String {
+    address.split(['@', '+']).next().unwrap_or_default().to_lowercase()
+}
 
 impl Index {
     /// Returns the Send As permission of a group. An unreadable permission grants nothing.
@@ -47,6 +55,27 @@ impl Index {
             None => self.sole_alias_target(domain, &name, now)?,
         };
         self.acts_for(user, owner, now).then_some(owner)
+    }
+
+    /// See [`crate::Directory::aliases_of`].
+    pub(crate) fn aliases_of(&self, user: AccountId, now: Timestamp) -> BTreeSet<String> {
+        let mut found = BTreeSet::new();
+        let Some(account) = self.view(user) else { return found };
+        let mut keys: BTreeSet<String> =
+            account.addresses().chain([account.name]).map(target_key).collect();
+        while let Some(key) = keys.pop_first() {
+            for alias in
+                self.aliases_by_target.get(key).iter().filter_map(|id| self.enabled_alias(*id))
+            {
+                if self.follow_aliases(alias.domain, alias.name, now) == Some(user)
+                    && let Some(domain) = self.domain(alias.domain)
+                    && found.insert(format!("{}@{}", alias.name, domain.name))
+                {
+                    keys.insert(target_key(alias.name));
+                }
+            }
+        }
+        found
     }
 
     /// See [`crate::Directory::group_to_send_as`].

@@ -48,19 +48,34 @@ fn id_of_primary(directory: &Directory, address: &str) -> Option<String> {
     directory.address_of(&owner)?.eq_ignore_ascii_case(address).then(|| id_of(owner.id.0))
 }
 
-/// Returns the user's changes to the identity that the directory provides for `address`.
+/// Returns the user's changes to the identity that the directory provides for `address`. An alias
+/// without changes of its own has those of its mailbox, so that a reply from it keeps the signature.
 fn changes_to(
     directory: &Directory,
+    user: AccountId,
     documents: &BTreeMap<String, Object>,
     address: &str,
 ) -> Object {
+    let inherited = || {
+        let is_alias = directory.address_owner(address).is_none();
+        let author = author_of(directory, user, address).filter(|_| is_alias)?;
+        stored_changes(directory, documents, directory.addresses_of(author).first()?)
+    };
+    stored_changes(directory, documents, address).or_else(inherited).unwrap_or_default()
+}
+
+fn stored_changes(
+    directory: &Directory,
+    documents: &BTreeMap<String, Object>,
+    address: &str,
+) -> Option<Object> {
     let (local, host) = address.rsplit_once('@').unwrap_or_default();
     let domain = directory.domain_by_name(host);
     let aliases = domain.iter().flat_map(|domain| domain.aliases.iter().rev());
     let former = aliases.map(|alias| id_of_address(&format!("{local}@{alias}")));
     let own = std::iter::once(id_of_address(address));
     let mut ids = own.chain(former).chain(id_of_primary(directory, address));
-    ids.find_map(|id| documents.get(&id)).cloned().unwrap_or_default()
+    ids.find_map(|id| documents.get(&id)).cloned()
 }
 
 fn document_key(viewer: &Viewer, id: &str) -> Option<Vec<u8>> {
@@ -91,19 +106,28 @@ fn author_of(directory: &Directory, user: AccountId, address: &str) -> Option<Ac
     }
 }
 
-/// Returns the candidate sender addresses of a user, starting with the user's own.
-fn sender_addresses(directory: &Directory, user: AccountId) -> Vec<String> {
+/// Returns the candidate sender addresses of a user, starting with the user's own. An alias is
+/// omitted if the user has created an identity for it.
+fn sender_addresses(
+    directory: &Directory,
+    user: AccountId,
+    documents: &BTreeMap<String, Object>,
+) -> Vec<String> {
     let delegates = directory.documents(DocumentSpace::Delegate, &[]);
     let delegators = delegates.iter().filter_map(|(key, _)| Uuid::from_slice(key.get(..16)?).ok());
     let shared_owners =
         directory.shared_with(user).into_iter().map(|shared_owners| shared_owners.owner);
     let mut others: BTreeSet<_> = delegators.map(AccountId).chain(shared_owners).collect();
     others.retain(|other| directory.acts_for(user, *other));
+    let mailboxes = std::iter::once(&user).chain(&others);
+    let mut aliases: Vec<_> = mailboxes.flat_map(|id| directory.aliases_of(*id)).collect();
+    let created = documents.values().filter_map(|document| document.get("email")?.as_str());
+    aliases.retain(|alias| !created.clone().any(|address| address.eq_ignore_ascii_case(alias)));
     others.extend(directory.groups(user));
     let mut others: Vec<_> = others.into_iter().flat_map(|id| directory.addresses_of(id)).collect();
     others.sort();
     let mut seen = BTreeSet::new();
-    let all = directory.addresses_of(user).into_iter().chain(others);
+    let all = directory.addresses_of(user).into_iter().chain(others).chain(aliases);
     all.filter(|address| seen.insert(address.to_lowercase())).collect()
 }
 
@@ -133,8 +157,8 @@ pub(super) fn records(context: &JmapContext, viewer: &Viewer, account: &JmapAcco
     let (directory, user) = (&context.directory, viewer.id());
     let documents = documents(directory, viewer);
     let mut all = Vec::new();
-    for address in sender_addresses(directory, user) {
-        let changes = changes_to(directory, &documents, &address);
+    for address in sender_addresses(directory, user, &documents) {
+        let changes = changes_to(directory, user, &documents, &address);
         all.push((changes, id_of_address(&address), address, false));
     }
     for (id, document) in documents {
@@ -262,7 +286,10 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
     let mut documents = documents(directory, &call.viewer);
     let (mut document, primary) = match record["mayDelete"] == true {
         true => (documents.remove(id).unwrap_or_default(), None),
-        false => (changes_to(directory, &documents, address), id_of_primary(directory, address)),
+        false => (
+            changes_to(directory, call.viewer.id(), &documents, address),
+            id_of_primary(directory, address),
+        ),
     };
     apply_patch(&mut document, &changes)?;
     if let Some(primary) = primary {

@@ -4,7 +4,8 @@
 use futures_util::future::BoxFuture;
 use posthouse_cluster::Environment;
 use posthouse_directory::{
-    AccountId, AccountKind, AccountState, Appearance, Change, Delegate, GroupInfo, SendAs, User,
+    AccountId, AccountKind, AccountState, AliasInfo, Appearance, Change, Delegate, GroupInfo,
+    SendAs, User,
 };
 use posthouse_filter::rules::{UserRules, active_script};
 use posthouse_store::{
@@ -368,4 +369,34 @@ async fn redirected_message_goes_to_its_resent_recipients() {
     let identity = list(anna, "Identity").await[0]["id"].take();
     create(anna, "EmailSubmission", json!({ "emailId": email, "identityId": identity })).await;
     assert_eq!(spooled_recipients(&server).await, [["new@far.test"]]);
+}
+
+#[tokio::test]
+async fn alias_of_one_mailbox_is_an_identity_with_its_signature() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    for (name, targets) in [
+        ("sales", "anna"),
+        ("returns", "ben@example.test"),
+        ("rma", "returns"),
+        ("both", "anna ben"),
+        ("x*", "anna"),
+    ] {
+        let alias = AliasInfo { targets: targets.split(' ').map(str::to_owned).collect() };
+        server.add_account(name, AccountKind::Alias(alias), AccountState::Enabled).await;
+    }
+    let primary = list(anna, "Identity").await[0]["id"].take();
+    update(anna, "Identity", &primary, json!({ "textSignature": "Anna" })).await;
+    let identities = list(anna, "Identity").await;
+    assert_eq!(pluck(&identities, "email"), json!(["anna@example.test", "sales@example.test"]));
+    assert_eq!(pluck(&identities, "textSignature"), json!(["Anna", "Anna"]));
+
+    update(anna, "Identity", &identities[1]["id"], json!({ "textSignature": "Sales" })).await;
+    assert_eq!(pluck(&list(anna, "Identity").await, "textSignature"), json!(["Anna", "Sales"]));
+
+    create(anna, "Identity", json!({ "email": "sales@example.test" })).await;
+    server.change(Delegate { owner: server.ben.id, delegate: anna.id }.set(true)).await;
+    let expected =
+        ["anna", "ben", "returns", "rma", "sales"].map(|name| format!("{name}@example.test"));
+    assert_eq!(pluck(&list(anna, "Identity").await, "email"), json!(expected));
 }
