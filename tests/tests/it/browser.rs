@@ -383,6 +383,11 @@ fn webmail_composes_mail_without_losing_drafts() -> Result<()> {
 }
 
 #[test]
+fn webmail_replies_to_the_other_party() -> Result<()> {
+    run_webmail_scenarios("webmail-replies.test.js")
+}
+
+#[test]
 fn webmail_editor_keeps_pasted_and_quoted_formatting() -> Result<()> {
     run_webmail_scenarios("webmail-editor.test.js")
 }

@@ -7,12 +7,13 @@ import { ask, call, downloadAddress, type Got, isPassing, problemOf } from "../j
 import { notify } from "../notices";
 import { preferences } from "../preferences";
 import { queries } from "../queries";
-import { distinct, isSame, leadsTo, written } from "./addresses";
+import { distinct, written } from "./addresses";
 import { type Draft, following, type Ids, type Piece, randomId, REPLY_PREFIXES } from "./draft";
 import { cleaned, escaped, htmlOf, isPicture, linesOf, loadSanitiser, quotedText, textOf } from "./html";
 import { bodyHtml, hasStylesOrImageParts, type MessageBody, type Part, partText } from "./message-body";
-import { blank, sharedAddress } from "./new-draft";
+import { blank } from "./new-draft";
 import type { Address, Wish } from "./open";
+import { chooseIdentity, mailboxIdentities, replyRecipients } from "./reply-addresses";
 import { identities, type Identity } from "./writers";
 
 interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Address[] | null>, Ids, MessageBody {
@@ -21,6 +22,7 @@ interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Addres
   subject: string | null;
   sentAt: string | null;
   receivedAt: string;
+  mailboxIds: Record<string, boolean>;
   keywords: Record<string, boolean>;
   quotedHtml?: string;
   displayedBlobId?: string | null;
@@ -30,7 +32,7 @@ interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Addres
 }
 
 const PROPERTIES = ("blobId size from to cc bcc replyTo messageId inReplyTo references subject sentAt receivedAt keywords attachments textBody htmlBody bodyValues " +
-  "displayedBlobId header:Delivered-To:asText header:Importance:asText header:Disposition-Notification-To:asText").split(" ");
+  "mailboxIds displayedBlobId header:Delivered-To:asText header:Importance:asText header:Disposition-Notification-To:asText").split(" ");
 
 /** A draft, and the bytes of its pieces that had to be fetched. */
 export type Begun = [Draft, Map<string, Blob>];
@@ -49,8 +51,11 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
     const request = { accountId, blobIds: [displayed], properties: ["attachments", "textBody", "htmlBody", "bodyValues"], ...values };
     Object.assign(source, (await call<{ parsed: Record<string, MessageBody> | null }>("Email/parse", request)).parsed?.[displayed]);
   }
-  const identity = await identityFor(source, accountId, all, isEdited);
-  const draft = isDraft ? reopened(source, identity) : isEdited ? copyOf(source, identity) : answer(wish.kind, source, identity, all);
+  const mailbox = await mailboxIdentities(accountId, all);
+  const identity = chooseIdentity(source, all, mailbox, isEdited);
+  const own = [identity, ...mailbox, ...all.filter(({ isOwn }) => isOwn)];
+  const isInSent = Object.keys(source.mailboxIds).some((id) => accountOf(accountId).folder(id)?.role === "sent");
+  const draft = isDraft ? reopened(source, identity) : isEdited ? copyOf(source, identity) : answer(wish.kind, source, identity, own, isInSent);
   if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId, firstId: wish.emailId });
   if (!state) draft.answers = { accountId, emailId: wish.emailId };
   if (wish.kind === "attach" && source.bcc?.length) notify({ text: t("The attached message shows its Bcc recipients to everyone who receives it.") });
@@ -75,18 +80,6 @@ async function asKept({ accountId, emailId }: { accountId: string; emailId: stri
   return { accountId, state: "", list: [source as unknown as Source], notFound: [] };
 }
 
-/** The one that wrote the message, or else got it. In somebody else's mailbox that is theirs. */
-async function identityFor(source: Source, accountId: string, all: Identity[], isDraft: boolean): Promise<Identity> {
-  const among = (people: (Address | undefined)[] | null, some = all) => some.find((one) => people?.some((other) => other && leadsTo(other, one)));
-  const owner = await sharedAddress(accountId);
-  const named = [...(source.to ?? []), ...(source.cc ?? []), { email: source["header:Delivered-To:asText"] ?? "" }];
-  const own = all.filter((one) => one.isOwn);
-  const author = source.from?.[0];
-  const wrote = all.find((one) => author && isSame(one, author) && one.name === author.name) ?? among([author]);
-  // of mail between a boss and his deputy, the deputy is the one who got it
-  return (isDraft ? wrote : undefined) ?? among([{ email: owner ?? "" }]) ?? among(named, own) ?? (wrote?.isOwn ? wrote : undefined) ?? among(named) ?? all[0];
-}
-
 function copyOf(source: Source, identity: Identity): Draft {
   const isPlain = !source.htmlBody.some(({ type }) => type === "text/html");
   const draft = blank(identity, isPlain);
@@ -105,7 +98,7 @@ function reopened(source: Source, identity: Identity): Draft {
   };
 }
 
-function answer(kind: string, source: Source, identity: Identity, all: Identity[]): Draft {
+function answer(kind: string, source: Source, identity: Identity, own: Identity[], isInSent: boolean): Draft {
   const draft = blank(identity, preferences().plainText);
   const [from, to, cc] = [source.from ?? [], source.to ?? [], source.cc ?? []];
   const [subject, time] = [source.subject ?? "", longTime(source.sentAt ?? source.receivedAt)];
@@ -121,12 +114,9 @@ function answer(kind: string, source: Source, identity: Identity, all: Identity[
     draft.body += draft.isPlain ? `\n${head}\n${textOf(quoted)}` : `<div data-quoted="">${linesOf(head)}${quoted}</div>`;
     return draft;
   }
-  const isMine = (one: Address) => all.some((own) => (own.isOwn || own === identity) && leadsTo(one, own));
-  const others = (people: Address[]) => people.filter((one) => !isMine(one));
-  // who answers a message of their own goes on writing to the same people
-  const first = from.some(isMine) && to.length > 0 ? to : source.replyTo?.length ? source.replyTo : from;
-  draft.to = distinct(others(first).length > 0 ? others(first) : first);
-  if (kind === "all") draft.cc = distinct([...draft.to, ...others([...to, ...cc])]).slice(draft.to.length);
+  const recipients = replyRecipients(source, own, isInSent);
+  draft.to = recipients.to;
+  if (kind === "all") draft.cc = recipients.cc;
   draft.subject = `Re: ${subject.replace(REPLY_PREFIXES, "")}`;
   draft.inReplyTo = following(source).inReplyTo;
   const line = t("On {time}, {name} wrote:", { time, name: names(from) });
