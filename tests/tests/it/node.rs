@@ -13,6 +13,7 @@ mod disclaimers;
 pub(crate) mod ews;
 mod ews_library;
 mod http_proxy;
+mod http_versions;
 mod imap_clients;
 mod import;
 mod ldap_source_faults;

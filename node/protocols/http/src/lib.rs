@@ -15,6 +15,7 @@ mod exchange;
 mod forwarded;
 pub mod free_busy;
 pub mod headers;
+mod http2;
 mod idle_timeout;
 mod kdc_proxy;
 mod layers;

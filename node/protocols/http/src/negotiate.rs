@@ -7,13 +7,17 @@
 
 mod middleware;
 
-use axum::http::{HeaderMap, HeaderValue, Version, header};
+use axum::{
+    http::{HeaderMap, HeaderValue, Version, header},
+    response::Response,
+};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_auth::{AuthError, Authenticator, Exchange, Identity, LoginOrigin, Service, Step};
 
 use crate::{
     Peer,
     exchange::{ACTIVESYNC_SEGMENT, EWS_SEGMENT},
+    http2::Http1Required,
 };
 
 pub use middleware::{ClientFilter, with_negotiate};
@@ -65,8 +69,8 @@ pub enum Outcome {
     NoToken,
     /// The token cannot be decoded.
     InvalidBase64,
-    /// The response must have the status 401 and this `WWW-Authenticate` value.
-    Continue(HeaderValue),
+    /// The response must have the status 401 and this challenge.
+    Continue(Challenge),
     /// The client is authenticated.
     Authenticated {
         identity: Identity,
@@ -77,6 +81,23 @@ pub enum Outcome {
     },
     /// Authentication failed. The failure has been logged and counted.
     Failed(AuthError),
+}
+
+/// The server's reply to a token that does not complete the exchange.
+pub struct Challenge {
+    value: HeaderValue,
+    requires_http1: bool,
+}
+
+impl Challenge {
+    /// Adds the challenge to a 401 response.
+    pub fn add_to(self, mut response: Response) -> Response {
+        response.headers_mut().append(header::WWW_AUTHENTICATE, self.value);
+        if self.requires_http1 {
+            response.extensions_mut().insert(Http1Required);
+        }
+        response
+    }
 }
 
 /// Negotiate and NTLM for one request to one service.
@@ -125,14 +146,16 @@ impl<'a> Negotiator<'a> {
             },
         };
         match exchange.step(&token).await {
-            // NTLM cannot be used over HTTP/2, which multiplexes requests on one connection. The bare
-            // challenge is repeated, and clients fall back to HTTP/1.1.
+            // NTLM cannot be used over HTTP/2, which multiplexes requests on one connection.
             Step::Challenge(_) if exchange.awaits_ntlm_message() && version > Version::HTTP_11 => {
-                Outcome::Continue(scheme.challenge())
+                Outcome::Continue(Challenge { value: scheme.challenge(), requires_http1: true })
             }
             Step::Challenge(challenge) => {
                 self.store(ConnectionState::Pending { scheme, exchange });
-                Outcome::Continue(scheme.reply(&challenge))
+                Outcome::Continue(Challenge {
+                    value: scheme.reply(&challenge),
+                    requires_http1: false,
+                })
             }
             Step::Done { identity, last } => Outcome::Authenticated {
                 identity,

@@ -33,8 +33,11 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
 
 use crate::{
-    Peer, forwarded::forwarded_client, idle_timeout::TimeoutStream, resolve_deferred,
-    unread_body::discard_when_dropped,
+    Peer,
+    forwarded::forwarded_client,
+    http2::{normalise, reset_if_required},
+    idle_timeout::TimeoutStream,
+    resolve_deferred,
 };
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -178,7 +181,7 @@ impl Connection {
         let service = self.router.clone().map_request(move |request: Request<Incoming>| {
             let mut request = request.map(Body::new);
             if request.version() == Version::HTTP_2 {
-                request = request.map(discard_when_dropped);
+                request = normalise(request);
             }
             let client = forwarded_client(endpoints, request.headers(), &*is_reverse_proxy);
             let peer = client.map_or_else(|| peer.clone(), |client| peer.forwarded_for(client));
@@ -186,7 +189,8 @@ impl Connection {
             request
         });
         let service = service
-            .and_then(async |response| Ok::<_, Infallible>(resolve_deferred(response).await));
+            .map_err(|never: Infallible| -> h2::Error { match never {} })
+            .and_then(async |response| reset_if_required(resolve_deferred(response).await));
         let connection =
             builder.serve_connection(TokioIo::new(stream), TowerToHyperService::new(service));
         tokio::pin!(connection);
@@ -370,6 +374,22 @@ mod tests {
             let body = axum::body::to_bytes(Body::new(response.unwrap().into_body()), 100).await;
             assert_eq!(body.unwrap(), "x".repeat(30), "{version:?}");
         }
+    }
+
+    #[tokio::test]
+    async fn router_sees_an_http2_request_in_the_form_of_http1() {
+        let describe = async |request: Request| {
+            let headers = request.headers();
+            format!("{} {:?} {:?}", request.uri(), headers["host"], headers["cookie"])
+        };
+        let stream = connect(Router::new().fallback(describe), false);
+        let (mut sender, client) = http2::handshake(TokioExecutor::new(), stream).await.unwrap();
+        tokio::spawn(client);
+        let request = Request::get("https://x:8443/a?b").header("host", "other");
+        let request = request.header("cookie", "a=1").header("cookie", "b=2");
+        let response = sender.send_request(request.body(Body::empty()).unwrap()).await.unwrap();
+        let body = axum::body::to_bytes(Body::new(response.into_body()), 100).await.unwrap();
+        assert_eq!(body, r#"/a?b "x:8443" "a=1; b=2""#);
     }
 
     /// Starts an HTTP/2 upload that the handler refuses without reading it. Writing to the returned

@@ -48,7 +48,7 @@ pub(crate) async fn negotiate(
             "bad_request",
             "the token is not valid Base64",
         )),
-        Outcome::Continue(challenge) => Ok(with_www_authenticate(unauthenticated(), [challenge])),
+        Outcome::Continue(challenge) => Ok(challenge.add_to(unauthenticated())),
         Outcome::Authenticated { identity, final_token, .. } => {
             let response =
                 start_session(&context, peer.address().into(), &headers, identity).await?;

@@ -70,7 +70,7 @@ async fn authenticate(
         }
         Outcome::Continue(challenge) => {
             discard(request.into_body()).await;
-            (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, challenge)]).into_response()
+            challenge.add_to(StatusCode::UNAUTHORIZED.into_response())
         }
         Outcome::Authenticated { identity, final_token, is_channel_bound } => {
             // A proxy may send the next request of another client over the same connection. Kerberos

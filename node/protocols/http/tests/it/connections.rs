@@ -4,10 +4,12 @@ use std::{net::Ipv4Addr, sync::Arc, time::Duration};
 
 use axum::{
     Router,
-    body::Bytes,
-    http::HeaderMap,
+    body::{Body, Bytes},
+    http::{HeaderMap, Request, Response},
     routing::{get, post},
 };
+use hyper::{body::Incoming, client::conn::http2};
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use posthouse_auth::ConnectionLimiter;
 use posthouse_http::{
     ConnectionLimits, ServeOptions, redirect_to_https, serve, with_request_limits,
@@ -48,6 +50,14 @@ impl Server {
         TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).await.unwrap()
     }
 
+    async fn send_http2(&self, request: Request<Body>) -> Response<Incoming> {
+        let stream = TokioIo::new(self.connect().await);
+        let (mut sender, connection) =
+            http2::handshake(TokioExecutor::new(), stream).await.unwrap();
+        tokio::spawn(connection);
+        timeout(TEST_TIMEOUT, sender.send_request(request)).await.unwrap().unwrap()
+    }
+
     async fn send(&self, request: &[u8]) -> String {
         let mut stream = self.connect().await;
         let _ = stream.write_all(request).await;
@@ -72,6 +82,9 @@ async fn redirect_ignores_the_host_header() {
         .await;
     assert!(response.starts_with("HTTP/1.1 308"), "{response}");
     assert!(response.contains("location: https://mail.example.test/users?x=1\r\n"), "{response}");
+    let request = Request::get("http://evil.example/users?x=1").body(Body::empty()).unwrap();
+    let response = server.send_http2(request).await;
+    assert_eq!(response.headers()["location"], "https://mail.example.test/users?x=1");
 }
 
 #[tokio::test]
@@ -96,6 +109,10 @@ async fn largest_windows_ticket_is_accepted_only_where_tickets_are_checked() {
         );
         let response = server.send(request.as_bytes()).await;
         assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{path}: {response}");
+        let request = Request::get(format!("http://x{path}"))
+            .header("authorization", format!("{scheme} {ticket}"));
+        let response = server.send_http2(request.body(Body::empty()).unwrap()).await;
+        assert_eq!(response.status().as_u16(), status, "{path}");
     }
 }
 
@@ -120,6 +137,14 @@ async fn header_and_body_sizes_are_limited() {
     let request =
         b"POST /echo HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 4\r\n\r\nabcd";
     assert!(server.send(request).await.ends_with("4"));
+
+    for (header_size, body_size, status) in
+        [(64 * 1024, 0, 431), (1, MAX_BODY + 1, 413), (1, 4, 200)]
+    {
+        let request = Request::post("http://x/echo").header("x", "a".repeat(header_size));
+        let response = server.send_http2(request.body(vec![0_u8; body_size].into()).unwrap()).await;
+        assert_eq!(response.status().as_u16(), status);
+    }
 }
 
 #[tokio::test]
