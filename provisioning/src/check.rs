@@ -215,7 +215,7 @@ async fn check_dns(host: &str, domain: &str) -> PreflightCheck {
             "dns",
             CheckOutcome::Warning,
             format!("{host} resolves to {address}, but {domain} has no MX record"),
-            "add an MX record that points to this host so that it receives external mail",
+            "add the MX record last, after setup and the go-live checklist",
         ),
         Ok(_) => PreflightCheck::new(
             "dns",

@@ -72,9 +72,9 @@ scenario("a new server shows the go-live checklist and does not claim to be heal
   await task("Add or import users").getByRole("img", { name: "OK" }).waitFor();
   await task("Install a TLS certificate").getByRole("img", { name: "To do" }).waitFor();
   await task("Create and run a backup job").getByRole("img", { name: "To do" }).waitFor();
-  await task("Publish the MX").waitFor();
+  await task("change MX after all other tasks").waitFor();
   await region("Health").getByRole("heading").first().waitFor();
-  await expect(task("Publish the MX").getByRole("img", { name: "OK" })).toHaveCount(0);
+  await expect(task("change MX after all other tasks").getByRole("img", { name: "OK" })).toHaveCount(0);
   await expect(region("Health").getByRole("img", { name: "OK" })).toHaveCount(0);
   await card("Nodes").getByText("1 of 1 online").waitFor();
   await card("Disk usage").getByRole("progressbar").waitFor();

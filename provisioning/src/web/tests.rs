@@ -171,6 +171,9 @@ async fn setup_creates_administrator_and_closes_api_permanently() {
     assert_eq!(node.stage(&cookie).await, "form");
     let done = json(node.post("/apply", &cookie, answers()).await).await;
     assert_eq!(done["address"], "https://mail.example.test/");
+    let steps: Vec<String> = serde_json::from_value(done["next"].clone()).unwrap();
+    assert!(steps[0].contains("go-live checklist"), "{steps:?}");
+    assert_eq!(steps.iter().position(|step| step.contains("MX")), Some(steps.len() - 1));
     assert_eq!(node.setup.finished().await, "mail.example.test");
     let admin = node.parts.directory.user_by_login("admin").unwrap();
     assert_eq!(node.parts.directory.rights(admin.id), posthouse_directory::Rights::Full);

@@ -280,7 +280,8 @@ impl DoneResponse {
                 outcome.node, outcome.cluster
             ),
             format!(
-                "Add {} to the DNS records that clients use and to the domain's MX records.",
+                "Add {} to the DNS records that clients use. If the cluster already receives the \
+                 domain's mail, add it to the MX records too.",
                 answers.host
             ),
             "Replace the TLS certificate with one that your clients trust.".to_owned(),
@@ -291,12 +292,17 @@ impl DoneResponse {
 
     pub(super) fn new(answers: &Answers, outcome: &SetupOutcome) -> Self {
         let mut next = vec![
-            format!("Add an MX record for {} that points to {}.", answers.domain, answers.host),
+            "Sign in and complete the go-live checklist on the dashboard.".to_owned(),
             "Replace the TLS certificate with one that your clients trust.".to_owned(),
         ];
         if answers.directory.as_ref().is_some_and(|directory| directory.join.is_none()) {
             next.push("Upload a keytab so that users can sign in with Kerberos.".to_owned());
         }
+        next.push(
+            "Change the MX record last, when all users and aliases exist. Mail to unknown \
+             addresses is rejected."
+                .to_owned(),
+        );
         let address = format!("https://{}/", answers.host);
         let (joined, warnings) = (outcome.joined.clone(), outcome.warnings.clone());
         Self { done: true, address, joined, warnings, next }

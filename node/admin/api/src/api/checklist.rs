@@ -20,7 +20,12 @@ pub(super) fn items(context: &HttpContext) -> Vec<ChecklistItem> {
     };
     vec![
         item("users", "/users", done_if(has_users(context)), "Add or import users"),
-        item("dns", "/records", dns_state(context), "Publish the MX, SPF, DKIM and DMARC records"),
+        item(
+            "dns",
+            "/records",
+            dns_state(context),
+            "Publish SPF, DKIM and DMARC; change MX after all other tasks",
+        ),
         item(
             "certificate",
             "/certificate",

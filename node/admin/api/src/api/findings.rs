@@ -174,7 +174,8 @@ fn mail_flow(context: &HttpContext) -> Vec<Finding> {
         all.push(Finding::new(kind::FILTER_FAILED, &component, message, remedy));
     }
     for (domain, message) in context.mail.missing_records() {
-        let remedy = "Open Mail flow › DNS records, and add the records at your DNS provider.";
+        let remedy = "Open Mail flow › DNS records, and add the records at your DNS provider. \
+            Change the MX record last, when all users and aliases exist.";
         all.push(Finding::new(kind::DNS_RECORDS, &domain, message, remedy));
     }
     all

@@ -116,8 +116,8 @@ impl<'a> DomainZone<'a> {
         let mut mx = mx.check(RecordType::MX, is_ours).await;
         if mx.state == RecordState::Wrong {
             mx.text =
-                "The MX record points to another server. This is correct only if that server \
-                 filters mail and relays it to this one."
+                "The MX record points to another server. This is correct until you go live, or if \
+                 that server filters mail and relays it to this one."
                     .to_owned();
         }
         mx

@@ -43,7 +43,7 @@ export function RecordsPage() {
   const domains = useDomains();
   const [chosen, setChosen] = useState<string | null>(null);
   return (
-    <Page title={t("DNS records")} about={t("A domain needs an MX record to receive mail, and SPF, DKIM and DMARC records so that other servers trust its mail. Create these records at the domain’s DNS provider.")}>
+    <Page title={t("DNS records")} about={t("A domain needs an MX record to receive mail, and SPF, DKIM and DMARC records so that other servers trust its mail. Create these records at the domain’s DNS provider. Change the MX record last, when all users and aliases exist.")}>
       <Loaded query={domains}>
         {(found) => {
           const domain = found.find((one) => one.id === chosen) ?? found.find((one) => one.primary) ?? found[0];
