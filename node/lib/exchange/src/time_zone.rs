@@ -116,7 +116,15 @@ impl TimeZoneRule {
     pub fn to_zone(&self, zones: &TimeZones, from: i64) -> Option<Arc<TimeZone>> {
         let named = windows_zones().find(|(name, _)| name.eq_ignore_ascii_case(&self.name));
         let named = named.map_or(self.name.as_str(), |(_, iana)| iana);
-        let (own, fixed) = (zones.default_iana_name(), format!("Etc/GMT{:+}", self.bias / 60));
+        // A fixed rule also fits a zone that is about to change its offset for good. Only the
+        // rule's name then tells whether the client means a zone with that change.
+        let meant =
+            zones.by_name(named).filter(|zone| self.daylight.is_none() && self.fits(zone, from));
+        let year_end = from + YEAR;
+        let is_own_equivalent = meant
+            .is_none_or(|zone| zone.to_local(year_end) == zones.default_zone().to_local(year_end));
+        let own = zones.default_iana_name().filter(|_| is_own_equivalent);
+        let fixed = format!("Etc/GMT{:+}", self.bias / 60);
         let names = own.as_deref().into_iter().chain([named, UTC, &fixed]);
         let candidates = names
             .chain(windows_zones().map(|(_, iana)| iana))

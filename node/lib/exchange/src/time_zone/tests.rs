@@ -50,6 +50,22 @@ fn a_zone_is_not_named_after_one_that_changes_its_offset_during_the_year() {
 }
 
 #[test]
+fn a_one_time_change_distinguishes_the_users_zone_from_the_named_one() {
+    /// 1 January 2014. These zones were at UTC+4, which Kirov and Moscow left in October.
+    const FROM: i64 = 1_388_534_400;
+    for (own, name, expected) in [
+        ("Europe/Moscow", "Arabian Standard Time", "Asia/Dubai"),
+        ("Asia/Dubai", "Russian Standard Time", "Europe/Moscow"),
+        ("Europe/Kirov", "Russian Standard Time", "Europe/Kirov"),
+        ("Europe/Moscow", "", "Europe/Moscow"),
+    ] {
+        let zones = TimeZones::default().with_default(own).unwrap();
+        let rule = TimeZoneRule { name: name.into(), bias: -240, daylight: None };
+        assert_eq!(rule.to_zone(&zones, FROM).unwrap().display_name(), expected, "{own} {name}");
+    }
+}
+
+#[test]
 fn the_users_zone_is_preferred_and_then_the_named_one() {
     let chosen = |own: &str, rule: &TimeZoneRule| {
         let zones = TimeZones::default().with_default(own).unwrap();
