@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use anyhow::{Context, Result, ensure};
+use nix::errno::Errno;
 use nix::sys::socket::{getsockopt, sockopt::AcceptConn};
 use nix::sys::stat::{Mode, umask};
 use nix::unistd::{User, chown};
@@ -62,10 +63,18 @@ fn bind(path: &Path) -> Result<UnixListener> {
     let listener = UnixListener::bind(path);
     umask(previous);
     let listener = listener?;
-    if let Some(user) = User::from_name(NODE_USER)? {
+    if let Some(user) = existing_user(User::from_name(NODE_USER))? {
         chown(path, Some(user.uid), None)?;
     }
     Ok(listener)
+}
+
+/// Some NSS modules, such as a stopped winbind, report an unknown user as an error (getpwnam(3)).
+fn existing_user(lookup: nix::Result<Option<User>>) -> Result<Option<User>> {
+    match lookup {
+        Err(Errno::ENOENT | Errno::ESRCH) => Ok(None),
+        other => other.with_context(|| format!("cannot look up the user {NODE_USER}")),
+    }
 }
 
 async fn respond(mut connection: Connection, leases: Arc<Leases>) -> io::Result<()> {
@@ -92,4 +101,15 @@ fn probe(address: IpAddr) -> Result<Probe> {
     interfaces::ensure_not_gateway(address)?;
     let owner = neighbours::find_owner(&interface, address)?;
     Ok(Probe { interface, owner })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unknown_user_is_not_a_failed_lookup() {
+        assert_eq!(existing_user(Err(Errno::ENOENT)).unwrap(), None);
+        assert!(existing_user(Err(Errno::EIO)).is_err());
+    }
 }
