@@ -140,6 +140,10 @@ pub(super) fn field_lines(value: &Value, indent: usize) -> Vec<String> {
         match field {
             Value::Null => {}
             Value::String(text) if text.is_empty() => {}
+            Value::String(text) if text.contains('\n') => {
+                lines.push(format!("{margin}{name}:"));
+                lines.extend(block_lines(text, indent + 2));
+            }
             Value::Array(items) if items.is_empty() => {}
             Value::Array(items) if items.iter().all(|item| !item.is_object()) => {
                 lines.push(format!("{margin}{name}: {}", text(field)));
@@ -155,6 +159,14 @@ pub(super) fn field_lines(value: &Value, indent: usize) -> Vec<String> {
         }
     }
     lines
+}
+
+/// Renders text of several lines. It is indented so that it cannot pass for other fields, except
+/// for PEM data, which parsers accept only at the start of a line.
+fn block_lines(text: &str, indent: usize) -> impl Iterator<Item = String> {
+    let is_pem = text.starts_with("-----BEGIN ") && !text.contains(':');
+    let margin = " ".repeat(if is_pem { 0 } else { indent });
+    text.lines().map(move |line| format!("{margin}{}", sanitized(line)))
 }
 
 /// Returns the value of a field if it is a time in milliseconds since the Unix epoch.
@@ -210,6 +222,15 @@ mod tests {
     #[test]
     fn terminal_escape_codes_are_replaced() {
         assert_eq!(text(&Value::from("a\u{1b}[2Jb")), "a\u{fffd}[2Jb");
+    }
+
+    #[test]
+    fn line_breaks_are_kept_and_pem_can_be_copied() {
+        let object = json!({ "note": "a\r\nb: \u{1b}", "pem": "-----BEGIN X-----\nQQ==\n" });
+        assert_eq!(
+            field_lines(&object, 0),
+            ["note:", "  a", "  b: \u{fffd}", "pem:", "-----BEGIN X-----", "QQ=="]
+        );
     }
 
     #[test]
