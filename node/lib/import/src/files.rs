@@ -12,6 +12,7 @@ pub mod mbox;
 pub mod names;
 mod owners;
 mod pst;
+pub mod pst_meetings;
 mod read;
 mod status_headers;
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 mod append;
 mod dry_run;
+mod earlier_copies;
 mod folders;
 mod sync_changes;
 
@@ -13,6 +14,7 @@ use std::collections::{HashMap, HashSet};
 use posthouse_import::{Listing, SourceError, SourceFolder, SourceItem};
 use posthouse_store::{Flags, FolderId, FolderUse, Uid, UidSet};
 
+use self::earlier_copies::EarlierCopies;
 use crate::{
     MigrationAmount, MigrationJob,
     context::SourceRun,
@@ -62,6 +64,7 @@ struct MailImporter<'a> {
     /// For each local folder, the messages that did not come from this source. They are loaded on
     /// first use.
     unmatched_messages: HashMap<u64, HashMap<ShortHash, Vec<Uid>>>,
+    earlier_copies: EarlierCopies,
     /// The sizes of new messages that could not be imported. A missing message of the same size is
     /// not deleted locally, because it may merely have been moved in the source.
     failed_sizes: HashSet<u64>,
@@ -171,6 +174,7 @@ impl<'a> MailImporter<'a> {
             missing: HashMap::new(),
             missed: HashMap::new(),
             unmatched_messages: HashMap::new(),
+            earlier_copies: EarlierCopies::default(),
             failed_sizes: HashSet::new(),
             is_complete: source_run.is_complete,
             trash_folders: HashSet::new(),

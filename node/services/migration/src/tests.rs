@@ -1,6 +1,7 @@
 //! Tests that run migrations from an in-memory source into a real store and directory.
 
 mod dav_sharees;
+mod earlier_copies;
 mod file_sources;
 mod imap_sources;
 mod mail;

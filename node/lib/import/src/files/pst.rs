@@ -19,7 +19,8 @@ use tempfile::TempDir;
 use tokio::{io::AsyncWriteExt, process::Command, sync::Semaphore};
 
 use super::{
-    MAX_MESSAGE_SIZE, content_hash, names, rtf, status_headers::StatusHeaders, to_source_error,
+    MAX_MESSAGE_SIZE, content_hash, names, pst_meetings, rtf, status_headers::StatusHeaders,
+    to_source_error,
 };
 use crate::{
     FolderRole, SourceError, SourceFlags, SourceItem,
@@ -259,7 +260,7 @@ pub(super) fn message(bytes: &[u8]) -> (String, SourceFlags, Bytes) {
     normalized.extend_from_slice(&bytes[from..]);
     let (status, mut message, text) = StatusHeaders::extract(&normalized, false);
     message.extend_from_slice(text);
-    let message = to_crlf(message.into());
+    let message = pst_meetings::normalize(to_crlf(message.into()));
     let mut bodies = Vec::new();
     if memmem::find(&message, RTF_BODY.as_bytes()).is_some() {
         find_rtf_bodies(&message, &MessageStructure::parse(&message).root, &mut bodies);

@@ -1,3 +1,4 @@
+mod meeting_mail;
 mod parsers;
 mod pst_order;
 mod rtf_bodies;

@@ -125,14 +125,15 @@ impl MailImporter<'_> {
                     continue;
                 }
             };
-            if let Some(missing) = self.take_missing(sync.folder_key, prepared.hash) {
+            let hashes = self.stored_hashes(sync, &prepared.message.0, prepared.hash).await?;
+            let missing = hashes.iter().find_map(|hash| self.take_missing(sync.folder_key, *hash));
+            if let Some(missing) = missing {
                 moved.push((entry, missing));
                 continue;
             }
             let target = self.target_folder(sync).await?.id.0;
-            if let Some(uid) =
-                self.unmatched_messages(target).await?.get_mut(&prepared.hash).and_then(Vec::pop)
-            {
+            let unmatched = self.unmatched_messages(target).await?;
+            if let Some(uid) = hashes.iter().find_map(|hash| unmatched.get_mut(hash)?.pop()) {
                 let imported = prepared.to_record((target, uid), false);
                 self.ledger.record(LedgerRecord::Message(
                     sync.folder_key,
