@@ -26,6 +26,8 @@ pub(crate) const PENDING_FIELD: &str = "X-Posthouse-Disclaimer";
 pub(crate) enum SkipReason {
     #[error("the message has no external recipient")]
     Internal,
+    #[error("it would identify the author on a mailing list that hides authors")]
+    Anonymous,
     #[error("the message already contains it")]
     AlreadyPresent,
     #[error("the message is signed or encrypted")]
@@ -156,6 +158,8 @@ impl RenderedDisclaimer {
 pub(crate) struct SelectedDisclaimer {
     pub(crate) rendered: RenderedDisclaimer,
     pub(crate) external_only: bool,
+    /// Whether the templates use directory fields of the sender.
+    pub(crate) is_personal: bool,
 }
 
 /// Returns the disclaimer of the From domain, with the fields of the From address's owner. The
@@ -178,5 +182,8 @@ pub(crate) fn select(
         None => SenderFields::new("", &address, &Person::default()),
     };
     let rendered = RenderedDisclaimer::new(&disclaimer, &fields);
-    Ok(Some(SelectedDisclaimer { rendered, external_only: disclaimer.external_only }))
+    let is_personal = [&disclaimer.text, &disclaimer.html]
+        .iter()
+        .any(|text| template::placeholders(text).next().is_some());
+    Ok(Some(SelectedDisclaimer { rendered, is_personal, external_only: disclaimer.external_only }))
 }

@@ -1,5 +1,8 @@
 //! Tests for mailing lists, from the SMTP dialogue to the members' servers.
 
+mod accepted_mail;
+mod other_features;
+
 use std::{collections::HashSet, sync::atomic::Ordering, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -9,7 +12,7 @@ use posthouse_directory::{
     PostingRule, ReplyToMode, SubscriptionPolicy, key, new_id,
 };
 use posthouse_filter::dkim::DkimKeys;
-use posthouse_mta::{List, dkim_secret_name};
+use posthouse_mta::{List, MailingLists, dkim_secret_name};
 use posthouse_store::{DeliveryId, Envelope, Message, RelayRecipient, Request};
 use ring::{
     digest::{SHA256, digest},
@@ -19,6 +22,7 @@ use ring::{
 use crate::support::{NextHop, Script, TestServer, next_hop::WELL_BEHAVED};
 
 const LIST: &str = "news@example.test";
+const BEN: &str = "ben@example.test";
 const PAL: &str = "pal@far.test";
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
@@ -116,6 +120,40 @@ impl Site {
     async fn send(&self, from: &str, to: &str, subject: &str, fields: &str) {
         let reply = self.relay(from, &[to], &message(from, subject, fields)).await;
         assert!(reply.starts_with("250"), "{subject}: {reply}");
+    }
+
+    /// Submits a message as Ben, and waits until the queue is empty again.
+    async fn submit(&self, to: &[&str], subject: &str, fields: &str) {
+        let mut client = self.server.authenticated("ben").await;
+        let reply = client.transaction(BEN, to, &message(BEN, subject, fields)).await;
+        assert!(reply.starts_with("250"), "{subject}: {reply}");
+        self.server.wait_for_spool(<[_]>::is_empty).await;
+    }
+
+    /// Spools a message that requests no bounce, as collection does, and waits for its delivery.
+    async fn spool(&self, sender: &str, to: &str, message: &str) {
+        let request = Request::DeliverOnce {
+            delivery: DeliveryId(new_id().as_u128()),
+            envelope: Envelope {
+                sender: sender.into(),
+                envelope_id: None,
+                return_full: false,
+                eight_bit: false,
+                utf8: false,
+            },
+            local: Vec::new(),
+            relay: vec![RelayRecipient { address: to.into(), original: None, notify: 0 }],
+            message: Message(message.to_owned().into()),
+        };
+        self.server.stores.request_in(GroupId(1), request).await.unwrap();
+        self.server.wait_for_spool(<[_]>::is_empty).await;
+    }
+
+    /// Returns the subjects of the held posts of a list.
+    async fn held(&self, id: AccountId) -> Vec<String> {
+        let lists = MailingLists::new(self.server.mta.clone(), String::new);
+        let held = lists.held_posts(&lists.list(id).unwrap()).await.unwrap();
+        held.into_iter().map(|post| post.summary.subject).collect()
     }
 
     /// Returns and forgets the messages that have reached the next hop.

@@ -5,7 +5,7 @@ use std::fmt;
 use posthouse_directory::AccountId;
 use posthouse_smtp_proto::Reply;
 
-use super::{Mta, mail::InboundMail};
+use super::{Mta, mail::InboundMail, mailing_lists::List};
 use crate::disclaimer::{self, PENDING_FIELD, SelectedDisclaimer, SkipReason};
 
 /// What happened to the disclaimer of a message, for message tracking.
@@ -36,7 +36,7 @@ impl Mta {
         message: Vec<u8>,
     ) -> Result<(Vec<u8>, Option<DisclaimerOutcome>), Reply> {
         let skipped = |reason| Some(DisclaimerOutcome::Skipped(reason));
-        let SelectedDisclaimer { rendered, external_only } =
+        let SelectedDisclaimer { rendered, external_only, is_personal } =
             match disclaimer::select(&self.directory, user, &message) {
                 Ok(Some(selected)) => selected,
                 Ok(None) => return Ok((message, None)),
@@ -45,8 +45,12 @@ impl Mta {
         if external_only && mail.external.is_empty() {
             return Ok((message, skipped(SkipReason::Internal)));
         }
+        let is_anonymous = is_personal && !external_only && self.is_anonymous_post(mail).await?;
+        if is_anonymous && mail.external.is_empty() {
+            return Ok((message, skipped(SkipReason::Anonymous)));
+        }
         // One command stores one message for all recipients, so two versions cannot be stored.
-        let is_pending = external_only && mail.plan.len() > mail.external.len();
+        let is_pending = is_anonymous || (external_only && mail.plan.len() > mail.external.len());
         let add = move || match rendered.add_to(&message) {
             Ok(_) if is_pending => {
                 let field = format!("{PENDING_FIELD}: {}\r\n", user.0);
@@ -56,5 +60,14 @@ impl Mta {
             Err(reason) => (message, skipped(reason)),
         };
         self.env.blocking(add).await.map_err(|_| Reply::StoreUnavailable)
+    }
+
+    async fn is_anonymous_post(&self, mail: &InboundMail<'_>) -> Result<bool, Reply> {
+        let recipients = mail.transaction.recipients.iter();
+        let targets: Vec<_> = recipients.flat_map(|to| to.targets.clone()).collect();
+        let directory = self.directory.clone();
+        // A list that cannot be read may hide authors.
+        let check = move || List::any_hides_author(&directory, targets).unwrap_or(true);
+        self.env.blocking(check).await.map_err(|_| Reply::StoreUnavailable)
     }
 }

@@ -3,11 +3,13 @@
 //! id, so processing can be repeated after a crash. See `docs/decisions/0033-mailing-lists.md`.
 
 pub(crate) mod bounces;
+mod commands;
 mod distribution;
 mod incoming;
 mod list;
 mod moderation;
 mod notices;
+mod objection;
 mod rewrite;
 mod subscriptions;
 pub(crate) mod tokens;
@@ -20,16 +22,25 @@ use posthouse_directory::{
     UnreadableDocument,
 };
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{DeliveryId, Envelope, Message, Request, Response, StoreError};
+use posthouse_store::{
+    DeliveryId, Envelope, Message, RelayRecipient, Request, Response, StoreError,
+};
 
 pub use list::List;
 pub(crate) use rewrite::{LIST_FIELD, without_fields};
 pub use tokens::{ListAction, ListRequest};
 
-use self::incoming::{Decision, Incoming};
+use self::{
+    incoming::{Decision, Incoming, Origin},
+    notices::{DailyLimit, NOTIFY_FAILURE},
+};
 use super::{
     Mta, Quarantine, QuarantineError, commit::STORE_TIMEOUT, hold::derive_id, mail::InboundMail,
 };
+
+/// The daily limit on one list's automatic posts that need no approval. It ends a loop with a
+/// program that answers every post.
+const AUTOMATIC_POSTS: usize = 200;
 
 /// The reason why an operation on a mailing list failed.
 #[derive(Debug, thiserror::Error)]
@@ -115,56 +126,63 @@ impl MailingLists {
     /// Handles a spooled message for one address, and returns the text for message tracking.
     pub(crate) async fn process(
         &self,
-        (address, to): (&str, &ListAddress),
+        (recipient, to): (&RelayRecipient, &ListAddress),
         trigger: Trigger,
         envelope: &Envelope,
         message: &Message,
     ) -> Result<String> {
         let trigger = trigger.derive(&format!("{} {:?} {}", to.group.0, to.function, to.detail));
-        if to.function == ListFunction::Folder {
-            self.file(to.group, trigger, envelope, message).await?;
-            return Ok("into the public folder".to_owned());
-        }
-        let mail = Incoming::new(envelope, address, message);
-        let list = Some(self.list(to.group)?).filter(|list| !list.address.is_empty());
-        let list = list.ok_or(ListError::NoList)?;
-        let result = match self.dispatch(&list, to, trigger, &mail).await {
+        let mail = Incoming::new(envelope, &recipient.address, message);
+        // Collected mail, for example, requests no bounce.
+        let wants_bounce = recipient.notify & NOTIFY_FAILURE != 0 && !envelope.sender.is_empty();
+        let result = match to.function {
+            ListFunction::Folder => {
+                let filed = self.file(to.group, trigger, envelope, message).await;
+                filed.map(|()| "into the public folder".to_owned())
+            }
             // A bounce to a sender who may be forged would be backscatter.
-            Err(error) if error.permanent_status().is_some() && !mail.may_bounce() => {
-                format!("discarded it without a bounce: {error}")
+            _ => self.dispatch(to, trigger, &mail, wants_bounce && mail.may_bounce()).await,
+        };
+        match result {
+            Err(error @ (ListError::NoFolder | ListError::NoList))
+                if !wants_bounce && !mail.has_passed(&recipient.address.to_lowercase()) =>
+            {
+                let postmaster = [list::postmaster_of(mail.recipient)];
+                self.forward(trigger, &mail, mail.recipient, &postmaster).await?;
+                Ok(format!("to postmaster, because {error}"))
+            }
+            result => result,
+        }
+    }
+
+    /// Handles a post or a command. If it fails and must not bounce, the moderators receive it.
+    async fn dispatch(
+        &self,
+        to: &ListAddress,
+        trigger: Trigger,
+        mail: &Incoming<'_>,
+        may_bounce: bool,
+    ) -> Result<String> {
+        let list = Some(self.list(to.group)?).filter(|list| !list.address.is_empty());
+        let list = &list.ok_or(ListError::NoList)?;
+        let is_post = to.function == ListFunction::Post;
+        let result = match is_post {
+            true => self.post(list, trigger, mail).await,
+            false => self.command(list, to, trigger, mail).await,
+        };
+        let result = match result {
+            Err(error) if error.permanent_status().is_some() && !may_bounce => {
+                let reason = format!("it was refused and cannot be returned ({error})");
+                match is_post {
+                    true => self.hold(list, trigger, mail, &reason).await?,
+                    false => self.refer_to_moderators(list, trigger, mail, &reason).await?,
+                }
             }
             result => result?,
         };
         tracing::debug!(target: "debug", list = list.address, function = ?to.function, result,
             "mailing list processing");
         Ok(format!("to the mailing list {}, which {result}", list.address))
-    }
-
-    async fn dispatch(
-        &self,
-        list: &List,
-        to: &ListAddress,
-        trigger: Trigger,
-        mail: &Incoming<'_>,
-    ) -> Result<String> {
-        match (to.function, mail.requester()) {
-            (ListFunction::Post | ListFunction::Folder, _) => self.post(list, trigger, mail).await,
-            (ListFunction::Bounces, _) => self.count_bounces(list, &to.detail, trigger, mail).await,
-            (ListFunction::Owner, _) => self.forward_to_moderators(list, trigger, mail).await,
-            (_, None) => Ok("ignored it, because it is automatic, spam or has no author".into()),
-            (ListFunction::Help, Some(author)) => self.send_help(list, trigger, author).await,
-            (ListFunction::Subscribe | ListFunction::Unsubscribe, Some(author)) => {
-                let subscribe = to.function == ListFunction::Subscribe;
-                self.request_confirmation(list, trigger, author, subscribe).await
-            }
-            (ListFunction::Confirm | ListFunction::Reject, Some(author)) => {
-                let request = self.stored_request(&to.detail).filter(|one| one.list == list.id);
-                let request = request.ok_or(ListError::NoRequest)?;
-                let accept = to.function == ListFunction::Confirm;
-                self.carry_out(&request, trigger, accept, author).await?;
-                Ok(format!("{} the request", if accept { "carried out" } else { "rejected" }))
-            }
-        }
     }
 
     async fn post(&self, list: &List, trigger: Trigger, mail: &Incoming<'_>) -> Result<String> {
@@ -175,7 +193,16 @@ impl MailingLists {
             Decision::Ignore(reason) => Ok(format!("ignored it, because {reason}")),
             Decision::Deny(reply) => Err(ListError::Denied(reply)),
             Decision::Hold(reason) => self.hold(list, trigger, mail, reason).await,
-            Decision::Distribute => self.distribute(list, trigger, mail).await,
+            Decision::Distribute => {
+                let limit = || {
+                    [DailyLimit::new(list, &format!("automatic {}", list.id.0), AUTOMATIC_POSTS)]
+                };
+                if mail.origin() == Origin::Application && !self.count(trigger, limit).await? {
+                    let reason = "the daily limit on automatic posts is reached";
+                    return self.hold(list, trigger, mail, reason).await;
+                }
+                self.distribute(list, trigger, mail).await
+            }
         }
     }
 
@@ -207,7 +234,7 @@ impl Mta {
         mail: &InboundMail<'_>,
         message: Vec<u8>,
     ) -> std::result::Result<Vec<u8>, Reply> {
-        // Collected mail has already been accepted by the provider, so nobody can be told.
+        // Collected mail has already been accepted by the provider, so the queue holds it instead.
         if mail.collected.is_some()
             || !mail.plan.local.is_empty()
             || !self.relays_only_to_lists(&mail.plan)

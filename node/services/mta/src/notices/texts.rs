@@ -262,22 +262,36 @@ texts! {
         "Approval required for {list}", "Freigabe für {list} erforderlich";
     ListAdmit "list.approval.subscription":
         "{address} wants to subscribe to {list}.\n\n\
-         Any reply to this message approves the subscription.\n\
+         To approve the subscription, reply with \"Yes\".\n\
          To reject it, send any message to {reject}\nYou can also decide here: {url}",
         "{address} möchte sich bei {list} anmelden.\n\n\
-         Jede Antwort auf diese Nachricht gibt die Anmeldung frei.\n\
+         Zum Freigeben der Anmeldung antworten Sie mit „Ja“.\n\
          Zum Ablehnen senden Sie eine beliebige Nachricht an {reject}\n\
          Sie können auch hier entscheiden: {url}";
     ListModerate "list.approval.post":
         "A post to {list} awaits your decision.\n\n\
-         Any reply to this message approves the post.\n\
+         To approve the post, reply with \"Yes\".\n\
          To reject it, send any message to {reject}\nYou can also read it and decide here: {url}\n\n\
          From: {address}\nSubject: {subject}\n\n{text}",
         "Ein Beitrag für {list} wartet auf Ihre Entscheidung.\n\n\
-         Jede Antwort auf diese Nachricht gibt den Beitrag frei.\n\
+         Zum Freigeben des Beitrags antworten Sie mit „Ja“.\n\
          Zum Ablehnen senden Sie eine beliebige Nachricht an {reject}\n\
          Sie können ihn auch hier lesen und entscheiden: {url}\n\n\
          Von: {address}\nBetreff: {subject}\n\n{text}";
+    ListAttachment "list.approval.attachment": "Attachment: {name}", "Anhang: {name}";
+    ListUndecided "list.approval.undecided":
+        "The reply from {address} seems to object, so the request for {list} is still open.\n\n\
+         To approve it, reply with \"Yes\".\n\
+         To reject it, send any message to {reject}\nYou can also decide here: {url}",
+        "Die Antwort von {address} enthält offenbar einen Einwand. Die Anfrage für {list} ist \
+         daher noch offen.\n\nZum Freigeben antworten Sie mit „Ja“.\n\
+         Zum Ablehnen senden Sie eine beliebige Nachricht an {reject}\n\
+         Sie können auch hier entscheiden: {url}";
+    ListMoreHeld "list.approval.more":
+        "More posts to {list} are held, but the daily limit on requests is reached. An \
+         administrator can approve or reject them in the admin console.",
+        "Weitere Beiträge für {list} werden zurückgehalten, aber das Tageslimit für Anfragen ist \
+         erreicht. Ein Administrator kann sie in der Verwaltung freigeben oder ablehnen.";
     ListUnverified "list.approval.unverified":
         "{address} (not authenticated, may be forged)",
         "{address} (nicht authentifiziert, möglicherweise gefälscht)";

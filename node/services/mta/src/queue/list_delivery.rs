@@ -108,7 +108,7 @@ impl QueueContext {
             return Some(DeliveryOutcome::Deferred(failure));
         };
         let trigger = Trigger { store, delivery: delivery(store, entry) };
-        Some(match service.process((address, &to), trigger, &entry.envelope, message).await {
+        Some(match service.process((recipient, &to), trigger, &entry.envelope, message).await {
             Ok(note) => DeliveryOutcome::Delivered(Some(note)),
             Err(error) => outcome(&error),
         })

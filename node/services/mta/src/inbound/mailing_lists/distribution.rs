@@ -48,6 +48,10 @@ impl MailingLists {
             mta.list_recipients(&own, &mail).map(|relay| (Message(message.into()), relay))
         };
         let (message, relay) = self.mta.env.blocking(prepare).await.map_err(unavailable)??;
+        let has_archive = self.mta.directory.contains::<GroupFolder>(list.id);
+        if relay.is_empty() && !has_archive && mail.approval(list).is_none() {
+            return self.hold(list, trigger, mail, "no member can receive it").await;
+        }
         let envelope = Envelope {
             sender: list.service_address("bounces"),
             envelope_id: None,

@@ -1,12 +1,15 @@
 //! Classifies a message for a mailing list and applies the posting rules.
 
-use posthouse_directory::{MemberStatus, PostingRule};
-use posthouse_filter::verdict::is_junk;
+use posthouse_directory::{ListFunction, MemberStatus, PostingRule};
+use posthouse_filter::{auth_results::JUNK_IN_FIELD, verdict::is_junk};
 use posthouse_mime::{Header, MailAddress, decode_words, is_same_organisation};
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{DeliveryId, Envelope, Message};
 
-use super::{List, rewrite::LOOP_FIELD};
+use super::{
+    List,
+    rewrite::{LIST_FIELD, LOOP_FIELD, SENDER_FIELD},
+};
 use crate::{folder_selector::FolderSelector, queue::dkim::is_locally_submitted};
 
 /// The internal field of a held post. Its value is the id of the list and the delivery id of the
@@ -20,6 +23,18 @@ pub(super) enum Decision {
     Hold(&'static str),
     Deny(Reply),
     Ignore(&'static str),
+}
+
+/// What caused a message to be sent, according to its header and envelope (RFC 3834 §5).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    Person,
+    /// A program sent it on its own, as cron and ticket systems do.
+    Application,
+    /// An out-of-office reply, a bounce or a read receipt.
+    AutomaticReply,
+    /// It has the null sender or `Precedence: junk`, but does not declare that it is automatic.
+    Unknown,
 }
 
 /// A message in its stored form, in which only this server can have written the internal fields.
@@ -64,19 +79,60 @@ impl<'a> Incoming<'a> {
         header.all(name).map(|field| header.text(&field).trim().to_lowercase()).collect()
     }
 
-    /// Returns whether a program sent the message on its own (RFC 3834).
-    fn is_automatic(&self) -> bool {
-        let is_no = |value: &String| value.split([' ', ';', '(']).next() == Some("no");
-        self.envelope.sender.is_empty()
-            || !self.values("Auto-Submitted").iter().all(is_no)
-            || self.values("Precedence").iter().any(|one| one == "junk" || one == "auto_reply")
-            || ["X-Autoreply", "X-Autorespond"].iter().any(|name| !self.values(name).is_empty())
+    fn has(&self, name: &str) -> bool {
+        self.header().all(name).next().is_some()
+    }
+
+    /// Returns the values of a field without their parameters and comments.
+    fn keywords(&self, name: &str) -> Vec<String> {
+        let keyword = |value: &String| value.split([' ', ';', '(']).next().map(str::to_owned);
+        self.values(name).iter().filter_map(keyword).collect()
+    }
+
+    pub(super) fn origin(&self) -> Origin {
+        let is = |name, keyword: &str| self.keywords(name).iter().any(|one| one == keyword);
+        if is("Auto-Submitted", "auto-replied")
+            || is("Precedence", "auto_reply")
+            || is("Content-Type", "multipart/report")
+            || self.has("X-Autoreply")
+            || self.has("X-Autorespond")
+        {
+            Origin::AutomaticReply
+        } else if self.keywords("Auto-Submitted").iter().any(|one| one != "no") {
+            Origin::Application
+        } else if self.envelope.sender.is_empty() || is("Precedence", "junk") {
+            Origin::Unknown
+        } else {
+            Origin::Person
+        }
+    }
+
+    /// Returns whether the message may be an automatic reply that is not marked as one. Exchange and
+    /// some ticket systems mark their replies as `auto-generated`.
+    fn may_be_automatic_reply(&self) -> bool {
+        match self.origin() {
+            Origin::Person => false,
+            Origin::Application => !is_locally_submitted(&self.header()),
+            Origin::AutomaticReply | Origin::Unknown => true,
+        }
+    }
+
+    /// Returns whether the message is spam for everybody or for the domain of the list.
+    pub(super) fn is_spam(&self, list: &List) -> bool {
+        let domain = list.domain.0.to_string();
+        is_junk(&self.message.0)
+            || self.values(JUNK_IN_FIELD).iter().any(|one| one.contains(&domain))
+    }
+
+    /// Returns whether the calendar service wrote the message for a local user.
+    pub(super) fn is_from_calendar(&self) -> bool {
+        self.values(SENDER_FIELD).iter().any(|one| one == "calendar")
     }
 
     /// Returns the author if a person wrote the message, so that it may be a command and get a reply.
     pub(super) fn requester(&self) -> Option<&str> {
-        let is_bulk = ["List-Id", "Precedence"].iter().any(|name| !self.values(name).is_empty());
-        let is_personal = !self.is_automatic() && !is_bulk && !is_junk(&self.message.0);
+        let is_bulk = ["List-Id", "Precedence"].iter().any(|name| self.has(name));
+        let is_personal = self.origin() == Origin::Person && !is_bulk && !is_junk(&self.message.0);
         self.author.as_deref().filter(|_| is_personal)
     }
 
@@ -117,17 +173,26 @@ impl<'a> Incoming<'a> {
         if has_own_id || self.has_passed(&list.address) {
             return Decision::Ignore("the list has already distributed it");
         }
-        if self.is_automatic() {
-            return Decision::Ignore("it is an automatic message");
+        if self.origin() == Origin::AutomaticReply {
+            return Decision::Ignore("it is an automatic reply");
         }
+        // Holding a request to the moderators would cause another request.
+        if self.is_list_notice(list) {
+            return Decision::Ignore("it is a notice from a mailing list");
+        }
+        let is_vouched = self.is_vouched_by_outer_list(list);
         let is_blank = self.header().subject().is_none_or(|subject| subject.trim().is_empty());
-        let needs_proof = list.options.non_member_posts != PostingRule::Allowed;
-        match self.rule(list) {
+        let needs_proof = list.options.non_member_posts != PostingRule::Allowed && !is_vouched;
+        match self.rule(list, is_vouched) {
             PostingRule::Denied => Decision::Deny(Reply::ListPostDenied),
             _ if is_blank && !list.options.allow_empty_subject => {
                 Decision::Deny(Reply::ListNeedsSubject)
             }
-            _ if is_junk(&self.message.0) => Decision::Hold("it is probably spam"),
+            _ if self.is_spam(list) => Decision::Hold("it is probably spam"),
+            _ if self.may_be_automatic_reply() => Decision::Hold("it may be an automatic reply"),
+            _ if list.options.hide_sender && self.is_from_calendar() => {
+                Decision::Hold("a meeting message names its author")
+            }
             PostingRule::Moderated => Decision::Hold("the posting rules require approval"),
             PostingRule::Allowed if needs_proof && !self.is_authenticated => {
                 Decision::Hold("the author is not authenticated")
@@ -136,14 +201,37 @@ impl<'a> Incoming<'a> {
         }
     }
 
+    fn is_list_notice(&self, list: &List) -> bool {
+        let from = self.author.as_deref().and_then(|author| list.directory.list_address(author));
+        self.origin() == Origin::Application
+            && from.is_some_and(|from| from.function == ListFunction::Owner)
+    }
+
+    /// Returns whether the post comes from a list that contains `list` and has checked the author.
+    /// A list in another domain does not count, because it can have other administrators.
+    fn is_vouched_by_outer_list(&self, list: &List) -> bool {
+        let sender = list.directory.list_address(&self.envelope.sender);
+        let outer = sender.and_then(|sender| List::load(&list.directory, sender.group).ok());
+        outer.is_some_and(|outer| {
+            self.values(LIST_FIELD).contains(&outer.id.0.to_string())
+                && outer.domain == list.domain
+                && outer.options.non_member_posts != PostingRule::Allowed
+                && outer.status(&list.address) == Some(MemberStatus::Subscribed)
+        })
+    }
+
     /// Returns the rule for the author that the message claims to have.
-    fn rule(&self, list: &List) -> PostingRule {
+    fn rule(&self, list: &List, is_vouched: bool) -> PostingRule {
         let options = &list.options;
-        let Some(author) = &self.author else { return options.non_member_posts };
+        let for_others = match options.non_member_posts {
+            PostingRule::Denied if is_vouched => options.member_posts,
+            rule => rule,
+        };
+        let Some(author) = &self.author else { return for_others };
         match (options.moderator_posts, list.status(author)) {
             (Some(rule), _) if list.is_moderator(author) => rule,
             (_, Some(MemberStatus::Subscribed | MemberStatus::Suspended)) => options.member_posts,
-            _ => options.non_member_posts,
+            _ => for_others,
         }
     }
 }

@@ -7,8 +7,8 @@ use std::{
 };
 
 use posthouse_directory::{
-    Account, AccountId, AccountKindView, Change, Directory, DocumentSpace, DomainId, ListMember,
-    MailingList, MemberStatus,
+    Account, AccountId, AccountKindView, Change, DeliveryTarget, Directory, DocumentSpace,
+    DomainId, ListFunction, ListMember, MailingList, MemberStatus,
 };
 use posthouse_smtp_proto::Address;
 use posthouse_store::{HeldMessage, HoldReason};
@@ -16,6 +16,18 @@ use uuid::Uuid;
 
 use super::{ListError, Result};
 use crate::notices::Catalogue;
+
+/// Returns the postmaster address of the domain of `address`.
+pub(super) fn postmaster_of(address: &str) -> String {
+    Address::postmaster(address.rsplit('@').next().unwrap_or_default()).to_string()
+}
+
+/// Returns the list to which mail for a target is posted.
+fn posted_to(directory: &Directory, target: &DeliveryTarget) -> Option<AccountId> {
+    let DeliveryTarget::Remote(address) = target else { return None };
+    let to = directory.list_address(address)?;
+    (to.function == ListFunction::Post).then_some(to.group)
+}
 
 /// A mailing list with its options as they were when it was loaded.
 #[derive(Clone)]
@@ -63,13 +75,42 @@ impl List {
         Catalogue::for_languages(&self.directory, [own].into_iter().chain(default.as_deref()))
     }
 
-    /// Returns the addresses that receive the moderators' mail.
+    /// Returns the addresses that receive the moderators' mail. They include postmaster if each
+    /// moderator is an unknown local address or a mailing list, which ignores requests.
     pub(super) fn moderators(&self) -> Vec<String> {
-        let host = self.address.rsplit('@').next().unwrap_or_default();
-        match self.options.moderators.is_empty() {
-            true => vec![Address::postmaster(host).to_string()],
-            false => self.options.moderators.clone(),
+        let is_reachable = |address: &String| {
+            let resolution = self.directory.resolve(address);
+            !resolution.local_domain
+                || resolution.targets.iter().any(|to| posted_to(&self.directory, to).is_none())
+        };
+        let mut moderators = self.options.moderators.clone();
+        let postmaster = postmaster_of(&self.address);
+        if !moderators.iter().any(is_reachable) && !moderators.contains(&postmaster) {
+            moderators.push(postmaster);
         }
+        moderators
+    }
+
+    /// Returns whether mail for the targets reaches a list that hides authors, directly or through
+    /// other lists. This function is CPU-intensive for large lists.
+    pub(crate) fn any_hides_author(
+        directory: &Directory,
+        mut targets: Vec<DeliveryTarget>,
+    ) -> Result<bool> {
+        let mut seen = HashSet::new();
+        while let Some(target) = targets.pop() {
+            let Some(id) = posted_to(directory, &target).filter(|id| seen.insert(*id)) else {
+                continue;
+            };
+            let list = Self::load(directory, id)?;
+            if list.options.hide_sender {
+                return Ok(true);
+            }
+            for member in list.members()? {
+                targets.extend(directory.resolve(&member.address).targets);
+            }
+        }
+        Ok(false)
     }
 
     pub(super) fn is_moderator(&self, address: &str) -> bool {

@@ -9,7 +9,7 @@ use posthouse_store::{
 
 use super::{
     List, ListAction, ListError, MailingLists, Result, Trigger,
-    incoming::Incoming,
+    incoming::{Decision, Incoming},
     notices::{DAY, DailyLimit, Notice},
     subscriptions::MODERATION_DAYS,
     unavailable,
@@ -40,6 +40,8 @@ pub(super) fn is_at_limit(list: &List, mail: &Incoming<'_>) -> bool {
 }
 
 impl MailingLists {
+    /// Holds a post. It has been accepted, so the daily limits apply only to the moderators' request.
+    /// If the quarantine cannot take the post, the moderators receive it as ordinary mail.
     pub(super) async fn hold(
         &self,
         list: &List,
@@ -47,11 +49,9 @@ impl MailingLists {
         mail: &Incoming<'_>,
         reason: &str,
     ) -> Result<String> {
-        if !self.count(trigger, || limits(list, mail)).await? {
-            return Err(ListError::Denied(Reply::ListModerationLimit));
-        }
-        let mailbox = self.mta.custodian(&Default::default());
-        let mailbox = mailbox.ok_or_else(|| unavailable("postmaster has no local mailbox"))?;
+        let Some(mailbox) = self.mta.custodian(&Default::default()) else {
+            return self.forward_to_moderators(list, trigger, mail).await;
+        };
         let release = trigger.derive("release").delivery;
         let address = mail.recipient.to_owned();
         let record = HoldRecord {
@@ -66,9 +66,29 @@ impl MailingLists {
             message: mail.for_approval(list, trigger.delivery),
         };
         let held = self.mta.hold_in_store(Request::ChangeQuarantine(change)).await;
+        if held == Err(Reply::MailboxFull) {
+            return self.forward_to_moderators(list, trigger, mail).await;
+        }
         held.map_err(|reply| unavailable(format!("cannot hold the post: {}", reply.parts().2)))?;
-        self.announce(list, trigger, mail, ListAction::Moderate(mailbox, release)).await?;
+        if mail.is_spam(list) && matches!(mail.decide(list), Decision::Deny(_)) {
+            return Ok(format!("held it as spam without asking the moderators, because {reason}"));
+        }
+        if self.count(trigger, || limits(list, mail)).await? {
+            self.announce(list, trigger, mail, ListAction::Moderate(mailbox, release)).await?;
+        } else {
+            self.announce_limit(list, trigger).await?;
+        }
         Ok(format!("held it for moderation, because {reason}"))
+    }
+
+    /// Tells the moderators once a day that posts are held without a request.
+    async fn announce_limit(&self, list: &List, trigger: Trigger) -> Result<()> {
+        let scope = format!("more held {}", list.id.0);
+        if self.count(trigger, || [DailyLimit::new(list, &scope, 1)]).await? {
+            let notice = Notice::new(Text::ListApprovalSubject, Text::ListMoreHeld, &[]);
+            self.send(list, trigger, &list.moderators(), notice).await?;
+        }
+        Ok(())
     }
 
     async fn announce(
@@ -81,11 +101,15 @@ impl MailingLists {
         let token = self.store_request(list, trigger, action, DAY * MODERATION_DAYS).await?;
         let message = mail.message.clone();
         let preview = self.mta.env.blocking(move || HeldPreview::new(&message.0)).await;
-        let text = preview.map_err(unavailable)?.text;
+        let HeldPreview { text, attachments } = preview.map_err(unavailable)?;
         let lines = text.lines().take(QUOTED_LINES);
-        let quote: String =
+        let mut quote: String =
             lines.flat_map(|line| ["> ".into(), defang(line), "\n".into()]).collect();
         let texts = list.texts();
+        for name in attachments {
+            quote.push('\n');
+            quote += &texts.format(Text::ListAttachment, &[("name", &defang(&name))]);
+        }
         let subject = defang(&mail.header().subject().unwrap_or_default());
         let mut author = defang(mail.author.as_deref().unwrap_or_default());
         if !mail.is_authenticated {

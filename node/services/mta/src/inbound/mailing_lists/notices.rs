@@ -5,7 +5,10 @@ use std::time::Duration;
 use posthouse_directory::Change;
 use posthouse_store::{Envelope, Message, RelayRecipient, Request};
 
-use super::{List, MailingLists, Result, Trigger, incoming::Incoming, rewrite::LOOP_FIELD};
+use super::{
+    List, MailingLists, Result, Trigger, incoming::Incoming, list::postmaster_of,
+    rewrite::LOOP_FIELD,
+};
 use crate::{
     message::{Notification, strip_delivery_fields},
     notices::Text,
@@ -94,6 +97,8 @@ impl MailingLists {
 
     /// Counts a reply to an address that anybody can have named, and returns whether it may be sent.
     pub(super) async fn may_reply(&self, list: &List, trigger: Trigger, to: &str) -> Result<bool> {
+        // Requests for other addresses must not keep members from unsubscribing.
+        let audience = if list.status(to).is_some() { " members" } else { "" };
         // Subaddresses reach the same mailbox, so they share its limits.
         let (local, host) = to.rsplit_once('@').unwrap_or_default();
         let to = format!("{}@{host}", local.split('+').next().unwrap_or_default());
@@ -102,7 +107,7 @@ impl MailingLists {
             [
                 limit(format!("{} {to}", list.id.0), REPLIES_PER_MEMBERSHIP),
                 limit(to.clone(), REPLIES_PER_ADDRESS),
-                limit(list.id.0.to_string(), REPLIES_PER_LIST),
+                limit(format!("{}{audience}", list.id.0), REPLIES_PER_LIST),
             ]
         };
         self.count(trigger, limits).await
@@ -192,11 +197,28 @@ impl MailingLists {
         if mail.has_passed(&owner) {
             return Ok("ignored it, because it has already forwarded it".to_owned());
         }
-        let fields =
-            format!("Return-Path: <{}>\r\n{LOOP_FIELD}: {owner}\r\n", mail.envelope.sender);
-        let message = [fields.as_bytes(), strip_delivery_fields(&mail.message.0)].concat();
-        self.spool(trigger, mail.envelope.clone(), &list.moderators(), message).await?;
+        let mut moderators = list.moderators();
+        if mail.is_spam(list) {
+            moderators.retain(|address| list.directory.resolve(address).local_domain);
+        }
+        if moderators.is_empty() {
+            moderators.push(postmaster_of(&list.address));
+        }
+        self.forward(trigger, mail, &owner, &moderators).await?;
         Ok("forwarded it to the moderators".to_owned())
+    }
+
+    /// Forwards a message, and records that it has passed through the address `via`.
+    pub(super) async fn forward(
+        &self,
+        trigger: Trigger,
+        mail: &Incoming<'_>,
+        via: &str,
+        to: &[String],
+    ) -> Result<()> {
+        let fields = format!("Return-Path: <{}>\r\n{LOOP_FIELD}: {via}\r\n", mail.envelope.sender);
+        let message = [fields.as_bytes(), strip_delivery_fields(&mail.message.0)].concat();
+        self.spool(trigger, mail.envelope.clone(), to, message).await
     }
 
     async fn spool(

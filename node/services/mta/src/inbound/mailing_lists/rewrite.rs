@@ -19,6 +19,8 @@ use crate::disclaimer::RenderedDisclaimer;
 pub(crate) const LIST_FIELD: &str = "X-Posthouse-List";
 /// The field that names each list through which a message has passed.
 pub(super) const LOOP_FIELD: &str = "X-Loop";
+/// The internal field that marks mail from a local calendar or device.
+pub(super) const SENDER_FIELD: &str = "X-Posthouse-Sender";
 /// The fields that must not reach the members, in addition to `List-*` and the internal fields.
 const REMOVED: [&str; 7] = [
     "Return-Path",
@@ -30,8 +32,8 @@ const REMOVED: [&str; 7] = [
     "Return-Receipt-To",
 ];
 /// The fields that remain if the author is hidden, in addition to `Content-*`.
-const ANONYMOUS: [&str; 6] =
-    ["Subject", "Date", "MIME-Version", "In-Reply-To", "References", LOOP_FIELD];
+const ANONYMOUS: [&str; 7] =
+    ["Subject", "Date", "MIME-Version", "In-Reply-To", "References", "Auto-Submitted", LOOP_FIELD];
 /// Maximum length of the author's name in a rewritten From field, in characters.
 const MAX_NAME: usize = 100;
 
@@ -83,6 +85,10 @@ pub(super) fn with_list_header(
     });
     if !mail.values(EXTERNAL_FIELD).is_empty() {
         fields.push((EXTERNAL_FIELD, "yes".to_owned()));
+    }
+    // The members' calendars accept an invitation only if its origin is known.
+    if mail.is_from_calendar() && !list.options.hide_sender && !replaces_from {
+        fields.push((SENDER_FIELD, "calendar".to_owned()));
     }
     let all = list_fields(list).into_iter().chain(fields);
     let added = all.fold(MimeWriter::new(), |writer, (name, value)| writer.field(name, &value));

@@ -1,0 +1,89 @@
+//! Mailing lists in combination with disclaimers, calendars and moderators' replies.
+
+use posthouse_directory::Disclaimer;
+use posthouse_store::{MailboxId, ObjectSelector, Response};
+
+use super::*;
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn disclaimer_never_names_a_hidden_author() {
+    let site = Site::new(MailingList { hide_sender: true, ..options() }, &[PAL]).await;
+    let outer = add_list(&site.server, "all", &options()).await;
+    site.subscribe(outer, &[LIST]).await;
+    let enable = async |text: &str| {
+        let disclaimer = Disclaimer {
+            enabled: true,
+            text: text.into(),
+            html: String::new(),
+            external_only: false,
+        };
+        site.server.change(Change::put(site.server.directory.domains()[0].id, &disclaimer)).await;
+    };
+    enable("Sent by {mail}").await;
+    for to in [&[LIST][..], &["all@example.test"], &[LIST, "kim@far.test"]] {
+        site.submit(to, "Hello", "").await;
+        let copies = site.sent();
+        assert_eq!(copies.len(), to.len());
+        for copy in copies {
+            match copy.contains("List-Id:") {
+                true => assert!(!copy.contains(BEN), "{copy}"),
+                false => assert!(copy.contains("Sent by ben@"), "{copy}"),
+            }
+        }
+    }
+    enable("Registered in England").await;
+    site.submit(&[LIST], "Hello", "").await;
+    assert!(site.only_sent().contains("Registered in England"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn moderators_objection_leaves_the_post_held() {
+    let site =
+        Site::new(MailingList { member_posts: PostingRule::Moderated, ..options() }, &[PAL]).await;
+    site.send(PAL, LIST, "Offer", "Content-Type: text/plain; name=prices.txt\r\n").await;
+    let [request] = site.server.inbox("anna").await.try_into().unwrap();
+    let reply = async |request: &str, text| {
+        let reply = message("anna@open.test", "Re:", "").replace("How are you?", text);
+        site.relay("anna@open.test", &[reply_address(request)], &reply).await;
+    };
+    reply(&request, "No, reject this.").await;
+    assert_eq!(site.held(site.id).await, ["Offer"]);
+    assert!(request.contains("Attachment: prices[.]txt"), "{request}");
+    let [_, question] = site.server.inbox("anna").await.try_into().unwrap();
+    reply(&question, "Yes").await;
+    assert_eq!(site.subjects("ben").await, ["Offer"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn invitation_reaches_the_members_calendars_unless_the_list_hides_authors() {
+    const ANNA: &str = "anna@example.test";
+    let site = Site::new(options(), &[PAL]).await;
+    let fields = "X-Posthouse-Sender: calendar\r\nContent-Type: text/calendar; method=REQUEST\r\n";
+    let event = format!(
+        "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:x\r\nMETHOD:REQUEST\r\nBEGIN:VEVENT\r\nUID:1\r\n\
+         DTSTAMP:20261224T100000Z\r\nDTSTART:20400104T100000Z\r\nORGANIZER:mailto:{ANNA}\r\n\
+         ATTENDEE:mailto:{LIST}\r\nEND:VEVENT\r\nEND:VCALENDAR"
+    );
+    let invitation = message(ANNA, "Meeting", fields).replace("How are you?", &event);
+    site.spool(ANNA, LIST, &invitation).await;
+    let stored = event_of(&site, "ben").await.replace("\r\n ", "");
+    assert!(stored.contains("mailto:ben@example.test"), "{stored}");
+    assert!(!site.only_sent().contains("X-Posthouse"));
+
+    site.server.change(Change::put(site.id, &MailingList { hide_sender: true, ..options() })).await;
+    site.spool(ANNA, LIST, &invitation).await;
+    assert_eq!(site.held(site.id).await, ["Meeting"]);
+}
+
+/// Returns the event with the UID 1 in a user's default calendar.
+async fn event_of(site: &Site, user: &str) -> String {
+    let mailbox = MailboxId(site.server.directory.user_by_login(user).unwrap().id.0);
+    let folders = site.server.stores.object_folders(mailbox, None).await.unwrap().unwrap();
+    let folder = folders.iter().find(|folder| folder.slug == "calendar").unwrap().id;
+    let selector = ObjectSelector::Uid("1".into());
+    let request =
+        Request::Objects { mailbox, folder, selector, after: String::new(), content: true };
+    let response = site.server.stores.request(request).await.unwrap();
+    let Response::Objects { objects, .. } = response else { panic!("{response:?}") };
+    String::from_utf8_lossy(objects[0].content.as_deref().unwrap()).into_owned()
+}
