@@ -28,8 +28,15 @@ scenario("a list is created, gets members and offers a subscription page", async
   await dialog.getByLabel("Other addresses").fill("anna@example.test");
   await button("Add these addresses").click();
   await dialog.getByRole("cell", { name: "anna@example.test" }).waitFor();
-  const table = Buffer.from("kim@far.test;<b>Kim</b>;suspended\n");
+  const table = Buffer.from("kim@far.test;<b>Kim</b>;suspended\nleft@far.test;abgemeldet\nnobody\n");
   await dialog.locator("input[type=file]").setInputFiles({ name: "members.csv", mimeType: "text/csv", buffer: table });
+  const preview = page.getByRole("dialog", { name: "Import members (CSV)" });
+  await expect(preview.getByText("Skipped: opted out")).toBeVisible();
+  await expect(preview.getByText("there is no valid address")).toBeVisible();
+  await shot(page, "mailing-list-import");
+  await button("Import").click();
+  await preview.waitFor({ state: "detached" });
+  await expect(dialog.getByText("left@far.test")).toHaveCount(0);
   await dialog.getByRole("cell", { name: "<b>Kim</b>" }).waitFor();
   await assertAccessible(page);
   await shot(page, "mailing-list-members");

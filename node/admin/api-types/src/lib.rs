@@ -118,7 +118,8 @@ pub use mail::{
 };
 pub use mailing_lists::{
     GroupFolderForm, ListMemberChange, ListMemberPage, ListMemberTable, ListMemberView,
-    MailingListInput, MailingListPage, MailingListView, ModerationInput,
+    MailingListInput, MailingListPage, MailingListView, MemberImportPreview, MemberImportRow,
+    MemberImportState, ModerationInput,
 };
 pub use mapping::{
     ChooseInput, ClassView, EntryInput, FieldView, MappingInput, MappingView, ModeName,

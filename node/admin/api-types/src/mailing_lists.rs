@@ -63,6 +63,48 @@ pub struct ListMemberChange {
     /// A CSV table of members to add, with the columns address, name and status. Only the address
     /// is required. Addresses that the list already knows keep their status.
     pub csv: String,
+    /// Skips the lines of `csv` that the preview reports as `bad`, instead of refusing the change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skip_invalid: Option<bool>,
+}
+
+/// What an import does with a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum MemberImportState {
+    /// The address is added.
+    New,
+    /// The list already knows the address, which keeps its status.
+    Exists,
+    /// An earlier line has the same address.
+    Duplicate,
+    /// The address is not added, because the table marks it as unsubscribed.
+    OptedOut,
+    /// The line cannot be imported.
+    Bad,
+}
+
+/// A line of a member table.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct MemberImportRow {
+    /// The line or spreadsheet row.
+    pub line: usize,
+    /// The address, which is empty if the line cannot be read.
+    pub address: String,
+    pub name: String,
+    /// The status according to the table.
+    pub status: Option<MemberStatus>,
+    pub state: MemberImportState,
+    /// The reason why the line needs attention; otherwise empty.
+    pub problem: String,
+}
+
+/// The result that the import of a member table would have.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct MemberImportPreview {
+    /// The titles of the columns that were not recognised.
+    pub unknown_columns: Vec<String>,
+    pub rows: Vec<MemberImportRow>,
 }
 
 /// The members of a mailing list as a CSV table.

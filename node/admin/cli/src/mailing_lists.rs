@@ -1,15 +1,16 @@
 //! `posthouse mailing-list`: mailing lists, their members and their held posts.
 
+mod import;
+
 use std::path::PathBuf;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use clap::Subcommand;
 use posthouse_api_types::{
     AccountInput, GroupFolderForm, HeldMessageList, HeldMessagePreview, ListMemberChange,
     ListMemberPage, ListMemberTable, ListMemberView, MailingListInput, MailingListPage,
     MailingListView, ModerationInput,
 };
-use posthouse_import::charset;
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
@@ -74,6 +75,15 @@ pub enum MailingListCommand {
         /// Add the members in this CSV file.
         #[arg(long, value_name = "FILE")]
         import: Option<PathBuf>,
+        /// Character encoding of the file, such as windows-1252 or macintosh. Detected by default.
+        #[arg(long, value_name = "NAME", requires = "import")]
+        charset: Option<String>,
+        /// Show the result for each line of the file without importing anything.
+        #[arg(long, requires = "import", conflicts_with_all = ["add", "remove"])]
+        dry_run: bool,
+        /// Import the other lines if some lines of the file are invalid.
+        #[arg(long, requires = "import")]
+        skip_invalid: bool,
     },
     /// Write the members to a CSV file.
     Export {
@@ -139,15 +149,26 @@ pub(super) async fn run(session: &CliSession, command: MailingListCommand) -> Re
             session.delete(&format!("groups/{}", session.id(KIND, &name).await?)).await?;
             session.print_success(&format!("{name} was removed."), &Value::Null)
         }
-        Members { name, add, remove, import } => {
+        Members { name, add, remove, import, charset, dry_run, skip_invalid } => {
             let path = format!("{}/members", path(&name).await?);
             if add.is_empty() && remove.is_empty() && import.is_none() {
                 let all = format!("{path}?limit={}", u32::MAX);
                 let page = session.get_as::<ListMemberPage>(&all).await?;
                 return session.print_rows(&page.json, &page.items, Some(page.total), MEMBERS);
             }
-            let csv = import.map(read_table).transpose()?.unwrap_or_default();
-            let change = ListMemberChange { add, remove, csv };
+            let mut change = ListMemberChange {
+                add,
+                remove,
+                csv: String::new(),
+                skip_invalid: skip_invalid.then_some(true),
+            };
+            if let Some(file) = import {
+                change.csv = import::read_table(session, &file, charset, dry_run).await?;
+                import::preview(session, &path, &change, dry_run).await?;
+            }
+            if dry_run {
+                return Ok(());
+            }
             let list = session.post_as::<MailingListView>(&path, &change).await?;
             session.print_success(&format!("{name} has {} members.", list.member_count), &list.json)
         }
@@ -186,12 +207,6 @@ fn set_options(list: &mut Value, assignments: &[String]) -> Result<()> {
         set_fields(target, std::slice::from_ref(assignment))?;
     }
     Ok(())
-}
-
-fn read_table(file: PathBuf) -> Result<String> {
-    let name = file.display();
-    let bytes = std::fs::read(&file).with_context(|| format!("cannot read {name}"))?;
-    charset::decode_unicode(&bytes).ok_or_else(|| anyhow!("{name} is not UTF-8: save it as UTF-8"))
 }
 
 async fn moderate(session: &CliSession, list: &str, post: &str, approve: bool) -> Result<()> {

@@ -106,7 +106,8 @@ pub(super) async fn import(session: &CliSession, arguments: ImportArguments) -> 
     let texts = match (&arguments.directory, &arguments.file) {
         (Some(file), _) => tables_from_directory(session, file, domain).await?,
         (None, Some(file)) => {
-            vec![decode_table(session, file, domain, &arguments).await?]
+            let charset = arguments.charset.clone();
+            vec![decode_table(session, read(file)?, domain, charset, arguments.dry_run).await?]
         }
         (None, None) => Vec::new(),
     };
@@ -220,7 +221,7 @@ fn save_passwords(file: &mut File, rows: &mut [ImportRow]) -> Result<()> {
     Ok(file.sync_data()?)
 }
 
-fn read(file: &Path) -> Result<Vec<u8>> {
+pub(super) fn read(file: &Path) -> Result<Vec<u8>> {
     if file.as_os_str() == "-" {
         let mut bytes = Vec::new();
         std::io::Read::read_to_end(&mut std::io::stdin(), &mut bytes)?;
@@ -238,21 +239,21 @@ fn charset_candidates(found: &TableText, is_interactive: bool) -> &[TableReading
 
 /// Decodes the table from its character encoding. If the encoding is ambiguous, the import fails
 /// until `--charset` is given, except in a dry run.
-async fn decode_table(
+pub(super) async fn decode_table(
     session: &CliSession,
-    file: &Path,
+    content: Vec<u8>,
     domain: Option<Uuid>,
-    arguments: &ImportArguments,
+    charset: Option<String>,
+    dry_run: bool,
 ) -> Result<String> {
     let mut query = Vec::new();
     let domain = domain.map(|id| id.to_string());
-    for (field, value) in [("charset", &arguments.charset), ("domain", &domain)] {
+    for (field, value) in [("charset", &charset), ("domain", &domain)] {
         if let Some(value) = value {
             query.push(format!("{field}={}", percent::encode(value)));
         }
     }
     let path = format!("users/import/text?{}", query.join("&"));
-    let content = read(file)?;
     // The node may close the connection before a much larger upload has ended.
     if content.len() > MAX_BODY {
         bail!(TABLE_TOO_LARGE);
@@ -267,7 +268,7 @@ async fn decode_table(
         for TableReading { charset, sample } in candidates {
             eprintln!("  --charset {charset}: {sample}");
         }
-        if !arguments.dry_run {
+        if !dry_run {
             bail!("nothing was imported: run the command again with --charset");
         }
     }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use crate::spreadsheet::escape_formulas;
 
-/// The maximum number of records in a file.
+/// The maximum number of records in a file, not counting the header row.
 const MAX_RECORDS: usize = 20_000;
 /// The maximum number of fields in a record. Exports of mail servers have hundreds of columns.
 const MAX_FIELDS: usize = 512;
@@ -53,7 +53,7 @@ pub fn parse(text: &str, separator: char, max_records: usize) -> Result<Vec<Reco
         if fields.iter().any(|field| !field.is_empty()) {
             records.push(Record { line, fields });
         }
-        if records.len() > MAX_RECORDS {
+        if records.len() > MAX_RECORDS + 1 {
             return Err(format!(
                 "the file has more than {MAX_RECORDS} lines: split it into several files"
             ));

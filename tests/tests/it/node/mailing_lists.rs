@@ -150,3 +150,26 @@ fn posts_are_moderated_and_archived_and_members_survive_an_export() -> Result<()
     assert_eq!(members(&node)?, before);
     Ok(())
 }
+
+#[test]
+fn import_subscribes_nobody_who_has_opted_out_and_names_invalid_lines() -> Result<()> {
+    let (node, _) = start()?;
+    let file = node.scratch().join("members.csv").display().to_string();
+    let import = |options: &[&str]| {
+        node.json([&["mailing-list", "members", "news", "--import", &file], options].concat())
+    };
+    std::fs::write(&file, "Address,Status\na@far.test,abgemeldet\nA@far.test,active\n")?;
+    import(&[])?;
+    assert_eq!(members(&node)?, "[]");
+
+    let table =
+        b"Kunden\nE-Mail;Name;Status\nb@far.test;J\xfcrgen M\xfcller;aktiv\n;Kim;\nc@far.test;;?\n";
+    std::fs::write(&file, table)?;
+    assert!(import(&[]).is_err());
+    let preview = import(&["--dry-run", "--skip-invalid"])?;
+    assert_eq!([0, 1, 2].map(|row| preview["rows"][row]["state"].clone()), ["new", "bad", "bad"]);
+    assert_eq!(members(&node)?, "[]");
+    assert_eq!(import(&["--skip-invalid"])?["member_count"], 1);
+    assert!(members(&node)?.contains("Jürgen Müller"));
+    Ok(())
+}

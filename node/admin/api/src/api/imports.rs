@@ -5,6 +5,8 @@ mod columns;
 mod export;
 mod from_directory;
 mod lists;
+mod member_columns;
+pub(super) mod member_table;
 mod other_formats;
 mod table;
 mod text;
@@ -131,10 +133,11 @@ async fn import_list_rows(
     rows
 }
 
-/// Parses arbitrary bytes as a user file, for fuzzing.
+/// Parses arbitrary bytes as a user file and as a member table, for fuzzing.
 #[doc(hidden)]
 pub fn fuzz_table(bytes: &[u8]) {
     if let Ok(found) = posthouse_import::charset::decode(bytes, None, "test") {
         let _ = read_table(&found.text);
+        let _ = member_table::MemberTable::parse(&found.text);
     }
 }

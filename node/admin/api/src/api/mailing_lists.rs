@@ -1,5 +1,6 @@
 //! Mailing lists for administrators: their options and their held posts.
 
+mod import;
 pub(crate) mod links;
 mod members;
 

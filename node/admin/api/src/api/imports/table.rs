@@ -98,7 +98,7 @@ impl ImportTable {
     /// Parses a table of users. An error concerns the whole file and is meant for an administrator.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let (text, named) = csv::normalise(text);
-        let (separator, head) = detect_layout(&text, named);
+        let (separator, head) = detect_layout(&text, named, count_user_columns);
         let mut records = csv::parse(&text, separator, usize::MAX)?;
         if records.is_empty() {
             return Err("the file is empty".into());
@@ -143,8 +143,20 @@ impl ImportTable {
     }
 }
 
-/// Returns the separator and the index of the header record that yield the most recognised columns.
-fn detect_layout(text: &str, named: Option<char>) -> (char, Option<usize>) {
+/// Returns the number of recognised titles, or 0 if none of them identifies a user.
+fn count_user_columns(titles: &[String]) -> usize {
+    let columns: Vec<_> = titles.iter().map(|title| Column::from_title(title)).collect();
+    let is_login = |c: &Column| matches!(c, Column::Login | Column::Name | Column::Addresses);
+    let known = columns.iter().filter(|column| **column != Column::Unknown).count();
+    if columns.iter().any(is_login) { known } else { 0 }
+}
+
+/// Returns the separator and the index of the record for which `score` is highest and not 0.
+pub(super) fn detect_layout(
+    text: &str,
+    named: Option<char>,
+    score: fn(&[String]) -> usize,
+) -> (char, Option<usize>) {
     let mut best = (0, named.unwrap_or(csv::SEPARATORS[0]), None);
     let all = csv::SEPARATORS.into_iter().filter(|one| named.is_none_or(|named| named == *one));
     for separator in all.chain(named) {
@@ -152,12 +164,8 @@ fn detect_layout(text: &str, named: Option<char>) -> (char, Option<usize>) {
         let records = csv::parse(text, separator, MAX_HEADER_SEARCH_ROWS)
             .or_else(|_| csv::parse(text, separator, 1));
         for (at, record) in records.unwrap_or_default().iter().enumerate() {
-            let columns: Vec<_> =
-                record.fields.iter().map(|title| Column::from_title(title)).collect();
-            let is_login =
-                |c: &Column| matches!(c, Column::Login | Column::Name | Column::Addresses);
-            let known = columns.iter().filter(|column| **column != Column::Unknown).count();
-            if known > best.0 && columns.iter().any(is_login) {
+            let known = score(&record.fields);
+            if known > best.0 {
                 best = (known, separator, Some(at));
             }
         }
@@ -253,7 +261,7 @@ fn fill(field: &mut String, text: String) {
 }
 
 /// Replaces line breaks and non-breaking spaces with spaces, for a single-line field.
-fn one_line(text: &str) -> String {
+pub(super) fn one_line(text: &str) -> String {
     let parts = text.split(|c: char| c.is_whitespace() && c != ' ').map(str::trim);
     parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }

@@ -6,16 +6,17 @@ use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     ListMemberChange, ListMemberPage, ListMemberTable, ListMemberView, MailingListView,
+    MemberImportState,
 };
 use posthouse_directory::{AccountId, AccountKind, Change, ListMember, MemberStatus};
-use posthouse_import::{csv, spreadsheet::unescape_formulas};
+use posthouse_import::csv;
 use posthouse_mime::fold_case;
 use posthouse_mta::{List, ListError};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::{find, find_modifiable, recipient, service, view};
+use super::{find, find_modifiable, import, recipient, service, view};
 use crate::{
     Caller, HttpContext, Input, Problem,
     api::{accounts, groups, imports::MAX_TABLE_BYTES},
@@ -45,44 +46,6 @@ fn status_name(status: MemberStatus) -> &'static str {
     STATUSES.iter().find(|(_, known)| *known == status).map_or("", |(name, _)| name)
 }
 
-fn parse_status(text: &str) -> Option<MemberStatus> {
-    STATUSES.iter().find(|(name, _)| text.eq_ignore_ascii_case(name)).map(|(_, status)| *status)
-}
-
-/// Removes the first field that `parse` accepts, and returns its value.
-fn take_first<T>(fields: &mut Vec<String>, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
-    let (at, value) = fields.iter().enumerate().find_map(|(at, one)| Some((at, parse(one)?)))?;
-    fields.remove(at);
-    Some(value)
-}
-
-/// Parses a table with an optional header row. The columns may be in any order, because the address
-/// and the status are recognised by their values. The first other value is the name.
-fn parse_table(text: &str) -> Result<Vec<ListMember>, String> {
-    let (text, declared) = csv::normalise(text);
-    let first = text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default();
-    let separator = declared.or_else(|| csv::SEPARATORS.into_iter().find(|c| first.contains(*c)));
-    let mut members = Vec::new();
-    for (index, record) in
-        csv::parse(&text, separator.unwrap_or(';'), usize::MAX)?.iter().enumerate()
-    {
-        let mut fields: Vec<_> = record.fields.iter().map(|one| unescape_formulas(one)).collect();
-        let Some(address) = take_first(&mut fields, List::parse_address) else {
-            if index == 0 && !fields.concat().contains('@') {
-                continue;
-            }
-            return Err(format!("line {}: there is no valid address", record.line));
-        };
-        let status = take_first(&mut fields, parse_status).unwrap_or(MemberStatus::Subscribed);
-        let name = fields.into_iter().find(|field| !field.is_empty()).unwrap_or_default();
-        if name.contains(char::is_control) {
-            return Err(format!("line {}: the name contains a control character", record.line));
-        }
-        members.push(ListMember { address, name, status });
-    }
-    Ok(members)
-}
-
 /// Returns the new status of each address that the input names, by canonical address.
 fn wanted_members(
     context: &HttpContext,
@@ -91,10 +54,15 @@ fn wanted_members(
     input: &ListMemberChange,
 ) -> Result<BTreeMap<String, (String, MemberStatus)>, Problem> {
     let mut wanted = BTreeMap::new();
-    for member in parse_table(&input.csv).map_err(|text| Problem::invalid("csv", text))? {
-        let address = list.canonical(&recipient(context, caller, "csv", &member.address)?);
-        if list.status(&address).is_none() {
-            wanted.insert(address, (validate::line("csv", &member.name)?, member.status));
+    for row in import::plan(context, caller, list, &input.csv)?.rows {
+        match (row.state, row.status) {
+            (MemberImportState::New, Some(status)) => {
+                wanted.insert(row.address, (row.name, status));
+            }
+            (MemberImportState::Bad, _) if input.skip_invalid != Some(true) => {
+                return Err(Problem::invalid("csv", format!("line {}: {}", row.line, row.problem)));
+            }
+            _ => {}
         }
     }
     for address in validate::lines("add", &input.add)? {
@@ -208,31 +176,4 @@ async fn change_mailing_list_members(
     }
     let group = accounts::find(&context, &caller, "group", id)?;
     view(&context, &group).map(Json)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn tables_are_read_in_any_column_order_and_bad_rows_are_named() {
-        let read = |text: &str| {
-            let show = |one: ListMember| format!("{} {} {:?}", one.address, one.name, one.status);
-            parse_table(text).map(|all| all.into_iter().map(show).collect::<Vec<_>>().join("|"))
-        };
-        let exported = csv::line(["a@x.test", "=1+1", "suspended"]);
-        for (text, expected) in [
-            ("", Ok("")),
-            ("A@x.test\r\n", Ok("a@x.test  Subscribed")),
-            ("Name,Mail\n\"Berg, Anna\",a@x.test", Ok("a@x.test Berg, Anna Subscribed")),
-            (&exported, Ok("a@x.test =1+1 Suspended")),
-            ("Address;Status\na@x.test;Unsubscribed", Ok("a@x.test  Unsubscribed")),
-            ("suspended,Anna,a@x.test", Ok("a@x.test Anna Suspended")),
-            ("a@x.test,A\u{1b}", Err("line 1: the name contains a control character")),
-            ("a@x.test\nnobody", Err("line 2: there is no valid address")),
-            ("a b@x.test", Err("line 1: there is no valid address")),
-        ] {
-            assert_eq!(read(text).as_deref().map_err(String::as_str), expected, "{text}");
-        }
-    }
 }

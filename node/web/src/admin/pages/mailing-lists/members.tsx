@@ -1,9 +1,9 @@
 import { Button, FileButton, Group, Text, Textarea, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { useRef, useState } from "react";
 
-import { api, Problem, type Schemas } from "../../../shared/api/client";
+import { api, type Schemas } from "../../../shared/api/client";
 import { lines, saveText } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
@@ -11,22 +11,11 @@ import { Empty, Loaded, ProblemAlert } from "../../../shared/parts/feedback";
 import { type Column, Listing } from "../../../shared/parts/listing";
 import { useRights } from "../../../shared/session";
 import { type Chosen, People } from "../../parts/people";
+import { MemberImportDialog } from "./member-import";
+import { STATUS } from "./member-status";
 
 type Member = Schemas["ListMemberView"];
 type Change = Partial<Schemas["ListMemberChange"]>;
-
-const STATUS: Record<Member["status"], string> = {
-  subscribed: t("Subscribed|list"), pending: t("Awaits approval|list"), suspended: t("Suspended after bounces"), unsubscribed: t("Unsubscribed|list"),
-};
-
-/** A legacy charset is not guessed, because a wrong guess would damage the names. */
-async function readTable(file: File): Promise<string> {
-  try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(await file.arrayBuffer());
-  } catch {
-    throw new Problem(0, "invalid", t("Save the file as CSV in UTF-8."));
-  }
-}
 
 export function MembersDialog({ list, close }: { list: Schemas["MailingListView"]; close: () => void }) {
   const queries = useQueryClient();
@@ -35,6 +24,13 @@ export function MembersDialog({ list, close }: { list: Schemas["MailingListView"
   const [typed, setTyped] = useState("");
   const [search] = useDebouncedValue(typed.trim(), 300);
   const [addresses, setAddresses] = useState("");
+  const [file, setFile] = useState<File | null>(null);
+  const resetFile = useRef<() => void>(null);
+  const closeImport = () => {
+    setFile(null);
+    // Without the reset, the browser ignores a corrected file of the same name.
+    resetFile.current?.();
+  };
   const members = useQuery({
     queryKey: ["mailing-lists", list.id, "members", search],
     queryFn: () => api("get", "/mailing-lists/{id}/members", { at, query: { search } }),
@@ -42,10 +38,7 @@ export function MembersDialog({ list, close }: { list: Schemas["MailingListView"
   });
   const refresh = () => queries.invalidateQueries({ queryKey: ["mailing-lists"] });
   const change = useMutation({
-    mutationFn: async (input: Change | File) => {
-      const body = { add: [], remove: [], csv: "", ...(input instanceof File ? { csv: await readTable(input) } : input) };
-      return api("post", "/mailing-lists/{id}/members", { at, body });
-    },
+    mutationFn: (input: Change) => api("post", "/mailing-lists/{id}/members", { at, body: { add: [], remove: [], csv: "", skip_invalid: false, ...input } }),
     onSuccess: refresh,
   });
   // Accounts are added by ID, because a group need not have an address.
@@ -80,12 +73,13 @@ export function MembersDialog({ list, close }: { list: Schemas["MailingListView"
             value={addresses} onChange={(e) => setAddresses(e.currentTarget.value)} />
           <Group>
             <Button disabled={lines(addresses).length === 0} onClick={() => change.mutate({ add: lines(addresses) }, { onSuccess: () => setAddresses("") })}>{t("Add these addresses")}</Button>
-            <FileButton accept=".csv,.txt" onChange={(file) => file && change.mutate(file)}>
+            <FileButton accept=".csv,.txt" resetRef={resetFile} onChange={setFile}>
               {(props) => <Button variant="default" {...props}>{t("Import members (CSV)")}</Button>}
             </FileButton>
           </Group>
         </>
       )}
+      {file && <MemberImportDialog listId={list.id} file={file} close={closeImport} />}
       <ProblemAlert error={change.error ?? addAccounts.error ?? download.error} />
       <TextInput type="search" label={t("Search")} value={typed} onChange={(e) => setTyped(e.currentTarget.value)} />
       <Loaded query={members}>

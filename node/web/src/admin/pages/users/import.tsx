@@ -32,7 +32,7 @@ const CHARSETS: Record<string, string> = {
 };
 
 /** The text of a table, whatever it was saved in. */
-async function textOf(file: File, charset?: string): Promise<Schemas["TableText"]> {
+export async function textOf(file: File, charset?: string): Promise<Schemas["TableText"]> {
   if (file.size > LARGEST) throw new Problem(0, "large", t("The file is larger than 1 MB."), t("Split it into several files, and repeat the header line in each."));
   return request("post", `/users/import/text${charset ? `?charset=${encodeURIComponent(charset)}` : ""}`, file.slice());
 }
@@ -87,7 +87,7 @@ export function ImportPage() {
 }
 
 /** A wrong code page shows in names: it can be changed as long as nobody was made. */
-function Saved({ of, read }: { of: NonNullable<Origin["saved"]>; read: (charset: string) => void }) {
+export function Saved({ of, read }: { of: NonNullable<Origin["saved"]>; read: (charset: string) => void }) {
   const known = { ...CHARSETS, [of.charset]: CHARSETS[of.charset] ?? of.charset };
   const undecided = of.doubt.length > 0;
   return (
