@@ -539,6 +539,10 @@ settings! {
     /// apply to them. List a domain here if its mail is deferred because your name servers have an
     /// unsigned copy of its zone.
     DANE_EXEMPT_DOMAINS = "smtp.dane_exempt_domains", SettingType::Hosts { max: 4096 }, "\"\"", since 15;
+    /// Local domains whose mail is signed with DKIM without a check of their DNS records. List a
+    /// domain here if you have published its DKIM records, but your name servers have an internal
+    /// copy of its zone (split DNS).
+    DKIM_PUBLISHED_DOMAINS = "smtp.dkim_published_domains", SettingType::Hosts { max: 4096 }, "\"\"", since 32;
     /// Syslog server that receives the logs, as `host` or `host:port` (UDP, RFC 5424), or
     /// `tcp://host:port`. If empty, no logs are sent.
     SYSLOG = "log.syslog", SettingType::Text { max: 512 }, "\"\"", since 9;

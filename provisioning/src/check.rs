@@ -202,28 +202,30 @@ async fn check_dns(host: &str, domain: &str) -> PreflightCheck {
     let lookup = async {
         let address = resolver.lookup_ip(format!("{host}.")).await;
         let mail = resolver.mx_lookup(format!("{domain}.")).await;
-        (address.map(|found| found.iter().next()), mail.is_ok())
+        let errors = [address.as_ref().err(), mail.as_ref().err()];
+        let is_answered = errors.into_iter().flatten().all(|error| error.is_no_records_found());
+        is_answered.then(|| (address.map(|found| found.iter().next()), mail.is_ok()))
     };
-    match tokio::time::timeout(DNS_TIMEOUT, lookup).await {
-        Ok((Ok(Some(address)), true)) => PreflightCheck::new(
+    match tokio::time::timeout(DNS_TIMEOUT, lookup).await.ok().flatten() {
+        Some((Ok(Some(address)), true)) => PreflightCheck::new(
             "dns",
             CheckOutcome::Ok,
             format!("{host} resolves to {address}, and {domain} has an MX record"),
             "",
         ),
-        Ok((Ok(Some(address)), false)) => PreflightCheck::new(
+        Some((Ok(Some(address)), false)) => PreflightCheck::new(
             "dns",
             CheckOutcome::Warning,
             format!("{host} resolves to {address}, but {domain} has no MX record"),
             "add the MX record last, after setup and the go-live checklist",
         ),
-        Ok(_) => PreflightCheck::new(
+        Some(_) => PreflightCheck::new(
             "dns",
             CheckOutcome::Warning,
             format!("{host} has no address in DNS"),
             "add an A or AAAA record for the host name; clients and Kerberos need it",
         ),
-        Err(_) => PreflightCheck::new(
+        None => PreflightCheck::new(
             "dns",
             CheckOutcome::Warning,
             "the DNS server does not respond".into(),

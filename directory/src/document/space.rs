@@ -192,6 +192,8 @@ document_spaces! {
     /// What EWS clients store on folders and items, beyond the item model. Key: the id of the
     /// mailbox's owner, then a suffix that the protocol defines.
     ClientData: "client data", "client data", 28, Account;
+    /// Records that a domain's DKIM keys have been seen in DNS. Key: domain.
+    DkimPublication: "dkim publication", "DKIM publication record", 32, Nothing;
 }
 
 impl DocumentSpace {

@@ -125,6 +125,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::GroupFolder => vec![json::<directory::GroupFolder>("")],
         DocumentSpace::PushSubscription => vec![json::<posthouse_push::Subscription>("")],
         DocumentSpace::OutboundPolicy => vec![json::<posthouse_mta::queue::OutboundPolicy>("")],
+        DocumentSpace::DkimPublication => vec![json::<posthouse_mta::queue::DkimPublication>("")],
         DocumentSpace::ForwardingPolicy => vec![json::<posthouse_mta::queue::ForwardingPolicy>("")],
         DocumentSpace::CollectionAccount => {
             vec![json::<posthouse_collection::CollectionAccount>("")]

@@ -137,17 +137,18 @@ impl Resolver {
         }
     }
 
-    /// Returns the TXT records of a name. The result is also empty if the lookup fails.
-    pub async fn txt_records(&self, name: &str) -> Vec<String> {
-        let Some(name) = absolute(name) else { return Vec::new() };
-        let DnsAnswer::Records(records) = self.0.lookup(&name, RecordType::TXT).await else {
-            return Vec::new();
+    /// Returns the TXT records of a name, which may be none. An error is temporary.
+    pub async fn txt_records(&self, name: &str) -> Result<Vec<String>, String> {
+        let records = match self.lookup(name, RecordType::TXT).await {
+            DnsLookup::Records(records) => records,
+            DnsLookup::NoRecords => Vec::new(),
+            DnsLookup::TempError(error) => return Err(error),
         };
         let text = |data: &RData| match data {
             RData::TXT(text) => Some(text.to_string()),
             _ => None,
         };
-        records.iter().filter_map(text).collect()
+        Ok(records.iter().filter_map(text).collect())
     }
 
     /// Returns the addresses of a host, which may be none. An error is temporary.

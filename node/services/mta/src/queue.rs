@@ -16,6 +16,7 @@ mod direct;
 mod disclaimer;
 mod dispatch;
 pub(crate) mod dkim;
+pub(crate) mod dkim_publication;
 mod dnssec;
 mod future_release;
 mod http_client;
@@ -72,6 +73,7 @@ use wait_log::WaitLog;
 
 pub use describe::{RecipientDescription, SpoolDescription, describe};
 pub use dkim::dkim_secret_name;
+pub use dkim_publication::DkimPublication;
 pub use http_client::HttpClient;
 pub use probe::ConnectionTest;
 pub(crate) use probe::{CalloutResult, Prober};

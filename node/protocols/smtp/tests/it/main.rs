@@ -5,6 +5,7 @@ mod addresses;
 mod client_checks;
 mod dane;
 mod disclaimers;
+mod dns_failures;
 mod dns_records;
 mod failover;
 mod false_positives;

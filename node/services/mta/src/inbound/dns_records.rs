@@ -13,7 +13,7 @@ use posthouse_filter::{dkim::DkimKeys, dnsbl::reverse_address};
 use posthouse_net::dns::{DnsLookup, Resolver, host_name};
 
 use super::{Mta, networks::is_internal};
-use crate::queue::dkim_secret_name;
+use crate::queue::{dkim_publication::is_declared_published, dkim_secret_name};
 
 /// The result of comparing a published record with the expected one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -348,7 +348,15 @@ impl Mta {
         let mut records = vec![zone.mx().await];
         let keys = self.auth.secret(&dkim_secret_name(domain.id));
         let keys = keys.and_then(|secret| serde_json::from_slice::<DkimKeys>(&secret).ok());
-        records.extend(zone.dkim(keys).await);
+        let is_declared = is_declared_published(&self.directory, &domain.name);
+        for mut record in zone.dkim(keys).await {
+            // An internal copy of the zone says nothing about the public records.
+            if is_declared && record.state == RecordState::Missing {
+                record.state = RecordState::Unknown;
+                record.needed = false;
+            }
+            records.push(record);
+        }
         records.extend(zone.dmarc_and_tls_rpt().await);
         let mode = self.directory.text(key::MTA_STS);
         if mode != "none" {

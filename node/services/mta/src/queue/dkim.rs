@@ -8,7 +8,7 @@ use posthouse_directory::{Domain, DomainId, RelayDkim};
 use posthouse_filter::dkim::{DkimKeys, DomainSigner};
 use posthouse_mime::{Header, parse_addresses};
 
-use super::QueueContext;
+use super::{QueueContext, dkim_publication::is_declared_published};
 
 /// How long the result of checking a key's DNS records is cached.
 const SIGNER_CACHE_TTL: Duration = Duration::from_secs(600);
@@ -83,12 +83,13 @@ impl QueueContext {
         parents.chain([primary.as_str()]).find_map(|name| self.directory.domain_by_name(name))
     }
 
-    /// Returns the signer for a domain. A key is not used until its public key is published in DNS.
+    /// Returns the signer for a domain, or `None` if its keys have not been published yet.
     pub(super) async fn signer(&self, domain: DomainId, name: &str) -> Option<Arc<DomainSigner>> {
         let now = self.env.clock.monotonic();
         let cached = self.signing.0.lock().get(&domain).cloned();
         if let Some((at, signer)) = cached
             && now.saturating_sub(at) < SIGNER_CACHE_TTL
+            && (signer.is_some() || !is_declared_published(&self.directory, name))
         {
             return signer;
         }
@@ -100,21 +101,8 @@ impl QueueContext {
     async fn load_signer(&self, domain: DomainId, name: &str) -> Option<Arc<DomainSigner>> {
         let secret = self.auth.as_ref()?.secret(&dkim_secret_name(domain))?;
         let keys: DkimKeys = serde_json::from_slice(&secret).ok()?;
-        let are_published = self.are_keys_published(name, &keys).await;
-        if are_published { DomainSigner::new(name, &keys).ok().map(Arc::new) } else { None }
-    }
-
-    /// Returns whether DNS publishes all of these keys, so that others can verify the signatures.
-    pub async fn are_keys_published(&self, domain: &str, keys: &DkimKeys) -> bool {
-        let Ok(records) = keys.records() else { return false };
-        for record in records {
-            let texts = self.resolver.txt_records(&format!("{}.{domain}", record.name)).await;
-            let key = record.value.rsplit("p=").next().unwrap_or_default();
-            if !texts.iter().any(|text| text.replace([' ', '\t'], "").contains(key)) {
-                return false;
-            }
-        }
-        true
+        let should_sign = self.should_sign(domain, name, &keys).await;
+        if should_sign { DomainSigner::new(name, &keys).ok().map(Arc::new) } else { None }
     }
 }
 

@@ -139,7 +139,13 @@ impl QueueContext {
     }
 
     async fn update_policy(&self, domain: &str) -> Option<Arc<StsPolicy>> {
-        let policy = self.discover_policy(domain).await.map(Arc::new);
+        let lookup = self.resolver.txt_records(&format!("_mta-sts.{domain}")).await;
+        let records = lookup.as_deref().unwrap_or_default();
+        let policy = self.discover_policy(domain, records).await.map(Arc::new);
+        // A failed lookup does not show that the domain has no policy, so it is not cached.
+        if lookup.is_err() && policy.is_none() {
+            return None;
+        }
         let now = self.env.clock.monotonic();
         let mut cached = self.sts.cached.lock();
         if cached.len() >= MAX_CACHED_DOMAINS {
@@ -149,10 +155,9 @@ impl QueueContext {
         policy
     }
 
-    async fn discover_policy(&self, domain: &str) -> Option<StsPolicy> {
+    async fn discover_policy(&self, domain: &str, records: &[String]) -> Option<StsPolicy> {
         let stored = self.directory.ephemeral(POLICY_SPACE, domain.as_bytes());
         let stored = stored.and_then(|json| serde_json::from_slice::<StsPolicy>(&json).ok());
-        let records = self.resolver.txt_records(&format!("_mta-sts.{domain}")).await;
         let mut records = records.iter().filter(|text| text.starts_with("v=STSv1"));
         // Unless there is exactly one record, the cached policy remains in effect (RFC 8461 §3.1).
         let record = records.next().filter(|_| records.next().is_none());

@@ -56,6 +56,9 @@ export const SECTIONS: Section[] = [
     "smtp.mta_sts": [t("MTA-STS policy mode"), t("An enforced policy makes senders defer mail rather than send it to your servers unencrypted.")],
     "smtp.dane_exempt_domains": [t("Domains exempt from DANE"), t("Mail to these domains is sent without DNSSEC validation. List a domain if your name servers have an unsigned copy of its zone.")],
   } },
+  { at: "/records", title: t("DKIM signatures"), settings: {
+    "smtp.dkim_published_domains": [t("Domains that always sign with DKIM"), t("Mail from these domains is signed without a check of their DKIM records. List a domain if its records are published, but your name servers have an internal copy of its zone.")],
+  } },
   { at: "/queue", title: t("Delayed mail"), settings: {
     "queue.delay_report_hours": [t("Send a delay warning after"), t("The sender is notified if a message is still in the queue after this time.")],
     "queue.give_up_hours": [t("Maximum queue lifetime"), t("A message that cannot be delivered within this time is bounced to its sender.")],

@@ -32,6 +32,8 @@ const UNSIGNED_ZONE: &str = "unsigned.test";
 pub enum Fault {
     /// Queries that request signatures get SERVFAIL.
     ServFail,
+    /// All queries get SERVFAIL.
+    Outage,
     NoSignature,
     /// Queries that do not request signatures get this MX host.
     ForgedMx(&'static str),
@@ -183,6 +185,7 @@ fn answer(query: Message, table: &mut Table, signer: Option<&DnssecSigner>) -> V
     };
     if name.ends_with("broken.test")
         || name.starts_with("_25.") && name.ends_with("unsure.test")
+        || fault == Some(Fault::Outage)
         || fault == Some(Fault::ServFail) && is_validated
     {
         response.metadata.response_code = ResponseCode::ServFail;

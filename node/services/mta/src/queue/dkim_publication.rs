@@ -1,0 +1,93 @@
+//! Decides whether a domain's DKIM keys are in use. Receivers query the public DNS, of which this
+//! node may have no view or a wrong one, so a lookup can start signing but never stop it.
+
+use posthouse_directory::{
+    Actor, Change, Directory, Document, DocumentSpace, DomainId, key, parse_hosts,
+};
+use posthouse_filter::dkim::DkimKeys;
+use serde::{Deserialize, Serialize};
+
+use super::QueueContext;
+
+/// Records that a domain's keys have been seen in DNS. It also covers their successors, because a
+/// rotation activates only published keys.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct DkimPublication {
+    /// The selector of the keys that were seen.
+    selector: String,
+}
+
+impl DkimPublication {
+    const LEVEL: u32 = 32;
+}
+
+impl Document for DkimPublication {
+    const SPACE: DocumentSpace = DocumentSpace::DkimPublication;
+    type Key = DomainId;
+}
+
+/// Returns whether an administrator has stated that the domain's keys are in the public DNS.
+pub(crate) fn is_declared_published(directory: &Directory, domain: &str) -> bool {
+    let declared = parse_hosts(&directory.text(key::DKIM_PUBLISHED_DOMAINS)).unwrap_or_default();
+    declared.iter().any(|name| name == domain)
+}
+
+impl QueueContext {
+    pub(super) async fn should_sign(&self, id: DomainId, domain: &str, keys: &DkimKeys) -> bool {
+        if self.directory.contains::<DkimPublication>(id)
+            || is_declared_published(&self.directory, domain)
+        {
+            return true;
+        }
+        match self.look_up_keys(domain, keys).await {
+            Ok(true) => {
+                self.record_publication(id, keys);
+                true
+            }
+            Ok(false) => {
+                tracing::info!(target: "mail", domain,
+                    "mail is not signed, because the name servers do not return both DKIM records");
+                false
+            }
+            // A signature that cannot be verified is no worse than none (RFC 6376 §6.1).
+            Err(error) => {
+                tracing::warn!(target: "warning", domain, error,
+                    "cannot look up the DKIM records; mail is signed anyway");
+                true
+            }
+        }
+    }
+
+    /// Writes the record in the background, so that mail never waits for the directory's quorum.
+    fn record_publication(&self, id: DomainId, keys: &DkimKeys) {
+        if self.directory.level() < DkimPublication::LEVEL {
+            return;
+        }
+        let change = Change::put(id, &DkimPublication { selector: keys.selector.clone() });
+        let actor = Actor::System("DKIM key management".to_owned());
+        let directory = self.directory.clone();
+        let write = async move {
+            if let Err(error) = directory.change(actor, change).await {
+                tracing::debug!(target: "debug", %error, "cannot record the publication of DKIM keys yet");
+            }
+        };
+        self.env.spawner.spawn("dkim-publication", Box::pin(write));
+    }
+
+    /// Returns whether DNS confirms that all of these keys are published.
+    pub async fn are_keys_published(&self, domain: &str, keys: &DkimKeys) -> bool {
+        self.look_up_keys(domain, keys).await == Ok(true)
+    }
+
+    async fn look_up_keys(&self, domain: &str, keys: &DkimKeys) -> Result<bool, String> {
+        let Ok(records) = keys.records() else { return Ok(false) };
+        for record in records {
+            let texts = self.resolver.txt_records(&format!("{}.{domain}", record.name)).await?;
+            let key = record.value.rsplit("p=").next().unwrap_or_default();
+            if !texts.iter().any(|text| text.replace([' ', '\t'], "").contains(key)) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
