@@ -24,6 +24,7 @@ use crate::{CollectionSettings, TlsMode};
 const IO_TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout for a whole multi-line response, so that a server cannot prolong a run indefinitely.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3600);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_STATUS_LINE: u64 = 4096;
 const MAX_LISTING_BYTES: u64 = 32 << 20;
 
@@ -36,6 +37,8 @@ pub(crate) struct Pop3Session {
     numbers: HashMap<String, u32>,
     /// The number of lines in the server's listing that could not be parsed.
     pub(crate) unparsed: usize,
+    /// The number of messages that this session has downloaded and that have not been stored.
+    pub(crate) unstored: usize,
 }
 
 fn connection_lost(reason: impl std::fmt::Display) -> SourceError {
@@ -66,7 +69,7 @@ impl Pop3Session {
         }
         let (items, numbers, unparsed) = Default::default();
         let (stream, password) = (BufReader::new(stream), Zeroizing::new(password.to_owned()));
-        let mut session = Self { stream, password, items, numbers, unparsed };
+        let mut session = Self { stream, password, items, numbers, unparsed, unstored: 0 };
         let greeting = session.read_status().await.map_err(|_| {
             Permanent(format!(
                 "{host} did not send a POP3 greeting: check the port and the TLS mode"
@@ -149,11 +152,20 @@ impl Pop3Session {
             let detail = status.quote(&self.password);
             return Ok(FetchResult::Unreadable(format!("the server failed to return it{detail}")));
         }
+        self.unstored += 1;
         Ok(FetchResult::Bytes(self.read_lines(max_bytes).await?.into()))
     }
 
     /// Deletes messages and ends the session, because DELE takes effect only at QUIT.
+    ///
+    /// At QUIT, Gmail hides or deletes every downloaded message, even without DELE. If one of them
+    /// has not been stored, the connection is closed instead, which changes nothing on the server
+    /// (RFC 1939 §6), and an error is returned.
     pub(crate) async fn delete_and_quit(mut self, keys: &[&str]) -> Result<(), SourceError> {
+        if self.unstored > 0 {
+            self.disconnect().await;
+            return Err(Transient("nothing was deleted, because a message was not stored".into()));
+        }
         for key in keys {
             if let Some(number) = self.numbers.get(*key) {
                 self.execute(&format!("DELE {number}"), "the server failed to delete a message")
@@ -161,6 +173,15 @@ impl Pop3Session {
             }
         }
         self.execute("QUIT", "the server failed to delete the collected messages").await
+    }
+
+    /// Waits for the server to close its side, so that the next session finds the mailbox unlocked.
+    async fn disconnect(mut self) {
+        let closed = async {
+            self.stream.shutdown().await?;
+            tokio::io::copy(&mut self.stream, &mut tokio::io::sink()).await
+        };
+        let _ = timeout(CLOSE_TIMEOUT, closed).await;
     }
 
     fn require_ok(&self, status: &Status, problem: &str) -> Result<(), SourceError> {
@@ -235,7 +256,14 @@ mod tests {
         let (items, numbers, unparsed) = Default::default();
         let stream: Box<dyn Stream> = Box::new(client);
         let password = Zeroizing::new("secret".to_owned());
-        Pop3Session { stream: BufReader::new(stream), password, items, numbers, unparsed }
+        Pop3Session {
+            stream: BufReader::new(stream),
+            password,
+            items,
+            numbers,
+            unparsed,
+            unstored: 0,
+        }
     }
 
     #[tokio::test]

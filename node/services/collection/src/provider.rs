@@ -138,11 +138,26 @@ impl<'a> ProviderMailbox<'a> {
         }
     }
 
-    pub(crate) async fn close(self) {
-        match self.client {
-            Client::Pop3 { session: Some(session), .. } => drop(session.delete_and_quit(&[]).await),
-            Client::Pop3 { session: None, .. } => {}
-            Client::Imap(mut source) => source.close().await,
+    /// Notes that the message that was downloaded last has been stored.
+    pub(crate) fn confirm_stored(&mut self) {
+        if let Client::Pop3 { session: Some(session), .. } = &mut self.client {
+            session.unstored = session.unstored.saturating_sub(1);
+        }
+    }
+
+    /// Returns whether a deletion in this session could also remove a message that is not stored.
+    pub(crate) fn has_unstored(&self) -> bool {
+        matches!(&self.client, Client::Pop3 { session: Some(session), .. } if session.unstored > 0)
+    }
+
+    pub(crate) async fn close(&mut self) {
+        match &mut self.client {
+            Client::Pop3 { session, .. } => {
+                if let Some(session) = session.take() {
+                    let _ = session.delete_and_quit(&[]).await;
+                }
+            }
+            Client::Imap(source) => source.close().await,
         }
     }
 }

@@ -157,6 +157,7 @@ impl<'a> Run<'a> {
             self.result.collected += 1;
             failpoint::hit("collection-accepted");
         }
+        self.mailbox.confirm_stored();
         self.ledger.record_success(message.key, digest, earlier.unwrap_or(now.0));
         if self.ledger.entry(message.key).is_due_for_deletion(&self.account.settings, now) {
             self.deletable.push(message.clone());
@@ -210,14 +211,31 @@ impl<'a> Run<'a> {
         Ok(vec![fallback.map_err(|reply| Rejection::new(reply, settings.deliver_to.clone()))?])
     }
 
+    /// Downloads collected messages again in a session that can delete them, because their unique
+    /// ids may name other messages there. Returns those that can be deleted.
+    async fn verify_in_new_session(
+        &mut self,
+        messages: Vec<RemoteMessage>,
+    ) -> Result<Vec<RemoteMessage>, RunError> {
+        self.mailbox.close().await;
+        for message in messages {
+            self.collect(message).await?;
+        }
+        Ok(std::mem::take(&mut self.deletable))
+    }
+
     /// Records the batch in the ledger, and then deletes its messages on the server.
     async fn finish_batch(&mut self) -> Result<(), RunError> {
-        let (directory, deletable) = (self.directory(), std::mem::take(&mut self.deletable));
+        let directory = self.directory();
+        let mut deletable = std::mem::take(&mut self.deletable);
         let current = directory.get::<CollectionAccount>(self.id)?;
         let current = current.ok_or("the account was removed during the run")?;
         self.ledger.flush(directory).await?;
         if current != *self.account {
             return Err("the account was changed during the run: the next run continues".into());
+        }
+        if !deletable.is_empty() && self.mailbox.has_unstored() {
+            deletable = self.verify_in_new_session(deletable).await?;
         }
         if deletable.is_empty() {
             return Ok(());

@@ -1,5 +1,6 @@
 //! Tests mail collection on real nodes, with Dovecot as the provider.
 
+mod gmail;
 pub(crate) mod provider;
 
 use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt};

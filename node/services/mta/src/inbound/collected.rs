@@ -127,6 +127,10 @@ impl Mta {
         if header.hops() as u64 > self.directory.integer(key::SMTP_MAX_HOPS) {
             return Err(Reply::Loop.into());
         }
+        // A message can wait for space at the provider indefinitely, but it expires in the queue.
+        if let [only] = recipients.as_slice() {
+            self.check_sole_mailbox(&only.targets, message.len() as u64).await?;
+        }
         let mut mail = take_sender(&mut message);
         mail.parameters.utf8 |= recipients.iter().any(|to| to.address.needs_utf8());
         // There is no SMTP client, so no network setting may apply.

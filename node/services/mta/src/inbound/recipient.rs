@@ -99,11 +99,7 @@ impl Mta {
             found => found?,
         };
         let limited = self.apply_restrictions(sender, &address, &mut targets)?;
-        if let [DeliveryTarget::Mailbox(account)] = targets.as_slice()
-            && self.directory.old_server_address(*account).is_none()
-        {
-            self.check_quota(*account, size).await?;
-        }
+        self.check_sole_mailbox(&targets, size).await?;
         let (mut notify, original) = (rcpt.parameters.notify, rcpt.parameters.original);
         if limited {
             // The success DSN is dropped if restrictions removed any targets. To issue it, the
@@ -192,6 +188,22 @@ impl Mta {
         let (users, _) = self.directory.list(&listing);
         let full = |id: &AccountId| self.directory.rights(*id) == Rights::Full;
         users.iter().map(|user| user.id).filter(full).map(DeliveryTarget::Mailbox).collect()
+    }
+
+    /// Checks the quota if the only target is a mailbox on this server.
+    pub(super) async fn check_sole_mailbox(
+        &self,
+        targets: &[DeliveryTarget],
+        size: u64,
+    ) -> Result<(), Reply> {
+        match targets {
+            [DeliveryTarget::Mailbox(account)]
+                if self.directory.old_server_address(*account).is_none() =>
+            {
+                self.check_quota(*account, size).await
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Rejects the recipient if the mailbox is full, or if a message of the declared size would
