@@ -25,6 +25,7 @@ mod recovery;
 mod replication;
 mod retention;
 mod scim;
+mod sender_retries;
 mod updates;
 mod upgrade;
 pub(crate) mod user_data;

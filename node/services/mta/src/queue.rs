@@ -72,6 +72,7 @@ use relay_token::TokenCache;
 use wait_log::WaitLog;
 
 pub use describe::{RecipientDescription, SpoolDescription, describe};
+pub(crate) use dispatch::is_remote;
 pub use dkim::dkim_secret_name;
 pub use dkim_publication::DkimPublication;
 pub use http_client::HttpClient;

@@ -24,6 +24,7 @@ mod receiving;
 mod relay_hosts;
 mod relay_oauth;
 mod restrictions;
+mod retries;
 mod scanners;
 mod send_as;
 mod sender_records;

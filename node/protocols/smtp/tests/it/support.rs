@@ -13,7 +13,10 @@ use posthouse_cluster::{Environment, GroupId, Timestamp};
 use posthouse_directory::{
     Account, AccountKind, AccountState, AliasInfo, GroupInfo, Rights, User, key,
 };
-use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
+use posthouse_filter::{
+    bayes_training::{self, TrainingContext, TrainingQueue},
+    rules::StoredScript,
+};
 use posthouse_mta::{
     FILTER_TIMEOUT, Mta,
     tracking::{MessageTracker, TrackingEvent, TrackingQuery},
@@ -173,6 +176,17 @@ impl TestServer {
         let what = format!("{count} messages for {name}");
         let inbox_and_spool = async || (self.inbox(name).await, self.spool().await);
         eventually(&what, inbox_and_spool, |state| state.0.len() >= count).await.0
+    }
+
+    pub async fn add_alias(&self, name: &str, targets: &[&str]) {
+        let alias = AliasInfo { targets: targets.iter().map(ToString::to_string).collect() };
+        self.put_account(account(self.domain, name, AccountKind::Alias(alias))).await;
+    }
+
+    /// Activates a Sieve script for the user `name`.
+    pub async fn set_script(&self, name: &str, text: &str) {
+        let script = StoredScript { name: "test".into(), text: text.into(), active: true };
+        self.change(script.put(self.mailbox(name).0)).await;
     }
 
     /// Adds a message for `address` to the spool.

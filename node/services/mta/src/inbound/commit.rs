@@ -11,14 +11,14 @@ use posthouse_directory::AccountId;
 use posthouse_filter::{reports, rules::has_rules};
 use posthouse_smtp_proto::{Address, BodyType, Reply};
 use posthouse_store::{
-    DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId, Message, Quota, Refusal,
-    RelayRecipient, Request, Response, StoreError, Stores, SubmissionChange,
+    DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId, Message, OutgoingMessage,
+    Quota, Refusal, RelayRecipient, Request, Response, StoreError, Stores, SubmissionChange,
 };
 
 use super::{
     Mta,
     delivery_plan::{DeliveryPlan, MAX_TARGETS, MailboxRecipient},
-    hold::hold_reason,
+    hold::{derive_id, hold_reason},
     mail::InboundMail,
     provenance::provenance,
     recipient::store_error_reply,
@@ -26,6 +26,7 @@ use super::{
 use crate::{
     folder_selector::FolderSelector,
     mailboxes::{create_mailboxes, mailbox_quota, parse_remote},
+    queue::is_remote,
     spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, NOTIFY_SUCCESS},
     transaction::Transaction,
 };
@@ -134,6 +135,11 @@ impl Mta {
                 message: message.clone(),
             };
             match self.request_delivery(&stores, store, request).await {
+                Ok(Response::Accepted { spool: None }) if !nothing_relayed => {
+                    let repeated =
+                        OutgoingMessage { delivery, envelope, recipients: plan.relay, message };
+                    return self.relay_again(&stores, store, repeated).await;
+                }
                 Ok(Response::Accepted { .. }) => {
                     if let Some(tracker) = &self.tracker {
                         let delivery_ref = (delivery, &envelope, self.env.clock.now());
@@ -167,6 +173,28 @@ impl Mta {
             }
         }
         reply
+    }
+
+    /// Queues the remote copies of a message that the spool has recognised as a duplicate. They may
+    /// have failed at the other server, in which case the repetition is intentional.
+    async fn relay_again(
+        &self,
+        stores: &Stores,
+        store: GroupId,
+        repeated: OutgoingMessage,
+    ) -> Reply {
+        let OutgoingMessage { delivery, envelope, recipients: mut relay, message } = repeated;
+        relay.retain(|to| is_remote(&self.directory, to));
+        if relay.is_empty() {
+            return Reply::Accepted;
+        }
+        let delivery = derive_id(delivery, &format!("repetition {}", self.env.random.u128()));
+        let request = Request::DeliverTo { delivery, envelope, local: Vec::new(), relay, message };
+        match self.request_delivery(stores, store, request).await {
+            Ok(Response::Accepted { .. }) => Reply::Accepted,
+            Ok(_) => Reply::StoreUnavailable,
+            Err(error) => store_error_reply(&error),
+        }
     }
 
     /// Sends a delivery to a store. If its response is lost, the caller tries another store, which

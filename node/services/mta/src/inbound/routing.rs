@@ -13,6 +13,7 @@ use posthouse_store::{DeliveryId, MailboxId, Request};
 use super::{Mta, delivery_plan::DeliveryPlan, mail::InboundMail, recipient::is_room};
 use crate::{
     message::dedup_key,
+    queue::is_remote,
     rate_limit::fingerprint,
     spool_flags::NOTIFY_SUCCESS,
     transaction::{Recipient, Transaction},
@@ -122,13 +123,16 @@ impl Mta {
         main.is_some_and(|main| main.to_lowercase() == address.to_lowercase())
     }
 
-    /// Returns the delivery id. For purely local mail it derives from the content, so any node
-    /// recognises a client's retry after a lost reply. Relayed mail gets a random id, because a
-    /// message that failed remotely may be resent on purpose and must not count as a duplicate.
-    /// Mail for a mailing list counts as local.
+    /// Returns the delivery id. If the message has local recipients, the id derives from the
+    /// content, so that any node recognises a client's retry. It covers the plan, because a spool
+    /// ignores a known id for all of its recipients, including any that an address has gained.
     fn delivery_id(&self, plan: &DeliveryPlan, transaction: &Transaction) -> DeliveryId {
-        let same = (plan.relay.is_empty() || self.relays_only_to_lists(plan)).then(|| {
-            let recipients = transaction.recipients.iter().map(|r| r.address.to_string()).collect();
+        let has_local =
+            !plan.local.is_empty() || plan.relay.iter().any(|to| !is_remote(&self.directory, to));
+        let same = has_local.then(|| {
+            let given = transaction.recipients.iter().map(|to| to.address.to_string());
+            let mailboxes = plan.local.keys().map(|mailbox| mailbox.0.to_string());
+            let recipients = given.chain(mailboxes).chain(plan.relayed.iter().cloned()).collect();
             let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
             dedup_key(&sender, recipients, &transaction.message, self.env.clock.now())
         });

@@ -1,7 +1,7 @@
 //! Message ids for logging and for duplicate detection.
 
 use posthouse_cluster::Timestamp;
-use posthouse_mime::Header;
+use posthouse_mime::{Date, Header};
 use posthouse_store::DeliveryId;
 
 /// Returns the id that identifies a message in the log, in its Received field and in the reply to
@@ -13,14 +13,30 @@ pub fn log_id(delivery: DeliveryId) -> String {
 /// The BLAKE3 context string, which provides domain separation.
 const HASH_CONTEXT: &str = "Posthouse 2026-12-17 a message with its envelope";
 
-/// The longest period in which a repeated message counts as a duplicate. Clients retry within
-/// minutes, so a later repetition is intentional.
+/// While a message's date is this close to the current time, every repetition is a duplicate.
+const FRESH_SECONDS: u64 = 24 * 3600;
+/// The longest period in which the repetition of any other message counts as a duplicate. A script
+/// may send the same file every day.
 const DEDUP_WINDOW_MS: u64 = 6 * 3_600_000;
 
-/// Returns a key that stays the same for several hours for the same message, sender and recipients,
-/// because a client that misses the 250 reply sends the whole message again. Returns `None` if
-/// Message-ID or Date is missing: two identical messages may then both be intended, such as
-/// repeated alerts from a machine.
+/// The fields that a sender's outbound servers may write anew for each attempt.
+const TRANSIT_FIELDS: [&str; 9] = [
+    "Received",
+    "X-Received",
+    "Received-SPF",
+    "Authentication-Results",
+    "DKIM-Signature",
+    "X-Google-DKIM-Signature",
+    "ARC-Seal",
+    "ARC-Message-Signature",
+    "ARC-Authentication-Results",
+];
+
+/// Returns a key that stays the same for the same message, sender and recipients, because a client
+/// that gets no 250 reply sends the whole message again.
+///
+/// Returns `None` if the header has neither Message-ID and Date nor a queue id. Two identical
+/// messages may then both be intended, such as repeated alerts from a machine.
 pub fn dedup_key(
     sender: &str,
     mut recipients: Vec<String>,
@@ -28,17 +44,40 @@ pub fn dedup_key(
     now: Timestamp,
 ) -> Option<u128> {
     let header = Header::parse(message);
-    if ["Message-ID", "Date"].iter().any(|name| header.all(name).next().is_none()) {
-        return None;
-    }
+    let first = |name| header.all(name).next().map(|field| header.text(&field));
+    let (date, ignored) = match first("Message-ID").and(first("Date")) {
+        Some(date) => (Date::parse(&date), &TRANSIT_FIELDS[..]),
+        None => (Some(queued_at(&first("Received")?)?), &[][..]),
+    };
+    let lines = header.lines().filter_map(|line| match line {
+        Ok(field) => (!ignored.iter().any(|name| field.is(name))).then_some(field.raw),
+        Err(line) => Some(line),
+    });
     recipients.sort_unstable();
     let mut hasher = blake3::Hasher::new_derive_key(HASH_CONTEXT);
-    hasher.update(&(now.0 / DEDUP_WINDOW_MS).to_le_bytes());
+    hasher.update(&period(date, now).to_le_bytes());
+    hasher.update(&(recipients.len() as u64).to_le_bytes());
     let envelope = std::iter::once(sender).chain(recipients.iter().map(String::as_str));
-    for part in envelope.map(str::as_bytes).chain([message]) {
+    let body = message.get(header.bytes().len()..);
+    for part in envelope.map(str::as_bytes).chain(lines).chain(body) {
         hasher.update(&(part.len() as u64).to_le_bytes()).update(part);
     }
     hasher.finalize().as_bytes().first_chunk().map(|first| u128::from_le_bytes(*first))
+}
+
+/// Returns the time in a Received field, provided that the field has a queue id.
+fn queued_at(received: &str) -> Option<Date> {
+    let (clauses, date) = received.rsplit_once(';')?;
+    clauses.split_ascii_whitespace().find(|word| word.eq_ignore_ascii_case("id"))?;
+    Date::parse(date.trim())
+}
+
+/// Numbers the period within which repetitions match. For current mail, the period depends on the
+/// message's own date, so that no boundary falls between an attempt and its retry.
+fn period(date: Option<Date>, now: Timestamp) -> u64 {
+    let written = date.and_then(|date| u64::try_from(date.seconds()).ok());
+    let is_fresh = written.is_some_and(|at| at.abs_diff(now.seconds()) < FRESH_SECONDS);
+    if is_fresh { u64::MAX } else { now.0 / DEDUP_WINDOW_MS }
 }
 
 #[cfg(test)]

@@ -99,6 +99,13 @@ async fn run(active: &ActiveEntry<'_>, group: RecipientGroup<'_>) {
 
 const DAY: u64 = 24 * 3_600_000;
 
+/// Returns whether the queue sends this recipient's copy to another server.
+pub(crate) fn is_remote(directory: &Directory, recipient: &RelayRecipient) -> bool {
+    Address::parse(&recipient.address).is_some_and(|path| {
+        !is_local(directory, path.address.domain()) || is_split_routed(directory, recipient)
+    })
+}
+
 /// Returns whether a recipient in a local domain is hosted on the other server of a split domain.
 pub(super) fn is_split_routed(directory: &Directory, recipient: &RelayRecipient) -> bool {
     let host = recipient.address.rsplit_once('@').map(|(_, host)| host);
