@@ -511,6 +511,9 @@ settings! {
     /// Whether mail that reaches `filter.reject_score` is held in the quarantine instead of being
     /// rejected.
     QUARANTINE_SPAM = "quarantine.spam", SettingType::Bool, "false", since 18;
+    /// Whether junk mail is held in the quarantine instead of being forwarded to the external
+    /// addresses of aliases, groups and forwards.
+    QUARANTINE_FORWARDED_SPAM = "quarantine.forwarded_spam", SettingType::Bool, "true", since 33;
     /// Whether external mail with a virus is held in the quarantine instead of being rejected. Only
     /// administrators can preview or release it.
     QUARANTINE_VIRUSES = "quarantine.viruses", SettingType::Bool, "false", since 18;

@@ -69,6 +69,12 @@ impl<'a> FolderSelector<'a> {
         address.rsplit_once('@')?.1.eq_ignore_ascii_case(authenticated_domain).then_some(address)
     }
 
+    /// Returns whether the filter has classified the message as junk for addresses in `domain`.
+    pub(crate) fn is_junk_in(&self, directory: &Directory, domain: &str) -> bool {
+        self.is_junk
+            || directory.domain_by_name(domain).is_some_and(|one| self.junk_in.contains(&one.id.0))
+    }
+
     /// Returns the delivery folder for `mailbox`.
     pub(crate) fn folder(&self, directory: &Directory, mailbox: MailboxId) -> FolderUse {
         self.list_override(directory, mailbox)

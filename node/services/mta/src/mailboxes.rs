@@ -1,8 +1,35 @@
 //! Classifies addresses as local or remote, and creates mailboxes at their first delivery.
 
-use posthouse_directory::{AccountId, Directory};
+use posthouse_directory::{AccountFilter, AccountId, DeliveryTarget, Directory, Rights};
 use posthouse_smtp_proto::Address;
 use posthouse_store::{MailboxId, Quota, Request, StoreError, Stores};
+
+/// Maximum number of accounts scanned to find the administrators for postmaster and other role
+/// addresses.
+const MAX_POSTMASTER_SCAN: usize = 1000;
+
+/// Returns the full administrators. They stand in for postmaster, who must always exist
+/// (RFC 5321 §4.5.1).
+pub(crate) fn administrators(directory: &Directory) -> impl Iterator<Item = AccountId> {
+    let listing = AccountFilter {
+        kind: Some("user"),
+        limit: MAX_POSTMASTER_SCAN,
+        ..AccountFilter::default()
+    };
+    let (users, _) = directory.list(&listing);
+    users.into_iter().map(|user| user.id).filter(|id| directory.rights(*id) == Rights::Full)
+}
+
+/// Returns the first user who receives postmaster's mail, or an administrator if that mail is only
+/// forwarded.
+pub(crate) fn postmaster_account(directory: &Directory) -> Option<AccountId> {
+    let postmaster = Address::postmaster(&directory.cluster_name()).to_string();
+    let user = directory.resolve(&postmaster).targets.into_iter().find_map(|target| match target {
+        DeliveryTarget::Mailbox(account) => Some(account),
+        DeliveryTarget::Remote(_) => None,
+    });
+    user.or_else(|| administrators(directory).next())
+}
 
 pub(crate) fn is_local(directory: &Directory, domain: &str) -> bool {
     directory

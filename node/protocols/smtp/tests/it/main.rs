@@ -11,6 +11,7 @@ mod failover;
 mod false_positives;
 mod filter_controls;
 mod filtering;
+mod forwarded_spam;
 mod hostile;
 mod imip;
 mod leavers;

@@ -53,7 +53,7 @@ pub trait SieveHost {
     fn is_own_address(&self, address: &str) -> bool;
     /// Returns whether the script may use this address as the author of a reply.
     fn may_send_as(&self, address: &str) -> bool;
-    /// Returns whether this address is outside the local domains.
+    /// Returns whether mail to this address leaves the local domains.
     fn is_external(&self, address: &str) -> bool;
     /// Returns a script to include: the administrator's if `global` is true, and otherwise the
     /// owner's.

@@ -80,6 +80,7 @@ impl Mta {
                 };
                 self.store_submission(&stores, submission, change).await
             }
+            None if plan.len() == 0 && !mail.held_forwards.is_empty() => Reply::Accepted,
             None if plan.len() == 0 => self.ingest_report(message).await,
             None => self.deliver(&stores, transaction, plan, delivery, message).await,
         }

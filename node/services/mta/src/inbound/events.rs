@@ -105,6 +105,7 @@ impl Mta {
             ..TrackingEvent::default()
         };
         let held = verdict.and_then(|verdict| event.held(verdict));
+        let held = held.or_else(|| mail.held_forwards_event(&event));
         self.record(event.with_verdict(verdict));
         held.into_iter().for_each(|event| self.record(event));
     }

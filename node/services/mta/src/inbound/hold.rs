@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use posthouse_directory::DeliveryTarget;
 use posthouse_filter::verdict::{DecidedBy, FilterAction, Verdict};
-use posthouse_smtp_proto::{Address, Reply};
+use posthouse_smtp_proto::Reply;
 use posthouse_store::{
     DeliveryId, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QUARANTINE_LEVEL,
     QuarantineChange, Refusal, Request, Response,
@@ -18,7 +17,9 @@ use super::{
     recipient::store_error_reply,
 };
 use crate::{
-    mailboxes::create_mailboxes, spool_flags::NOTIFY_SUCCESS, transaction::AuthenticatedUser,
+    mailboxes::{create_mailboxes, postmaster_account},
+    spool_flags::NOTIFY_SUCCESS,
+    transaction::AuthenticatedUser,
 };
 
 /// Maximum length of the name in a hold reason, in characters. The sender chooses file names.
@@ -26,8 +27,13 @@ const MAX_NAME: usize = 100;
 
 /// Returns the reason for holding a message, or `None` if the verdict does not hold it.
 pub(super) fn hold_reason(verdict: &Verdict) -> Option<HoldReason> {
+    (verdict.action == FilterAction::Hold).then(|| deciding_check(verdict))
+}
+
+/// Returns the check that determined a verdict, as a reason for holding the message.
+pub(super) fn deciding_check(verdict: &Verdict) -> HoldReason {
     let short = |name: &str| name.chars().take(MAX_NAME).collect();
-    (verdict.action == FilterAction::Hold).then(|| match &verdict.decided_by {
+    match &verdict.decided_by {
         DecidedBy::DmarcPolicy(domain) => HoldReason::DmarcPolicy(short(domain)),
         DecidedBy::Spf(domain) => HoldReason::Spf(short(domain)),
         DecidedBy::Rule(name) => HoldReason::MailRule(short(name)),
@@ -36,7 +42,7 @@ pub(super) fn hold_reason(verdict: &Verdict) -> Option<HoldReason> {
         DecidedBy::SpamScore | DecidedBy::SenderList | DecidedBy::SpamTrap => {
             HoldReason::SpamScore(verdict.points)
         }
-    })
+    }
 }
 
 /// Derives a delivery id that has the same log id as `delivery`.
@@ -59,12 +65,7 @@ impl Mta {
 
     /// Returns the mailbox that stores the copies for addresses without a local mailbox.
     pub(super) fn custodian(&self, plan: &DeliveryPlan) -> Option<MailboxId> {
-        let postmaster = Address::postmaster(&self.directory.cluster_name());
-        let targets = self.targets(false, &postmaster).unwrap_or_default();
-        let mailbox = targets.into_iter().find_map(|target| match target {
-            DeliveryTarget::Mailbox(account) => Some(MailboxId(account.0)),
-            DeliveryTarget::Remote(_) => None,
-        });
+        let mailbox = postmaster_account(&self.directory).map(|account| MailboxId(account.0));
         mailbox.or_else(|| plan.local.keys().next().copied())
     }
 

@@ -27,6 +27,8 @@ pub(super) struct InboundMail<'a> {
     pub(super) delivery: DeliveryId,
     /// The recipients outside the local domains.
     pub(super) external: Vec<String>,
+    /// The external addresses whose copies are held because the message is spam.
+    pub(super) held_forwards: Vec<String>,
     /// Identifies a user's outbound message to the rate limiter. It is taken before the filter adds
     /// header fields.
     pub(super) fingerprint: Option<u64>,
@@ -53,6 +55,7 @@ impl<'a> InboundMail<'a> {
             plan: DeliveryPlan::default(),
             delivery: DeliveryId(0),
             external: Vec::new(),
+            held_forwards: Vec::new(),
             fingerprint: None,
             verdict: None,
             disclaimer: None,

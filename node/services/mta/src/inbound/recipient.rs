@@ -2,24 +2,18 @@
 
 use std::{net::IpAddr, time::Duration};
 
-use posthouse_directory::{
-    AccountFilter, AccountId, AccountKind, DeliveryTarget, Directory, Rights, key, name,
-};
+use posthouse_directory::{AccountId, AccountKind, DeliveryTarget, Directory, key, name};
 use posthouse_smtp_proto::{Address, RcptTo, Reply};
 use posthouse_store::{MailboxId, Quota, Refusal, Request, Response, StoreError};
 
 use super::{Mta, dns_records::REPORT_LOCAL_PART, networks::is_internal, restrictions::SenderKind};
 use crate::{
-    mailboxes::{is_local, mailbox_quota, parse_remote},
+    mailboxes::{administrators, is_local, mailbox_quota, parse_remote},
     message::srs,
     queue::srs_key,
     spool_flags::NOTIFY_SUCCESS,
     transaction::{Channel, Recipient},
 };
-
-/// Maximum number of accounts scanned to find the administrators for postmaster and other role
-/// addresses.
-const MAX_POSTMASTER_SCAN: usize = 1000;
 
 const DAY: u64 = 24 * 3_600_000;
 
@@ -167,27 +161,13 @@ impl Mta {
             targets.push(DeliveryTarget::Remote(address.to_string()));
         }
         if targets.is_empty() && name::is_role(address.local()) {
-            targets = self.administrators();
+            targets = administrators(&self.directory).map(DeliveryTarget::Mailbox).collect();
         }
         match (targets.is_empty(), resolution.left) {
             (false, _) => Ok(targets),
             (true, true) => Err(Reply::RecipientHasLeft),
             (true, false) => Err(Reply::NoSuchMailbox),
         }
-    }
-
-    /// Returns the administrators' mailboxes, because postmaster must always exist
-    /// (RFC 5321 §4.5.1). They are also used if a configured postmaster address has no usable
-    /// target.
-    fn administrators(&self) -> Vec<DeliveryTarget> {
-        let listing = AccountFilter {
-            kind: Some("user"),
-            limit: MAX_POSTMASTER_SCAN,
-            ..AccountFilter::default()
-        };
-        let (users, _) = self.directory.list(&listing);
-        let full = |id: &AccountId| self.directory.rights(*id) == Rights::Full;
-        users.iter().map(|user| user.id).filter(full).map(DeliveryTarget::Mailbox).collect()
     }
 
     /// Checks the quota if the only target is a mailbox on this server.

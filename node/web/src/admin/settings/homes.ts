@@ -69,6 +69,7 @@ export const SECTIONS: Section[] = [
   } },
   { at: "/quarantine", title: t("Quarantine settings"), settings: {
     "quarantine.spam": [t("Hold spam instead of rejecting it"), t("This applies at the spam score threshold for rejection. DMARC, SPF, attachments and mail rules have their own action for the quarantine.")],
+    "quarantine.forwarded_spam": [t("Hold spam instead of forwarding it to external addresses"), t("This applies to aliases, groups and forwards. Forwarded spam harms the reputation of your domain.")],
     "quarantine.viruses": [t("Hold viruses instead of rejecting them"), t("Only administrators can preview or release these messages.")],
     "quarantine.user_release": [t("Mail that users may release"), t("Users see their other held mail in the list, but must ask an administrator for it.")],
     "quarantine.digest_hours": [t("Digest interval"), t("A mailbox receives a digest only if it has newly held mail. 0 disables the digests.")],

@@ -1,6 +1,6 @@
 //! Runs the scripts that apply to a mailbox, and answers their queries.
 
-use posthouse_directory::{AccountId, Directory, DomainId};
+use posthouse_directory::{AccountId, DeliveryTarget, Directory, DomainId};
 use posthouse_filter::rules::{
     SieveHost, SieveInput, SieveResult, SieveScript, active_script, find_folder, is_external,
     parse_special_use, scripts,
@@ -95,7 +95,10 @@ impl SieveHost for SieveEnvironment {
     }
 
     fn is_external(&self, address: &str) -> bool {
+        // A local alias or group may pass the message on to an external address.
+        let leaves = |target: &DeliveryTarget| matches!(target, DeliveryTarget::Remote(to) if is_external(&self.directory, to));
         is_external(&self.directory, address)
+            || self.directory.resolve(address).targets.iter().any(leaves)
     }
 
     fn is_duplicate(&self, id: &str) -> bool {
