@@ -130,6 +130,10 @@ impl MailControl for MailService {
         Some(self.collector.clone())
     }
 
+    fn tracker(&self) -> Option<&posthouse_mta::tracking::MessageTracker> {
+        self.mta.tracker()
+    }
+
     fn quarantine(&self) -> Option<posthouse_mta::Quarantine> {
         Some(posthouse_mta::Quarantine::new(self.mta.clone()))
     }

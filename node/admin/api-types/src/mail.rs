@@ -72,8 +72,8 @@ pub struct MessageEvent {
     pub points: i32,
     /// The rule or person that made the decision; empty if no decision was needed.
     pub by: String,
-    /// The reason why the message was rejected, deferred or filed as junk, as a keyword for the
-    /// statistics.
+    /// The reason why the message was rejected, deferred, discarded or filed as junk, as a keyword
+    /// for the statistics.
     pub cause: String,
     /// The address in `From`, if it is authenticated.
     pub author: String,

@@ -12,7 +12,7 @@ mod submission;
 mod trace;
 
 pub use dedup::{dedup_key, log_id};
-pub use dsn::{DsnAction, DsnRecipient, DsnSpec, build_dsn};
+pub use dsn::{DsnAction, DsnRecipient, DsnSpec, ReturnedContent, build_dsn};
 pub use long_lines::{has_long_line, wrap_long_lines};
 pub(crate) use long_lines::{is_composite, quoted_printable};
 pub use mdn::{MdnSpec, build_mdn, mdn_recipients};
@@ -26,6 +26,9 @@ pub const MAX_HEADER: usize = 512 * 1024;
 /// Marks mail that an unauthenticated device sends to external recipients, so that it gets a DKIM
 /// signature.
 pub(crate) const DEVICE_FIELD: &str = "X-Posthouse-Sender: device\r\n";
+
+/// The header field that is added to redirected mail to detect loops.
+pub(crate) const LOOP_FIELD: &str = "X-Loop";
 
 #[cfg(test)]
 mod tests;

@@ -6,6 +6,7 @@
 //! are lost if the machine crashes.
 
 mod database;
+mod discard;
 mod reclassify;
 #[cfg(test)]
 mod tests;
@@ -26,12 +27,13 @@ use posthouse_filter::{
     reports::{ReceivedReport, ReportRow},
     verdict::{FilterAction, Verdict},
 };
-use posthouse_store::{DeliveryId, Envelope, FolderUse, MailboxId, Submission};
+use posthouse_store::{DeliveryId, Envelope, FolderUse, MailboxId, SpoolEntry, Submission};
 use serde::{Deserialize, Serialize};
 
-use crate::{folder_selector::FolderSelector, message::log_id};
+use crate::{folder_selector::FolderSelector, message::log_id, queue::delivery_id::delivery};
 use database::TrackingDb;
 
+pub use discard::DiscardReason;
 pub use reclassify::ReclassifyResult;
 
 /// Maximum number of records waiting to be written.
@@ -60,8 +62,7 @@ pub enum EventKind {
     Postponed,
     /// A mailbox's allow or block list or its Sieve script chose the folder.
     Sorted,
-    /// A Sieve script discarded the message, a scheduled message was cancelled, or a message was
-    /// deleted from the quarantine.
+    /// The message was discarded for a [`DiscardReason`].
     Discarded,
     /// An administrator corrected the spam classification.
     Corrected,
@@ -143,8 +144,8 @@ pub struct TrackingEvent {
     pub points: i32,
     /// A sentence that names the source of the verdict, or empty if there was no verdict.
     pub by: String,
-    /// A one-word category for statistics that gives the reason for a rejection, a deferral or
-    /// filing as junk.
+    /// A one-word category for statistics that gives the reason for a rejection, a deferral, a
+    /// discard or filing as junk.
     pub cause: String,
     /// The `From` address, if it is authenticated.
     pub author: String,
@@ -169,11 +170,22 @@ impl TrackingEvent {
         Self { id, at: at.0, from, to, ..Self::default() }
     }
 
+    /// Creates an event for all remaining recipients of a queued message.
+    pub fn for_entry(entry: &SpoolEntry, at: Timestamp) -> Self {
+        Self {
+            id: log_id(delivery(entry.id.store(), entry)),
+            at: at.0,
+            from: entry.envelope.sender.clone(),
+            to: entry.recipients.iter().map(|state| state.recipient.address.clone()).collect(),
+            ..Self::default()
+        }
+    }
+
     /// Logs the cancellation of a held message and returns the event for it.
     pub(crate) fn cancelled(held: &Submission, at: Timestamp, reason: &str) -> Self {
         let (id, from, text) = (log_id(held.id), held.sender.clone(), reason.to_owned());
         tracing::info!(target: "mail", id, ?from, text, "cancelled");
-        Self { id, at: at.0, what: EventKind::Discarded, from, text, ..Self::default() }
+        Self { id, at: at.0, from, text, ..Self::default() }.discarded(DiscardReason::Cancelled)
     }
 
     /// Returns the event that follows this one if it accepts the message into the quarantine.

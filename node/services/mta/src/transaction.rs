@@ -53,6 +53,8 @@ pub struct Recipient {
     pub notify: u8,
     /// The mailboxes and remote addresses that the recipient resolves to.
     pub targets: Vec<DeliveryTarget>,
+    /// The targets that delivery restrictions have removed.
+    pub excluded: Vec<DeliveryTarget>,
 }
 
 /// A message with its envelope.

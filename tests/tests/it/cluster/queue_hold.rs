@@ -83,6 +83,20 @@ fn hold_and_window_apply_to_all_nodes_until_the_queue_is_flushed() -> Result<()>
 }
 
 #[test]
+fn deletion_from_the_queue_appears_in_message_tracking() -> Result<()> {
+    let node = TestNode::start()?;
+    node.json(["setting", "set", "smtp.relay_networks", "127.0.0.1"])?;
+    node.json(["queue", "hold"])?;
+    Smtp::connect(node.port("smtp"))?.deliver("friend@partner.test", "Subject: stuck\r\n\r\nx")?;
+    node.json(["queue", "remove", &node.json(["queue", "list"])?[0]["id"].to_string()])?;
+    wait(TIMEOUT, || {
+        let events = node.json(["message", "stuck"])?.to_string();
+        ensure!(events.contains(r#""cause":"queue-deleted""#), "{events}");
+        Ok(())
+    })
+}
+
+#[test]
 fn greetings_omit_the_product_name_on_request() -> Result<()> {
     let node = TestNode::start()?;
     for names_product in [true, false] {

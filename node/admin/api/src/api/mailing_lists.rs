@@ -37,7 +37,9 @@ impl From<ListError> for Problem {
             ListError::NoList | ListError::NoRequest | ListError::NoFolder => {
                 (StatusCode::NOT_FOUND, "not_found")
             }
-            ListError::Full | ListError::Denied(_) => (StatusCode::FORBIDDEN, "forbidden"),
+            ListError::Full | ListError::Denied(_) | ListError::Ignored(_) => {
+                (StatusCode::FORBIDDEN, "forbidden")
+            }
         };
         Self::new(status, code, error.to_string())
     }

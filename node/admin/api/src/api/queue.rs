@@ -11,7 +11,10 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::{QueueEntry, QueueRecipient};
 use posthouse_cluster::GroupId;
 use posthouse_directory::Change;
-use posthouse_mta::queue::SendingGate;
+use posthouse_mta::{
+    queue::SendingGate,
+    tracking::{DiscardReason, TrackingEvent},
+};
 use posthouse_store::{Request, Response, SpoolEntry, SpoolId};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -72,8 +75,9 @@ async fn send_request(
     }
 }
 
-/// Fails if the entry does not exist. An id encodes its store, which may not exist either.
-async fn check_exists(context: &HttpContext, id: SpoolId) -> Result<(), Problem> {
+/// Returns an entry, or fails if it does not exist. An id encodes its store, which may not exist
+/// either.
+async fn find_entry(context: &HttpContext, id: SpoolId) -> Result<SpoolEntry, Problem> {
     let missing = || Problem::not_found("message in the queue");
     let before = id.0.checked_sub(1).ok_or_else(missing)?;
     if !context.stores.all().contains(&id.store()) {
@@ -81,9 +85,21 @@ async fn check_exists(context: &HttpContext, id: SpoolId) -> Result<(), Problem>
     }
     let request = Request::Spool { after: SpoolId(before), limit: 1, due: None };
     match send_request(context, id.store(), request).await? {
-        Response::Spool(found) if found.first().is_some_and(|entry| entry.id == id) => Ok(()),
+        Response::Spool(found) => {
+            found.into_iter().find(|entry| entry.id == id).ok_or_else(missing)
+        }
         _ => Err(missing()),
     }
+}
+
+/// Deletes an entry and records that in message tracking.
+async fn discard(context: &HttpContext, entry: &SpoolEntry) -> Result<(), Problem> {
+    send_request(context, entry.id.store(), Request::SpoolRemove { id: entry.id }).await?;
+    if let Some(tracker) = context.mail.tracker() {
+        let now = context.directory.environment().clock.now();
+        tracker.record(TrackingEvent::for_entry(entry, now).discarded(DiscardReason::QueueDeleted));
+    }
+    Ok(())
 }
 
 async fn audit(context: &HttpContext, caller: &Caller, text: String) -> Result<(), Problem> {
@@ -157,7 +173,7 @@ async fn retry_entry(
     PathParams(id): PathParams<u64>,
 ) -> Result<StatusCode, Problem> {
     let id = SpoolId(id);
-    check_exists(&context, id).await?;
+    find_entry(&context, id).await?;
     send_request(&context, id.store(), Request::SpoolRetry { id: Some(id) }).await?;
     audit(&context, &caller, format!("retried queued message {}", id.0)).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -172,8 +188,8 @@ async fn remove_entry(
     PathParams(id): PathParams<u64>,
 ) -> Result<StatusCode, Problem> {
     let id = SpoolId(id);
-    check_exists(&context, id).await?;
+    let entry = find_entry(&context, id).await?;
     audit(&context, &caller, format!("requested the deletion of queued message {}", id.0)).await?;
-    send_request(&context, id.store(), Request::SpoolRemove { id }).await?;
+    discard(&context, &entry).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -33,6 +33,10 @@ pub trait MailControl: Send + Sync {
     }
     /// Searches the message tracking log.
     fn messages(&self, search: MessageSearch) -> BoxFuture<MessageList>;
+    /// Returns this node's message tracker, or `None` if there is no mail service.
+    fn tracker(&self) -> Option<&posthouse_mta::tracking::MessageTracker> {
+        None
+    }
     /// Returns the daily counts from the day `since` onwards.
     fn counts(&self, since: u64) -> BoxFuture<Vec<MailCount>>;
     /// Returns when each mail rule last matched on any node.

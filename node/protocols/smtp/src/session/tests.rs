@@ -61,9 +61,13 @@ fn answer(session: &mut Session, action: SessionAction, messages: &mut Vec<Trans
             let address = rcpt.path.address;
             let known = ["anna", "ben", "eve"].contains(&address.local());
             ActionResult::Resolved(match address.domain() {
-                "example.test" if known => {
-                    Ok(Recipient { address, original: None, notify: 6, targets: vec![] })
-                }
+                "example.test" if known => Ok(Recipient {
+                    address,
+                    original: None,
+                    notify: 6,
+                    targets: vec![],
+                    excluded: Vec::new(),
+                }),
                 "example.test" => Err(Reply::NoSuchMailbox),
                 _ => Err(Reply::RelayDenied),
             })

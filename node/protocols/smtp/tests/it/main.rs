@@ -4,6 +4,7 @@
 mod addresses;
 mod client_checks;
 mod dane;
+mod discards;
 mod disclaimers;
 mod dns_failures;
 mod dns_records;

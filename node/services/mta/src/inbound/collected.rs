@@ -102,10 +102,12 @@ impl Mta {
         is_configured: bool,
     ) -> Result<Recipient, Reply> {
         let address = Address::parse(address).ok_or(Reply::BadRecipient)?.address;
-        let mut targets = self.targets(is_configured, &address)?;
-        self.apply_restrictions(SenderKind::Unauthenticated, &address, &mut targets)?;
-        // NOTIFY=NEVER suppresses all DSNs, which would be backscatter.
-        Ok(Recipient { address, original: None, notify: 0, targets })
+        let targets = self.targets(is_configured, &address)?;
+        // NOTIFY=NEVER suppresses all DSNs to the sender, which would be backscatter.
+        let mut recipient =
+            Recipient { address, original: None, notify: 0, targets, excluded: Vec::new() };
+        self.restrict_recipient(SenderKind::Unauthenticated, &mut recipient)?;
+        Ok(recipient)
     }
 
     /// Passes a collected message through the inbound pipeline. What the filter would reject is

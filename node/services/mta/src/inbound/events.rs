@@ -3,6 +3,7 @@
 use std::{collections::HashSet, net::IpAddr};
 
 use parking_lot::Mutex;
+use posthouse_directory::DeliveryTarget;
 use posthouse_mime::Header;
 use posthouse_smtp_proto::{Rejection, Reply};
 
@@ -10,8 +11,8 @@ use super::{Mta, mail::InboundMail};
 use crate::{
     folder_selector::FolderSelector,
     message::log_id,
-    tracking::{EventKind, TrackingEvent},
-    transaction::{AuthenticatedUser, EarlyRejection},
+    tracking::{DiscardReason, EventKind, TrackingEvent},
+    transaction::{AuthenticatedUser, EarlyRejection, Recipient},
 };
 
 /// Maximum number of refused client addresses recorded per minute, so that a flood cannot push
@@ -106,8 +107,37 @@ impl Mta {
         };
         let held = verdict.and_then(|verdict| event.held(verdict));
         let held = held.or_else(|| mail.held_forwards_event(&event));
+        let discards = self.discards_at_acceptance(&transaction.recipients, &event);
         self.record(event.with_verdict(verdict));
-        held.into_iter().for_each(|event| self.record(event));
+        discards.into_iter().chain(held).for_each(|event| self.record(event));
+    }
+
+    /// Returns the events for the addresses that get no copy although `result` accepts the message.
+    fn discards_at_acceptance(
+        &self,
+        recipients: &[Recipient],
+        result: &TrackingEvent,
+    ) -> Vec<TrackingEvent> {
+        // A message without any target is a report, which has been processed.
+        if result.what != EventKind::Accepted || recipients.iter().all(|to| to.targets.is_empty()) {
+            return Vec::new();
+        }
+        let address = |target: &DeliveryTarget| match target {
+            DeliveryTarget::Mailbox(id) => self.directory.addresses_of(*id).into_iter().next(),
+            DeliveryTarget::Remote(address) => Some(address.clone()),
+        };
+        let event = |reason, to: Vec<String>| {
+            (!to.is_empty()).then(|| {
+                TrackingEvent { to, text: String::new(), ..result.clone() }.discarded(reason)
+            })
+        };
+        let excluded = recipients.iter().flat_map(|to| &to.excluded).filter_map(address);
+        let unassigned = recipients.iter().filter(|to| to.targets.is_empty());
+        let events = [
+            event(DiscardReason::Restricted, excluded.collect()),
+            event(DiscardReason::NoMailbox, unassigned.map(|to| to.address.to_string()).collect()),
+        ];
+        events.into_iter().flatten().collect()
     }
 
     pub(super) fn record(&self, event: TrackingEvent) {

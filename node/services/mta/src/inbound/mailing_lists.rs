@@ -55,6 +55,9 @@ pub enum ListError {
     Full,
     #[error("{}", .0.parts().2)]
     Denied(Reply),
+    /// The message has no effect, and must not be answered or bounced.
+    #[error("the mailing list ignored the message, because {0}")]
+    Ignored(&'static str),
     #[error(transparent)]
     Unreadable(#[from] UnreadableDocument),
     #[error(transparent)]
@@ -190,7 +193,7 @@ impl MailingLists {
             return self.distribute(list, Trigger { delivery, ..trigger }, mail).await;
         }
         match mail.decide(list) {
-            Decision::Ignore(reason) => Ok(format!("ignored it, because {reason}")),
+            Decision::Ignore(reason) => Err(ListError::Ignored(reason)),
             Decision::Deny(reply) => Err(ListError::Denied(reply)),
             Decision::Hold(reason) => self.hold(list, trigger, mail, reason).await,
             Decision::Distribute => {

@@ -35,7 +35,7 @@ impl PostTarget<'_> {
     fn recipient(&self) -> Result<Recipient, Reply> {
         let address = Address::parse(&self.address()).ok_or(Reply::BadRecipient)?.address;
         let targets = vec![DeliveryTarget::Mailbox(AccountId(self.mailbox.0))];
-        Ok(Recipient { address, original: None, notify: 0, targets })
+        Ok(Recipient { address, original: None, notify: 0, targets, excluded: Vec::new() })
     }
 
     fn delivery(&self) -> FolderDelivery {

@@ -29,7 +29,8 @@ impl Mta {
         let parameters =
             MailParameters { body: BodyType::EightBitMime, ..MailParameters::default() };
         // The message has the null sender, so no DSN is requested.
-        let recipient = Recipient { address: to, original: None, notify: 0, targets };
+        let recipient =
+            Recipient { address: to, original: None, notify: 0, targets, excluded: Vec::new() };
         let transaction = Transaction {
             mail: MailFrom { path: None, parameters },
             recipients: vec![recipient],

@@ -28,7 +28,7 @@ pub use preview::HeldPreview;
 use super::{Mta, commit::STORE_TIMEOUT, delivery_plan::MailboxRecipient};
 use crate::{
     message::log_id,
-    tracking::{EventKind, TrackingEvent},
+    tracking::{DiscardReason, EventKind, TrackingEvent},
 };
 
 /// The person who acts on a held message, with the name that message tracking records.
@@ -275,7 +275,7 @@ impl Quarantine {
             return Err(QuarantineError::NotFound);
         }
         let text = format!("Deleted from the quarantine by {}.", by.name());
-        self.track(held, EventKind::Discarded, &text);
+        self.track_discard(held, DiscardReason::QuarantineDeleted, &text);
         Ok(())
     }
 
@@ -287,7 +287,8 @@ impl Quarantine {
         }
         for held in self.list(mailbox).await? {
             if self.expiry(&held) <= now && self.remove(&held).await? {
-                self.track(&held, EventKind::Discarded, "The message expired in the quarantine.");
+                let reason = DiscardReason::QuarantineExpired;
+                self.track_discard(&held, reason, reason.explanation());
             }
         }
         Ok(())
@@ -305,9 +306,18 @@ impl Quarantine {
     }
 
     fn track(&self, held: &HeldMessage, what: EventKind, text: &str) {
+        self.0.record(self.log_event(held, what, text));
+    }
+
+    fn track_discard(&self, held: &HeldMessage, reason: DiscardReason, text: &str) {
+        self.0.record(self.log_event(held, EventKind::Discarded, text).discarded(reason));
+    }
+
+    /// Writes an event to the log and returns it.
+    fn log_event(&self, held: &HeldMessage, what: EventKind, text: &str) -> TrackingEvent {
         let (id, to) = (log_id(held.record.release), self.recipient(held));
         tracing::info!(target: "mail", id, ?to, text, "quarantine: message {}", what.as_str());
-        self.0.record(TrackingEvent {
+        TrackingEvent {
             id,
             at: self.0.env.clock.now().0,
             what,
@@ -316,7 +326,7 @@ impl Quarantine {
             subject: held.summary.subject.clone(),
             text: text.to_owned(),
             ..TrackingEvent::default()
-        });
+        }
     }
 }
 

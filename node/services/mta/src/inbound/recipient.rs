@@ -11,7 +11,6 @@ use crate::{
     mailboxes::{administrators, is_local, mailbox_quota, parse_remote},
     message::srs,
     queue::srs_key,
-    spool_flags::NOTIFY_SUCCESS,
     transaction::{Channel, Recipient},
 };
 
@@ -47,10 +46,22 @@ impl Mta {
         let address = rcpt.path.address.clone();
         if is_external && !rcpt.bare_postmaster && self.is_spam_trap(&address.to_string()) {
             let (notify, targets) = (rcpt.parameters.notify, Vec::new());
-            return Ok(Recipient { address, original: None, notify, targets });
+            return Ok(Recipient {
+                address,
+                original: None,
+                notify,
+                targets,
+                excluded: Vec::new(),
+            });
         }
         if is_report_address(&self.directory, &address) {
-            return Ok(Recipient { address, original: None, notify: 0, targets: Vec::new() });
+            return Ok(Recipient {
+                address,
+                original: None,
+                notify: 0,
+                targets: Vec::new(),
+                excluded: Vec::new(),
+            });
         }
         let result = self.resolve(may_relay, sender, rcpt, size).await;
         if channel == Channel::Transfer && result == Err(Reply::NoSuchMailbox) {
@@ -83,24 +94,26 @@ impl Mta {
                 original,
                 notify,
                 targets: vec![DeliveryTarget::Remote(original_sender)],
+                excluded: Vec::new(),
             });
         }
-        let mut targets = match self.targets(may_relay, &address) {
+        let targets = match self.targets(may_relay, &address) {
             Err(Reply::NoSuchMailbox) => match self.resolve_split_domain(&address).await {
                 Some(found) => found?,
                 None => return Err(Reply::NoSuchMailbox),
             },
             found => found?,
         };
-        let limited = self.apply_restrictions(sender, &address, &mut targets)?;
-        self.check_sole_mailbox(&targets, size).await?;
-        let (mut notify, original) = (rcpt.parameters.notify, rcpt.parameters.original);
-        if limited {
-            // The success DSN is dropped if restrictions removed any targets. To issue it, the
-            // queue would resolve the address again, this time without the restrictions.
-            notify &= !NOTIFY_SUCCESS;
-        }
-        Ok(Recipient { address, original, notify, targets })
+        let mut recipient = Recipient {
+            address,
+            original: rcpt.parameters.original,
+            notify: rcpt.parameters.notify,
+            targets,
+            excluded: Vec::new(),
+        };
+        self.restrict_recipient(sender, &mut recipient)?;
+        self.check_sole_mailbox(&recipient.targets, size).await?;
+        Ok(recipient)
     }
 
     /// Returns the original sender for a bounce that is addressed to an SRS address.

@@ -1,6 +1,8 @@
 //! Delivery restrictions for restricted lists and for users who are limited to their own domain
 //! ([`posthouse_directory::MailLimits`]).
 
+use std::collections::HashSet;
+
 use posthouse_directory::{
     AccountId, DeliveryTarget, MailLimitViolations, QueuedRecipientFlags, name,
 };
@@ -8,7 +10,10 @@ use posthouse_mime::Header;
 use posthouse_smtp_proto::{Address, Reply};
 
 use super::Mta;
-use crate::transaction::{AuthenticatedUser, Transaction};
+use crate::{
+    spool_flags::NOTIFY_SUCCESS,
+    transaction::{AuthenticatedUser, Recipient, Transaction},
+};
 
 /// The class of a sender for delivery restrictions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +39,23 @@ impl SenderKind {
 }
 
 impl Mta {
+    /// Applies the restrictions to a recipient, and notes which targets they exclude.
+    pub(super) fn restrict_recipient(
+        &self,
+        sender: SenderKind,
+        recipient: &mut Recipient,
+    ) -> Result<(), Reply> {
+        let all = recipient.targets.clone();
+        if self.apply_restrictions(sender, &recipient.address, &mut recipient.targets)? {
+            // To issue a success DSN, the queue would resolve the address again, this time without
+            // the restrictions.
+            recipient.notify &= !NOTIFY_SUCCESS;
+            let allowed: HashSet<_> = recipient.targets.iter().collect();
+            recipient.excluded.extend(all.into_iter().filter(|target| !allowed.contains(target)));
+        }
+        Ok(())
+    }
+
     /// Removes the targets that the sender may not reach and returns whether any were removed.
     /// Rejects the recipient if no target remains. Also rejects it if the sender is limited to its
     /// own domain and the removed targets were more than copies, because they would otherwise be
@@ -145,10 +167,7 @@ impl Mta {
             return Ok(());
         }
         for recipient in &mut transaction.recipients {
-            let (address, targets) = (&recipient.address, &mut recipient.targets);
-            if self.apply_restrictions(SenderKind::Unauthenticated, address, targets)? {
-                recipient.notify &= !crate::spool_flags::NOTIFY_SUCCESS;
-            }
+            self.restrict_recipient(SenderKind::Unauthenticated, recipient)?;
         }
         Ok(())
     }

@@ -60,6 +60,23 @@ pub struct DsnRecipient {
     pub diagnostic: String,
 }
 
+/// The part of the original message that a failure DSN contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReturnedContent {
+    Header,
+    /// The whole message, unless it is large.
+    SmallMessage,
+    /// The whole message at any size, because the recipient of the DSN may have no other copy.
+    Message,
+}
+
+impl ReturnedContent {
+    /// Returns the content for a sender who has or has not specified RET=FULL.
+    pub fn requested(return_full: bool) -> Self {
+        if return_full { Self::SmallMessage } else { Self::Header }
+    }
+}
+
 /// The input for building a DSN.
 #[derive(Clone, Debug)]
 pub struct DsnSpec<'a> {
@@ -79,16 +96,15 @@ pub struct DsnSpec<'a> {
     pub at: Timestamp,
     /// A unique string of letters and digits, used for the Message-ID and the MIME boundary.
     pub id: &'a str,
-    /// Whether a failure DSN returns the whole message instead of only its header.
-    pub return_full: bool,
+    /// How much of the message a failure DSN returns.
+    pub returned: ReturnedContent,
     /// The original message.
     pub original: &'a [u8],
     /// The recipients to report on. There must be at least one.
     pub recipients: &'a [DsnRecipient],
 }
 
-/// Maximum size in bytes of a message that is returned in full. Only the header of a larger message
-/// is returned.
+/// Maximum size in bytes of a [`ReturnedContent::SmallMessage`].
 const MAX_RETURNED: usize = 1 << 20;
 /// Maximum size of a returned header in bytes.
 const MAX_RETURNED_HEADER: usize = 64 * 1024;
@@ -128,7 +144,12 @@ fn status_part(spec: &DsnSpec<'_>) -> Vec<u8> {
 /// Builds the part that returns the original message or its header, unencoded (RFC 6522 §3).
 fn returned_part(spec: &DsnSpec<'_>, worst: DsnAction) -> Vec<u8> {
     let original = strip_delivery_fields(spec.original);
-    let full = spec.return_full && worst == DsnAction::Failed && original.len() <= MAX_RETURNED;
+    let full = worst == DsnAction::Failed
+        && match spec.returned {
+            ReturnedContent::Header => false,
+            ReturnedContent::SmallMessage => original.len() <= MAX_RETURNED,
+            ReturnedContent::Message => true,
+        };
     let returned = if full { original } else { returned_header(original) };
     let kind = match std::str::from_utf8(returned) {
         _ if full => "message/rfc822",

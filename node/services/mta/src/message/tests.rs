@@ -165,7 +165,7 @@ fn dsn(address: &str, diagnostic: &str, original: &[u8], return_full: bool) -> V
         expires: AT,
         at: AT,
         id: "42",
-        return_full,
+        returned: super::ReturnedContent::requested(return_full),
         original,
         recipients: &[DsnRecipient {
             address: address.into(),

@@ -5,6 +5,7 @@
 //! this node crashes, the entry becomes due when the lease expires.
 
 use std::{
+    collections::HashMap,
     sync::{
         Arc, OnceLock, Weak,
         atomic::{AtomicU64, Ordering},
@@ -286,10 +287,10 @@ impl<'a> ActiveEntry<'a> {
             // are discarded, because the current leader repeats the whole delivery.
             return;
         }
-        self.log(results);
         let (now, lifetime) = (self.now(), self.context.queue_lifetime());
         let random = self.context.env.random.as_ref();
         let update = EntryUpdate::from_outcomes(self.entry, results, lifetime, now, random);
+        self.log(results, &update);
         let mut progress = self.progress.lock().await;
         progress.remaining = progress.remaining.saturating_sub(tried);
         let limit =
@@ -299,7 +300,8 @@ impl<'a> ActiveEntry<'a> {
         self.write_update(update, due.unwrap_or(now)).await;
     }
 
-    fn log(&self, results: &RecipientOutcomes<'_>) {
+    fn log(&self, results: &RecipientOutcomes<'_>, update: &EntryUpdate) {
+        let failures: HashMap<_, _> = update.failures().map(|to| (&to.address, to)).collect();
         let (queue, sender) = (self.entry.id.0, &self.entry.envelope.sender);
         let id = log_id(delivery(self.store, self.entry));
         for (state, outcome) in results {
@@ -315,18 +317,26 @@ impl<'a> ActiveEntry<'a> {
                 DeliveryOutcome::Failed(failure) => {
                     ("failed", EventKind::Failed, format!("{} {}", failure.status, failure.text))
                 }
+                DeliveryOutcome::Discarded(_, text) => {
+                    ("discarded", EventKind::Discarded, text.clone())
+                }
                 DeliveryOutcome::NotAttempted => continue,
                 DeliveryOutcome::Deferred(failure) | DeliveryOutcome::StoreUnavailable(failure) => {
-                    (
-                        "deferred",
-                        EventKind::Deferred,
-                        format!("{} {}", failure.status, failure.text),
-                    )
+                    match failures.get(address) {
+                        Some(expired) => {
+                            let text = format!("{} {}", expired.status, expired.diagnostic);
+                            ("failed", EventKind::Failed, text)
+                        }
+                        None => {
+                            let text = format!("{} {}", failure.status, failure.text);
+                            ("deferred", EventKind::Deferred, text)
+                        }
+                    }
                 }
             };
             tracing::info!(target: "mail", id, queue, to = ?address, from = ?sender, attempts = state.attempts + 1, text = ?text, "{label}");
             if let Some(tracker) = &self.context.tracker {
-                tracker.record(TrackingEvent {
+                let event = TrackingEvent {
                     id: id.clone(),
                     at: self.now().0,
                     what: kind,
@@ -335,6 +345,10 @@ impl<'a> ActiveEntry<'a> {
                     subject: self.subject.get().cloned().unwrap_or_default(),
                     text: text.clone(),
                     ..TrackingEvent::default()
+                };
+                tracker.record(match outcome {
+                    DeliveryOutcome::Discarded(reason, _) => event.discarded(*reason),
+                    _ => event,
                 });
             }
             metrics::counter!("posthouse_smtp_sent_total", "outcome" => label).increment(1);

@@ -49,6 +49,8 @@ impl QueueLifetime {
 pub(super) struct EntryUpdate {
     pub(super) outcomes: Vec<(String, SpoolOutcome)>,
     pub(super) dsn_recipients: Vec<DsnRecipient>,
+    /// The recipients that have failed for good, and for which the sender gets no DSN.
+    pub(super) unreported: Vec<DsnRecipient>,
     /// The earliest retry time among the deferred recipients.
     pub(super) due: Option<Timestamp>,
 }
@@ -73,9 +75,16 @@ impl EntryUpdate {
         }
         // A DSN is never sent for a message with the null sender (RFC 3461 §6.1).
         if entry.envelope.sender.is_empty() {
-            update.dsn_recipients.clear();
+            let all = update.dsn_recipients.drain(..);
+            update.unreported.extend(all.filter(|to| to.action == DsnAction::Failed));
         }
         update
+    }
+
+    /// Returns the recipients that have failed for good, including those that have expired.
+    pub(super) fn failures(&self) -> impl Iterator<Item = &DsnRecipient> {
+        let reported = self.dsn_recipients.iter().filter(|to| to.action == DsnAction::Failed);
+        reported.chain(&self.unreported)
     }
 
     fn add(
@@ -113,6 +122,7 @@ impl EntryUpdate {
                 self.bounce(state, failure);
                 SpoolOutcome::Done
             }
+            DeliveryOutcome::Discarded(..) => SpoolOutcome::Done,
             DeliveryOutcome::NotAttempted => return,
             DeliveryOutcome::Deferred(failure) | DeliveryOutcome::StoreUnavailable(failure)
                 if expired =>
@@ -154,18 +164,28 @@ impl EntryUpdate {
     fn bounce(&mut self, state: &SpoolRecipient, failure: &DeliveryFailure) {
         if state.recipient.notify & FAILURE != 0 {
             self.add_dsn(state, DsnAction::Failed, failure);
+        } else {
+            self.unreported.push(dsn_recipient(state, DsnAction::Failed, failure));
         }
     }
 
     fn add_dsn(&mut self, state: &SpoolRecipient, action: DsnAction, failure: &DeliveryFailure) {
-        self.dsn_recipients.push(DsnRecipient {
-            address: state.recipient.address.clone(),
-            original: state.recipient.original.clone(),
-            action,
-            status: failure.status.clone(),
-            remote: failure.remote.clone(),
-            diagnostic: failure.text.clone(),
-        });
+        self.dsn_recipients.push(dsn_recipient(state, action, failure));
+    }
+}
+
+fn dsn_recipient(
+    state: &SpoolRecipient,
+    action: DsnAction,
+    failure: &DeliveryFailure,
+) -> DsnRecipient {
+    DsnRecipient {
+        address: state.recipient.address.clone(),
+        original: state.recipient.original.clone(),
+        action,
+        status: failure.status.clone(),
+        remote: failure.remote.clone(),
+        diagnostic: failure.text.clone(),
     }
 }
 

@@ -4,7 +4,7 @@ use posthouse_cluster::GroupId;
 use posthouse_store::{DeliveryId, SpoolEntry};
 
 /// Returns the delivery id of an entry.
-pub(super) fn delivery(store: GroupId, entry: &SpoolEntry) -> DeliveryId {
+pub(crate) fn delivery(store: GroupId, entry: &SpoolEntry) -> DeliveryId {
     entry.delivery.unwrap_or_else(|| derive_id(&format!("{} {}", store.0, entry.id.0)))
 }
 

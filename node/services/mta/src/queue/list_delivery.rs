@@ -25,6 +25,7 @@ use crate::{
     List, ListError, MailingLists,
     inbound::mailing_lists::{LIST_FIELD, Trigger, tokens::Keys, without_fields},
     spool_flags::FLAG_MAILBOX,
+    tracking::DiscardReason,
 };
 
 /// The queue's state for mailing lists.
@@ -80,6 +81,9 @@ fn outcome(error: &ListError) -> DeliveryOutcome {
     let failure = |status| DeliveryFailure::local(status, error.to_string());
     match (error.permanent_status(), error) {
         (Some(status), _) => DeliveryOutcome::Failed(failure(status)),
+        (None, ListError::Ignored(_)) => {
+            DeliveryOutcome::Discarded(DiscardReason::MailingList, error.to_string())
+        }
         (None, ListError::Store(_) | ListError::Directory(_)) => {
             DeliveryOutcome::StoreUnavailable(failure("4.3.0"))
         }

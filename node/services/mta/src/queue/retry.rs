@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use posthouse_cluster::{Backoff, env::Random};
 
+use crate::tracking::DiscardReason;
+
 /// The reason why delivery to a recipient failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DeliveryFailure {
@@ -45,6 +47,8 @@ pub(crate) enum DeliveryOutcome {
         /// The next hop supports the DSN extension and sends the notifications itself.
         supports_dsn: bool,
     },
+    /// The message was deliberately not delivered. The text is for message tracking.
+    Discarded(DiscardReason, String),
     /// Delivery failed permanently.
     Failed(DeliveryFailure),
     /// Delivery failed temporarily.

@@ -33,7 +33,7 @@ use super::{QueueContext, delivery_id::derive_id, dkim::is_locally_submitted};
 use crate::{
     folder_selector::FolderSelector,
     notices::Text,
-    tracking::{EventKind, TrackingEvent},
+    tracking::{DiscardReason, EventKind, TrackingEvent},
 };
 
 /// Returns the key that authenticates SRS addresses.
@@ -141,7 +141,11 @@ impl QueueContext {
         if let Some(tracker) = &self.tracker {
             let delivery_ref = (incoming.delivery, &incoming.entry.envelope, self.env.clock.now());
             let event = TrackingEvent::for_mailbox(&self.directory, incoming.mailbox, delivery_ref);
-            tracker.record(TrackingEvent { what: kind, junk, text: text.to_owned(), ..event });
+            let event = TrackingEvent { what: kind, junk, text: text.to_owned(), ..event };
+            tracker.record(match kind {
+                EventKind::Discarded => event.discarded(DiscardReason::MailRule),
+                _ => event,
+            });
         }
     }
 

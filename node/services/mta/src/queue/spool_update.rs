@@ -13,7 +13,9 @@ use super::{
     QueueContext,
     active::{ActiveEntry, LoadError},
     bounce::{EntryUpdate, QueueLifetime},
+    dispatch::is_split_routed,
     retry::RetryLimits,
+    return_path::PlannedDsn,
 };
 use crate::{
     mailboxes::{create_mailboxes, parse_remote},
@@ -40,10 +42,10 @@ impl ActiveEntry<'_> {
     /// while this process runs, so the update is retried until the store has it, without the DSN if
     /// necessary.
     pub(super) async fn write_update(&self, update: EntryUpdate, due: Timestamp) {
-        let original =
-            if update.dsn_recipients.is_empty() { Bytes::new() } else { self.original().await };
+        let Some(original) = self.original(&update).await else { return };
+        let dsn = self.plan_dsn(&update, &original);
         for route in [DsnRoute::Mailbox, DsnRoute::Spool, DsnRoute::Nowhere] {
-            let report = self.build_report(route, &update.dsn_recipients, &original);
+            let report = self.build_report(route, &dsn, &original);
             self.context.create_dsn_mailboxes(report.as_ref()).await;
             let has_report = report.is_some();
             let request = Request::SpoolUpdate {
@@ -53,9 +55,14 @@ impl ActiveEntry<'_> {
                 dsn: report.map(Box::new),
             };
             match self.context.request_until_answered(self.store, request).await {
-                Some(Response::Done) if has_report => return count_dsn(&update.dsn_recipients),
+                Some(Response::Done) => {
+                    if has_report {
+                        count_dsn(dsn.recipients);
+                    }
+                    return self.track_unreturned(&update, &dsn, has_report);
+                }
                 // `NotFound` means that an administrator has removed the entry.
-                Some(Response::Done | Response::Refused(Refusal::NotFound)) | None => return,
+                Some(Response::Refused(Refusal::NotFound)) | None => return,
                 // The sender's mailbox is being moved to another store, so the next DSN route is
                 // tried.
                 Some(Response::Refused(refusal)) if refusal.is_transient() => {}
@@ -66,13 +73,18 @@ impl ActiveEntry<'_> {
         }
     }
 
-    /// Returns the original message for the DSN, or an empty message if it cannot be read.
-    async fn original(&self) -> Bytes {
+    /// Returns the original message for the DSN, which is empty if it is not needed or is damaged.
+    /// Returns `None` if the service shuts down while the store is unavailable.
+    async fn original(&self, update: &EntryUpdate) -> Option<Bytes> {
+        if update.dsn_recipients.is_empty() && update.unreported.is_empty() {
+            return Some(Bytes::new());
+        }
         loop {
             match self.message().await {
-                Ok(message) => return message.0.clone(),
+                Ok(message) => return Some(message.0.clone()),
                 Err(LoadError::Unavailable) if self.context.wait_before_retry().await => {}
-                Err(_) => return Bytes::new(),
+                Err(LoadError::Unavailable) => return None,
+                Err(_) => return Some(Bytes::new()),
             }
         }
     }
@@ -80,15 +92,15 @@ impl ActiveEntry<'_> {
     fn build_report(
         &self,
         route: DsnRoute,
-        dsn_recipients: &[DsnRecipient],
+        dsn: &PlannedDsn<'_>,
         original: &[u8],
     ) -> Option<DsnMessage> {
         let (context, entry) = (self.context, self.entry);
-        let sender = &entry.envelope.sender;
-        if dsn_recipients.is_empty() || sender.is_empty() || route == DsnRoute::Nowhere {
+        let sender = &dsn.to;
+        if dsn.recipients.is_empty() || sender.is_empty() || route == DsnRoute::Nowhere {
             return None;
         }
-        let (local, relay) = self.dsn_targets(route);
+        let (local, relay) = self.dsn_targets(route, sender);
         if local.is_empty() && relay.is_empty() {
             tracing::warn!(target: "mail", id = entry.id.0, ?sender, "no recipient for the delivery status notification");
             return None;
@@ -103,9 +115,9 @@ impl ActiveEntry<'_> {
             expires: context.queue_lifetime().retry_until(entry.accepted, context.env.clock.now()),
             at: context.env.clock.now(),
             id: &id,
-            return_full: entry.envelope.return_full,
+            returned: dsn.returned,
             original,
-            recipients: dsn_recipients,
+            recipients: dsn.recipients,
         });
         metrics::counter!("posthouse_smtp_reports_total").increment(1);
         Some(DsnMessage { local, relay, message: Message(Bytes::from(bytes)) })
@@ -113,8 +125,11 @@ impl ActiveEntry<'_> {
 
     /// Returns the recipients of a DSN: mailboxes in the same store, and addresses that go through
     /// the spool.
-    fn dsn_targets(&self, route: DsnRoute) -> (Vec<LocalRecipient>, Vec<RelayRecipient>) {
-        let sender = &self.entry.envelope.sender;
+    fn dsn_targets(
+        &self,
+        route: DsnRoute,
+        sender: &str,
+    ) -> (Vec<LocalRecipient>, Vec<RelayRecipient>) {
         let to = |address: &str| {
             let address = parse_remote(address).map(|_| address.to_owned());
             address.map(|address| RelayRecipient { address, original: None, notify: 0 })
@@ -125,7 +140,7 @@ impl ActiveEntry<'_> {
             match self.context.redirect_if_unmigrated(target) {
                 DeliveryTarget::Mailbox(account) => local.push(LocalRecipient {
                     mailbox: MailboxId(account.0),
-                    address: sender.clone(),
+                    address: sender.to_owned(),
                 }),
                 DeliveryTarget::Remote(address) => relay.extend(to(&address)),
             }
@@ -133,7 +148,9 @@ impl ActiveEntry<'_> {
         let is_same_store =
             |to: &LocalRecipient| self.context.stores.store_of(to.mailbox) == self.store;
         let by_spool = route == DsnRoute::Spool && !local.is_empty();
-        if !resolution.local_domain || by_spool || !local.iter().all(is_same_store) {
+        let is_on_other_server = !resolution.local_domain
+            || to(sender).is_some_and(|to| is_split_routed(&self.context.directory, &to));
+        if is_on_other_server || by_spool || !local.iter().all(is_same_store) {
             return (Vec::new(), to(sender).into_iter().collect());
         }
         (local, relay)

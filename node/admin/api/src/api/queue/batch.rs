@@ -8,21 +8,20 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::{QueueAction, QueueBatch, QueueBatchResult};
 use posthouse_store::{Request, SpoolId};
 
-use super::{audit, send_request};
+use super::{audit, discard, find_entry, send_request};
 use crate::{Caller, HttpContext, Input, Problem};
 
 /// The maximum number of messages in one request. They are sent to the stores concurrently.
 const MAX_BATCH: usize = 100;
 
 async fn apply(context: &HttpContext, action: QueueAction, id: SpoolId) -> Result<(), Problem> {
-    if !context.stores.all().contains(&id.store()) {
-        return Err(Problem::not_found("message in the queue"));
+    let entry = find_entry(context, id).await?;
+    match action {
+        QueueAction::Retry => {
+            send_request(context, id.store(), Request::SpoolRetry { id: Some(id) }).await.map(drop)
+        }
+        QueueAction::Delete => discard(context, &entry).await,
     }
-    let request = match action {
-        QueueAction::Retry => Request::SpoolRetry { id: Some(id) },
-        QueueAction::Delete => Request::SpoolRemove { id },
-    };
-    send_request(context, id.store(), request).await.map(drop)
 }
 
 /// Retries or deletes up to 100 queued messages. Deleted messages are lost, and no bounce is sent.

@@ -6,7 +6,7 @@ use posthouse_mime::MessageStructure;
 use posthouse_smtp_proto::Address;
 
 use super::{
-    List, MailingLists, Result, Trigger,
+    List, ListError, MailingLists, Result, Trigger,
     incoming::Incoming,
     notices::{DAY, Notice, today},
     tokens::Keys,
@@ -85,7 +85,7 @@ impl MailingLists {
             && mail.header().all("Received").next().is_none()
             && !is_locally_submitted(&mail.header());
         if member.is_none() && !is_own {
-            return Ok("ignored it, because the bounce address is not signed".to_owned());
+            return Err(ListError::Ignored("the bounce address is not signed"));
         }
         let mut failures = parse_failures(&mail.message.0);
         if let Some(member) = member {

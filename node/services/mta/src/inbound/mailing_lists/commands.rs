@@ -53,7 +53,7 @@ impl MailingLists {
         if matches!(mail.origin(), Origin::Application | Origin::AutomaticReply)
             || mail.is_spam(list)
         {
-            return Ok("ignored it, because it is automatic or spam".to_owned());
+            return Err(ListError::Ignored("it is automatic or spam"));
         }
         Ok(format!("{}: {reason}", self.forward_to_moderators(list, trigger, mail).await?))
     }

@@ -6,7 +6,7 @@ use posthouse_directory::Change;
 use posthouse_store::{Envelope, Message, RelayRecipient, Request};
 
 use super::{
-    List, MailingLists, Result, Trigger, incoming::Incoming, list::postmaster_of,
+    List, ListError, MailingLists, Result, Trigger, incoming::Incoming, list::postmaster_of,
     rewrite::LOOP_FIELD,
 };
 use crate::{
@@ -177,7 +177,7 @@ impl MailingLists {
         to: &str,
     ) -> Result<String> {
         if !self.may_reply(list, trigger, to).await? {
-            return Ok("ignored it, because the daily limit on replies is reached".to_owned());
+            return Err(ListError::Ignored("the daily limit on replies is reached"));
         }
         let [subscribe, unsubscribe, owner] =
             ["subscribe", "unsubscribe", "owner"].map(|suffix| list.service_address(suffix));
@@ -195,7 +195,7 @@ impl MailingLists {
     ) -> Result<String> {
         let owner = list.service_address("owner");
         if mail.has_passed(&owner) {
-            return Ok("ignored it, because it has already forwarded it".to_owned());
+            return Err(ListError::Ignored("it has already forwarded it"));
         }
         let mut moderators = list.moderators();
         if mail.is_spam(list) {

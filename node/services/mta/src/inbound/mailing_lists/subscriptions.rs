@@ -18,7 +18,10 @@ impl MailingLists {
     /// Asks the owner of an address to confirm a request that anybody can make on the web page.
     /// The result does not reveal whether the address is a member.
     pub async fn request_by_link(&self, list: &List, address: &str, subscribe: bool) -> Result<()> {
-        self.request_confirmation(list, self.new_trigger()?, address, subscribe).await.map(drop)
+        match self.request_confirmation(list, self.new_trigger()?, address, subscribe).await {
+            Ok(_) | Err(ListError::Ignored(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 
     /// Accepts or rejects the request of a link. `by` names the client in the audit log.
@@ -59,10 +62,10 @@ impl MailingLists {
             || matches!(resolution.targets[..], [] | [DeliveryTarget::Mailbox(_)])
             || list.directory.address_owner(&address).is_some_and(|one| one.user().is_some());
         if !has_effect || !is_person {
-            return Ok("ignored it, because the request does not apply to the address".to_owned());
+            return Err(ListError::Ignored("the request does not apply to the address"));
         }
         if !self.may_reply(list, trigger, &address).await? {
-            return Ok("ignored it, because the daily limit on replies is reached".to_owned());
+            return Err(ListError::Ignored("the daily limit on replies is reached"));
         }
         let (action, text) = match subscribe {
             true => (ListAction::Subscribe(address.clone()), Text::ListConfirmSubscribe),

@@ -100,6 +100,7 @@ impl TestSite {
                 original: None,
                 notify: 3,
                 targets: vec![target],
+                excluded: Vec::new(),
             }],
             message: Vec::new(),
         };

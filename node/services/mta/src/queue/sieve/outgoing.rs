@@ -9,14 +9,12 @@ use posthouse_store::{
 
 use super::IncomingMessage;
 use crate::{
-    message::{DEVICE_FIELD, Notification, strip_delivery_fields},
+    message::{DEVICE_FIELD, LOOP_FIELD, Notification, strip_delivery_fields},
     notices::{Catalogue, Text},
     queue::{QueueContext, delivery_id::derive_id},
 };
 
 const DAY: u64 = 24 * 3_600_000;
-/// The header field that is added to redirected mail to detect loops.
-const LOOP_FIELD: &str = "X-Loop";
 
 impl QueueContext {
     /// Returns whether the restrictions on the owner's mail exclude this recipient.
