@@ -139,6 +139,8 @@ replies! {
     PasswordExpired = 535, "5.7.8", "the password has expired or must be changed: change it in webmail first";
     /// The recipient is unknown.
     NoSuchMailbox = 550, "5.1.1", "user unknown";
+    /// The recipient is a group that resolves to no mailbox or address.
+    EmptyGroup = 550, "5.1.1", "this group has no members who can receive mail";
     /// The recipient has left the organisation, and the leaver policy rejects their mail.
     RecipientHasLeft = 550, "5.1.6", "recipient has left the organisation and no longer accepts mail";
     /// The message failed DMARC, and the policy of the From domain is to reject it.

@@ -439,3 +439,15 @@ async fn auth_and_vrfy_replies_do_not_reveal_accounts() {
     }
     assert_eq!(replies.len(), 3, "{replies:?}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn empty_group_is_not_reported_as_an_unknown_user() {
+    use posthouse_directory::{AccountKind, GroupInfo, Rights};
+    let site = TestServer::new().await;
+    let group = AccountKind::Group(GroupInfo { members: Vec::new(), rights: Rights::None });
+    site.put_account(posthouse_testkit::account(site.domain, "empty", group)).await;
+    let mut client = site.authenticated("anna").await;
+    client.expect("MAIL FROM:<anna@example.test>", 250).await;
+    let reply = client.command("RCPT TO:<empty@example.test>").await;
+    assert_eq!(reply, "550 5.1.1 this group has no members who can receive mail\r\n");
+}

@@ -37,7 +37,7 @@ fn cause(reply: Reply) -> String {
     use Reply::*;
     let cause = match reply {
         _ if !reply.is_error() => "",
-        NoSuchMailbox | RecipientHasLeft => "recipient",
+        NoSuchMailbox | EmptyGroup | RecipientHasLeft => "recipient",
         RelayDenied => "relaying",
         TooLarge | TooLargeForAccount | HeaderTooLarge => "size",
         MailboxFull => "full",

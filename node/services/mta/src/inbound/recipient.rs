@@ -24,6 +24,10 @@ pub(crate) fn is_room(directory: &Directory, address: &str) -> bool {
     directory.address_owner(address).is_some_and(|one| matches!(one.kind, AccountKind::Resource(_)))
 }
 
+fn is_group(directory: &Directory, address: &str) -> bool {
+    directory.address_owner(address).is_some_and(|one| matches!(one.kind, AccountKind::Group(_)))
+}
+
 impl Mta {
     /// Validates and resolves the recipient of a RCPT command.
     pub async fn check_recipient(
@@ -64,6 +68,9 @@ impl Mta {
             });
         }
         let result = self.resolve(may_relay, sender, rcpt, size).await;
+        if result == Err(Reply::NoSuchMailbox) && is_group(&self.directory, &address.to_string()) {
+            return Err(Reply::EmptyGroup);
+        }
         if channel == Channel::Transfer && result == Err(Reply::NoSuchMailbox) {
             metrics::counter!("posthouse_smtp_unknown_recipients_total").increment(1);
             if !self.is_trusted(from) {
