@@ -223,8 +223,11 @@ async fn clock_skew_does_not_stall_the_queue() {
     let request = Request::SpoolUpdate { id, outcomes: Vec::new(), due, dsn: None };
     site.stores.request_in(GroupId(1), request).await.unwrap();
     let later = NextHop::start("127.0.0.3", site.remote_port, WELL_BEHAVED).await;
-    tokio::time::sleep(Duration::from_secs(3)).await;
-    assert_eq!(site.spool().await.len(), 1);
+    // The queue scans in order, so it has passed that entry when it delivers a newer one.
+    support::enqueue_at(&site.stores, to(), now()).await;
+    hop.wait(3).await;
+    let spool = site.wait_for_spool(|spool| spool.len() <= 1).await;
+    assert_eq!((spool[0].id, spool[0].due, spool[0].recipients[0].attempts), (id, due, 1));
     site.advance_clock(Duration::from_secs(15 * 60));
     later.wait(1).await;
     site.wait_for_spool(<[_]>::is_empty).await;
