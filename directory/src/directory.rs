@@ -2,6 +2,7 @@
 
 mod bayes;
 mod client_names;
+mod clock;
 mod networks;
 pub(crate) mod proxies;
 mod sharing;
@@ -13,6 +14,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use posthouse_cluster::{
     Environment, Group, GroupId, GroupSpec, MachineError, Node, NodeId, OpenError, Timestamp,
     network::Network, sqlite::ReaderPool,
@@ -107,6 +109,7 @@ struct Inner {
     /// reader must stay available for photos.
     scan_permits: Arc<Semaphore>,
     environment: Environment,
+    clock_anchor: Mutex<clock::ClockAnchor>,
     /// The highest level that this node supports.
     level: u32,
 }
@@ -128,11 +131,12 @@ impl Directory {
         let folder = options.folder;
         let (shared, env) = (live.clone(), node.environment().clone());
         let opened = node.environment().blocking(move || {
+            let last_write = clock::last_write(&folder);
             let machine = DirectoryMachine::open(&folder, shared)?;
             let readers = ReaderPool::open(&env, machine.path(), READER_CONNECTIONS)?;
-            Ok::<_, MachineError>((machine, readers))
+            Ok::<_, MachineError>((machine, readers, last_write))
         });
-        let (machine, readers) = opened.await.map_err(OpenError::Storage)??;
+        let (machine, readers, last_write) = opened.await.map_err(OpenError::Storage)??;
         let (level, agreed) = (node.level(), live.index.read().configuration.level);
         if agreed > level {
             let text = format!(
@@ -140,12 +144,18 @@ impl Directory {
             );
             return Err(MachineError::Corrupt(text).into());
         }
+        // An unreadable audit log must not prevent the start, but it cannot vouch for the clock.
+        let activity = readers.read(move |db| clock::activity(db, last_write)).await;
+        let activity = activity.unwrap_or_else(|_| vec![crate::GuardedTime::EARLIEST]);
+        let clock_anchor =
+            Mutex::new(clock::ClockAnchor::estimate(&*node.environment().clock, &activity));
         let spec =
             GroupSpec { id: GroupId::DOMAIN, name: "domain".into(), bootstrap: options.bootstrap };
         let group = node.start_group_from(spec, Box::new(machine), others).await?;
         let (environment, network) = (node.environment().clone(), node.network().clone());
         let scan_permits = Arc::new(Semaphore::new(READER_CONNECTIONS - 1));
-        let inner = Inner { live, group, network, readers, scan_permits, environment, level };
+        let inner =
+            Inner { live, group, network, readers, scan_permits, environment, clock_anchor, level };
         Ok(Self { inner: Arc::new(inner) })
     }
 
@@ -842,8 +852,8 @@ impl Directory {
     }
 
     /// Purges all ephemeral entries that had expired by `before`. Readers already ignore expired
-    /// entries according to their own clocks. The caller must derive `before` so that no single
-    /// wrong clock can determine it.
+    /// entries according to their own clocks. `before` must be the
+    /// [`crate::ClockStatus::expiry_time`].
     pub async fn purge_expired(&self, before: Timestamp) -> Result<(), ChangeError> {
         let purge = Change::PurgeExpired(before);
         while self.level() >= purge.level() && self.read(|index| index.has_expired(before)) {

@@ -23,6 +23,7 @@ mod domain_limits;
 mod entry;
 mod etrn;
 mod floating_address;
+mod guarded_time;
 mod http_proxy;
 mod index;
 mod leaver;
@@ -71,6 +72,7 @@ pub use entry::{
 };
 pub use etrn::EtrnServer;
 pub use floating_address::FloatingAddresses;
+pub use guarded_time::{ClockStatus, GuardedTime};
 pub use http_proxy::HttpProxyConfig;
 pub use index::SyncConflict;
 pub use leaver::{LeaverMail, LeaverPolicy, MailboxTransfer};

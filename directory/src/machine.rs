@@ -34,6 +34,7 @@ use posthouse_cluster::{
 };
 use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
+pub(crate) use backup::RESTORE_ACTOR;
 pub(crate) use backup::write_backup as write_copy;
 pub use backup::{BACKUP_FILE, RestoredCluster, init_cluster_from_backup};
 pub(crate) use bayes::{read_bayes_table, read_bayes_totals};
@@ -54,7 +55,7 @@ const MAX_AUDIT_ENTRIES: i64 = 1_000_000;
 /// The maximum nesting depth of [`Change::All`].
 pub(crate) const MAX_NESTING: usize = 4;
 /// The name of the database file, also within a snapshot.
-const DATABASE_FILE: &str = "directory.sqlite";
+pub(crate) const DATABASE_FILE: &str = "directory.sqlite";
 
 /// The response to a proposal.
 pub(crate) type ProposalResult = Result<ChangeOutcome, ChangeRefusedError>;

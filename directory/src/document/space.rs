@@ -194,6 +194,8 @@ document_spaces! {
     ClientData: "client data", "client data", 28, Account;
     /// Records that a domain's DKIM keys have been seen in DNS. Key: domain.
     DkimPublication: "dkim publication", "DKIM publication record", 32, Nothing;
+    /// The [`crate::GuardedTime`]. Key: the nil UUID.
+    GuardedTime: "guarded time", "guarded time", 30, Nothing;
 }
 
 impl DocumentSpace {
@@ -208,11 +210,12 @@ impl DocumentSpace {
         matches!(self.removed_with(), RemovedWith::Account)
     }
 
-    /// Returns whether clients write these documents in normal operation. Such writes are frequent,
+    /// Returns whether clients or jobs write these documents routinely. Such writes are frequent,
     /// so they cause neither an audit entry nor a [`crate::DirectoryUpdate`].
     pub(crate) const fn is_client_state(self) -> bool {
         matches!(self, Self::Device | Self::DeviceSyncState | Self::ListMember)
             || matches!(self, Self::CollectionResult | Self::CollectionLedger | Self::ClientData)
+            || matches!(self, Self::GuardedTime)
     }
 
     /// Returns whether a write causes a generic audit entry. The device service writes its own

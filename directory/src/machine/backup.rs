@@ -26,6 +26,9 @@ const DELETE_OLD_CLUSTER_STATE: &str = "
     update ephemeral_count set number = 0 where space in ('session', 'joining', 'machine');
 ";
 
+/// The actor of the audit entry that records a restore.
+pub(crate) const RESTORE_ACTOR: &str = "restore";
+
 /// The single node and store of a cluster that was initialised from another cluster's directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RestoredCluster {
@@ -85,7 +88,7 @@ pub fn init_cluster_from_backup(
     rows::put(&db, "store", mailboxes::store_key(store)?, &info)?;
     assign_all_mailboxes(&db, store)?;
     metadata::put(&db, MetadataKey::ClusterId, cluster)?;
-    let entry = AuditEntry { sequence: 0, at, actor: Actor::System("restore".into()), text };
+    let entry = AuditEntry { sequence: 0, at, actor: Actor::System(RESTORE_ACTOR.into()), text };
     db.execute("insert into audit (data) values (?)", [schema::encode(&entry)?])?;
     db.commit()?;
     file.checkpoint()?;

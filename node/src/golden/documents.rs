@@ -119,6 +119,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
             json::<posthouse_ews::stored::UserConfiguration>("/user configuration"),
         ],
         DocumentSpace::DomainLimits => vec![json::<directory::DomainLimits>("")],
+        DocumentSpace::GuardedTime => vec![json::<directory::GuardedTime>("")],
         DocumentSpace::HttpProxy => vec![json::<directory::HttpProxyConfig>("")],
         DocumentSpace::MailingList => vec![json::<directory::MailingList>("")],
         DocumentSpace::ListMember => vec![json::<directory::ListMember>("")],
