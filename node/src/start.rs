@@ -5,7 +5,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use anyhow::{Context, Result};
 use posthouse_auth::{AuthOptions, Authenticator};
 use posthouse_cluster::{
-    Environment, GroupId, Node, NodeId, NodeOptions, OpenError,
+    Environment, GroupId, Node, NodeId, NodeOptions, OpenError, Timestamp,
     env::BoxFuture,
     link::{LinkOptions, LinkTiming, Links},
     network::Network,
@@ -227,6 +227,15 @@ impl StoreLocator for DirectoryLocator {
         arriving: &posthouse_store::IncomingMessage<'_>,
     ) -> Option<posthouse_store::ArchiveEnvelope> {
         posthouse_archive::build_entry(&self.0, arriving)
+    }
+
+    fn earliest_stamp(&self) -> Option<Timestamp> {
+        self.0.clock_status().earliest_stamp()
+    }
+
+    fn expiry_time(&self, now: Timestamp, retention: Duration) -> Timestamp {
+        let status = self.0.clock_status();
+        status.adjust_for(now.min(status.guarded_time()), retention)
     }
 
     fn is_lost(&self, store: GroupId) -> bool {

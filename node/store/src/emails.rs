@@ -250,6 +250,8 @@ pub enum EmailChange {
 }
 
 impl EmailChange {
+    /// How long an upload is kept.
+    pub(crate) const UPLOAD_RETENTION: std::time::Duration = std::time::Duration::from_hours(24);
     /// The maximum total size of the uploads in a mailbox.
     pub const MAX_UPLOAD_BYTES: u64 = 512 << 20;
     /// The maximum number of uploads in a mailbox.

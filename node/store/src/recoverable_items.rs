@@ -186,6 +186,14 @@ pub enum RecoverableChange {
     RecordArrivals(Vec<FolderId>),
     /// Deletes a mail folder. Refused with [`crate::Refusal::FolderInUse`] unless the folder is empty.
     RemoveEmpty(FolderId),
+    /// Replaces the arrival and deletion times that lie in the future with the time of the call.
+    /// Requires [`Self::FUTURE_STAMPS_LEVEL`].
+    ResetFutureStamps,
+}
+
+impl RecoverableChange {
+    /// The minimum cluster level for [`Self::ResetFutureStamps`].
+    pub const FUTURE_STAMPS_LEVEL: u32 = 30;
 }
 
 /// The result of recovering or purging items.

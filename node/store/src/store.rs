@@ -19,7 +19,7 @@ mod totals;
 use std::{
     path::PathBuf,
     sync::{
-        Arc, OnceLock,
+        Arc, OnceLock, Weak,
         atomic::{AtomicU64, Ordering},
     },
 };
@@ -32,7 +32,7 @@ use tokio::sync::{Notify, Semaphore, broadcast};
 
 use crate::{
     Call, EmailChange, Event, FolderChange, Message, MoveStep, ObjectChange, Refusal, Request,
-    RequestId, Response, StoreError,
+    RequestId, Response, StoreError, StoreLocator,
     bodylog::{BodyLog, BodyLogError},
     command::decode_response,
     compression::EncodingPolicy,
@@ -128,6 +128,8 @@ struct Inner {
     free_bytes: AtomicU64,
     /// Wakes the sweep task after data has been discarded.
     discarded: Arc<Notify>,
+    /// The source of the guarded time, once the store has been added to [`crate::Stores`].
+    locator: OnceLock<Weak<dyn StoreLocator>>,
     /// The corruption that the integrity check found in the database.
     damage: OnceLock<String>,
 }
@@ -200,6 +202,7 @@ impl Store {
             folder,
             free_bytes,
             discarded: Arc::default(),
+            locator: OnceLock::new(),
             damage: OnceLock::new(),
         };
         let store = Self { inner: Arc::new(inner) };
@@ -253,8 +256,18 @@ impl Store {
     /// Like [`Store::call`], with a new request id and the current time.
     pub async fn request(&self, request: Request) -> Result<Response, StoreError> {
         let id = RequestId(self.inner.env.random.u128());
-        let at = self.inner.env.clock.now();
+        let now = self.inner.env.clock.now();
+        let at = self.locator().map_or(now, |locator| locator.call_time(&request, now));
         self.call(Call { id, at, request }).await
+    }
+
+    pub(crate) fn set_locator(&self, locator: &Arc<dyn StoreLocator>) {
+        self.encoding_policy().follow(locator);
+        let _ = self.inner.locator.set(Arc::downgrade(locator));
+    }
+
+    fn locator(&self) -> Option<Arc<dyn StoreLocator>> {
+        self.inner.locator.get()?.upgrade()
     }
 
     /// Subscribes to the change events of all mailboxes in this store. A receiver that lags gets

@@ -152,7 +152,7 @@ impl Stores {
 
     /// Registers a local replica of a store.
     pub fn add(&self, store: Store) {
-        store.encoding_policy().follow(&self.inner.locator);
+        store.set_locator(&self.inner.locator);
         let event_buffer = Arc::new(EventBuffer::new(self.inner.env.random.u64()));
         let local = LocalReplica { store: store.clone(), event_buffer: event_buffer.clone() };
         self.inner.local.write().insert(store.id(), local);
@@ -319,7 +319,7 @@ impl Stores {
     /// Returns a call with a new request id and the current time.
     pub fn new_call(&self, request: Request) -> Call {
         let id = RequestId(self.inner.env.random.u128());
-        Call { id, at: self.inner.env.clock.now(), request }
+        Call { id, at: self.inner.locator.call_time(&request, self.inner.env.clock.now()), request }
     }
 
     /// Returns the cluster level, which all members support.

@@ -62,7 +62,7 @@ impl ItemSession {
     /// Like [`Self::request`], but a write with a known [id](Self::operation_id) returns its first
     /// response and has no further effect.
     pub async fn request_once(&self, id: u128, request: Request) -> Result<Response> {
-        let call = Call { id: RequestId(id), at: self.service.env.clock.now(), request };
+        let call = Call { id: RequestId(id), ..self.service.stores.new_call(request) };
         match self.service.stores.call(call).await? {
             Response::Refused(refusal) => Err(refusal.into()),
             response => Ok(response),

@@ -76,6 +76,13 @@ impl ApplyContext<'_> {
         Ok(())
     }
 
+    /// Lets the days be counted again after a command with a time from the future.
+    pub(super) fn reset_future_days(&self) -> Result<(), OperationError> {
+        cached(self.db, "UPDATE days SET date = ?1 WHERE date > ?1")?
+            .execute([signed(self.at.0 / DAY_MILLIS)])?;
+        Ok(())
+    }
+
     /// Returns the current day number, which counts the distinct days seen in command timestamps. A
     /// forward clock jump advances it by one, and a backward jump has no effect.
     fn current_day(&self) -> Result<u64, OperationError> {

@@ -338,7 +338,7 @@ mod tests {
     #[test]
     fn mutated_commands_preserve_invariants() {
         let seeds = seeds();
-        assert_eq!(seeds.len(), 66);
+        assert_eq!(seeds.len(), 67);
         let mut random = StdRng::seed_from_u64(31);
         let mut decoded = 0;
         for round in 0..3_000 {

@@ -144,6 +144,7 @@ impl ApplyContext<'_> {
                 self.record_arrivals(&mailbox, &folders)?;
                 Ok(Response::Done)
             }
+            RecoverableChange::ResetFutureStamps => self.reset_future_stamps(mailbox),
             RecoverableChange::RemoveEmpty(folder) => match self.folder(&mailbox, folder)?.folder {
                 Folder { exists: 1.., .. } => Err(Refusal::FolderInUse.into()),
                 Folder { name, .. } => {

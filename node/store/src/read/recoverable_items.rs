@@ -180,6 +180,8 @@ fn aged_items(
 pub(crate) struct MaintenanceNeeds {
     /// The deletion time of the oldest recoverable item.
     pub oldest: Option<Timestamp>,
+    /// The latest arrival or deletion time, or the last day of a delivery to the store.
+    pub latest_stamp: Option<Timestamp>,
     pub has_expired_audit_rows: bool,
     /// The folders that have received items since their last arrival stamp, which is about a day
     /// old or more.
@@ -205,6 +207,13 @@ pub(crate) fn maintenance_needs(
     let oldest = "SELECT min(coalesce((SELECT CAST(value AS INTEGER) FROM properties
             WHERE folder = f.id AND viewer = ?2 AND name < ':' ORDER BY name LIMIT 1), 0))
         FROM folders f INDEXED BY sacks WHERE mailbox = ?1 AND purpose = 11";
+    // Arrival times ascend, so only recovery folders have to be read in full.
+    let latest_sql = "SELECT max(CASE purpose
+            WHEN 11 THEN (SELECT max(CAST(value AS INTEGER)) FROM properties
+                WHERE folder = f.id AND viewer = ?2 AND name < ':')
+            ELSE (SELECT CAST(value AS INTEGER) FROM properties
+                WHERE folder = f.id AND viewer = ?2 AND name < ':' ORDER BY name DESC LIMIT 1) END)
+        FROM folders f WHERE mailbox = ?1";
     let unstamped_sql = "SELECT id FROM folders f WHERE mailbox = ?1 AND purpose <= 6 AND items > 0
         AND coalesce((SELECT CAST(name AS INTEGER) < f.uid_next AND CAST(value AS INTEGER) <= ?3
             FROM properties WHERE folder = f.id AND viewer = ?2 ORDER BY name DESC LIMIT 1), 1)";
@@ -214,11 +223,16 @@ pub(crate) fn maintenance_needs(
         AuditRecord::horizon(now).0.saturating_sub(DAY_MILLIS),
         now.0.saturating_sub(DAY_MILLIS * 23 / 24),
     );
+    let last_day: Option<i64> = cached(db, "SELECT max(date) * ? FROM days")?
+        .query_row([signed(DAY_MILLIS)], |row| row.get(0))?;
     let mut all = Vec::new();
     for (row, id) in mailboxes {
         let oldest: Option<i64> =
             cached(db, oldest)?.query_row(params![row, INTERNAL_VIEWER], |row| row.get(0))?;
+        let latest: Option<i64> =
+            cached(db, latest_sql)?.query_row(params![row, INTERNAL_VIEWER], |row| row.get(0))?;
         let needs = MaintenanceNeeds {
+            latest_stamp: latest.max(last_day).map(|at| Timestamp(unsigned(at))),
             oldest: oldest.map(|at| Timestamp(unsigned(at))),
             has_expired_audit_rows: cached(db, "SELECT 1 FROM trail WHERE mailbox = ? AND at < ?")?
                 .exists([row, signed(old)])?,

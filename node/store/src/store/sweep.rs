@@ -7,11 +7,11 @@ use std::{
 };
 
 use futures_util::future::select;
-use posthouse_cluster::supervisor;
+use posthouse_cluster::{Timestamp, supervisor};
 
 use super::{Inner, Store};
 use crate::{
-    Request,
+    Call, EmailChange, Request, RequestId,
     machine::{has_expired_uploads, is_swept},
 };
 
@@ -42,7 +42,10 @@ impl Store {
     async fn sweep(&self) {
         let clock = &self.inner.env.clock;
         while self.has_lease() {
-            let now = clock.now();
+            // Without a locator, the clock cannot be checked, so no upload expires.
+            let now = self.locator().map_or(Timestamp(0), |locator| {
+                locator.expiry_time(clock.now(), EmailChange::UPLOAD_RETENTION)
+            });
             let is_done = self
                 .inner
                 .readers
@@ -53,7 +56,8 @@ impl Store {
                 Err(error) => return supervisor::fail_run(error),
             }
             let started = clock.monotonic();
-            if let Err(error) = self.request(Request::Sweep).await {
+            let id = RequestId(self.inner.env.random.u128());
+            if let Err(error) = self.call(Call { id, at: now, request: Request::Sweep }).await {
                 tracing::debug!(target: "debug", store = self.inner.id.0, %error,
                     "purge of deleted folders deferred");
                 return supervisor::fail_run(error);

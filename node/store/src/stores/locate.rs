@@ -1,8 +1,10 @@
 //! Locates mailboxes and stores.
 
-use posthouse_cluster::{GroupId, NodeId};
+use std::time::Duration;
 
-use crate::{DeletedItemRetention, MailboxId};
+use posthouse_cluster::{GroupId, NodeId, Timestamp};
+
+use crate::{DeletedItemRetention, MailboxId, Request};
 
 /// Provides the directory's view of mailboxes and stores from memory. Its methods must not block.
 pub trait StoreLocator: Send + Sync + 'static {
@@ -30,6 +32,25 @@ pub trait StoreLocator: Send + Sync + 'static {
     /// Returns the deleted item retention of a mailbox.
     fn deleted_item_retention(&self, _mailbox: MailboxId) -> DeletedItemRetention {
         DeletedItemRetention::default()
+    }
+    /// Returns the earliest permitted date of a new record, if this node's clock is behind.
+    fn earliest_stamp(&self) -> Option<Timestamp> {
+        None
+    }
+    /// Limits `now` to a time by which records that are kept for `retention` may safely expire.
+    fn expiry_time(&self, now: Timestamp, _retention: Duration) -> Timestamp {
+        now
+    }
+}
+
+impl dyn StoreLocator {
+    /// Returns the time for a call, which dates the records that it writes.
+    pub(crate) fn call_time(&self, request: &Request, clock: Timestamp) -> Timestamp {
+        // The queue compares the time of a retry with the wall clock.
+        if !request.is_write() || matches!(request, Request::SpoolRetry { .. }) {
+            return clock;
+        }
+        self.earliest_stamp().unwrap_or(clock)
     }
 }
 

@@ -9,11 +9,13 @@ use crate::{
     Actor, AgedItems, AuditLogPage, AuditLogQuery, AuditRecord, DeletedItemRetention, FolderId,
     MailboxId, RecoverableChange, RecoverableFilter, RecoverableFolder, RecoverableItemId,
     RecoverablePage, RecoverableQuery, RecoverableResponse, RecoveryResult, Refusal, Request,
-    Response, Store, StoreError,
+    Response, Store, StoreError, read::recoverable_items::MaintenanceNeeds,
 };
 
 /// The number of mailboxes that maintenance examines per query.
 const MAILBOX_BATCH_SIZE: i64 = 200;
+/// A stamp that is further ahead of the current time was made under a wrong clock.
+const FUTURE_STAMP_TOLERANCE: Duration = Duration::from_hours(24);
 
 /// An error from an operation on recoverable items or the audit log.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -185,27 +187,55 @@ impl Stores {
             let Some((last, ..)) = all.last() else { break };
             after = *last;
             for (_, mailbox, needs) in all {
-                if !needs.unstamped_folders.is_empty() {
-                    // Use the current time, because items may have arrived since `now`.
-                    let change = RecoverableChange::RecordArrivals(needs.unstamped_folders);
-                    let at = now.max(self.inner.env.clock.now());
-                    self.maintenance_call(
-                        store,
-                        Request::ChangeRecoverable { mailbox, change },
-                        at,
-                    )
-                    .await?;
-                }
-                let cutoff = self.deleted_item_retention(mailbox).expiry_cutoff(now);
-                let mut more = needs.has_expired_audit_rows
-                    || needs.oldest.is_some_and(|at| Some(at) <= cutoff);
-                while more {
-                    let request =
-                        Request::ChangeRecoverable { mailbox, change: RecoverableChange::Expire };
-                    more =
-                        self.maintenance_call(store, request, now).await? == Response::More(true);
-                }
+                self.maintain_stamps(store, mailbox, &needs, now).await?;
+                self.expire_mailbox(store, mailbox, &needs, now).await?;
             }
+        }
+        Ok(())
+    }
+
+    async fn maintain_stamps(
+        &self,
+        store: &Store,
+        mailbox: MailboxId,
+        needs: &MaintenanceNeeds,
+        now: Timestamp,
+    ) -> Result<(), StoreError> {
+        // Use the current time, because items may have arrived since `now`.
+        let at = now.max(self.inner.locator.earliest_stamp().unwrap_or(self.inner.env.clock.now()));
+        if needs.latest_stamp > Some(at.after(FUTURE_STAMP_TOLERANCE))
+            && self.level() >= RecoverableChange::FUTURE_STAMPS_LEVEL
+        {
+            let change = RecoverableChange::ResetFutureStamps;
+            self.maintenance_call(store, Request::ChangeRecoverable { mailbox, change }, at)
+                .await?;
+        }
+        if !needs.unstamped_folders.is_empty() {
+            let change = RecoverableChange::RecordArrivals(needs.unstamped_folders.clone());
+            self.maintenance_call(store, Request::ChangeRecoverable { mailbox, change }, at)
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn expire_mailbox(
+        &self,
+        store: &Store,
+        mailbox: MailboxId,
+        needs: &MaintenanceNeeds,
+        now: Timestamp,
+    ) -> Result<(), StoreError> {
+        let retention = self.deleted_item_retention(mailbox);
+        let time_for =
+            |days: u64| self.inner.locator.expiry_time(now, Duration::from_hours(24 * days));
+        // One command expires both items and audit records, so its time must be safe for both.
+        let at = time_for(retention.days.into()).min(time_for(AuditRecord::RETENTION_DAYS));
+        let cutoff = retention.expiry_cutoff(at);
+        let mut more = needs.has_expired_audit_rows
+            || needs.oldest.is_some_and(|oldest| Some(oldest) <= cutoff);
+        while more {
+            let request = Request::ChangeRecoverable { mailbox, change: RecoverableChange::Expire };
+            more = self.maintenance_call(store, request, at).await? == Response::More(true);
         }
         Ok(())
     }

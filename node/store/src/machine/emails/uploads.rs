@@ -10,7 +10,7 @@ use crate::{
     rows::{cached, signed, unsigned},
 };
 
-const RETENTION_MILLIS: u64 = 24 * 3600 * 1000;
+const RETENTION_MILLIS: u64 = EmailChange::UPLOAD_RETENTION.as_millis() as u64;
 
 /// Returns whether there are expired uploads for [`crate::Request::Sweep`] to erase.
 pub(crate) fn has_expired_uploads(db: &Connection, now: Timestamp) -> rusqlite::Result<bool> {

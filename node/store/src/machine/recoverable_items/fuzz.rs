@@ -62,6 +62,7 @@ pub(crate) fn seeds(mailbox: MailboxId, calendar: FolderId) -> Vec<Request> {
         }),
         recoverable(RecoverableChange::Purge(from)),
         recoverable(RecoverableChange::RecordArrivals(vec![INBOX])),
+        recoverable(RecoverableChange::ResetFutureStamps),
         recoverable(RecoverableChange::RemoveEmpty(FolderId(3))),
     ]
     .map(|request| audited(30, request))

@@ -79,6 +79,27 @@ impl ApplyContext<'_> {
         Ok(Response::More(budget == 0))
     }
 
+    /// Applies [`crate::RecoverableChange::ResetFutureStamps`]. Items expire in the order of their
+    /// UIDs, so a stamp from the future would also keep all later items of its folder.
+    pub(super) fn reset_future_stamps(&self, mut mailbox: MailboxRow) -> OperationResult {
+        self.reset_future_days()?;
+        mailbox.modseq += 1;
+        for mut row in FolderRow::all(self.db, &mailbox)? {
+            let mut stamps = UidStamp::all(self.db, row.folder.id)?;
+            stamps.retain(|stamp| stamp.at > self.at);
+            if row.is_recovery_folder() && !stamps.is_empty() {
+                // Raise the modseq so that a mailbox move copies the folder's properties again.
+                row.folder.highest_modseq = mailbox.modseq;
+                row.save(self.db)?;
+            }
+            for stamp in stamps {
+                UidStamp { at: self.at, ..stamp }.save(self.db, row.folder.id)?;
+            }
+        }
+        mailbox.save(self.db)?;
+        Ok(Response::Done)
+    }
+
     /// Purges up to `budget` items, reduces `budget` accordingly and returns the number of purged
     /// items. Purging a whole recovery folder counts as one item against the budget, because the
     /// folder is only discarded here and the sweep erases its items later.

@@ -104,3 +104,44 @@ async fn deletions_are_retained_from_level_12_and_expired_by_leader() {
     assert!(audit_log().await.is_empty());
     node.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stamp_from_the_future_does_not_block_expiry() {
+    let dir = tempfile::tempdir().unwrap();
+    let env = Environment::real();
+    let options = NodeOptions::standalone(NodeId(1), dir.path().join("log"));
+    let node = Node::open(env.clone(), options).await.unwrap();
+    let folder = dir.path().join("store");
+    let options = StoreOptions { group: GroupId(1), folder, bootstrap: true, readers: 1 };
+    let level = RecoverableChange::FUTURE_STAMPS_LEVEL;
+    let directory = Arc::new(MockDirectory { level: (level - 1).into(), held: false.into() });
+    let stores = Stores::new(env.clone(), Arc::new(NoNetwork), directory.clone());
+    stores.add(Store::open(&node, options).await.unwrap());
+    let after = |days: u64| Timestamp(env.clock.now().0 + days * DAY_MILLIS);
+    let call = async |days, request| {
+        stores.call(crate::Call { at: after(days), ..stores.new_call(request) }).await.unwrap()
+    };
+    let mailbox = ADA;
+    call(0, Request::CreateMailbox { mailbox, quota: Quota::default() }).await;
+    let messages = messages(3).iter().map(|text| new_item(text.as_bytes(), 0, &[])).collect();
+    let appended = call(0, Request::Append { mailbox, folder: "INBOX".into(), messages }).await;
+    let Response::Appended { folder, .. } = appended else { panic!("{appended:?}") };
+    let change = RecoverableChange::RecordArrivals(Vec::new());
+    call(4000, Request::ChangeRecoverable { mailbox, change }).await;
+    call(4000, Request::Remove { mailbox, folder, uids: uid_set(&[1]) }).await;
+    call(0, Request::Remove { mailbox, folder, uids: uid_set(&[2]) }).await;
+
+    for (level, days, recoverable, aged) in
+        [(level - 1, 0, 2, 0), (level, 0, 2, 1), (level, 6, 2, 1), (level, 8, 0, 1)]
+    {
+        directory.level.store(level, Ordering::Relaxed);
+        while stores.led_stores().is_empty() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        stores.maintain_recoverable_items(after(days)).await;
+        let page = stores.recoverable_items(mailbox, Default::default(), None, 10).await.unwrap();
+        let old = stores.arrived_before(mailbox, folder, after(1)).await.unwrap();
+        assert_eq!((page.items.len(), old.uids.count()), (recoverable, aged), "{level} {days}");
+    }
+    node.shutdown().await.unwrap();
+}
