@@ -5,6 +5,8 @@
 //! one of the two. The node therefore has a certificate of each key type, and issues any type that
 //! is not configured.
 
+pub(crate) mod ca;
+
 use std::{
     fs,
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
@@ -15,18 +17,16 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use posthouse_auth::{CertificateInfo, PemPair, ServerTls, key_type};
+use posthouse_cluster::Environment;
 use posthouse_datadir::{
-    tls::{CA, CA_KEY, CUSTOM, NODE_CERT, NODE_CERT_RSA, SHARED, SHARED_SECOND},
+    tls::{CUSTOM, NODE_CERT, NODE_CERT_RSA, SHARED, SHARED_SECOND},
     write_file,
 };
-use rcgen::{
-    BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, SanType,
-};
+use posthouse_directory::GuardedTime;
+use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, SanType, SerialNumber};
 use time::{Duration, OffsetDateTime};
 use zeroize::Zeroizing;
 
-const CA_VALIDITY_YEARS: i64 = 10;
 /// Clients reject server certificates with a longer validity period.
 const LEAF_VALIDITY_DAYS: i64 = 397;
 /// A certificate is renewed when fewer days remain, which is before any expiry warning is sent.
@@ -169,13 +169,16 @@ fn is_up_to_date(path: &Path, host: &str, extra_names: &[String]) -> bool {
     let Ok(found) = found else { return false };
     let now = OffsetDateTime::now_utc().unix_timestamp();
     let is_valid_long_enough = found.validity.1 - now > RENEW_BEFORE_DAYS * 86_400;
-    is_valid_long_enough
+    // A clock that has been reset must not replace a certificate that clients accept.
+    let has_started = found.validity.0 <= now || now < GuardedTime::EARLIEST.seconds() as i64;
+    has_started
+        && is_valid_long_enough
         && (host.is_empty() || found.matches_host(host))
         && extra_names.iter().all(|name| found.matches_host(name))
 }
 
 fn issue(folder: &Path, files: (&str, &str), host: &str, extra_names: &[String]) -> Result<()> {
-    let issuer = load_or_create_ca(folder)?;
+    let issuer = ca::load_or_create(folder)?;
     let own = Some(host.to_owned()).filter(|host| !host.is_empty());
     let mut names: Vec<String> = own.into_iter().chain(extra_names.iter().cloned()).collect();
     names.push("localhost".to_owned());
@@ -186,6 +189,7 @@ fn issue(folder: &Path, files: (&str, &str), host: &str, extra_names: &[String])
     }
     let common_name = if host.is_empty() { "Posthouse set-up" } else { host };
     params.distinguished_name.push(DnType::CommonName, common_name);
+    params.serial_number = Some(new_serial_number());
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     let now = OffsetDateTime::now_utc();
     params.not_before = now - Duration::days(1);
@@ -208,23 +212,10 @@ fn read_key(path: &Path) -> Result<KeyPair> {
     Ok(KeyPair::from_pem(&Zeroizing::new(fs::read_to_string(path)?))?)
 }
 
-fn load_or_create_ca(folder: &Path) -> Result<Issuer<'static, KeyPair>> {
-    let (cert, key) = (folder.join(CA), folder.join(CA_KEY));
-    if !(cert.exists() && key.exists()) {
-        let fresh = KeyPair::generate()?;
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, "Posthouse CA");
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-        let now = OffsetDateTime::now_utc();
-        params.not_before = now - Duration::days(1);
-        params.not_after = now + Duration::days(CA_VALIDITY_YEARS * 365);
-        let created = params.self_signed(&fresh)?;
-        write_file(&key, fresh.serialize_pem().as_bytes(), true)?;
-        write_file(&cert, created.pem().as_bytes(), false)?;
-    }
-    let key = KeyPair::from_pem(&fs::read_to_string(key)?).context("the CA's key is damaged")?;
-    Issuer::from_ca_cert_pem(&fs::read_to_string(cert)?, key).context("the CA is damaged")
+/// Returns a random serial number. The default depends only on the key, which renewals keep, and
+/// some clients reject a second certificate with the same issuer and serial number.
+fn new_serial_number() -> SerialNumber {
+    SerialNumber::from_slice(&Environment::real().random.u128().to_be_bytes())
 }
 
 #[cfg(test)]
@@ -237,6 +228,20 @@ mod tests {
         let first = prepare(folder.path(), "mail.example.test").unwrap().end_point();
         assert_eq!(prepare(folder.path(), "mail.example.test").unwrap().end_point(), first);
         assert_ne!(prepare(folder.path(), "mx.example.test").unwrap().end_point(), first);
+    }
+
+    #[test]
+    fn certificate_from_the_future_is_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let host = "mail.example.test";
+        prepare(folder.path(), host).unwrap();
+        let mut params = CertificateParams::new(vec![host.into()]).unwrap();
+        params.not_before = OffsetDateTime::now_utc() + Duration::days(365);
+        let key = read_key(&folder.path().join(NODE_CERT.1)).unwrap();
+        fs::write(folder.path().join(NODE_CERT.0), params.self_signed(&key).unwrap().pem())
+            .unwrap();
+        let presented = prepare(folder.path(), host).unwrap().certificate_info().unwrap();
+        assert!(presented.validity.0 < OffsetDateTime::now_utc().unix_timestamp());
     }
 
     #[test]

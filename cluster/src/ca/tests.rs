@@ -89,3 +89,14 @@ fn foreign_and_ca_certificates_are_rejected_as_nodes() {
         Err(NodeCertError::NoNodeId)
     );
 }
+
+#[test]
+fn dates_of_the_ca_do_not_affect_node_certificates() {
+    for created in [Timestamp(0), NOW.after(DAY * 4000)] {
+        let authority = CertificateAuthority::generate("Example", created).unwrap();
+        let key = NodeKey::generate().unwrap();
+        let issued =
+            authority.issue_certificate(key.public_key(), NodeId(7), NOW, VALIDITY).unwrap();
+        assert!(verify_node_certificate(&issued.into(), &roots(&authority), NOW).is_ok());
+    }
+}

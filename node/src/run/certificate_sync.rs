@@ -16,6 +16,9 @@ use posthouse_datadir::{
 };
 use posthouse_directory::Actor;
 use posthouse_provisioning::NodeState;
+use time::OffsetDateTime;
+
+use crate::certificates::ca;
 
 /// Keeps the certificate files in sync with the directory.
 pub(super) struct CertificateSync {
@@ -26,6 +29,9 @@ pub(super) struct CertificateSync {
     /// The state after the last successful sync. Nothing is decrypted or read until this state
     /// changes.
     synced: Option<SyncState>,
+    /// The encrypted server certificate for which the files were last written. Each reset changes it,
+    /// because encryption is randomised.
+    applied_certificate: Option<Arc<Vec<u8>>>,
 }
 
 /// The encrypted secrets in the directory, and the size and modification time of the local files.
@@ -33,11 +39,21 @@ pub(super) struct CertificateSync {
 struct SyncState {
     sealed: [Option<Arc<Vec<u8>>>; 2],
     files: [Option<(u64, SystemTime)>; 3],
+    /// The current day if this node is to renew the CA, so that it checks the CA daily.
+    renewal_day: Option<u64>,
 }
 
 impl CertificateSync {
     pub(super) fn new(parts: NodeState, folder: PathBuf) -> Self {
-        Self { parts, folder, names: Vec::new(), last_error: None, synced: None }
+        let applied_certificate = parts.directory.secret(SERVER_CERTIFICATE_SECRET);
+        Self {
+            parts,
+            folder,
+            names: Vec::new(),
+            last_error: None,
+            synced: None,
+            applied_certificate,
+        }
     }
 
     /// Returns the additional names that the certificate should cover.
@@ -72,7 +88,10 @@ impl CertificateSync {
     async fn try_sync(&mut self) -> Result<bool> {
         let sealed = [INTERNAL_CA_SECRET, SERVER_CERTIFICATE_SECRET]
             .map(|name| self.parts.directory.secret(name));
-        let current = SyncState { sealed, files: file_stamps(&self.folder) };
+        let status = self.parts.directory.clock_status();
+        let may_renew = self.parts.directory.group().leads() && !status.is_paused();
+        let renewal_day = may_renew.then(|| status.clock.seconds() / 86_400);
+        let current = SyncState { sealed, files: file_stamps(&self.folder), renewal_day };
         if self.synced.as_ref() == Some(&current) {
             return Ok(false);
         }
@@ -89,15 +108,35 @@ impl CertificateSync {
         if ca.is_none() && self.parts.directory.group().leads() {
             self.publish_ca().await?;
         }
+        if let Some(ca) = ca.as_ref().filter(|_| may_renew)
+            && let Err(error) = self.renew_ca(ca).await
+        {
+            tracing::warn!(target: "warning", "cannot renew the built-in CA: {error:#}");
+        }
+        let [_, sealed_certificate] = current.sealed.clone();
+        let was_reset = certificate.is_none() && sealed_certificate != self.applied_certificate;
         let (folder, has_ca) = (self.folder.clone(), ca.is_some());
         let files = move || {
             let changed = write_files(&folder, ca.as_ref(), certificate.as_ref())?;
-            anyhow::Ok((changed, file_stamps(&folder)))
+            if was_reset {
+                remove_issued_certificates(&folder);
+            }
+            anyhow::Ok((changed || was_reset, file_stamps(&folder)))
         };
         let (changed, files) = tokio::task::spawn_blocking(files).await??;
+        self.applied_certificate = sealed_certificate;
         // As long as the directory has no CA, the next call must try again.
         self.synced = has_ca.then_some(SyncState { files, ..current });
         Ok(changed)
+    }
+
+    /// Stores a renewed CA in the directory if one is due. The next sync writes it to the files.
+    async fn renew_ca(&self, current: &KeyPair) -> Result<()> {
+        let Some(renewed) = ca::renew_if_due(current, OffsetDateTime::now_utc())? else {
+            return Ok(());
+        };
+        let actor = Actor::System("renewal of the built-in CA".into());
+        Ok(self.parts.auth.put_secret(actor, INTERNAL_CA_SECRET, &renewed.to_bytes()).await?)
     }
 
     /// Publishes the CA that the first node created as the CA of all nodes.
@@ -133,9 +172,7 @@ fn write_files(folder: &Path, ca: Option<&KeyPair>, shared: Option<&KeyPair>) ->
     {
         // These certificates were issued by the previous CA. They are removed first, so that a
         // crash cannot leave an untrusted certificate.
-        for (certificate, _) in [NODE_CERT, NODE_CERT_RSA] {
-            let _ = fs::remove_file(folder.join(certificate));
-        }
+        remove_issued_certificates(folder);
         write(folder, (CA, CA_KEY), ca)?;
         changed = true;
     }
@@ -145,6 +182,13 @@ fn write_files(folder: &Path, ca: Option<&KeyPair>, shared: Option<&KeyPair>) ->
     changed |= sync_pair(folder, SHARED_SECOND, second)?;
     changed |= sync_pair(folder, SHARED, shared)?;
     Ok(changed)
+}
+
+/// Removes this node's certificates from the built-in CA, so that the next reload issues new ones.
+fn remove_issued_certificates(folder: &Path) {
+    for (certificate, _) in [NODE_CERT, NODE_CERT_RSA] {
+        let _ = fs::remove_file(folder.join(certificate));
+    }
 }
 
 /// Writes or removes one certificate and its key, and returns whether anything changed.

@@ -48,7 +48,7 @@ To obtain and renew certificates automatically (ACME):
     /// Obtain a certificate with a certificate signing request (CSR).
     #[command(subcommand)]
     Request(RequestCommand),
-    /// Revert to certificates issued by the built-in CA.
+    /// Issue new certificates from the built-in CA, and remove an uploaded certificate.
     Reset,
     /// Print the certificate of the built-in CA, for clients to trust.
     #[command(after_help = "Example:\n  posthouse certificate ca > posthouse-ca.pem")]

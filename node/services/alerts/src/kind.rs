@@ -109,6 +109,8 @@ kinds! {
         Warning, Local, QUARTER_HOUR, &[];
     CLOCK_SKEW: "clock_skew", "Node clocks differ", "/cluster",
         Warning, Shared, QUARTER_HOUR, &[];
+    CLOCK_JUMP: "clock_jump", "Clock has jumped", "/keeping",
+        Warning, Local, FIVE_MINUTES, &[NO_QUORUM];
     NODE_CERTIFICATE: "node_certificate_expiry", "Cluster certificate expiry", "/cluster",
         Warning, Shared, HOUR, &[];
     ADDRESS_UNHELD: "floating_address_unheld", "No node holds the floating address", "/cluster",
@@ -139,6 +141,10 @@ kinds! {
         Warning, Shared, DAY, &[];
     CERTIFICATE_EXPIRY: "certificate_expiry", "Mail server certificate expiry", "/certificate",
         Warning, Local, AT_ONCE, &[];
+    CERTIFICATE_NOT_YET_VALID: "certificate_not_yet_valid", "Certificate is not yet valid", "/certificate",
+        Warning, Local, FIVE_MINUTES, &[CLOCK_JUMP];
+    CA_EXPIRY: "ca_expiry", "Built-in CA certificate expiry", "/certificate",
+        Warning, Shared, HOUR, &[CLOCK_JUMP];
     CERTIFICATE_NAME: "certificate_name", "Certificate lacks the client host name", "/certificate",
         Warning, Local, HOUR, &[];
     ACME_FAILED: "acme_failed", "Certificate order failed", "/certificate",

@@ -81,17 +81,25 @@ pub(super) async fn watch(node: &NodeResources<'_>, parts: &NodeState) {
     let mut last_reported = Err(String::new());
     let (started, mut rsa) = (parts.env.clock.monotonic(), RsaKeygen::default());
     let mut last_reload = started;
+    let mut checked_at = parts.env.clock.now();
     loop {
         let got_sighup = tokio::select! {
             _ = hangup.recv() => true,
             () = parts.env.clock.sleep(WATCH_INTERVAL) => false,
         };
         let now = certificates::custom_files_modified(&folder);
-        let due = parts.env.clock.monotonic().saturating_sub(last_reload) >= RENEWAL_CHECK_INTERVAL;
+        // A correction of the clock can invalidate the certificate. A doubtful jump is not followed,
+        // because the clocks of the clients have probably not jumped.
+        let status = parts.directory.clock_status();
+        let is_corrected = !status.is_paused()
+            && !(checked_at..checked_at.after(RENEWAL_CHECK_INTERVAL)).contains(&status.clock);
+        let due = is_corrected
+            || parts.env.clock.monotonic().saturating_sub(last_reload) >= RENEWAL_CHECK_INTERVAL;
         let delay_elapsed = parts.env.clock.monotonic().saturating_sub(started) >= RSA_KEYGEN_DELAY;
         let has_new_key = rsa.poll_new_key(&folder, &node.tls, delay_elapsed);
         if certificate.sync().await || got_sighup || due || has_new_key || now != last_modified {
             (last_modified, last_reload) = (now, parts.env.clock.monotonic());
+            checked_at = status.clock;
             let names = certificate.names();
             match certificates::reload(&folder, &node.config.host, &names, &node.tls) {
                 Ok(()) => tracing::info!(target: "config", "certificate reloaded"),

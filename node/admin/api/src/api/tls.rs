@@ -7,6 +7,7 @@ mod names;
 mod pkcs12;
 mod request;
 mod stored;
+mod validity;
 
 use std::sync::Arc;
 
@@ -84,7 +85,7 @@ async fn put_tls(
     view(&context).map(Json)
 }
 
-/// Reverts to certificates from the internal CA.
+/// Removes the installed certificate, if any. All nodes issue new ones from the internal CA.
 #[operation(DELETE "/tls", Full, tag = "settings")]
 async fn remove_tls(
     State(context): State<Arc<HttpContext>>,
@@ -295,6 +296,8 @@ pub(super) async fn record_acme_consent(
 /// Returns the certificate problems that administrators should see before clients are affected.
 pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
     let mut all = Vec::from_iter(expiry_warning(context).map(ExpiryWarning::into_finding));
+    all.extend(validity::not_yet_valid(context));
+    all.extend(validity::ca_expiry(context));
     if let Some(orders) = orders(context).filter(|orders| !orders.problem.is_empty()) {
         let remedy = match orders.failures > 0 && !orders.asks_consent {
             true => {

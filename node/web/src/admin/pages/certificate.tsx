@@ -107,7 +107,7 @@ function Shown({ tls }: { tls: Tls }) {
         )}
         <Group>
           <Button component="a" variant="default" href="/api/v1/tls/authority" download="posthouse-ca.pem" h="auto" py={10} styles={{ label: { whiteSpace: "normal", overflow: "visible" } }}>{t("Download the built-in CA certificate")}</Button>
-          {tls.given && rights.full && !tls.orders.agreed && <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate()}>{t("Revert to the built-in CA")}</Button>}
+          {rights.full && !tls.orders.agreed && <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate()}>{tls.given ? t("Revert to the built-in CA") : t("Issue new certificates")}</Button>}
         </Group>
         {!tls.given && (
           <Text size="sm" c="dimmed">

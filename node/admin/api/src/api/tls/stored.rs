@@ -27,6 +27,10 @@ pub struct KeyPair {
     /// installed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ordered: Option<String>,
+    /// For the built-in CA, when its earlier certificates expire, in seconds since the Unix epoch.
+    /// Clients may still have one of them installed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier_expiries: Vec<i64>,
 }
 
 impl KeyPair {
