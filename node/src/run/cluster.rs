@@ -167,6 +167,7 @@ impl Cluster {
         tasks.spawn_job("node-registration", self, registration::run);
         tasks.spawn_job("node-status", self, status::run);
         tasks.spawn_job("cluster-controller", self, controller::run);
+        tasks.spawn_job("guarded-time", self, expiry::guard_time);
         tasks.spawn_job("session-expiry", self, expiry::run);
         tasks.spawn_job("store-membership", self, store_membership::run);
         // The holder is not restarted: without its lease, the node must stop and release the addresses.

@@ -12,8 +12,8 @@ use super::cluster::Cluster;
 
 const INTERVAL: Duration = Duration::from_secs(5 * 60);
 
-/// Runs until the future is dropped. Expiry is irreversible, so it uses the earlier of two
-/// consecutive readings of the cluster's time, and waits until the legal holds are current.
+/// Runs until the future is dropped. Expiry is irreversible, so it waits until the legal holds are
+/// current.
 pub(super) async fn run(
     parts: NodeState,
     cluster: Arc<Cluster>,
@@ -22,22 +22,19 @@ pub(super) async fn run(
 ) {
     let job = Job::every(INTERVAL, &parts.env);
     let mut job = job.only_on_leader(Leadership::WithQuorum, &parts.directory, parts.node);
-    let mut previous_time = None;
     while job.next_run().await {
-        let time = cluster.median_time();
-        let Some(now) = previous_time.replace(time).map(|before| time.min(before)) else {
-            continue;
-        };
         let (mailboxes, _) = quarantine.mailboxes().await;
         if mailboxes.is_empty() || catch_up(&parts.directory).await.is_err() {
             continue;
         }
         for mailbox in &mailboxes {
-            if let Err(error) = quarantine.expire(*mailbox, now).await {
+            if let Some(now) = parts.directory.clock_status().expiry_time()
+                && let Err(error) = quarantine.expire(*mailbox, now).await
+            {
                 tracing::debug!(target: "debug", %error, "expiry of held mail deferred");
             }
         }
-        if let Some(cutoff) = quarantine.digest_cutoff(now) {
+        if let Some(cutoff) = quarantine.digest_cutoff(cluster.median_time()) {
             quarantine.send_digests(&mailboxes, cutoff, &api.public_url()).await;
         }
     }

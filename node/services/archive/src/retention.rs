@@ -1,5 +1,7 @@
 //! Erases expired messages. This is the only way to delete from the archive.
 
+use std::time::Duration;
+
 use posthouse_cluster::Timestamp;
 use posthouse_store::{ArchiveChange, ArchiveFilter, ChainGap, Month, RecordContent, Uid, Volume};
 
@@ -103,10 +105,14 @@ impl Archive {
     fn expired_records(&self, rows: &[RecordRow], now: Timestamp) -> (Vec<Uid>, Vec<ChainGap>) {
         let (rules, holds) = (ArchivePolicy::load(&self.directory), holds(&self.directory));
         let (mut numbers, mut gaps) = (Vec::new(), Vec::<ChainGap>::new());
+        let status = self.directory.clock_status();
         for RecordRow { stored, record, .. } in rows {
             let Some(record) = record else { continue };
             let RecordContent::Mail { envelope, .. } = &record.content else { continue };
-            let is_expired = |days| record.at.0.saturating_add(u64::from(days) * DAY) < now.0;
+            let is_expired = |days| {
+                let retention = Duration::from_millis(u64::from(days) * DAY);
+                record.at.after(retention) < status.adjust_for(now, retention)
+            };
             if !rules.retention_days(envelope).is_some_and(is_expired)
                 || holds.iter().any(|(_, hold)| hold.covers(record.at, envelope))
             {

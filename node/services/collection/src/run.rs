@@ -1,6 +1,6 @@
 //! One run of a collection account. A message is accepted, then recorded, and only then deleted.
 
-use std::error::Error;
+use std::{error::Error, time::Duration};
 
 use posthouse_cluster::{Timestamp, failpoint};
 use posthouse_directory::{Directory, key};
@@ -61,13 +61,20 @@ impl<'a> Run<'a> {
     }
 
     fn now(&self) -> Timestamp {
-        self.directory().environment().clock.now()
+        self.directory().clock_status().stamp()
+    }
+
+    /// Returns the time by which messages that were left on the server are due for deletion.
+    fn deletion_time(&self) -> Timestamp {
+        let retention = Duration::from_hours(24) * self.account.settings.remove_after_days;
+        self.directory().clock_status().expiry_time_for(retention)
     }
 
     async fn collect_all(&mut self, is_manual: bool) -> Result<(), RunError> {
         let contents = self.mailbox.list().await?;
         self.result.error = contents.problems.join("; ");
-        self.ledger.reconcile(&contents.messages.iter().map(|it| it.key).collect(), self.now());
+        let listed = contents.messages.iter().map(|it| it.key).collect();
+        self.ledger.reconcile(&listed, self.directory().clock_status().guarded_time());
         let queue = self.select(contents.messages, is_manual);
         self.result.remaining = queue.len() as u64;
         let settings = &self.account.settings;
@@ -100,7 +107,7 @@ impl<'a> Run<'a> {
         for message in messages {
             let (entry, size) = (self.ledger.entry(message.key), message.item.size);
             match &entry.failure {
-                _ if !entry.needs_download(&self.account.settings, now) => {}
+                _ if !entry.needs_download(&self.account.settings, self.deletion_time()) => {}
                 _ if size > max_size => {
                     let reason =
                         format!("its {size} bytes exceed the size limit of {max_size} bytes");
@@ -159,7 +166,11 @@ impl<'a> Run<'a> {
         }
         self.mailbox.confirm_stored();
         self.ledger.record_success(message.key, digest, earlier.unwrap_or(now.0));
-        if self.ledger.entry(message.key).is_due_for_deletion(&self.account.settings, now) {
+        if self
+            .ledger
+            .entry(message.key)
+            .is_due_for_deletion(&self.account.settings, self.deletion_time())
+        {
             self.deletable.push(message.clone());
         }
         Ok(())

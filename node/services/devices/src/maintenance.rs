@@ -43,9 +43,9 @@ impl DeviceService {
     async fn run_cleanup_job(self: Arc<Self>) {
         let mut job = Job::every(CLEANUP_INTERVAL, &self.env);
         while job.next_run().await {
-            let now = self.env.clock.now();
-            self.memory.lock().prune(self.env.clock.monotonic(), now);
+            self.memory.lock().prune(self.env.clock.monotonic(), self.env.clock.now());
             if Leadership::WithQuorum.is_held(&self.directory, self.node.0)
+                && let Some(now) = self.directory.clock_status().expiry_time()
                 && let Err(error) = self.remove_inactive(now).await
             {
                 tracing::warn!(target: "warning", %error, "cannot remove inactive devices");
@@ -55,10 +55,13 @@ impl DeviceService {
 
     /// Requests the wipes of users who have left, and cancels those of users who have returned.
     pub(crate) async fn process_leavers(&self) -> Result<(), ChangeError> {
-        let now = self.env.clock.now();
-        let has_left = |id| self.directory.account(id).is_some_and(|user| user.has_left(now));
+        // While the clock is in doubt, an expiry date neither causes nor cancels a wipe.
+        let status = self.directory.clock_status();
+        let earliest =
+            if status.is_paused() { status.clock.min(status.guarded_time()) } else { status.clock };
+        let has_left = |id, now| self.directory.account(id).is_some_and(|user| user.has_left(now));
         for (account, options) in self.directory.get_all::<UserOptions>() {
-            if options.leaver_wipe_requested && !has_left(account) {
+            if options.leaver_wipe_requested && !has_left(account, status.stamp()) {
                 self.cancel_leaver_wipes(account).await?;
             }
         }
@@ -68,7 +71,7 @@ impl DeviceService {
         let devices = self.directory.documents(DocumentSpace::Device, &[]);
         let keys = devices.iter().filter_map(|(key, _)| StoredKey::decode(key));
         for account in keys.map(|key| device_key(key).0).collect::<BTreeSet<_>>() {
-            if has_left(account) && !self.user_options(account).leaver_wipe_requested {
+            if has_left(account, earliest) && !self.user_options(account).leaver_wipe_requested {
                 self.request_leaver_wipes(account).await?;
             }
         }
@@ -113,6 +116,7 @@ impl DeviceService {
     pub(crate) async fn remove_inactive(&self, now: Timestamp) -> Result<(), ChangeError> {
         let days = self.directory.integer(key::ACTIVESYNC_INACTIVE_DAYS);
         let limit = Duration::from_secs(days * 24 * 3600);
+        let now = self.directory.clock_status().adjust_for(now, limit);
         for (stored, device) in self.directory.get_all::<Device>() {
             if days == 0 || now.since(device.last_sync) < limit {
                 continue;

@@ -40,7 +40,7 @@ impl DeviceService {
     }
 
     fn record_from(&self, request: &DeviceRequest<'_>) -> Device {
-        let now = self.env.clock.now();
+        let now = self.directory.clock_status().stamp();
         Device {
             client_id: bounded(request.client_id),
             device_type: bounded(request.device_type),

@@ -292,6 +292,25 @@ async fn leaver_is_wiped_once_and_the_request_ends_when_the_user_returns() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn expiry_date_wipes_no_device_while_the_clock_is_in_doubt() {
+    let it = Fixture::start().await;
+    let phone = it.add("phone").await;
+    let directory = &it.service.directory;
+    it.set(key::ACTIVESYNC_WIPE_LEAVERS, "true").await;
+    let mut account = (*directory.account(it.user).unwrap()).clone();
+    let expires = Some(it.service.env.clock.now());
+    account.kind = AccountKind::User(User { expires, ..account.user().unwrap().clone() });
+    it.change(Change::PutAccount(Box::new(account))).await;
+    for (days_ahead, is_wiped) in [(10, false), (0, true)] {
+        let mut status = directory.clock_status();
+        status.clock.0 -= days_ahead * 86_400_000;
+        it.change(status.confirmed(false).to_change()).await;
+        it.service.process_leavers().await.unwrap();
+        assert_eq!(it.service.has_wipe(phone), is_wiped);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inactive_device_is_removed_with_its_sync_state_unless_blocked_or_wiped() {
     let it = Fixture::start().await;
     let (idle, blocked, wiped) =

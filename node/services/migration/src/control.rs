@@ -477,7 +477,7 @@ impl Migrations {
     }
 
     pub(crate) fn now(&self) -> Timestamp {
-        self.directory.environment().clock.now()
+        self.directory.clock_status().stamp()
     }
 
     pub(crate) fn put_ephemeral(

@@ -216,8 +216,10 @@ impl MigrationScheduler {
     ) -> Vec<RunTask> {
         let (migrations, now) = (&self.migrations, self.migrations.now().0);
         let users = stored_users(&migrations.directory, id);
+        let status = migrations.directory.clock_status();
+        let expiry_time = status.expiry_time_for(Duration::from_millis(AUTO_FINISH_MS));
         let is_expired = |(_, it): &(Uuid, StoredUser)| {
-            it.stage == MigrationStage::Switched && it.since + AUTO_FINISH_MS < now
+            it.stage == MigrationStage::Switched && it.since + AUTO_FINISH_MS < expiry_time.0
         };
         if plan.state != MigrationState::Finished
             && !users.is_empty()

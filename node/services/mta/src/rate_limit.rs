@@ -212,7 +212,8 @@ impl OutboundLimiter {
             return false;
         }
         let name = self.name(window.account);
-        let lock = sending_lock::set_locked(window.account, true, self.env.clock.now());
+        let lock =
+            sending_lock::set_locked(window.account, true, self.directory.clock_status().stamp());
         let audit = Change::Audit(format!("locked {name} for sending to external recipients"));
         if self.change(Change::All(vec![lock, audit])).await.is_err() {
             return false;

@@ -31,7 +31,7 @@ use posthouse_store::{DeliveryId, Envelope, FolderUse, MailboxId, SpoolEntry, Su
 use serde::{Deserialize, Serialize};
 
 use crate::{folder_selector::FolderSelector, message::log_id, queue::delivery_id::delivery};
-use database::TrackingDb;
+use database::{EVENT_RETENTION, STATS_RETENTION, TrackingDb};
 
 pub use discard::DiscardReason;
 pub use reclassify::ReclassifyResult;
@@ -44,6 +44,8 @@ const MAX_BATCH: usize = 1_000;
 const BATCH_WINDOW: Duration = Duration::from_millis(500);
 /// The interval at which records are collected within that window.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The minimum interval between deletions of expired statistics.
+const EXPIRY_INTERVAL: Duration = Duration::from_hours(1);
 /// Maximum number of recipients stored in one event.
 const MAX_EVENT_RECIPIENTS: usize = 100;
 /// Maximum length of a text field of an event, in characters.
@@ -289,8 +291,8 @@ pub struct MessageTracker {
 
 impl MessageTracker {
     /// Opens or creates the database in `folder`. An unreadable database is replaced with an empty
-    /// one.
-    pub fn open(folder: &Path) -> Result<Self, String> {
+    /// one. Records expire by the guarded time of `directory`.
+    pub fn open(folder: &Path, directory: Directory) -> Result<Self, String> {
         std::fs::create_dir_all(folder).map_err(|error| error.to_string())?;
         let path = folder.join("history.sqlite");
         let table = match TrackingDb::open(&path) {
@@ -305,7 +307,7 @@ impl MessageTracker {
         let (sender, receiver) = sync_channel(CHANNEL_CAPACITY);
         std::thread::Builder::new()
             .name("history".to_owned())
-            .spawn(move || run_writer(table, &receiver))
+            .spawn(move || run_writer(table, &receiver, &directory))
             .map_err(|error| error.to_string())?;
         Ok(Self { sender, reader: Arc::new(Mutex::new(reader)) })
     }
@@ -413,18 +415,23 @@ fn poll_until(receiver: &Receiver<TrackingRecord>, until: Instant) -> Option<Tra
     }
 }
 
-fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>) {
+fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>, directory: &Directory) {
+    let mut next_expiry = Instant::now() + EXPIRY_INTERVAL;
     while let Ok(first) = receiver.recv() {
+        let status = directory.clock_status();
+        let earliest = status.earliest_stamp().unwrap_or_default().0;
         let (mut events, mut reports, mut tokens) = (Vec::new(), Vec::new(), Vec::new());
         let mut rule_use = Vec::new();
         let until = Instant::now() + BATCH_WINDOW;
         let more = || poll_until(receiver, until);
         for record in std::iter::once(first).chain(std::iter::from_fn(more)).take(MAX_BATCH) {
             match record {
-                TrackingRecord::TrackingEvent(event) => events.push(event.truncated()),
+                TrackingRecord::TrackingEvent(event) => {
+                    events.push(TrackingEvent { at: event.at.max(earliest), ..event.truncated() });
+                }
                 TrackingRecord::Report(report) => reports.push(report),
                 TrackingRecord::Tokens(id, samples) => tokens.push((id, samples)),
-                TrackingRecord::RuleUse(name, at) => rule_use.push((name, at)),
+                TrackingRecord::RuleUse(name, at) => rule_use.push((name, at.max(earliest))),
             }
         }
         // The tokens are written first, so that they are available as soon as the event is visible.
@@ -432,6 +439,14 @@ fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>) {
         let written = written.and_then(|()| table.write_rule_use(&rule_use));
         if let Err(error) = written.and_then(|()| table.write_reports(&reports)) {
             tracing::warn!(target: "warning", %error, "cannot write to the message tracking database");
+        }
+        let mut expired = table.expire_events(status.expiry_time_for(EVENT_RETENTION));
+        if Instant::now() >= next_expiry {
+            next_expiry = Instant::now() + EXPIRY_INTERVAL;
+            expired = expired.and(table.expire_statistics(status.expiry_time_for(STATS_RETENTION)));
+        }
+        if let Err(error) = expired {
+            tracing::warn!(target: "warning", %error, "cannot delete expired message tracking records");
         }
     }
 }

@@ -247,7 +247,10 @@ impl ExpiryRunner<'_> {
         if folder.exists == 0 {
             return Ok(UidSet::default());
         }
-        let before = Timestamp(self.now.0.saturating_sub(u64::from(days) * DAY));
+        let retention = u64::from(days) * DAY;
+        let now =
+            self.directory.clock_status().adjust_for(self.now, Duration::from_millis(retention));
+        let before = Timestamp(now.0.saturating_sub(retention));
         Ok(self.stores.arrived_before(mailbox, folder.id, before).await?.uids)
     }
 

@@ -11,9 +11,8 @@ use super::Cluster;
 
 /// The interval at which retired stores are checked.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// Retention uses the earlier of two clock readings taken this far apart, so a clock that is wrong
-/// for a shorter time erases nothing.
-const CLOCK_CONFIRMATION_DELAY: Duration = Duration::from_secs(10 * 60);
+/// The delay before the first run of a new leader, and after a failed run.
+const MAINTENANCE_DELAY: Duration = Duration::from_secs(10 * 60);
 /// The interval between retention and sealing runs.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 const RETRY_DELAY: Duration = Duration::from_secs(30);
@@ -24,22 +23,25 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     let (directory, stores, env) =
         (parts.directory.clone(), parts.stores.clone(), parts.env.clone());
     let archive = Archive { directory, stores, env };
-    let (mut next, mut previous_time) = (clock.monotonic(), None);
+    let mut next = clock.monotonic() + MAINTENANCE_DELAY;
+    let mut was_paused = parts.directory.clock_status().is_paused();
     let mut job = Job::every(POLL_INTERVAL, &parts.env);
     while job.next_run().await {
+        let now = parts.directory.clock_status().expiry_time();
+        let has_resumed = std::mem::replace(&mut was_paused, now.is_none()) && now.is_some();
         if !cluster.is_controller() {
-            previous_time = None;
+            next = next.max(clock.monotonic() + MAINTENANCE_DELAY);
             continue;
         }
         let work = async {
-            if clock.monotonic() >= next {
-                let now = cluster.median_time();
-                next = clock.monotonic() + CLOCK_CONFIRMATION_DELAY;
-                if let Some(before) = previous_time.replace(now)
-                    && archive.run_maintenance(now.min(before)).await.inspect_err(warn).is_ok()
+            if (has_resumed || clock.monotonic() >= next)
+                && parts.directory.catch_up().await.is_ok()
+            {
+                next = clock.monotonic() + MAINTENANCE_DELAY;
+                // Volumes are also sealed while expiry is paused. At the epoch, nothing has expired.
+                if archive.run_maintenance(now.unwrap_or_default()).await.inspect_err(warn).is_ok()
                 {
-                    (next, previous_time) =
-                        (clock.monotonic() + MAINTENANCE_INTERVAL - CLOCK_CONFIRMATION_DELAY, None);
+                    next = clock.monotonic() + MAINTENANCE_INTERVAL;
                 }
             }
             if archive.drain_retired_stores().await.inspect_err(warn).is_err() {

@@ -1,29 +1,52 @@
-//! Purges expired entries from the directory, using a time that no single wrong clock can distort.
+//! Advances the guarded time, and purges expired entries from the directory.
 
 use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::Timestamp;
-use posthouse_jobs::Job;
+use posthouse_jobs::{Job, fail_run};
 
 use super::Cluster;
 
-/// The interval at which the leader of the domain group purges expired entries. An entry is purged
-/// only if it had already expired at the previous check. A clock that is wrong for less than this
-/// interval, as is common just after boot, therefore purges nothing.
+/// The interval at which the leader of the domain group purges expired entries.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
+/// The interval at which the clock is compared with the guarded time.
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Purges expired entries periodically until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
-    let mut before = None;
+    let directory = &cluster.parts.directory;
     let mut job = Job::every(EXPIRY_INTERVAL, &cluster.parts.env);
     while job.next_run().await {
-        let time = cluster.is_controller().then(|| cluster.median_time());
-        if let (Some(last), Some(time)) = (before, time)
-            && let Err(error) = cluster.parts.directory.purge_expired(time.min(last)).await
+        if cluster.is_controller()
+            && let Some(now) = directory.clock_status().expiry_time()
+            && let Err(error) = directory.purge_expired(now).await
         {
             tracing::debug!(target: "debug", %error, "cleanup of expired sign-in state deferred");
+            fail_run(error);
         }
-        before = time;
+    }
+}
+
+/// Stores the guarded time on the leader until the future is dropped. Every node reads it regularly,
+/// because a node counts the elapsed time from when it first sees a stored value.
+pub(super) async fn guard_time(cluster: Arc<Cluster>) {
+    let directory = &cluster.parts.directory;
+    let mut was_paused = false;
+    let mut job = Job::every(CLOCK_CHECK_INTERVAL, &cluster.parts.env).start_immediately();
+    while job.next_run().await {
+        let is_paused = directory.clock_status().is_paused();
+        match (std::mem::replace(&mut was_paused, is_paused), is_paused) {
+            (false, true) => {
+                tracing::warn!(target: "warning", "expiry is paused after a clock jump or a long shutdown")
+            }
+            (true, false) => tracing::info!(target: "operation", "expiry has resumed"),
+            _ => {}
+        }
+        if cluster.is_controller()
+            && let Err(error) = directory.advance_guarded_time(cluster.median_time()).await
+        {
+            fail_run(error);
+        }
     }
 }
 

@@ -213,8 +213,11 @@ pub(super) fn encode_response(value: &impl Serialize) -> Result<Bytes, String> {
 
 /// Opens this node's tracking log. A failure is only logged, because mail flow does not depend on
 /// tracking.
-pub(in crate::run) fn open_tracking_log(folder: &std::path::Path) -> Option<MessageTracker> {
-    MessageTracker::open(&folder.join("history"))
+pub(in crate::run) fn open_tracking_log(
+    folder: &std::path::Path,
+    directory: posthouse_directory::Directory,
+) -> Option<MessageTracker> {
+    MessageTracker::open(&folder.join("history"), directory)
         .inspect_err(|error| {
             tracing::warn!(target: "warning", error, "cannot record message tracking events");
         })

@@ -12,32 +12,29 @@ use super::Cluster;
 
 /// The interval at which the leader checks whether a job is due.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// The delay after startup before retention runs automatically, because the clock may still be
-/// wrong. It is also the interval between checks of the schedule.
-const CLOCK_CONFIRMATION_DELAY: Duration = Duration::from_secs(10 * 60);
+/// The interval between checks of the schedule.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// The delay until the next scan for mailboxes without a user, after a successful scan and after a
 /// failed one.
 const ORPHAN_SCAN_DELAYS: (Duration, Duration) =
     (Duration::from_secs(6 * 3600), Duration::from_secs(60));
-/// The minimum interval between purges. With checks every [`CLOCK_CONFIRMATION_DELAY`], a purge
+/// The minimum interval between purges. With checks every [`CHECK_INTERVAL`], a purge
 /// runs once an hour.
 const MIN_PURGE_INTERVAL: Duration = Duration::from_secs(55 * 60);
 
 /// Purges expired recoverable items and mailbox audit entries until the future is dropped. Purging
-/// is irreversible, so it uses the median of all nodes' clocks, takes the earlier of two
-/// consecutive readings, and first waits until the local directory is current.
+/// is irreversible, so it first waits until the local directory is current.
 pub(super) async fn purge_recoverable_items(cluster: Arc<Cluster>) {
     let (directory, stores) = (&cluster.parts.directory, &cluster.parts.stores);
     let clock = &cluster.parts.env.clock;
-    let (mut next, mut previous_time) = (Duration::ZERO, None);
-    let mut job = Job::every(CLOCK_CONFIRMATION_DELAY, &cluster.parts.env);
+    let mut next = Duration::ZERO;
+    let mut job = Job::every(CHECK_INTERVAL, &cluster.parts.env);
     while job.next_run().await {
-        let now = cluster.median_time();
-        if let Some(before) = previous_time.replace(now)
-            && clock.monotonic() >= next
+        if clock.monotonic() >= next
             && catch_up(directory).await.is_ok()
+            && let Some(now) = directory.clock_status().expiry_time()
         {
-            stores.maintain_recoverable_items(now.min(before)).await;
+            stores.maintain_recoverable_items(now).await;
             next = clock.monotonic() + MIN_PURGE_INTERVAL;
         }
     }
@@ -47,8 +44,7 @@ pub(super) async fn purge_recoverable_items(cluster: Arc<Cluster>) {
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let (directory, stores) = (&cluster.parts.directory, &cluster.parts.stores);
     let clock = &cluster.parts.env.clock;
-    let (mut next_scan, mut next_check) =
-        (Duration::ZERO, clock.monotonic() + CLOCK_CONFIRMATION_DELAY);
+    let (mut next_scan, mut next_check) = (Duration::ZERO, clock.monotonic() + CHECK_INTERVAL);
     let job = Job::every(POLL_INTERVAL, &cluster.parts.env);
     let mut job = job.only_on_leader(Leadership::WithQuorum, directory, cluster.parts.node);
     while job.next_run().await {
@@ -64,10 +60,11 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
                     "not all stores have reported their mailboxes");
             }
         }
-        let cleaner = ExpiryRunner { directory, stores, now: cluster.median_time() };
+        let Some(now) = directory.clock_status().expiry_time() else { continue };
+        let cleaner = ExpiryRunner { directory, stores, now };
         let check_due = clock.monotonic() >= next_check;
         if check_due {
-            next_check = clock.monotonic() + CLOCK_CONFIRMATION_DELAY;
+            next_check = clock.monotonic() + CHECK_INTERVAL;
         }
         if (cleaner.last_run().asked || (check_due && cleaner.is_due()))
             && let Err(error) = cleaner.run(&|| cluster.is_controller()).await

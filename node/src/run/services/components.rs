@@ -40,7 +40,10 @@ impl ServiceComponents {
         stop: CancellationToken,
     ) -> Result<Self> {
         let local = LocalSources::start(&node.open.parts);
-        let tracking = message_tracking::open_tracking_log(&node.layout.data);
+        let tracking = message_tracking::open_tracking_log(
+            &node.layout.data,
+            node.open.parts.directory.clone(),
+        );
         let cluster = Cluster::new(
             node.open,
             node.layout,

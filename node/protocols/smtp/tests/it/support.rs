@@ -99,7 +99,8 @@ impl TestServer {
         let none: SocketAddr = "127.0.0.1:0".parse().unwrap();
         let mut site = Self {
             mta: Arc::new(node.new_mta()),
-            tracker: MessageTracker::open(&node.data_dir().join("history")).unwrap(),
+            tracker: MessageTracker::open(&node.data_dir().join("history"), node.directory.clone())
+                .unwrap(),
             dns: MockDns::start().await,
             remote_port,
             transfer: none,

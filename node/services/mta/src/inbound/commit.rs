@@ -92,7 +92,7 @@ impl Mta {
         let found = self.env.blocking(move || reports::parse(&message)).await.ok().flatten();
         let Some(mut found) = found else { return Reply::NotAReport };
         // A report dated in the future would cause all others to expire.
-        found.until = found.until.min(self.env.clock.now().seconds());
+        found.until = found.until.min(self.directory.clock_status().stamp().seconds());
         if let Some(tracker) = &self.tracker {
             tracker.record_report(found);
         }

@@ -176,8 +176,11 @@ impl Quarantine {
 
     /// Returns the time at which the message is deleted.
     pub fn expiry(&self, held: &HeldMessage) -> Timestamp {
-        let days = self.0.directory.integer(key::QUARANTINE_RETENTION_DAYS);
-        held.received.after(Duration::from_secs(days * 24 * 3600))
+        held.received.after(self.retention())
+    }
+
+    fn retention(&self) -> Duration {
+        Duration::from_hours(24 * self.0.directory.integer(key::QUARANTINE_RETENTION_DAYS))
     }
 
     pub(super) async fn body(&self, held: &HeldMessage) -> Result<Bytes> {
@@ -285,6 +288,7 @@ impl Quarantine {
         if self.is_on_legal_hold(mailbox) {
             return Ok(());
         }
+        let now = self.0.directory.clock_status().adjust_for(now, self.retention());
         for held in self.list(mailbox).await? {
             if self.expiry(&held) <= now && self.remove(&held).await? {
                 let reason = DiscardReason::QuarantineExpired;

@@ -143,7 +143,10 @@ impl<'a> SendingGate<'a> {
         let is_flushed = |route: Option<DomainId>| {
             let value = self.directory.ephemeral(FLUSH_SPACE, &route.encode());
             let time = value.and_then(|value| <[u8; 8]>::try_from(value.as_slice()).ok());
-            time.is_some_and(|time| entry.accepted.0 <= u64::from_be_bytes(time))
+            // An entry that is dated after the end of the flush was queued under a wrong clock.
+            time.map(|time| Timestamp(u64::from_be_bytes(time))).is_some_and(|time| {
+                entry.accepted <= time || entry.accepted > time.after(FLUSH_DURATION)
+            })
         };
         let closed = self.closed.get(&route).filter(|_| !is_flushed(route) && !is_flushed(None));
         let reason = self.all.or(closed.copied())?;

@@ -2,6 +2,7 @@
 
 use std::{collections::HashSet, path::Path, time::Duration};
 
+use posthouse_cluster::Timestamp;
 use posthouse_directory::TrainingSample;
 use posthouse_filter::reports::{ReceivedReport, ReportRow};
 use posthouse_mime::fold_case;
@@ -9,12 +10,11 @@ use rusqlite::{Connection, OptionalExtension, Result, params};
 
 use super::{DailyCount, EventKind, TrackingEvent, TrackingQuery};
 
-/// The retention period of events, in milliseconds.
-const EVENT_RETENTION_MS: u64 = 30 * DAY;
-/// The retention period of daily totals, received reports and the last use of rules, in days.
-const STATS_RETENTION_DAYS: u64 = 400;
-const HOUR: u64 = 3600 * 1000;
-const DAY: u64 = 24 * HOUR;
+/// The retention period of events.
+pub(super) const EVENT_RETENTION: Duration = Duration::from_millis(30 * DAY);
+/// The retention period of daily totals, received reports and the last use of rules.
+pub(super) const STATS_RETENTION: Duration = Duration::from_millis(400 * DAY);
+const DAY: u64 = 24 * 3600 * 1000;
 /// Maximum number of stored events.
 const MAX_EVENTS: i64 = 1_000_000;
 /// Maximum number of rejected messages whose Bayes tokens are stored.
@@ -56,6 +56,10 @@ pub(super) struct TrackingDb(Connection);
 
 fn to_i64(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
+}
+
+fn cutoff(now: Timestamp, retention: Duration) -> i64 {
+    to_i64(now.0.saturating_sub(retention.as_millis() as u64))
 }
 
 /// Returns the keys under which an event is indexed: its addresses, their domains and the host.
@@ -129,8 +133,6 @@ impl TrackingDb {
             let rows = serde_json::to_string(&report.rows).unwrap_or_default();
             let sql = "insert or ignore into report (sender, id, at, rows) values (?, ?, ?, ?)";
             self.0.execute(sql, params![report.reporter, report.id, to_i64(report.until), rows])?;
-            let old = to_i64(report.until.saturating_sub(STATS_RETENTION_DAYS * DAY / 1000));
-            self.0.execute("delete from report where at < ?", [old])?;
         }
         Ok(())
     }
@@ -151,14 +153,14 @@ impl TrackingDb {
     }
 
     pub(super) fn write_rule_use(&mut self, all: &[(String, u64)]) -> Result<()> {
-        let Some((_, now)) = all.last() else { return Ok(()) };
+        if all.is_empty() {
+            return Ok(());
+        }
         let transaction = self.0.transaction()?;
         for (name, at) in all {
             let sql = "insert or replace into rule_use (name, at) values (?, ?)";
             transaction.prepare_cached(sql)?.execute(params![name, to_i64(*at)])?;
         }
-        let old = to_i64(now.saturating_sub(STATS_RETENTION_DAYS * DAY));
-        transaction.execute("delete from rule_use where at < ?", [old])?;
         transaction.commit()
     }
 
@@ -197,8 +199,6 @@ impl TrackingDb {
 
     pub(super) fn write(&mut self, events: &[TrackingEvent]) -> Result<()> {
         let transaction = self.0.transaction()?;
-        let sql = "select at from event order by sequence desc limit 1";
-        let previous: Option<i64> = transaction.query_row(sql, [], |row| row.get(0)).optional()?;
         {
             let mut event_row =
                 transaction.prepare_cached("insert into event (at, id, data) values (?, ?, ?)")?;
@@ -221,23 +221,31 @@ impl TrackingDb {
                 }
             }
         }
-        let now = events.iter().map(|event| event.at).max().unwrap_or(0);
-        let last = transaction.last_insert_rowid();
-        transaction.execute(
-            "delete from event where sequence in (select sequence from event where at < ?1 limit 2000)",
-            [to_i64(now.saturating_sub(EVENT_RETENTION_MS))],
-        )?;
-        transaction.execute("delete from event where sequence <= ?", [last - MAX_EVENTS])?;
-        let first: Option<i64> =
-            transaction.query_row("select min(sequence) from event", [], |row| row.get(0))?;
-        transaction.execute("delete from search_text where sequence < ?", [first.unwrap_or(0)])?;
-        // This scans the whole address table, so it runs only with the first events of each hour.
-        if !events.is_empty() && previous.is_some_and(|at| at.unsigned_abs() / HOUR != now / HOUR) {
-            transaction.execute("delete from address where sequence < ?", [first.unwrap_or(0)])?;
-            let old = to_i64((now / DAY).saturating_sub(STATS_RETENTION_DAYS));
-            transaction.execute("delete from daily where day < ?", [old])?;
-        }
+        let sql = "delete from event where sequence <= (select max(sequence) from event) - ?";
+        transaction.execute(sql, [MAX_EVENTS])?;
         transaction.commit()
+    }
+
+    /// Deletes a batch of the events that have expired by `now`. The newest event stays, so that no
+    /// sequence number is reused.
+    pub(super) fn expire_events(&mut self, now: Timestamp) -> Result<()> {
+        let sql = "delete from event where sequence in (select sequence from event where at < ? limit 2000)
+                   and sequence < (select max(sequence) from event)";
+        self.0.execute(sql, [cutoff(now, EVENT_RETENTION)])?;
+        self.0.execute_batch(
+            "delete from search_text where sequence < (select min(sequence) from event)",
+        )
+    }
+
+    /// Deletes the statistics that have expired by `now`, and the addresses of deleted events. This
+    /// scans whole tables.
+    pub(super) fn expire_statistics(&mut self, now: Timestamp) -> Result<()> {
+        let before = cutoff(now, STATS_RETENTION);
+        self.0.execute("delete from rule_use where at < ?", [before])?;
+        self.0.execute("delete from report where at < ?", [before / 1000])?;
+        self.0.execute("delete from daily where day < ?", [before / to_i64(DAY)])?;
+        self.0
+            .execute_batch("delete from address where sequence < (select min(sequence) from event)")
     }
 
     pub(super) fn find(&self, search: &TrackingQuery) -> Result<Vec<TrackingEvent>> {

@@ -133,6 +133,9 @@ fn events_expire_after_30_days() {
     let mut table = TrackingDb::open(&folder.path().join("x")).unwrap();
     table.write(&[event("old", DAY, EventKind::Accepted, "a@x.test", "b@x.test")]).unwrap();
     table.write(&[event("new", 40 * DAY, EventKind::Accepted, "a@x.test", "b@x.test")]).unwrap();
+    assert_eq!(ids(&table, TrackingQuery::default()), ["new", "old"], "a date erases nothing");
+    table.expire_events(Timestamp(40 * DAY)).unwrap();
+    table.expire_statistics(Timestamp(40 * DAY)).unwrap();
     assert_eq!(ids(&table, TrackingQuery::default()), ["new"]);
     assert_eq!(table.counts(0).unwrap().len(), 2, "days stay for a year");
 }
