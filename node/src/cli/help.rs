@@ -65,6 +65,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "setup",
             "setting",
             "certificate",
+            "clock",
             "ports",
             "network",
             "http-proxy",

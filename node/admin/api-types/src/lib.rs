@@ -15,6 +15,7 @@ mod appearance;
 mod audit;
 mod calendars;
 mod client_certificates;
+mod clock;
 mod cluster;
 pub mod collection;
 mod connections;
@@ -74,6 +75,7 @@ pub use client_certificates::{
     AuthorityInput, CertificateInput, CertificateView, ClientCertificates, TrustedAuthorityView,
     UserCertificate,
 };
+pub use clock::{ClockConfirmation, ClockView};
 pub use cluster::{
     AdmitInput, AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder,
     ClusterOutcome, ClusterPlan, ClusterReplica, ClusterStatus, ClusterStore, DomainGroupView,

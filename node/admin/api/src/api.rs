@@ -14,6 +14,7 @@ mod calendars;
 mod checklist;
 mod client_certificates;
 mod client_host_name;
+mod clock;
 mod cluster;
 mod collection;
 mod connections;

@@ -7,8 +7,8 @@ use clap::Subcommand;
 use posthouse_datadir::notice::SetupNotice;
 
 use crate::{
-    CliSession, alerts, aliases, appearance, archive, audit, auth, calendars, certificate, cluster,
-    connections, contacts, demo, devices, directory, disclaimers, domains, etrn, export,
+    CliSession, alerts, aliases, appearance, archive, audit, auth, calendars, certificate, clock,
+    cluster, connections, contacts, demo, devices, directory, disclaimers, domains, etrn, export,
     floating_address, groups, http_proxy, log, mail, mail_flow, migration, networks_and_times,
     newsgroups, notice_languages, outlook, quarantine, queue, recover, recoverable_items, relay,
     resolve, resources, retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing,
@@ -144,6 +144,9 @@ pub enum ApiCommand {
     /// Manage the languages of bounces and other notices to users.
     #[command(subcommand)]
     NoticeLanguage(notice_languages::NoticeLanguageCommand),
+    /// Show whether a jump of the clock has paused expiry, and confirm the clock.
+    #[command(subcommand)]
+    Clock(clock::ClockCommand),
     /// Manage the proxy for outgoing HTTP and HTTPS requests.
     #[command(subcommand)]
     HttpProxy(http_proxy::HttpProxyCommand),
@@ -257,6 +260,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::NoticeLanguage(command) => {
             notice_languages::notice_language(&session()?, command).await
         }
+        ApiCommand::Clock(command) => clock::clock(&session()?, command).await,
         ApiCommand::HttpProxy(command) => http_proxy::http_proxy(&session()?, command).await,
         ApiCommand::Newsgroup(command) => newsgroups::newsgroup(&session()?, command).await,
         ApiCommand::Collection(command) => {

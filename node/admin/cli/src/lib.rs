@@ -33,6 +33,7 @@ mod backup_target;
 mod calendars;
 mod certificate;
 mod client;
+mod clock;
 mod cluster;
 mod cluster_invites;
 mod cluster_operation;

@@ -109,7 +109,7 @@ kinds! {
         Warning, Local, QUARTER_HOUR, &[];
     CLOCK_SKEW: "clock_skew", "Node clocks differ", "/cluster",
         Warning, Shared, QUARTER_HOUR, &[];
-    CLOCK_JUMP: "clock_jump", "Clock has jumped", "/keeping",
+    CLOCK_JUMP: "clock_jump", "Expiry paused after a clock jump or shutdown", "/keeping",
         Warning, Local, FIVE_MINUTES, &[NO_QUORUM];
     NODE_CERTIFICATE: "node_certificate_expiry", "Cluster certificate expiry", "/cluster",
         Warning, Shared, HOUR, &[];

@@ -34,6 +34,7 @@ pub async fn findings(context: &HttpContext) -> Vec<Finding> {
     all.extend(super::queue::sending::hold_finding(context));
     all.extend(backups(context));
     all.extend(unreadable_documents(context));
+    all.extend(super::clock::finding(context));
     all.extend(tls::findings(context));
     all.extend(client_host_name::finding(context));
     all.extend(trusted_proxies::findings(context));

@@ -249,5 +249,6 @@ async fn start_retention_run(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<ExpiryRun>, Problem> {
+    super::clock::check_not_paused(&context)?;
     Ok(Json(cleaner(&context).request_run(caller.actor).await?))
 }

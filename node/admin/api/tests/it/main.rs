@@ -9,6 +9,7 @@ mod alerts;
 mod calendars;
 mod certificates;
 mod client_host_name;
+mod clock;
 mod cluster;
 mod connections;
 mod devices;

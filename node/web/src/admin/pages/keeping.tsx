@@ -11,6 +11,7 @@ import { Page } from "../../shared/parts/page";
 import { useChange } from "../../shared/parts/sharing/home";
 import { useRights } from "../../shared/session";
 import { useDomains } from "../parts/accounts";
+import { ClockNotice } from "../parts/clock-notice";
 import { Keeping } from "../parts/keeping";
 
 export function KeepingPage() {
@@ -19,6 +20,7 @@ export function KeepingPage() {
   const [domain, setDomain] = useState("all");
   return (
     <Page title={t("Retention")} about={t("A retention policy sets how long deleted items can be recovered and when old mail is deleted. A user's policy (under Accounts › Users) overrides the domain's, which overrides the policy for all domains.")}>
+      {rights.read && <ClockNotice mayConfirm={rights.full} />}
       <Select label={t("Applies to")} maw={420} value={domain} allowDeselect={false} onChange={(value) => value !== domain && confirmDiscard() && setDomain(value ?? "all")}
         data={[{ value: "all", label: t("All domains") }, ...domains.map(({ id, name }) => ({ value: id, label: name }))]} />
       <Keeping at={domain === "all" ? "" : `/domains/${domain}`} readOnly={!rights.full} />

@@ -1,0 +1,89 @@
+//! The pause of expiry after a jump of the clock, and the confirmation that ends it.
+
+use std::sync::Arc;
+
+use axum::{Json, extract::State, http::StatusCode};
+use posthouse_alerts::{Finding, kind};
+use posthouse_api_macros::operation;
+use posthouse_api_types::{ClockConfirmation, ClockView};
+use posthouse_cluster::Timestamp;
+use posthouse_directory::GuardedTime;
+use posthouse_mime::utc;
+
+use super::relay::apply_audited;
+use crate::{Caller, HttpContext, Input, Problem};
+
+/// The maximum difference between the clock and the time that an administrator confirms.
+const CONFIRMATION_TOLERANCE_MS: u64 = 3_600_000;
+const REMEDY: &str = "Correct the clock. If it is correct, as after a long shutdown or a restore, \
+    confirm it on the Retention page or with posthouse clock confirm.";
+
+fn view(context: &HttpContext) -> ClockView {
+    let status = context.directory.clock_status();
+    ClockView {
+        now: status.clock.0,
+        guarded_time: status.guarded_time().0,
+        paused: status.is_paused(),
+    }
+}
+
+fn date(time: Timestamp) -> String {
+    utc::format(time.seconds(), "%Y-%m-%d").unwrap_or_default()
+}
+
+/// Compares this node's clock with the guarded time, by which data expires.
+#[operation(GET "/clock", Read, tag = "retention")]
+async fn get_clock(State(context): State<Arc<HttpContext>>) -> Json<ClockView> {
+    Json(view(&context))
+}
+
+/// Confirms that the clock is correct. Data that has expired by this time is then erased.
+#[operation(POST "/clock/confirm", Full, tag = "retention")]
+async fn confirm_clock(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(input): Input<ClockConfirmation>,
+) -> Result<Json<ClockView>, Problem> {
+    let status = context.directory.clock_status();
+    if status.clock.0.abs_diff(input.now) > CONFIRMATION_TOLERANCE_MS {
+        return Err(Problem::invalid("now", "the node's clock shows a different time"));
+    }
+    if status.clock < GuardedTime::EARLIEST {
+        return Err(Problem::invalid(
+            "now",
+            "the date is earlier than this release: correct the clock",
+        ));
+    }
+    let text = format!(
+        "confirmed the clock at {} instead of {}{}",
+        date(status.clock),
+        date(status.guarded_time()),
+        if input.restart_periods { ", and restarted all retention periods" } else { "" }
+    );
+    let change = status.confirmed(input.restart_periods).to_change();
+    apply_audited(&context, caller, change, text).await?;
+    Ok(Json(view(&context)))
+}
+
+fn pause_reason(context: &HttpContext) -> Option<String> {
+    let status = context.directory.clock_status();
+    status.is_paused().then(|| {
+        format!(
+            "expiry is paused, because the clock of {} shows {} and the last trusted date is {}",
+            context.host,
+            date(status.clock),
+            date(status.guarded_time())
+        )
+    })
+}
+
+/// Fails while expiry is paused.
+pub(super) fn check_not_paused(context: &HttpContext) -> Result<(), Problem> {
+    let Some(reason) = pause_reason(context) else { return Ok(()) };
+    Err(Problem::new(StatusCode::CONFLICT, "expiry_paused", reason).remedy(REMEDY.to_owned()))
+}
+
+pub(super) fn finding(context: &HttpContext) -> Option<Finding> {
+    let finding = Finding::new(kind::CLOCK_JUMP, &context.host, pause_reason(context)?, REMEDY);
+    Some(finding.on_node(context.alerts.node()))
+}
