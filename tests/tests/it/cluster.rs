@@ -20,7 +20,7 @@ mod nntp;
 mod privileged;
 mod prometheus;
 mod quarantine;
-mod queue_hold;
+pub(crate) mod queue_hold;
 mod recovery;
 mod replication;
 mod retention;

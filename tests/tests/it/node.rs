@@ -6,6 +6,7 @@ mod addressbook;
 mod attacks;
 mod calendars;
 mod cli;
+pub(crate) mod clock;
 mod compatibility;
 mod conversations;
 mod diagnostics;

@@ -15,6 +15,7 @@ use posthouse_tests::{
 use serde_json::Value;
 
 use self::provider::Provider;
+use crate::node::clock::SkewedNode;
 
 fn cli(node: &TestNode, line: &str) -> Result<Value> {
     node.json(line.split_whitespace())
@@ -103,6 +104,26 @@ fn catch_all_mail_is_sorted_by_the_envelope_field_and_never_relayed_by_accident(
     assert_eq!(inbox(&node, "bob")?, ["bcc", "rule"]);
     assert_eq!(inbox(&node, "chen")?, ["unknown", "foreign"]);
     assert_eq!(provider.count("all"), 0);
+    Ok(())
+}
+
+#[test]
+fn mail_left_at_the_provider_is_deleted_only_by_a_confirmed_clock() -> Result<()> {
+    let server = SkewedNode::install(0)?;
+    let provider = Provider::start()?;
+    provider.store("bob", &message("", "left"))?;
+    let options = "--leave-on-server true --remove-after-days 7 --deliver-to bob@example.test";
+    add(&server.node, &provider, 1, "bob", options)?;
+    for (days, collected) in [(-20, 1), (0, 0), (20, 0)] {
+        server.jump(days)?;
+        assert_eq!(run(&server.node, "bob")?, [collected, 0, 0, 0], "{days}");
+    }
+    // This ends the uncertain period of the first jump, even if the node has not stored its end yet.
+    server.jump(0)?;
+    server.cli("clock confirm --yes")?;
+    server.jump(20)?;
+    server.cli("clock confirm --yes")?;
+    assert_eq!(run(&server.node, "bob")?, [0, 1, 0, 0]);
     Ok(())
 }
 

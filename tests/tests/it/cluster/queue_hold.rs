@@ -14,7 +14,7 @@ use posthouse_tests::{
 use serde_json::json;
 
 /// Starts an SMTP server that rejects every message.
-fn rejecting_server() -> Result<SocketAddr> {
+pub(crate) fn rejecting_server() -> Result<SocketAddr> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let address = listener.local_addr()?;
     std::thread::spawn(move || {
