@@ -64,6 +64,7 @@ fn record_panics() {
     let print = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         if let Some(location) = panic.location() {
+            posthouse_alerts::PANICS.record(location.to_string());
             LOG_BUFFER.record("error", "error", &format!("internal error (panic) at {location}"));
         }
         print(panic);

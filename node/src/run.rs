@@ -89,6 +89,7 @@ pub(crate) struct RunArguments {
 
 pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     let layout = DataDirectory::create(data)?;
+    posthouse_alerts::PANICS.persist(layout.panics());
     restore::clean_up_interrupted(&layout)?;
     let mut config = NodeConfig::load(&layout.data)?;
     if let Some(profile) = arguments.listen {

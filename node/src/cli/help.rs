@@ -57,7 +57,10 @@ const GROUPS: &[(&str, &[&str])] = &[
         &["backup", "archive", "retention", "recoverable-items", "retained-mailbox", "export"],
     ),
     ("Cluster", &["cluster", "floating-address", "join", "store"]),
-    ("Monitoring", &["status", "alert", "check", "connection", "log", "audit", "support-bundle"]),
+    (
+        "Monitoring",
+        &["status", "alert", "job", "check", "connection", "log", "audit", "support-bundle"],
+    ),
     (
         "System",
         &[

@@ -31,6 +31,7 @@ mod floating_address;
 mod groups;
 mod http_proxy;
 mod imports;
+mod jobs;
 mod leavers;
 mod login_failures;
 mod mail;
@@ -112,6 +113,7 @@ pub use imports::{
     DirectoryTable, ImportInput, ImportReport, ImportRow, RowKind, RowState, TABLE_TOO_LARGE,
     TableReading, TableText, UserTable,
 };
+pub use jobs::{BackgroundJob, BackgroundJobList, BackgroundJobState};
 pub use leavers::{LeaverChoice, LeaverMailInput, LeaverMailView};
 pub use login_failures::{FailureList, FailureView};
 pub use mail::{

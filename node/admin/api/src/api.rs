@@ -37,6 +37,7 @@ mod group_senders;
 mod groups;
 mod http_proxy;
 mod imports;
+pub(crate) mod jobs;
 mod keytab;
 mod leavers;
 mod login_failures;

@@ -23,6 +23,7 @@ mod validate;
 mod web_ui;
 
 pub use api::NodeConnections;
+pub use api::jobs::local_jobs;
 pub use api::{
     ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,
     QueueBacklog, SERVER_CERTIFICATE_SECRET, findings, newest_failures, refresh_queue_backlog,

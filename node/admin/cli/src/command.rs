@@ -98,6 +98,9 @@ pub enum ApiCommand {
     /// List the active alerts, and manage alert channels and silences.
     #[command(subcommand)]
     Alert(alerts::AlertCommand),
+    /// Show the background jobs and their last results.
+    #[command(subcommand)]
+    Job(crate::jobs::JobCommand),
     /// List and disconnect the client connections and web sessions of all nodes.
     #[command(subcommand)]
     Connection(connections::ConnectionCommand),
@@ -242,6 +245,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::Certificate(command) => certificate::certificate(&session()?, command).await,
         ApiCommand::Queue(command) => queue::queue(&session()?, command).await,
         ApiCommand::Message(wanted) => mail::message(&session()?, wanted).await,
+        ApiCommand::Job(command) => crate::jobs::job(&session()?, command).await,
         ApiCommand::Alert(command) => alerts::alert(&session()?, command).await,
         ApiCommand::Connection(command) => connections::connection(&session()?, command).await,
         ApiCommand::Device(command) => devices::device(&session()?, command).await,

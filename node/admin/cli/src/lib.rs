@@ -54,6 +54,7 @@ mod floating_address;
 mod groups;
 mod http_proxy;
 mod input_file;
+mod jobs;
 mod leavers;
 mod log;
 mod lookup;

@@ -70,6 +70,14 @@ impl DataDirectory {
     pub fn server_log(&self) -> PathBuf {
         self.data.join("server-log")
     }
+    /// Returns the file that lists the source locations of recent panics.
+    pub fn panics(&self) -> PathBuf {
+        self.data.join("panics.txt")
+    }
+    /// Returns the directory of the audit entries that wait for the directory to become writable.
+    pub fn deferred_audit(&self) -> PathBuf {
+        self.data.join("deferred-audit")
+    }
     /// Returns the directory for unpacked Outlook files during a migration.
     pub fn unpacked(&self) -> PathBuf {
         self.data.join("unpacked")

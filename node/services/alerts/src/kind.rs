@@ -165,6 +165,12 @@ kinds! {
         Warning, Shared, DAY, &[];
     ACCESS_RULE_ORPHANED: "access_rule_orphaned", "Access rule has no effect", "/access",
         Warning, Shared, HOUR, &[];
+    PANIC: "panic", "Internal error", "/log",
+        Warning, Local, AT_ONCE, &[];
+    JOB_FAILED: "job_failed", "Background job keeps failing", "/jobs",
+        Warning, Local, FIVE_MINUTES, LOST_NODE_OR_DISK;
+    LOG_ENTRY_FAILED: "log_entry_failed", "Log entry cannot be applied", "/cluster",
+        Critical, Shared, AT_ONCE, &[];
     DEVICE_LOOPING: "device_looping", "Mobile device is in a loop", "/devices",
         Warning, Shared, HOUR, &[];
     DEVICE_QUARANTINED: "device_quarantined", "Mobile device awaits approval", "/devices",

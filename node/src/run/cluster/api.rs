@@ -5,15 +5,15 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use posthouse_alerts::Finding;
 use posthouse_api::{ClusterControl, ClusterError, ClusterResult, PeerHealth};
 use posthouse_api_types::{
-    ClusterOrder, ClusterOutcome, ClusterStatus, ConnectionList, ConnectionSearch,
-    DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView, InviteState, InviteView,
-    MoveView, NewInvite,
+    BackgroundJobList, ClusterOrder, ClusterOutcome, ClusterStatus, ConnectionList,
+    ConnectionSearch, DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView,
+    InviteState, InviteView, MoveView, NewInvite,
 };
 use posthouse_cluster::{env::BoxFuture, join::InviteCode, network::Network};
 use posthouse_directory::{Actor, Change, ChangeError, Invite, key};
 use uuid::Uuid;
 
-use super::Cluster;
+use super::{Cluster, requests::NodeRequest};
 
 /// The number of nodes whose addresses are included in an invite code, so that at least one is
 /// likely to respond.
@@ -178,6 +178,14 @@ impl ClusterControl for ClusterApi {
     fn connections(&self, search: ConnectionSearch) -> BoxFuture<ConnectionList> {
         let cluster = self.0.clone();
         Box::pin(async move { cluster.peer_connections(search).await })
+    }
+
+    fn jobs(&self) -> BoxFuture<BackgroundJobList> {
+        let cluster = self.0.clone();
+        Box::pin(async move {
+            let (items, silent) = cluster.query_peers(&NodeRequest::Jobs).await;
+            BackgroundJobList { items, silent }
+        })
     }
 
     fn disconnect(&self, id: String) -> BoxFuture<DisconnectOutcome> {

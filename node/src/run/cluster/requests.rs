@@ -78,6 +78,8 @@ pub(super) enum NodeRequest {
     },
     /// Returns when each mail rule last matched on the node.
     MailRuleUse,
+    /// Returns the node's background jobs.
+    Jobs,
 }
 
 impl Cluster {

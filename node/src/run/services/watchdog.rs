@@ -4,7 +4,7 @@
 use std::{path::Path, time::Duration};
 
 use posthouse_auth::ServerTls;
-use posthouse_cluster::{GroupStatus, placement::PlacementRules};
+use posthouse_cluster::{GroupStatus, failpoint, placement::PlacementRules};
 use posthouse_datadir::notice::publish_not_ready;
 use posthouse_provisioning::NodeState;
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -69,6 +69,7 @@ impl RsaKeygen {
 /// Monitors the certificate files and the health of the groups. Returns when the node should
 /// restart.
 pub(super) async fn watch(node: &NodeResources<'_>, parts: &NodeState) {
+    assert!(!failpoint::is_set(failpoint::JOB_PANIC, "watchdog"), "fail point");
     let Ok(mut hangup) = signals::reload_signal() else { return std::future::pending().await };
     let folder = node.layout.tls();
     let mut last_modified = certificates::custom_files_modified(&folder);

@@ -78,6 +78,7 @@ export const AREAS: Area[] = [
   { label: t("System"), icon: "server", tabs: [
     { to: "/cluster", label: t("Cluster"), needs: "read" },
     { to: "/alerts", label: t("Alerts"), needs: "read" },
+    { to: "/jobs", label: t("Background jobs"), needs: "read" },
     { to: "/connections", label: t("Connections"), needs: "seeAccounts" },
     { to: "/services", label: t("Services"), needs: "read" },
     { to: "/newsgroups", label: t("Newsgroups"), needs: "read" },

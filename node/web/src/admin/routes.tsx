@@ -20,6 +20,7 @@ import { CertificatePage } from "./pages/certificate";
 import { CheckPage } from "./pages/check";
 import { ClientCertificatesPage } from "./pages/client-certificates";
 import { ClusterPage } from "./pages/cluster/cluster";
+import { JobsPage } from "./pages/jobs";
 import { ConnectionsPage } from "./pages/connections/connections";
 import { ContactsPage } from "./pages/contacts";
 import { DevicesPage } from "./pages/devices/devices";
@@ -124,6 +125,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/oidc", component: OidcPage }),
   createRoute({ getParentRoute: () => shell, path: "/two-factor", component: TwoFactorPage }),
   createRoute({ getParentRoute: () => shell, path: "/alerts", component: AlertsPage }),
+  createRoute({ getParentRoute: () => shell, path: "/jobs", component: JobsPage }),
   createRoute({ getParentRoute: () => shell, path: "/connections", component: ConnectionsPage }),
   createRoute({ getParentRoute: () => shell, path: "/disks", component: DisksPage }),
   createRoute({ getParentRoute: () => shell, path: "/updates", component: UpdatesPage }),

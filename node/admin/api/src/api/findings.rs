@@ -38,6 +38,7 @@ pub async fn findings(context: &HttpContext) -> Vec<Finding> {
     all.extend(tls::findings(context));
     all.extend(client_host_name::finding(context));
     all.extend(trusted_proxies::findings(context));
+    all.extend(super::jobs::findings(context));
     all.extend(mobile_devices::findings(context));
     all.extend(floating_address::findings(context).await);
     let mut of_cluster = context.cluster.findings().await;
@@ -71,7 +72,7 @@ fn repeats(warning: &Finding, known: &Finding) -> bool {
 
 /// Creates a finding about this node. Its subject is the host name, followed by `part` if the node
 /// can have several findings of this kind.
-fn own(
+pub(super) fn own(
     context: &HttpContext,
     kind: &'static kind::Kind,
     part: &str,

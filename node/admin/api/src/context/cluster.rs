@@ -5,9 +5,9 @@ use std::{net::IpAddr, time::Duration};
 
 use posthouse_alerts::Finding;
 use posthouse_api_types::{
-    ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, ConnectionList, ConnectionSearch,
-    DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView, InviteView, MoveView,
-    NewInvite,
+    BackgroundJobList, ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, ConnectionList,
+    ConnectionSearch, DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView,
+    InviteView, MoveView, NewInvite,
 };
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{Actor, new_id};
@@ -71,6 +71,11 @@ pub trait ClusterControl: Send + Sync {
     fn connections(&self, search: ConnectionSearch) -> BoxFuture<ConnectionList> {
         let _ = search;
         Box::pin(std::future::ready(ConnectionList::default()))
+    }
+
+    /// Returns the background jobs of the other nodes, and the nodes that did not respond.
+    fn jobs(&self) -> BoxFuture<BackgroundJobList> {
+        Box::pin(std::future::ready(BackgroundJobList::default()))
     }
 
     /// Ends a connection or web session on all other nodes that know it.

@@ -14,6 +14,7 @@ mod cluster;
 mod connections;
 mod devices;
 mod domain_isolation;
+mod jobs;
 mod limits;
 mod mail_settings;
 mod mobile_devices;

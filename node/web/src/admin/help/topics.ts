@@ -53,6 +53,7 @@ const TOPICS: Record<string, string> = {
   "/causes": "reference/sign-in-errors",
   "/cluster": "guide/high-availability",
   "/alerts": "guide/monitoring#receive-alerts",
+  "/jobs": "guide/internal-errors#background-jobs",
   "/connections": "guide/monitoring#see-who-is-connected",
   "/newsgroups": "guide/newsgroups",
   "/services": "guide/ports#checking-the-ports",

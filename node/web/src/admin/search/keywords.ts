@@ -53,6 +53,7 @@ const KEYWORDS: Record<string, string> = {
   "/failures": "failed logins, locked out, unlock, blocked IP address, fehlgeschlagene Anmeldungen, gesperrt, entsperren",
   "/causes": "error codes, login errors, Fehlercodes, Anmeldefehler",
   "/cluster": "nodes, high availability, failover, floating address, virtual IP, VIP, replica, quorum, DAG, move mailbox, Knoten, virtuelle IP-Adresse, Hochverfügbarkeit, Replikat, Postfach verschieben",
+  "/jobs": "periodic tasks, maintenance, Hintergrundaufgaben, Wartung",
   "/connections": "active connections, web sessions, disconnect, who is online, aktive Verbindungen, Sitzungen, trennen",
   "/newsgroups": "NNTP, news, Usenet, newsreader, anonymous access, anonymer Zugriff",
   "/services": "services, ports, listeners, protocols, SMTP, IMAP, POP3, firewall, Dienste, Protokolle",

@@ -1,0 +1,70 @@
+//! The results of background jobs, and the findings about failing jobs and panics.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use axum::{Json, extract::State};
+use posthouse_alerts::{Finding, PANICS, kind};
+use posthouse_api_macros::operation;
+use posthouse_api_types::{BackgroundJob, BackgroundJobList, BackgroundJobState};
+use posthouse_cluster::env::{JobRegistry, JobStatus};
+
+use super::findings::own;
+use crate::HttpContext;
+
+/// Shorter series of failures are normal while a leader changes or a node restarts.
+const LASTING_FAILURE: Duration = Duration::from_secs(5 * 60);
+const JOB_REMEDY: &str = "See the error under System › Background jobs, or with posthouse job \
+    list, and remove its cause. The job is retried automatically.";
+const PANIC_REMEDY: &str = "This is a fault in Posthouse. Create a support bundle and report it. \
+    The finding ends when the node has run for 24 hours without this error.";
+
+/// Lists the background jobs of all nodes with their last results.
+#[operation(GET "/jobs", Read, tag = "status")]
+async fn list_background_jobs(State(context): State<Arc<HttpContext>>) -> Json<BackgroundJobList> {
+    let mut list = context.cluster.jobs().await;
+    list.items.extend(local_jobs(&context.env.jobs, &context.host));
+    list.items.sort_by_cached_key(|job| (job.error.is_none(), job.name.clone(), job.node.clone()));
+    Json(list)
+}
+
+/// Returns the jobs of this node, whose name is `host`.
+pub fn local_jobs(registry: &JobRegistry, host: &str) -> Vec<BackgroundJob> {
+    let view = |status: JobStatus| BackgroundJob {
+        state: state(&status),
+        name: status.name,
+        node: host.to_owned(),
+        last_run: status.last_run.map(|at| at.0),
+        error: status.failure.map(|failure| failure.error),
+        restarts: status.restarts,
+    };
+    registry.statuses().into_iter().map(view).collect()
+}
+
+fn state(status: &JobStatus) -> BackgroundJobState {
+    match status {
+        JobStatus { failure: Some(_), .. } => BackgroundJobState::Failed,
+        JobStatus { on_standby: true, .. } => BackgroundJobState::Standby,
+        JobStatus { last_run: Some(_), .. } => BackgroundJobState::Completed,
+        _ => BackgroundJobState::Started,
+    }
+}
+
+/// The findings omit the error of a job, which may name a user, because alerts leave the server.
+pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
+    let host = &context.host;
+    let mut all = Vec::new();
+    for JobStatus { name, failure, .. } in context.env.jobs.statuses() {
+        if failure.is_some_and(|failure| failure.duration >= LASTING_FAILURE) {
+            let message = format!("the background job {name} keeps failing on {host}");
+            all.push(own(context, kind::JOB_FAILED, &name, message, JOB_REMEDY));
+        }
+    }
+    for location in PANICS.recent(Instant::now()) {
+        let message = format!("an internal error (panic) occurred on {host} at {location}");
+        all.push(own(context, kind::PANIC, &location, message, PANIC_REMEDY));
+    }
+    all
+}

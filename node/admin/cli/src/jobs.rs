@@ -1,0 +1,34 @@
+//! `posthouse job`: shows the background jobs.
+
+use anyhow::Result;
+use clap::Subcommand;
+use posthouse_api_types::{BackgroundJob, BackgroundJobList};
+use serde_json::json;
+
+use crate::{CliSession, format_utc, output::TableColumn};
+
+const COLUMNS: &[TableColumn<BackgroundJob>] = &[
+    ("JOB", |job| json!(job.name)),
+    ("NODE", |job| json!(job.node)),
+    ("STATE", |job| json!(job.state)),
+    ("LAST RUN", |job| json!(job.last_run.map(format_utc))),
+    ("RESTARTS", |job| json!(job.restarts)),
+    ("ERROR", |job| json!(job.error)),
+];
+
+#[derive(Debug, Subcommand)]
+pub enum JobCommand {
+    /// List the background jobs of all nodes with their last results, failed jobs first.
+    List,
+}
+
+pub(super) async fn job(session: &CliSession, JobCommand::List: JobCommand) -> Result<()> {
+    let list = session.get_as::<BackgroundJobList>("jobs").await?;
+    session.print_rows(&list.json, &list.items, None, COLUMNS)?;
+    if !session.json {
+        for host in &list.silent {
+            say!("{host} did not respond.");
+        }
+    }
+    Ok(())
+}
