@@ -8,7 +8,9 @@ mod archive;
 mod ca;
 mod connections;
 mod controller;
+mod deferred_audit;
 mod expiry;
+mod failed_entries;
 mod floating_address;
 mod group_state;
 mod join_approval;
@@ -165,6 +167,7 @@ impl Cluster {
         );
         tasks.spawn_job("local-replicas", self, local_state::run);
         tasks.spawn_job("node-registration", self, registration::run);
+        tasks.spawn_job("deferred-audit", self, deferred_audit::run);
         tasks.spawn_job("node-status", self, status::run);
         tasks.spawn_job("cluster-controller", self, controller::run);
         tasks.spawn_job("guarded-time", self, expiry::guard_time);

@@ -50,7 +50,8 @@ pub(super) struct NodeResources<'a> {
 pub(super) enum ExitReason {
     /// The node was asked to stop.
     Stopped,
-    /// The process must restart, for one of three reasons:
+    /// The process must restart, for one of these reasons:
+    /// - An administrator has skipped a log entry that stopped a replica.
     /// - A full disk stopped a database and has free space again. All committed entries are in the
     ///   Raft log, and the restart applies them.
     /// - The cluster's directory has diverged from this node's copy.

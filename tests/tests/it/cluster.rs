@@ -13,6 +13,7 @@ mod connections;
 mod ews;
 mod faults;
 pub(crate) mod floating_lease;
+mod internal_errors;
 mod jmap;
 mod mail_flow_rules;
 mod meetings;

@@ -35,8 +35,26 @@ pub struct ClusterStatus {
     /// What a recovery from lost nodes is waiting for on the responding node; empty if no recovery
     /// is in progress.
     pub recovery: String,
+    /// The log entries at which replicas have stopped.
+    #[serde(default)]
+    pub failed_entries: Vec<FailedLogEntry>,
     /// The problems that need attention, most severe first, one sentence each.
     pub warnings: Vec<String>,
+}
+
+/// A log entry that cannot be applied because of an internal error.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct FailedLogEntry {
+    /// The replication group: the number of a store, or 0 for the configuration database.
+    pub group: u64,
+    /// The index of the entry in the log of the group.
+    pub index: u64,
+    /// The kind of its command.
+    pub kind: String,
+    /// The nodes whose replicas have stopped at the entry.
+    pub nodes: Vec<u64>,
+    /// Whether another replica has applied or skipped the entry.
+    pub others_continued: bool,
 }
 
 /// The Raft group that replicates the directory.
@@ -422,6 +440,14 @@ pub enum ClusterOrder {
         /// The node that becomes the leader.
         node: u64,
     },
+    /// Skips one of the `failed_entries` of the cluster status on all replicas, whose nodes then
+    /// restart. The command is rejected unless every replica responds and none has applied the entry.
+    SkipEntry {
+        /// The replication group: the number of a store, or 0 for the configuration database.
+        group: u64,
+        /// The index of the entry.
+        index: u64,
+    },
 }
 
 impl fmt::Display for ClusterOrder {
@@ -449,6 +475,9 @@ impl fmt::Display for ClusterOrder {
                 write!(f, "move the mailbox {account} to store {store}")
             }
             Self::CancelMove { id } => write!(f, "cancel the mailbox move {id}"),
+            Self::SkipEntry { group, index } => {
+                write!(f, "skip log entry {index} of group {group}")
+            }
             Self::Drain { node } => write!(f, "drain node {node}"),
             Self::Activate { node } => write!(f, "reactivate node {node}"),
             Self::SetReplicas { store, replicas } => {

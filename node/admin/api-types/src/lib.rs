@@ -80,8 +80,8 @@ pub use clock::{ClockConfirmation, ClockView};
 pub use cluster::{
     AdmitInput, AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder,
     ClusterOutcome, ClusterPlan, ClusterReplica, ClusterStatus, ClusterStore, DomainGroupView,
-    InviteInput, InviteState, InviteView, MembershipChange, MoveState, MoveView, NewInvite,
-    OrderInput, PlannedAction, WaitingNode,
+    FailedLogEntry, InviteInput, InviteState, InviteView, MembershipChange, MoveState, MoveView,
+    NewInvite, OrderInput, PlannedAction, WaitingNode,
 };
 pub use connections::{
     ConnectionKind, ConnectionList, ConnectionSearch, ConnectionView, DisconnectOutcome,

@@ -136,6 +136,16 @@ Example, with two nodes of which the first is lost:
         #[command(flatten)]
         confirm: ConfirmOptions,
     },
+    /// Skip a log entry that no replica can apply, and restart the nodes that have a replica.
+    /// `posthouse status` shows the group and the index.
+    SkipEntry {
+        /// Number of the store, or 0 for the configuration database.
+        group: u64,
+        /// Index of the entry.
+        index: u64,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
     /// Resume service on the remaining nodes when permanent node loss has made mailboxes
     /// unavailable or settings read-only.
     Recover(super::recover::RecoverArguments),
@@ -168,6 +178,10 @@ async fn run_operation(session: &CliSession, command: ClusterCommand) -> Result<
             session
                 .run_operation(operation, confirm, &format!("Node {node} is being removed."))
                 .await
+        }
+        ClusterCommand::SkipEntry { group, index, confirm } => {
+            let done = "The replicas have recorded the decision, and their nodes are restarting.";
+            session.run_operation(ClusterOrder::SkipEntry { group, index }, confirm, done).await
         }
         ClusterCommand::Leave { confirm } => {
             let done =

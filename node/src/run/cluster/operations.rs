@@ -50,6 +50,9 @@ impl Cluster {
             ClusterOrder::MoveMailbox { account, store } => {
                 self.plan_move(*account, *store, &mut plan)?
             }
+            ClusterOrder::SkipEntry { group, index } => {
+                self.plan_skip(GroupId(*group), *index, &mut plan).await?
+            }
             ClusterOrder::CancelMove { id } => self.plan_cancel(*id, &mut plan)?,
             ClusterOrder::Drain { node } => self.plan_drain(*node, &mut plan).await?,
             ClusterOrder::Activate { node } => self.plan_activation(*node, &mut plan)?,
@@ -64,6 +67,7 @@ impl Cluster {
             && !matches!(
                 operation,
                 ClusterOrder::Promote { .. }
+                    | ClusterOrder::SkipEntry { .. }
                     | ClusterOrder::Recover { .. }
                     | ClusterOrder::Transfer { .. }
             )
@@ -174,6 +178,9 @@ impl Cluster {
                 let queued =
                     self.queue_move_change(actor.clone(), AccountId(account), StoreId(store));
                 queued.ok_or_else(|| ClusterError::NotFound("user".into()))?
+            }
+            ClusterOrder::SkipEntry { group, index } => {
+                return self.skip_entry(actor, GroupId(group), index).await.map(|()| None);
             }
             ClusterOrder::CancelMove { id } => {
                 Change::MoveState { id: id.as_u128(), state: MoveState::Cancelling }

@@ -14,7 +14,7 @@ use posthouse_datadir::nearly_full;
 use posthouse_directory::{MembershipState, NodeInfo, StoreInfo};
 
 use super::{
-    Cluster,
+    Cluster, failed_entries,
     group_state::{GroupState, leader_status, replica_status},
     status::{NodeStatus, NodeStatuses},
 };
@@ -52,6 +52,7 @@ impl Cluster {
             planned: self.planned(),
             authority: self.ca_view(&nodes, &statuses),
             recovery: self.recovery_status(),
+            failed_entries: failed_entries::list(&statuses),
             warnings: Vec::new(),
         };
         status.warnings = warnings(&status);
@@ -95,7 +96,7 @@ impl Cluster {
             groups.map(|group| group.id.0).collect::<Vec<_>>()
         };
         let failed = status.into_iter().flat_map(|status| &status.groups);
-        let failed = failed.filter_map(|group| {
+        let failed = failed.filter(|group| group.failed_entry.is_none()).filter_map(|group| {
             Some(format!("{} cannot accept writes: {}", group.name, group.failed.as_ref()?))
         });
         let mut problems: Vec<String> = failed.collect();
@@ -254,7 +255,7 @@ fn finding(kind: &'static kind::Kind, subject: impl ToString, message: String) -
 
 /// Returns the problems that the cluster status shows, most severe first.
 pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
-    let mut all = Vec::new();
+    let mut all: Vec<_> = status.failed_entries.iter().map(failed_entries::finding).collect();
     if !status.recovery.is_empty() {
         let message =
             format!("this node is recovering the cluster from lost nodes: {}", status.recovery);

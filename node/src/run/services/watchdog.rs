@@ -132,6 +132,10 @@ pub(super) async fn watch(node: &NodeResources<'_>, parts: &NodeState) {
                 }
             }
         }
+        if node.open.node.needs_restart() {
+            tracing::warn!(target: "warning", "restarting to continue after a failed log entry");
+            return;
+        }
         if !healthy && has_disk_space_again(node, parts) {
             tracing::warn!(target: "warning",
                 "the disk was full and has free space again: restarting");

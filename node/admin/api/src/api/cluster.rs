@@ -48,7 +48,10 @@ fn refused(text: String) -> Problem {
 pub(crate) fn check_writable(context: &HttpContext) -> Result<(), Problem> {
     context.cluster.writable().map_err(|reason| {
         let message = format!("settings are read-only at the moment: {reason}");
-        let remedy = if context.directory.status().failed.is_some() {
+        let status = context.directory.status();
+        let remedy = if status.failed_entry.is_some() {
+            "Nothing was changed. See the failed log entry under System › Cluster."
+        } else if status.failed.is_some() {
             "Nothing was changed. Free up space or replace the disk, or make the change on another \
              node. See the node's error log for details."
         } else {

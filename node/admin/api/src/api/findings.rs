@@ -118,7 +118,8 @@ fn no_quorum(context: &HttpContext) -> Option<Finding> {
 /// Reports the problems of this node's Raft groups, and the stores that it cannot reach.
 fn replication(context: &HttpContext) -> Vec<Finding> {
     let mut all = Vec::new();
-    for group in (context.groups)() {
+    // The cluster status reports a failed entry, with its own remedy.
+    for group in (context.groups)().into_iter().filter(|group| group.failed_entry.is_none()) {
         let name = &group.name;
         if let Some(reason) = &group.failed {
             let message = format!("the replication group {name} cannot accept writes: {reason}");

@@ -8,6 +8,7 @@ import { Loaded } from "../../../shared/parts/feedback";
 import { Page } from "../../../shared/parts/page";
 import { useRights } from "../../../shared/session";
 import { AuthorityPanel } from "./authority";
+import { FailedEntryAlert } from "./failed-entry";
 import { FloatingAddresses } from "./floating";
 import { InviteDialog, Invites } from "./invites";
 import { LossTable, MatrixTable } from "./matrix";
@@ -42,6 +43,7 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
   const waiting = cluster.moves.length;
   return (
     <Stack gap="lg">
+      {cluster.failed_entries?.map((entry) => <FailedEntryAlert key={`${entry.group}/${entry.index}`} entry={entry} />)}
       {cluster.warnings.length > 0 && (
         <Alert color="yellow" variant="light" title={t("Needs attention")}>
           <List size="sm">{cluster.warnings.map((text) => <List.Item key={text} className="wrap">{said(sentence(text))}</List.Item>)}</List>
