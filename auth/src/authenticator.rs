@@ -47,10 +47,12 @@ pub struct Authenticator {
 impl Authenticator {
     /// Opens the vault, loads the keytab if there is one, and subscribes to directory updates.
     pub async fn open(directory: Directory, options: AuthOptions) -> Result<Self, String> {
-        Self::with_directory(Arc::new(directory), options, AuthTuning::default()).await
+        let env = directory.environment().clone();
+        Self::with_directory(&env, Arc::new(directory), options, AuthTuning::default()).await
     }
 
     pub(crate) async fn with_directory(
+        env: &Environment,
         directory: Arc<dyn DirectoryAccess>,
         options: AuthOptions,
         tuning: AuthTuning,
@@ -68,10 +70,9 @@ impl Authenticator {
         tokio::spawn(watch_directory(Arc::downgrade(&inner), updates));
         let (domain, ctx) = (Arc::downgrade(&inner.domain), Arc::downgrade(&inner.ctx));
         tokio::spawn(ntlm::watch_membership(domain, ctx, inner.directory.updates()));
-        tokio::spawn(session_monitor::run_monitor(
-            Arc::downgrade(&inner.session_monitor),
-            inner.directory.updates(),
-        ));
+        let updates = inner.directory.updates();
+        let run = move |monitor| session_monitor::run_monitor(monitor, updates.resubscribe());
+        tokio::spawn(env.supervise("session-monitor", Arc::downgrade(&inner.session_monitor), run));
         Ok(Self { inner })
     }
 

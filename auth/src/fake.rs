@@ -373,7 +373,17 @@ async fn open(
     let options =
         AuthOptions { folder: folder.path().to_owned(), host: "mail.example.test".to_owned() };
     let tuning = AuthTuning { cost: Argon2Cost { memory_kib, passes: 1 }, min_failure_delay };
-    (Authenticator::with_directory(fake, options, tuning).await.unwrap(), folder)
+    (
+        Authenticator::with_directory(
+            &posthouse_cluster::Environment::real(),
+            fake,
+            options,
+            tuning,
+        )
+        .await
+        .unwrap(),
+        folder,
+    )
 }
 
 /// Returns the SID `S-1-5-21-<rid>` in binary format.

@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, DomainId};
 use posthouse_filter::dkim::DkimKeys;
-use posthouse_jobs::{Job, Leadership};
+use posthouse_jobs::{Job, Leadership, fail_run};
 use posthouse_mime::utc;
 use posthouse_mta::{QueueContext, dkim_secret_name, ensure_srs_key};
 use posthouse_provisioning::NodeState;
@@ -42,6 +42,7 @@ async fn create_missing_keys(parts: &NodeState) {
     if let Err(error) = ensure_srs_key(&parts.directory, &parts.auth).await {
         tracing::warn!(target: "warning", %error,
             "cannot create the SRS key for forwarded mail yet");
+        fail_run(error);
     }
     for domain in parts.directory.domains() {
         // Keys that cannot be decrypted are not replaced, because their records are published in
@@ -56,6 +57,7 @@ async fn create_missing_keys(parts: &NodeState) {
         if let Err(error) = stored {
             tracing::warn!(target: "warning", domain = domain.name, error,
                 "cannot create DKIM keys for the domain yet");
+            fail_run(error);
         }
     }
 }
@@ -93,6 +95,7 @@ async fn rotate_keys<F: Future<Output = bool>>(
         if let Err(error) = stored {
             tracing::warn!(target: "warning", domain = domain.name, error,
                 "cannot rotate the domain's DKIM keys yet");
+            fail_run(error);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_collection::schedule::PollSchedule;
 use posthouse_directory::{Actor, Change, EtrnServer};
-use posthouse_jobs::Job;
+use posthouse_jobs::{Job, fail_run};
 use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -20,10 +20,17 @@ const POLL_LEASE_SPACE: &str = "pickup";
 pub(super) async fn run(parts: NodeState, mail: Arc<posthouse_mta::Mta>, stop: CancellationToken) {
     let mut job = Job::every(CHECK_INTERVAL, &parts.env).stop_between_runs(stop);
     while job.next_run().await {
-        for (id, poll) in parts.directory.get_all::<EtrnServer>() {
-            if is_active_now(&parts, &poll) && try_acquire_lease(&parts, id, &poll).await {
+        let mut servers = parts.directory.get_all::<EtrnServer>();
+        servers.retain(|(_, poll)| is_active_now(&parts, poll));
+        let mut is_waiting = !servers.is_empty();
+        for (id, poll) in servers {
+            if try_acquire_lease(&parts, id, &poll).await {
+                is_waiting = false;
                 send_etrn(&mail, poll).await;
             }
+        }
+        if is_waiting {
+            job.keep_last_result();
         }
     }
 }
@@ -35,6 +42,7 @@ async fn send_etrn(mail: &posthouse_mta::Mta, poll: EtrnServer) {
         "" => tracing::info!(target: "mail", host, "requested queued mail with ETRN"),
         problem => {
             tracing::warn!(target: "warning", "ETRN request to {host} failed: {problem}");
+            fail_run(format!("ETRN request to {host} failed: {problem}"));
         }
     }
 }

@@ -28,6 +28,7 @@ pub(super) async fn run(parts: NodeState) {
         // The metrics are updated before the leadership check, because every node exports them.
         membership.update_metrics();
         if !Leadership::Elected.is_held(&parts.directory, parts.node) {
+            job.stand_by();
             continue;
         }
         membership.maintain().await;

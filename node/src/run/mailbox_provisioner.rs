@@ -5,6 +5,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use posthouse_cluster::GroupId;
 use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, DirectoryUpdate};
+use posthouse_jobs::{fail_run, finish_run};
 use posthouse_provisioning::NodeState;
 use posthouse_store::{MailboxId, MailboxReclaimer, Quota, Refusal, Request, Response, StoreError};
 use tokio::sync::broadcast::error::RecvError;
@@ -33,6 +34,7 @@ pub(super) async fn run(parts: NodeState, stop: CancellationToken) {
         }
         led = now;
         provision_pending(&parts, &led, &mut pending).await;
+        finish_run();
         let update = tokio::select! {
             () = stop.cancelled() => return,
             () = parts.env.clock.sleep(RETRY_INTERVAL) => continue,
@@ -82,6 +84,7 @@ async fn provision_pending(parts: &NodeState, led: &[GroupId], pending: &mut Has
                 Err(error) => {
                     tracing::warn!(target: "warning", %error,
                         "cannot create a mailbox; will retry");
+                    fail_run(error);
                     return;
                 }
             }

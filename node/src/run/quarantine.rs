@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_api::HttpContext;
-use posthouse_jobs::{Job, Leadership};
+use posthouse_jobs::{Job, Leadership, fail_run};
 use posthouse_mta::Quarantine;
 use posthouse_provisioning::NodeState;
 use posthouse_retention::catch_up;
@@ -32,10 +32,14 @@ pub(super) async fn run(
                 && let Err(error) = quarantine.expire(*mailbox, now).await
             {
                 tracing::debug!(target: "debug", %error, "expiry of held mail deferred");
+                fail_run(error);
             }
         }
         if let Some(cutoff) = quarantine.digest_cutoff(cluster.median_time()) {
-            quarantine.send_digests(&mailboxes, cutoff, &api.public_url()).await;
+            let (_, failed) = quarantine.send_digests(&mailboxes, cutoff, &api.public_url()).await;
+            if failed > 0 {
+                fail_run(format!("cannot deliver {failed} of the digests"));
+            }
         }
     }
 }

@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, Actor, Change};
-use posthouse_jobs::Job;
+use posthouse_jobs::{Job, fail_run};
 use posthouse_mta::{
     Mta,
     notices::{Catalogue, Text},
@@ -44,6 +44,7 @@ async fn check_mailboxes(parts: &NodeState, mail: &Mta, now: Timestamp) {
         if is_due && let Err(error) = check_mailbox(parts, mail, &account, now).await {
             tracing::info!(target: "operation", user = ?account.name, %error,
                 "cannot complete the quota check; will retry");
+            fail_run(error);
         }
     }
 }

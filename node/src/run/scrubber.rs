@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use posthouse_jobs::Job;
+use posthouse_jobs::{Job, fail_run};
 use posthouse_provisioning::NodeState;
 use posthouse_store::Store;
 
@@ -47,7 +47,8 @@ async fn scrub(store: &Store) {
                 "message bodies verified");
         }
         Err(error) => {
-            tracing::warn!(target: "warning", %error, "cannot verify the message bodies")
+            tracing::warn!(target: "warning", %error, "cannot verify the message bodies");
+            fail_run(error);
         }
     }
 }

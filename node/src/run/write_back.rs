@@ -5,7 +5,7 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use posthouse_jobs::Job;
+use posthouse_jobs::{Job, fail_run};
 use posthouse_provisioning::NodeState;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -21,6 +21,7 @@ pub(super) async fn run(parts: NodeState) {
             {
                 tracing::warn!(target: "warning", store = store.id().0, %error,
                     "cannot write the WAL to disk");
+                fail_run(error);
             }
         }
     }

@@ -6,7 +6,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     AccountId, Change, ChangeError, DirectoryUpdate, DocumentKey, DocumentSpace, key,
 };
-use posthouse_jobs::{Job, Leadership};
+use posthouse_jobs::{Job, Leadership, fail_run};
 
 use crate::{
     AccessState, Device, DeviceService, Requester, UserOptions, Wipe, WipeState,
@@ -36,6 +36,7 @@ impl DeviceService {
         while job.next_run().await {
             if let Err(error) = self.process_leavers().await {
                 tracing::warn!(target: "warning", %error, "cannot request the wipe of leavers' devices");
+                fail_run(error);
             }
         }
     }
@@ -49,6 +50,7 @@ impl DeviceService {
                 && let Err(error) = self.remove_inactive(now).await
             {
                 tracing::warn!(target: "warning", %error, "cannot remove inactive devices");
+                fail_run(error);
             }
         }
     }

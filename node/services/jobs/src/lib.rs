@@ -10,7 +10,8 @@
 //! leader, because losing the leadership does not interrupt a run. Work that must not be repeated
 //! therefore needs its own guard in the directory.
 //!
-//! A loop that also waits for its own tasks cannot be a [`Job`], but shares [`wait_for_event`].
+//! A loop that also waits for its own tasks cannot be a [`Job`], but shares [`wait_for_event`],
+//! and can record its results with [`finish_run`].
 #![forbid(unsafe_code)]
 
 mod event;
@@ -22,4 +23,4 @@ mod tests;
 pub use event::wait_for_event;
 pub use job::Job;
 pub use leadership::Leadership;
-pub use posthouse_cluster::supervisor::fail_run;
+pub use posthouse_cluster::supervisor::{fail_run, finish_run};

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_archive::{Archive, SealState};
 use posthouse_directory::Directory;
-use posthouse_jobs::Job;
+use posthouse_jobs::{Job, fail_run};
 
 use super::Cluster;
 
@@ -25,12 +25,15 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     let archive = Archive { directory, stores, env };
     let mut next = clock.monotonic() + MAINTENANCE_DELAY;
     let mut was_paused = parts.directory.clock_status().is_paused();
+    let mut maintenance = Ok(());
     let mut job = Job::every(POLL_INTERVAL, &parts.env);
     while job.next_run().await {
         let now = parts.directory.clock_status().expiry_time();
         let has_resumed = std::mem::replace(&mut was_paused, now.is_none()) && now.is_some();
         if !cluster.is_controller() {
             next = next.max(clock.monotonic() + MAINTENANCE_DELAY);
+            maintenance = Ok(());
+            job.stand_by();
             continue;
         }
         let work = async {
@@ -39,10 +42,14 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             {
                 next = clock.monotonic() + MAINTENANCE_DELAY;
                 // Volumes are also sealed while expiry is paused. At the epoch, nothing has expired.
-                if archive.run_maintenance(now.unwrap_or_default()).await.inspect_err(warn).is_ok()
-                {
+                maintenance = archive.run_maintenance(now.unwrap_or_default()).await.map(drop);
+                if maintenance.as_ref().inspect_err(|error| warn(error)).is_ok() {
                     next = clock.monotonic() + MAINTENANCE_INTERVAL;
                 }
+            }
+            // The job counts as failed until the maintenance is repeated successfully.
+            if let Err(error) = &maintenance {
+                fail_run(error);
             }
             if archive.drain_retired_stores().await.inspect_err(warn).is_err() {
                 clock.sleep(RETRY_DELAY).await;
@@ -77,4 +84,5 @@ pub(super) fn data_loss_warnings(directory: &Directory, node: u64) -> Vec<String
 
 fn warn(error: &posthouse_archive::ArchiveError) {
     tracing::warn!(target: "warning", %error, "archive maintenance deferred");
+    fail_run(error);
 }

@@ -14,6 +14,7 @@ use posthouse_cluster::{
 use posthouse_directory::{
     Actor, Change, Directory, MembershipState, NodeInfo, StoreId, StoreInfo, key,
 };
+use posthouse_jobs::{fail_run, finish_run};
 
 use super::{
     Cluster,
@@ -45,6 +46,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         } else {
             cluster.planned.lock().clear();
         }
+        finish_run();
     }
 }
 
@@ -93,6 +95,7 @@ impl Cluster {
         if let Err(error) = self.parts.directory.change(actor, change).await {
             tracing::warn!(target: "warning", %error, why,
                 "cannot apply an automatic cluster change");
+            fail_run(error);
         }
     }
 

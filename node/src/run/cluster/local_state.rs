@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use posthouse_cluster::GroupId;
 use posthouse_directory::{DirectoryUpdate, StoreInfo, key};
+use posthouse_jobs::{fail_run, finish_run};
 use tokio::sync::broadcast::error::RecvError;
 
 use super::{Cluster, run_blocking};
@@ -31,8 +32,10 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         });
         if let Err(error) = synced.await {
             tracing::error!(target: "error", "cannot update the cluster certificates: {error:#}");
+            fail_run(error);
         }
         cluster.sync_replicas().await;
+        finish_run();
         let rate = cluster.parts.directory.integer(key::CLUSTER_RESEED_RATE);
         cluster.node.set_copy_rate(if rate == 0 { u64::MAX } else { rate });
         let tick = clock.sleep(POLL_INTERVAL);
@@ -131,6 +134,7 @@ impl Cluster {
             Ok(why) => self.start_reseed(GroupId(info.id.0), why),
             Err(error) => {
                 tracing::error!(target: "error", store = info.id.0, "a replica cannot be opened: {error:#}");
+                fail_run(error);
             }
         }
     }
@@ -203,6 +207,7 @@ impl Cluster {
             Err(error) => {
                 tracing::error!(target: "error", store = store.0,
                     "cannot remove a replica: {error:#}");
+                fail_run(error);
             }
         }
     }

@@ -13,7 +13,7 @@ use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, ChangeRefusedError, DirectoryUpdate, DocumentSpace,
     MailboxMove, MailboxTransfer, MoveState, RetainedMailbox, Share, StoreId,
 };
-use posthouse_jobs::{Job, Leadership};
+use posthouse_jobs::{Job, Leadership, fail_run};
 use posthouse_retention::retained::check_not_held;
 use posthouse_store::{MailboxId, Refusal, Request, Response};
 
@@ -64,7 +64,10 @@ impl Cluster {
         };
         let problem = match self.transfer_mailbox(id, &name, &transfer).await {
             Ok(()) => String::new(),
-            Err(problem) => problem,
+            Err(problem) => {
+                fail_run(&problem);
+                problem
+            }
         };
         if problem == transfer.problem
             || self.parts.directory.mailbox_transfer(id) != Ok(Some(transfer.clone()))

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::Backoff;
 use posthouse_directory::{Actor, Change, ChangeError, NodeInfo};
-use posthouse_jobs::Job;
+use posthouse_jobs::{Job, fail_run};
 
 use super::Cluster;
 
@@ -21,6 +21,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         if let Err(error) = cluster.register().await {
             tracing::debug!(target: "debug", %error,
                 "cannot register this node in the configuration database yet");
+            fail_run(error);
             job.back_off(BACKOFF);
         }
     }

@@ -5,7 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_directory::RetentionPolicy;
-use posthouse_jobs::{Job, Leadership};
+use posthouse_jobs::{Job, Leadership, fail_run};
 use posthouse_retention::{catch_up, expiry::ExpiryRunner, retained};
 
 use super::Cluster;
@@ -36,6 +36,8 @@ pub(super) async fn purge_recoverable_items(cluster: Arc<Cluster>) {
         {
             stores.maintain_recoverable_items(now).await;
             next = clock.monotonic() + MIN_PURGE_INTERVAL;
+        } else {
+            job.keep_last_result();
         }
     }
 }
@@ -51,26 +53,36 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         if directory.level() < RetentionPolicy::LEVEL {
             continue;
         }
-        if clock.monotonic() >= next_scan {
+        let scan_due = clock.monotonic() >= next_scan;
+        if scan_due {
             let found = retained::find_orphans(directory, stores).await;
             next_scan = clock.monotonic()
                 + if found.is_ok() { ORPHAN_SCAN_DELAYS.0 } else { ORPHAN_SCAN_DELAYS.1 };
             if let Err(error) = found {
                 tracing::debug!(target: "debug", %error,
                     "not all stores have reported their mailboxes");
+                fail_run(error);
             }
         }
-        let Some(now) = directory.clock_status().expiry_time() else { continue };
+        let Some(now) = directory.clock_status().expiry_time() else {
+            if !scan_due {
+                job.keep_last_result();
+            }
+            continue;
+        };
         let cleaner = ExpiryRunner { directory, stores, now };
         let check_due = clock.monotonic() >= next_check;
         if check_due {
             next_check = clock.monotonic() + CHECK_INTERVAL;
         }
-        if (cleaner.last_run().asked || (check_due && cleaner.is_due()))
-            && let Err(error) = cleaner.run(&|| cluster.is_controller()).await
-        {
+        let run_due = cleaner.last_run().asked || (check_due && cleaner.is_due());
+        if !scan_due && !run_due {
+            job.keep_last_result();
+        }
+        if run_due && let Err(error) = cleaner.run(&|| cluster.is_controller()).await {
             tracing::warn!(target: "warning", %error,
                 "cannot record a retention run; it will be repeated");
+            fail_run(error);
         }
     }
 }

@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use posthouse_api_types::{RoundState, UpdateRound};
 use posthouse_cluster::network::{Network, Service};
 use posthouse_datadir::{update_protocol, write_file};
-use posthouse_jobs::Job;
+use posthouse_jobs::{Job, fail_run};
 use tokio::sync::mpsc;
 
 use self::{
@@ -99,6 +99,7 @@ impl UpdateManager {
                 self.decide_next_action(&round, node, now.1.saturating_sub(step_start.1)).await;
             if let Err(error) = self.apply_action(&round, node, next).await {
                 tracing::warn!(target: "warning", "cannot update node {node}: {error:#}");
+                fail_run(error);
             }
         }
     }

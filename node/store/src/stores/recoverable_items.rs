@@ -176,6 +176,7 @@ impl Stores {
             if let Err(error) = self.maintain_store(&store, now).await {
                 tracing::debug!(target: "debug", store = store.id().0, %error,
                     "expiry of recoverable items deferred");
+                posthouse_cluster::supervisor::fail_run(error);
             }
         }
     }

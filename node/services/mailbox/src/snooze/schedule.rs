@@ -68,6 +68,7 @@ impl SnoozeSchedule {
         for mailbox in &due {
             if let Err(error) = self.check(stores, *mailbox, now).await {
                 tracing::debug!(target: "debug", %error, "return of snoozed messages deferred");
+                posthouse_cluster::supervisor::fail_run(error);
             }
         }
         due.len()
