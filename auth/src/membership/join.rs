@@ -227,6 +227,8 @@ impl Membership {
             .unwrap_or_default();
         let spec = SourceSpec { ca, ..self.source_spec(request, &machine, mail_domain) };
         let spec = self.with_machine_bind(&spec, &machine, password);
+        let probe =
+            SourceSpec { controllers: controller_target.controllers.clone(), ..spec.clone() };
         let source = spec.id;
         let text = format!(
             "joined the Active Directory domain {} as {} using the credentials of {}",
@@ -238,6 +240,10 @@ impl Membership {
             "joined Active Directory domain");
         let mut warnings = made.warnings.clone();
         warnings.extend(pin_warning);
+        let states = Box::pin(posthouse_sources::check_account_states(&probe, password)).await;
+        warnings.extend(states.unwrap_or_else(|error| {
+            Some(format!("cannot check whether the users are readable: {}", error.explain()))
+        }));
         if !made.missing.is_empty() {
             warnings.push(missing(&machine));
         }

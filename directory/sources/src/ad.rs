@@ -1,5 +1,6 @@
 //! Active Directory support: attribute mapping (MS-ADA1..3) and queries.
 
+mod account_state;
 mod dirsync;
 mod entry;
 mod mapping;
@@ -10,6 +11,7 @@ mod reader;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use account_state::UnreadableStates;
 pub use entry::{AttributeValues, LdapEntry, format_guid, split_extended_dn};
 pub use mapping::map_entry;
 pub(crate) use notify::ChangeListener;

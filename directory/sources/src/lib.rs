@@ -44,7 +44,9 @@ pub use error::SourceError;
 pub use kdc::send_to_kdc;
 pub use locate::locate_controllers;
 pub use options::{OptionsError, PasswordChange, SelectionMode, SourceOptions};
-pub use preview::{EntryPreview, PreviewRow, SyncPreview, preview, preview_entry};
+pub use preview::{
+    EntryPreview, PreviewRow, SyncPreview, check_account_states, preview, preview_entry,
+};
 pub use statistics::PreviewStatistic;
 pub use syncer::{SourceStatus, Syncer, SyncerOptions, Unseal};
 pub use trust::client_config;

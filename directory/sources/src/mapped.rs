@@ -106,6 +106,9 @@ pub struct MappedUser {
     pub additional_logins: Vec<String>,
     /// Whether the account is disabled in the directory.
     pub disabled: bool,
+    /// Whether the bind account may not read the state, so that `disabled` and `expires` may be
+    /// incomplete.
+    pub is_state_unreadable: bool,
     pub expires: Option<Timestamp>,
     /// The address book fields, without the photo.
     pub person: Person,

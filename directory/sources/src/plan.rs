@@ -22,6 +22,7 @@ pub use mail::MailChange;
 use precedence::AddressPrecedence;
 
 use crate::{
+    ad::UnreadableStates,
     dn,
     entries::ListedEntry,
     mapped::{
@@ -156,6 +157,7 @@ pub struct SyncPlan {
     /// Accounts that compete for an address with an account of this plan but were not read. The caller must read them and plan
     /// again.
     pub(crate) competitors: Vec<ListedEntry>,
+    pub(crate) unreadable_states: UnreadableStates,
     pub warnings: Vec<String>,
 }
 
@@ -801,7 +803,9 @@ impl AccountBuilder<'_> {
             principals,
             login_names,
             password: None,
-            expires: user.expires,
+            expires: user
+                .expires
+                .or(old.filter(|_| user.is_state_unreadable).and_then(|old| old.expires)),
             rights: old.map(|o| o.rights).unwrap_or_default(),
             quota_bytes: old.and_then(|o| o.quota_bytes),
             quota_items: old.and_then(|o| o.quota_items),
@@ -820,7 +824,7 @@ fn sanitize_name(name: &str) -> String {
 /// Returns the account state according to the source.
 fn source_state(entry: &MappedEntry) -> AccountState {
     match &entry.kind {
-        MappedKind::User(user) if user.disabled => {
+        MappedKind::User(user) if user.disabled || user.is_state_unreadable => {
             let cause = match entry.mail.mailbox {
                 MailboxType::User => DISABLED_IN_SOURCE,
                 MailboxType::Shared => AccountState::SHARED,

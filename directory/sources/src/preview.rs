@@ -116,6 +116,22 @@ pub async fn preview_entry(
     with_timeout(spec, read_entry(spec, options, mail_domain, password, name)).await
 }
 
+/// Returns the problem and its remedy if the bind account of an Active Directory source may not
+/// read whether its users are disabled.
+pub async fn check_account_states(
+    spec: &SourceSpec,
+    password: &str,
+) -> Result<Option<String>, SourceError> {
+    let check = async {
+        let options = EffectiveOptions::new(spec.kind, SourceOptions::default());
+        let reader = SourceReader::open(spec, &options, password, None).await?;
+        let SourceReader::ActiveDirectory(mut reader) = reader else { return Ok(None) };
+        reader.list_keys(&mut |_| {}).await?;
+        Ok(reader.unreadable_states.problem())
+    };
+    with_timeout(spec, check).await
+}
+
 /// Runs an operation with `PREVIEW_TIMEOUT`, because an administrator is waiting for the result.
 pub(crate) async fn with_timeout<T>(
     spec: &SourceSpec,

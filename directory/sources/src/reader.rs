@@ -206,6 +206,14 @@ impl SourceReader {
         }
     }
 
+    /// Takes the users in the key listing whose changes an incremental query may miss.
+    pub(crate) fn take_restricted_users(&mut self) -> Vec<ListedEntry> {
+        match self {
+            Self::ActiveDirectory(reader) => std::mem::take(&mut reader.restricted_users),
+            Self::Ldap(_) => Vec::new(),
+        }
+    }
+
     /// Reads the given accounts, omitting those that no longer exist or no longer match the filter.
     pub(crate) async fn read_accounts(
         &mut self,

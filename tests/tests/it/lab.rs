@@ -9,6 +9,7 @@ mod exchange;
 mod exclusive;
 mod explanations;
 mod failover;
+mod hardened_domain;
 mod harness;
 mod http_negotiate;
 mod kdc_proxy;

@@ -3,7 +3,7 @@
 use posthouse_cluster::Timestamp;
 use posthouse_directory::Sid;
 
-use super::{LdapEntry, split_extended_dn};
+use super::{LdapEntry, account_state, split_extended_dn};
 use crate::{
     attributes,
     mapped::{MailAttributes, MappedEntry, MappedKind, MappedUser, MappingError, MemberRef},
@@ -38,6 +38,7 @@ pub fn map_entry(
             account_name: name()?.to_lowercase(),
             principal_name: entry.text("userprincipalname").to_lowercase(),
             disabled: attributes::matches_rule(entry, options, Field::Disabled),
+            is_state_unreadable: account_state::is_unreadable(entry, options),
             expires: expiry(entry, &options.attributes(Field::Expires)),
             person: attributes::person(entry, options),
             sid: entry.bytes("objectsid").and_then(Sid::from_bytes),

@@ -7,7 +7,7 @@ use ldap3::Scope;
 use posthouse_directory::{Person, SourceSpec};
 
 use super::{
-    self as ad, LdapEntry,
+    self as ad, LdapEntry, UnreadableStates, account_state,
     dirsync::{self, DirSyncDelta},
 };
 use crate::{
@@ -45,6 +45,11 @@ pub(crate) struct AdReader {
     pub(crate) same_database: bool,
     /// Whether the previous sync ended on another domain controller.
     pub(crate) server_changed: bool,
+    /// The users in the key listing whose changes an incremental query may miss, because the bind
+    /// account may not read all their attributes.
+    pub(crate) restricted_users: Vec<ListedEntry>,
+    /// The users in the key listing whose account state is unreadable.
+    pub(crate) unreadable_states: UnreadableStates,
 }
 
 /// Information that a domain controller reports about itself.
@@ -78,6 +83,8 @@ impl AdReader {
             delta: None,
             same_database: false,
             server_changed: false,
+            restricted_users: Vec::new(),
+            unreadable_states: UnreadableStates::default(),
         };
         reader.server = reader.read_server_info(spec).await?;
         Ok(reader)
@@ -94,6 +101,14 @@ impl AdReader {
     /// Returns the watermark to store once the whole sync has been written.
     pub(crate) fn watermark(&self) -> Option<Vec<u8>> {
         self.server.watermark.as_ref().map(Watermark::encode)
+    }
+
+    /// Makes the next sync a full one, as a change of the configuration does. The watermark still
+    /// identifies the server, so that a failover is recognised.
+    pub(crate) fn require_full_sync(&mut self) {
+        if let Some(watermark) = &mut self.server.watermark {
+            watermark.config_hash = !self.config_hash;
+        }
     }
 
     pub(super) fn naming_context(&self) -> &str {
@@ -358,8 +373,28 @@ impl AdReader {
         &mut self,
         visit: &mut (dyn FnMut(ListedEntry) + Send),
     ) -> Result<(), SourceError> {
-        let (base, filter) = (self.server.base.clone(), self.filter.clone());
-        self.search_keys(&base, &filter, visit).await
+        let search = SearchParams {
+            base: &self.server.base,
+            scope: Scope::Subtree,
+            filter: &self.filter,
+            attributes: &["objectGUID", "objectClass", "userAccountControl", "uSNChanged"],
+            controls: &[],
+        };
+        let found = |entry: LdapEntry| {
+            let Some(guid) = entry.guid() else { return };
+            let listed = || ListedEntry { key: guid.to_vec(), dn: entry.dn.clone() };
+            if entry.texts("objectclass").any(|class| class.eq_ignore_ascii_case("user")) {
+                let is_unreadable = account_state::is_unreadable(&entry, &self.options);
+                if is_unreadable {
+                    self.unreadable_states.add(&entry.dn);
+                }
+                if is_unreadable || entry.number("usnchanged").is_none() {
+                    self.restricted_users.push(listed());
+                }
+            }
+            visit(listed());
+        };
+        self.connection.search(search, KEYS_PAGE_SIZE, found).await
     }
 
     async fn search_keys(
@@ -368,8 +403,9 @@ impl AdReader {
         filter: &str,
         visit: &mut (dyn FnMut(ListedEntry) + Send),
     ) -> Result<(), SourceError> {
-        let (config_hash, attributes) = (Scope::Subtree, &["objectGUID"]);
-        let search = SearchParams { base, scope: config_hash, filter, attributes, controls: &[] };
+        let attributes = &["objectGUID"];
+        let search =
+            SearchParams { base, scope: Scope::Subtree, filter, attributes, controls: &[] };
         let mut found = |entry: LdapEntry| {
             if let Some(guid) = entry.guid() {
                 visit(ListedEntry { key: guid.to_vec(), dn: entry.dn });

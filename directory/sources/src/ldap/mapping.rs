@@ -93,6 +93,7 @@ fn map_user(entry: &LdapEntry, options: &EffectiveOptions, name: &str) -> Mapped
         principals: principals.into_iter().flat_map(parse_principals).collect(),
         additional_logins: additional,
         disabled: attributes::matches_rule(entry, options, Field::Disabled),
+        is_state_unreadable: false,
         expires: expiry(entry, &options.attributes(Field::Expires)),
         person: attributes::person(entry, options),
         sid: None,

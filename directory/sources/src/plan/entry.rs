@@ -3,8 +3,8 @@
 use posthouse_directory::{Account, AccountId, AccountState, SourceAttributes};
 
 use super::{
-    AccountBuilder, KnownAccounts, MailChange, SyncPlan, is_unchanged, mail::MailResolver,
-    precedence::AddressPrecedence,
+    AccountBuilder, DELETED_IN_SOURCE, KnownAccounts, MailChange, NOT_SELECTED, SyncPlan,
+    is_unchanged, mail::MailResolver, precedence::AddressPrecedence,
 };
 use crate::mapped::{EntryHeader, MappedEntry, MappedKind};
 
@@ -74,9 +74,13 @@ impl<'a> EntryPlanner<'a> {
                 outranked.join(", ")
             ));
         }
+        if matches!(&entry.kind, MappedKind::User(user) if user.is_state_unreadable) {
+            self.plan.unreadable_states.add(&entry.dn);
+        }
         if let Some(before) = before.filter(|before| {
             previous.is_disabled_locally(before.id, &before.state)
                 || config.is_stale_entry(&entry, before)
+                || keeps_last_known_state(&entry, before)
         }) {
             account.state = before.state.clone();
         }
@@ -128,6 +132,7 @@ impl<'a> EntryPlanner<'a> {
     /// because their entries have become disabled resources.
     pub(super) fn finish(self) -> Vec<AccountId> {
         let Self { plan, external_addresses, now_resources, to_disable, .. } = self;
+        plan.warnings.extend(plan.unreadable_states.problem());
         if external_addresses > 0 {
             plan.warnings.push(format!(
                 "{external_addresses} addresses are in external domains and are skipped"
@@ -136,6 +141,16 @@ impl<'a> EntryPlanner<'a> {
         warn_of_users_now_resources(&now_resources, plan);
         to_disable
     }
+}
+
+/// Returns whether a user's state stays as it is because it cannot be read. Disabling such users
+/// would let one missing permission lock everybody out. A removed user who reappears is disabled,
+/// like a new one.
+fn keeps_last_known_state(entry: &MappedEntry, before: &Account) -> bool {
+    let was_removed = matches!(&before.state, AccountState::Disabled(cause)
+        if [DELETED_IN_SOURCE, NOT_SELECTED].contains(&cause.as_str()));
+    !was_removed
+        && matches!(&entry.kind, MappedKind::User(user) if user.is_state_unreadable && !user.disabled)
 }
 
 /// Warns about local users whose directory entries are now rooms or equipment.

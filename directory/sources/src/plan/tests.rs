@@ -888,3 +888,29 @@ fn an_unchanged_account_gets_its_missing_sid() {
     assert!(plan.changed.is_empty() && sid.is_some());
     assert_eq!(plan.mail[0].source_mail.sid, sid);
 }
+
+#[test]
+fn unreadable_state_neither_enables_nor_disables_a_user() {
+    let disabled = |cause: &str| AccountState::Disabled(cause.to_owned());
+    let unreadable = || modify_user(user(1, "anna"), |user| user.is_state_unreadable = true);
+    let expiring = known(vec![modify_user(user(1, "anna"), |user| user.expires = Some(NOW))]);
+    for (before, after) in [
+        (None, disabled(DISABLED_IN_SOURCE)),
+        (Some(AccountState::Enabled), AccountState::Enabled),
+        (Some(disabled(DISABLED_IN_SOURCE)), disabled(DISABLED_IN_SOURCE)),
+        (Some(disabled(DELETED_IN_SOURCE)), disabled(DISABLED_IN_SOURCE)),
+        (Some(disabled(NOT_SELECTED)), disabled(DISABLED_IN_SOURCE)),
+        (Some(disabled(AccountState::SHARED)), disabled(AccountState::SHARED)),
+        (Some(disabled("on leave")), disabled("on leave")),
+    ] {
+        let with_state =
+            |state| packed(Account { state, ..expiring.accounts[0].account().unwrap() });
+        let accounts = before.iter().cloned().map(with_state).collect();
+        let previous = KnownAccounts { accounts, ..KnownAccounts::default() };
+        let plan = run(&mapping(), &previous, &full(vec![unreadable()]));
+        let anna = account_named(&plan, "anna");
+        assert_eq!(anna.state, after, "{before:?}");
+        assert_eq!(anna.user().unwrap().expires, before.map(|_| NOW));
+        assert!(plan.warnings[0].contains("userAccountControl"), "{:?}", plan.warnings);
+    }
+}

@@ -95,6 +95,11 @@ impl SyncerInner {
         warnings.truncate(MAX_WARNINGS);
         let has_pending_removals = state.withheld.is_some() || state.removals_confirmed;
         state.report_plan(&plan, warnings, selective, &mut status);
+        // Granting the missing permission changes no user, so only a full sync notices it.
+        let lacks_permission = plan.unreadable_states.problem().is_some();
+        if lacks_permission && let SourceReader::ActiveDirectory(reader) = &mut reader {
+            reader.require_full_sync();
+        }
         let refetched = std::mem::take(&mut result.refetched);
         // Free these early: for a large directory they use as much memory as the accounts
         // themselves.
@@ -106,7 +111,7 @@ impl SyncerInner {
             .await?;
         self.record_ignored(spec.id, &refetched, &mut state.ignored);
         state.record_unresolved(unresolved, has_new_accounts, status.full, &refetched);
-        state.always_full = status.full && reader.watermark().is_none();
+        state.always_full = status.full && (lacks_permission || reader.watermark().is_none());
         state.record_completion(mode, started, has_pending_removals);
         Ok(status)
     }
@@ -353,7 +358,8 @@ impl SyncState {
         let still_withheld = self.withheld.filter(|_| !status.full && selective);
         self.withheld = plan.withheld.or(still_withheld);
         status.withheld = self.withheld;
-        status.problem = self.withheld.map(confirmation_message).unwrap_or_default();
+        let problems = [self.withheld.map(confirmation_message), plan.unreadable_states.problem()];
+        status.problem = problems.into_iter().flatten().collect::<Vec<_>>().join(" ");
         status.changed = plan.changed.len();
         status.disabled = plan.disables.len();
         if status.full {
@@ -405,6 +411,7 @@ async fn read_entries(
             let mut listing =
                 listing::list_and_compare(reader, known, &state.ignored, selective).await?;
             state.listing_duration = started.elapsed();
+            listing.to_fetch.extend(known_restricted_users(reader, known));
             // Do not fetch the entries that the incremental query has already returned, which
             // include most of the new ones.
             let changed_keys: HashSet<Vec<u8>> =
@@ -436,6 +443,16 @@ async fn read_entries(
     }
     result.entries = entries.mapped;
     Ok((result, entries.warnings))
+}
+
+/// Returns the mapped users who must be read with every key listing.
+fn known_restricted_users(reader: &mut SourceReader, known: &[AccountEntry]) -> Vec<ListedEntry> {
+    let mut users = reader.take_restricted_users();
+    if !users.is_empty() {
+        let keys = listing::account_keys(known);
+        users.retain(|user| keys.contains(&user.key));
+    }
+    users
 }
 
 fn merge(result: &mut ReadResult, more: MappedEntries) {

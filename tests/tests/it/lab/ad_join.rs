@@ -37,7 +37,12 @@ fn password_file(node: &TestNode, name: &str, password: &str) -> Result<String> 
 }
 
 /// Runs `directory join` with `extra_args` appended.
-fn join(node: &TestNode, lab: &AdLab, user: (&str, &str), extra_args: &[&str]) -> Result<Output> {
+pub(super) fn join(
+    node: &TestNode,
+    lab: &AdLab,
+    user: (&str, &str),
+    extra_args: &[&str],
+) -> Result<Output> {
     let file = password_file(node, user.0, user.1)?;
     let ca = lab.ca.display().to_string();
     let mut args = vec![
@@ -56,7 +61,7 @@ fn join(node: &TestNode, lab: &AdLab, user: (&str, &str), extra_args: &[&str]) -
     node.command(args)
 }
 
-fn administrator(lab: &AdLab) -> (&str, &str) {
+pub(super) fn administrator(lab: &AdLab) -> (&str, &str) {
     ("Administrator", &lab.admin_password)
 }
 
@@ -137,7 +142,7 @@ async fn ticket_for(lab: &AdLab, host: &str, cache: &str) -> Result<(String, u32
 
 /// Removes the SPNs from the lab's existing mail service account, as the error message of the
 /// failed join advises.
-async fn release_spns(lab: &AdLab) -> Result<()> {
+pub(super) async fn release_spns(lab: &AdLab) -> Result<()> {
     let attributes = json!({ "servicePrincipalName": null });
     lab.admin(&[AdminOp::Modify { name: "posthouse-mail".into(), attributes }]).await
 }
