@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 pub(crate) type Result<T> = std::result::Result<T, ScimError>;
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ScimError {
     pub(crate) status: StatusCode,
     scim_type: Option<&'static str>,

@@ -15,6 +15,7 @@ mod mapping;
 mod patch;
 mod policy;
 mod query;
+mod revocation;
 mod schema;
 mod server;
 mod tenant;

@@ -7,16 +7,20 @@ use serde_json::Value;
 
 use crate::{
     error::{Result, ScimError},
+    policy::login,
     schema::{ENTERPRISE_USER, MAIL_GROUP, ResourceType},
     tenant::Tenant,
 };
+
+/// The number of hexadecimal digits in an object id of Entra ID.
+const OBJECT_ID_DIGITS: usize = 32;
 
 /// Returns a string attribute, or an empty string if it is unassigned.
 pub(crate) fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().trim().to_owned()
 }
 
-fn items(value: &Value) -> impl Iterator<Item = &Value> {
+pub(crate) fn items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
@@ -59,14 +63,21 @@ impl Tenant<'_> {
     }
 
     fn to_user(&self, attributes: &Value, common: Account) -> Account {
-        let login = name::fold(&text(&attributes["userName"]));
+        let user_name = name::fold(&text(&attributes["userName"]));
+        let login = self
+            .login_before_deletion(common.id, &user_name, attributes["active"] == false)
+            .unwrap_or_else(|| user_name.clone());
         let (local, host) = login.rsplit_once('@').unwrap_or((&login, ""));
         let mut emails: Vec<_> = items(&attributes["emails"]).collect();
         emails.sort_by_key(|email| (email["primary"] != true, email["type"] != "work"));
         // The user name is also an address, because a login is resolved by address first.
         let listed =
             emails.into_iter().map(|email| &email["value"]).chain([&attributes["userName"]]);
-        let addresses: Vec<_> = listed.filter_map(|value| self.hosted_address(value)).collect();
+        let own = Value::from(login.as_str());
+        let addresses: Vec<_> = listed
+            .map(|value| if name::fold(&text(value)) == user_name { &own } else { value })
+            .filter_map(|value| self.hosted_address(value))
+            .collect();
         let from_address = || addresses.iter().find_map(|one| name::local(one.split_once('@')?.0));
         Account {
             domain: self.directory.domain_by_name(host).map_or(common.domain, |domain| domain.id),
@@ -83,6 +94,23 @@ impl Tenant<'_> {
             }),
             ..common
         }
+    }
+
+    /// Returns the account's current login name if `user_name` is that of a deleted user. Entra ID
+    /// prefixes such a name with the object id, which must not rename the account.
+    fn login_before_deletion(
+        &self,
+        id: AccountId,
+        user_name: &str,
+        is_inactive: bool,
+    ) -> Option<String> {
+        let (prefix, rest) = user_name.split_at_checked(OBJECT_ID_DIGITS)?;
+        let account = self.directory.account(id)?;
+        let current = login(&account)?;
+        // The rest differs if the user was renamed and deleted within one provisioning cycle.
+        let is_deleted =
+            prefix.bytes().all(|byte| byte.is_ascii_hexdigit()) && (is_inactive || rest == current);
+        is_deleted.then(|| current.clone())
     }
 
     /// Returns an address with the main name of its domain, or `None` if the domain is not hosted.

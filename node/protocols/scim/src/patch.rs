@@ -36,23 +36,11 @@ pub(crate) fn from_body(kind: ResourceType, body: &Value) -> Result<Value> {
 
 /// Returns the attributes after the operations in the body of a PATCH request.
 pub(crate) fn patch(kind: ResourceType, mut resource: Value, body: &Value) -> Result<Value> {
-    let invalid = |detail: &str| ScimError::bad_request("invalidSyntax", detail);
     let operations = field(body, "Operations").as_array();
     let operations = operations.filter(|all| (1..=MAX_OPERATIONS).contains(&all.len()));
     let message = format!("Operations must be a list of 1 to {MAX_OPERATIONS} operations.");
-    for operation in operations.ok_or_else(|| invalid(&message))? {
-        let op = match field(operation, "op").as_str().map(str::to_ascii_lowercase).as_deref() {
-            Some("add") => Op::Add,
-            Some("replace") => Op::Replace,
-            Some("remove") => Op::Remove,
-            _ => return Err(invalid("op must be add, replace or remove.")),
-        };
-        let path = match field(operation, "path") {
-            Value::String(path) => parse_path(path)?,
-            Value::Null if op != Op::Remove => Vec::new(),
-            _ => return Err(ScimError::bad_request("noTarget", "The operation requires a path.")),
-        };
-        apply(op, kind.definition().attributes, &mut resource, &path, field(operation, "value"))?;
+    for operation in operations.ok_or_else(|| ScimError::bad_request("invalidSyntax", message))? {
+        apply_operation(kind.definition().attributes, &mut resource, operation)?;
     }
     prune(&mut resource);
     let key = kind.definition().key;
@@ -62,8 +50,33 @@ pub(crate) fn patch(kind: ResourceType, mut resource: Value, body: &Value) -> Re
     Ok(resource)
 }
 
+/// Applies one PATCH operation to these attributes. After an error, `resource` is incomplete.
+pub(crate) fn apply_operation(
+    attributes: &[Attribute],
+    resource: &mut Value,
+    operation: &Value,
+) -> Result<()> {
+    let op = match field(operation, "op").as_str().map(str::to_ascii_lowercase).as_deref() {
+        Some("add") => Op::Add,
+        Some("replace") => Op::Replace,
+        Some("remove") => Op::Remove,
+        _ => {
+            return Err(ScimError::bad_request(
+                "invalidSyntax",
+                "op must be add, replace or remove.",
+            ));
+        }
+    };
+    let path = match field(operation, "path") {
+        Value::String(path) => parse_path(path)?,
+        Value::Null if op != Op::Remove => Vec::new(),
+        _ => return Err(ScimError::bad_request("noTarget", "The operation requires a path.")),
+    };
+    apply(op, attributes, resource, &path, field(operation, "value"))
+}
+
 /// Returns a member of a JSON object, ignoring the case of its name (RFC 7643 §2.1).
-fn field<'a>(object: &'a Value, name: &str) -> &'a Value {
+pub(crate) fn field<'a>(object: &'a Value, name: &str) -> &'a Value {
     let mut fields = object.as_object().into_iter().flatten();
     fields.find(|(key, _)| key.eq_ignore_ascii_case(name)).map_or(&Value::Null, |(_, value)| value)
 }

@@ -13,7 +13,7 @@ use crate::{
     tenant::Tenant,
 };
 
-fn login(account: &Account) -> Option<&String> {
+pub(crate) fn login(account: &Account) -> Option<&String> {
     account.user()?.login_names.first()
 }
 

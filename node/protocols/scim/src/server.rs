@@ -21,6 +21,7 @@ use crate::{
     error::{Result, ScimError},
     patch::{from_body, patch},
     query::Query,
+    revocation::revoke,
     schema::{self, ResourceType},
     tenant::Tenant,
 };
@@ -142,15 +143,7 @@ impl Server {
             }
             ("PUT" | "PATCH", Some(id)) => {
                 let body = read_json(body).await?;
-                let update = |tenant: &Tenant<'_>| {
-                    let before = tenant.get(kind, id)?;
-                    let after = match method {
-                        "PUT" => from_body(kind, &body)?,
-                        _ => patch(kind, before.clone(), &body)?,
-                    };
-                    tenant.put(kind, id, Some(&before), after)
-                };
-                (self.write(source, update).await?, id)
+                (self.update(source, (method, kind, id), &body).await?, id)
             }
             ("DELETE", Some(id)) => {
                 self.write(source, |tenant| tenant.delete(kind, id)).await?;
@@ -164,6 +157,38 @@ impl Server {
         let mut response = respond(status, &query.select(resource));
         response.headers_mut().extend(location.map(|url: HeaderValue| (header::LOCATION, url)));
         Ok(response)
+    }
+
+    /// Applies a PUT or PATCH request. If it is refused, its revocations are still applied.
+    async fn update(
+        &self,
+        source: SourceId,
+        (method, kind, id): (&str, ResourceType, AccountId),
+        body: &Value,
+    ) -> Result<Tenant<'_>> {
+        let whole = |tenant: &Tenant<'_>| {
+            let before = tenant.get(kind, id)?;
+            let after = match method {
+                "PUT" => from_body(kind, body)?,
+                _ => patch(kind, before.clone(), body)?,
+            };
+            tenant.put(kind, id, Some(&before), after)
+        };
+        let mut refusal = match self.write(source, whole).await {
+            Err(error) if error.status.is_client_error() => error,
+            result => return result,
+        };
+        let revocations = |tenant: &Tenant<'_>| {
+            let before = tenant.get(kind, id)?;
+            let after = revoke(kind, method, body, &before).ok_or_else(|| refusal.clone())?;
+            tenant.put(kind, id, Some(&before), after)
+        };
+        self.write(source, revocations).await?;
+        refusal.detail += match kind {
+            ResourceType::User => " Only the deactivation was applied.",
+            ResourceType::Group => " Only the removal of members was applied.",
+        };
+        Err(refusal)
     }
 
     fn authenticate(&self, parts: &Parts) -> Result<SourceId> {

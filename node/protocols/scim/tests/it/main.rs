@@ -4,5 +4,6 @@
 mod groups;
 mod isolation;
 mod protocol;
+mod revocation;
 mod support;
 mod users;
