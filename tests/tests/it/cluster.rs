@@ -25,6 +25,7 @@ pub(crate) mod queue_hold;
 mod recovery;
 mod replication;
 mod retention;
+mod rules_without_quorum;
 mod scim;
 mod sender_retries;
 mod updates;

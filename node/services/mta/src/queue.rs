@@ -126,6 +126,7 @@ pub struct QueueContext {
     tracker: Option<MessageTracker>,
     /// Counts messages forwarded by Sieve scripts.
     outbound_limiter: OutboundLimiter,
+    duplicate_records: Arc<sieve::DuplicateRecords>,
     sts: StsCache,
     dnssec: DnssecResolvers,
     relay_tokens: TokenCache,
@@ -154,6 +155,7 @@ impl QueueContext {
                 host.clone(),
                 env.clone(),
             ),
+            duplicate_records: Arc::new(sieve::DuplicateRecords::new(directory.clone())),
             destinations: Destinations::new(directory.clone()),
             stores,
             directory,

@@ -187,6 +187,10 @@ impl OutboundLimiter {
         if self.directory.ephemeral(EPHEMERAL_SPACE, &key).is_some() {
             return Ok(false);
         }
+        // Waiting for a quorum that is known to be missing would delay every message.
+        if self.directory.read_only_reason().is_some() {
+            return Err(());
+        }
         let change = Change::PutEphemeral {
             space: EPHEMERAL_SPACE.to_owned(),
             key,

@@ -5,19 +5,16 @@
 //! the mailbox owner is notified.
 
 mod actions;
+mod duplicate_records;
 mod environment;
 mod folders;
 mod outgoing;
 
-use std::time::Duration;
-
 use posthouse_auth::Authenticator;
 use posthouse_cluster::GroupId;
-use posthouse_directory::{
-    AccountId, Actor, Change, ChangeError, ChangeRefusedError, DomainId, key,
-};
+use posthouse_directory::{AccountId, DomainId, key};
 use posthouse_filter::{
-    rules::{DuplicateId, SieveInput, SieveResult},
+    rules::{SieveInput, SieveResult},
     verdict::is_junk,
 };
 use posthouse_mime::Header;
@@ -25,9 +22,10 @@ use posthouse_store::{
     DeliveryId, FolderDelivery, FolderUse, LocalRecipient, MailboxId, Message, SpoolEntry,
 };
 
+pub(super) use self::duplicate_records::DuplicateRecords;
 use self::{
     actions::ActionRunner,
-    environment::{DEDUP_SPACE, SieveEnvironment, active_scripts, dedup_key},
+    environment::{SieveEnvironment, active_scripts},
 };
 use super::{QueueContext, delivery_id::derive_id, dkim::is_locally_submitted};
 use crate::{
@@ -81,6 +79,7 @@ impl QueueContext {
             owner,
             folders: self.folders(incoming.mailbox).await?,
             delivery: incoming.delivery,
+            records: self.duplicate_records.clone(),
             is_own_script: false,
         };
         let (message, envelope) = (incoming.message.clone(), incoming.entry.envelope.clone());
@@ -155,32 +154,13 @@ impl QueueContext {
         &self,
         incoming: &IncomingMessage<'_>,
         result: &SieveResult,
-    ) -> Result<bool, String> {
-        let (mut first, owner) = (true, AccountId(incoming.mailbox.0));
-        let by = incoming.delivery.0.to_be_bytes().to_vec();
-        for DuplicateId { id, seconds, renew } in &result.duplicate_ids {
-            let key = dedup_key(owner, id);
-            // A renewed record keeps naming the first delivery, whose retry is no duplicate.
-            let renewed = self.directory.ephemeral(DEDUP_SPACE, &key).filter(|_| *renew);
-            let change = Change::PutEphemeral {
-                space: DEDUP_SPACE.to_owned(),
-                key: key.clone(),
-                value: Some(renewed.as_deref().unwrap_or(&by).clone()),
-                expires: self.env.clock.now().after(Duration::from_secs(*seconds)),
-                only_new: renewed.is_none(),
-            };
-            match self.directory.change(Actor::System("mail rules".to_owned()), change).await {
-                Ok(()) => {}
-                Err(ChangeError::Refused(ChangeRefusedError::Exists)) => {
-                    first &= self
-                        .directory
-                        .ephemeral(DEDUP_SPACE, &key)
-                        .is_some_and(|recorded| *recorded == by);
-                }
-                Err(error) => return Err(error.to_string()),
-            }
+    ) -> bool {
+        let owner = AccountId(incoming.mailbox.0);
+        let mut is_first = true;
+        for id in &result.duplicate_ids {
+            is_first &= self.duplicate_records.claim(owner, id, incoming.delivery).await;
         }
-        Ok(first)
+        is_first
     }
 }
 

@@ -155,6 +155,13 @@ impl<'a> Client<'a> {
             .take())
     }
 
+    /// Stores a Sieve script and activates it.
+    pub(crate) fn activate_script(&self, text: &str) -> Result<()> {
+        let script = json!({ "name": "Custom", "blobId": self.upload("application/sieve", text)? });
+        let request = json!({ "create": { "new": script }, "onSuccessActivateScript": "#new" });
+        self.jmap("SieveScript/set", request).map(drop)
+    }
+
     /// Schedules a message to Bob for `seconds` from now, from the address `local`.
     pub(crate) fn schedule(&self, local: &str, subject: &str, seconds: u32) -> Result<()> {
         let (from, to) = (self.address(local), self.address("bob"));

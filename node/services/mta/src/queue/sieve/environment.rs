@@ -1,6 +1,8 @@
 //! Runs the scripts that apply to a mailbox, and answers their queries.
 
-use posthouse_directory::{AccountId, DeliveryTarget, Directory, DomainId};
+use std::sync::Arc;
+
+use posthouse_directory::{AccountId, Directory, DomainId};
 use posthouse_filter::rules::{
     SieveHost, SieveInput, SieveResult, SieveScript, active_script, find_folder, is_external,
     parse_special_use, scripts,
@@ -8,13 +10,7 @@ use posthouse_filter::rules::{
 use posthouse_store::{DeliveryId, Folder};
 use uuid::Uuid;
 
-/// The ephemeral key space that records actions which must happen only once.
-pub(super) const DEDUP_SPACE: &str = "mail rules";
-
-pub(super) fn dedup_key(owner: AccountId, id: &str) -> Vec<u8> {
-    let hash = blake3::hash(id.as_bytes());
-    [owner.0.as_bytes().as_slice(), hash.as_bytes().get(..16).unwrap_or_default()].concat()
-}
+use super::DuplicateRecords;
 
 /// Returns the owners and texts of the active scripts of the administrator, the domain and the user.
 pub(super) fn active_scripts(
@@ -32,6 +28,7 @@ pub(super) struct SieveEnvironment {
     pub(super) owner: AccountId,
     pub(super) folders: Vec<Folder>,
     pub(super) delivery: DeliveryId,
+    pub(super) records: Arc<DuplicateRecords>,
     /// The script that is running, or that ran last, is the owner's and not an administrator's.
     pub(super) is_own_script: bool,
 }
@@ -95,15 +92,11 @@ impl SieveHost for SieveEnvironment {
     }
 
     fn is_external(&self, address: &str) -> bool {
-        // A local alias or group may pass the message on to an external address.
-        let leaves = |target: &DeliveryTarget| matches!(target, DeliveryTarget::Remote(to) if is_external(&self.directory, to));
         is_external(&self.directory, address)
-            || self.directory.resolve(address).targets.iter().any(leaves)
     }
 
     fn is_duplicate(&self, id: &str) -> bool {
-        let recorded = self.directory.ephemeral(DEDUP_SPACE, &dedup_key(self.owner, id));
-        recorded.is_some_and(|by| *by != self.delivery.0.to_be_bytes())
+        self.records.is_duplicate(self.owner, id, self.delivery)
     }
 
     fn script(&self, name: &str, global: bool) -> Option<SieveScript> {
