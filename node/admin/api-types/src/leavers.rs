@@ -31,6 +31,10 @@ pub struct LeaverMailView {
     pub outside: bool,
     /// A description of the effective handling.
     pub holds: String,
+    /// For users only: the addresses through which the user's own rules or script forward mail
+    /// externally. A leaver's forwards are suspended unless `outside` is set.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rule_forwards: Vec<String>,
 }
 
 /// The handling to set for a leaver's mail.

@@ -1,5 +1,7 @@
 //! Shows and sets how mail for leavers is handled.
 
+use std::fmt::Display;
+
 use anyhow::Result;
 use clap::{Args, ValueEnum};
 use posthouse_api_types::{LeaverChoice, LeaverMailInput, LeaverMailView};
@@ -64,4 +66,16 @@ pub(super) async fn mail(
         &format!("Mail after offboarding for {name}: {}.", policy.holds),
         &policy.json,
     )
+}
+
+/// Describes the external forwards in the rules of a disabled user, if there are any.
+pub(super) async fn describe_forwards(session: &CliSession, user: impl Display) -> Option<String> {
+    let path = format!("users/{user}/leaver-mail");
+    let view = match session.get_as::<LeaverMailView>(&path).await {
+        Ok(view) => view,
+        Err(error) => return Some(format!("The user's forwards cannot be read: {error:#}")),
+    };
+    let verb = if view.outside { "still forward" } else { "no longer forward" };
+    let addresses = view.rule_forwards.join(", ");
+    (!addresses.is_empty()).then(|| format!("The user's mail rules {verb} mail to {addresses}."))
 }

@@ -236,6 +236,11 @@ async fn set_state(
     let update = async |name: &str| {
         let id = session.id("users", name).await?;
         session.put(&format!("users/{id}/state"), state).await?;
+        if !state.enabled
+            && let Some(forwards) = leavers::describe_forwards(session, id).await
+        {
+            return Ok(format!("{name} {message}. {forwards}"));
+        }
         Ok(format!("{name} {message}."))
     };
     session.for_each_name(names, update).await

@@ -9,6 +9,7 @@ use posthouse_api_types::{LeaverChoice, LeaverMailInput, LeaverMailView};
 use posthouse_directory::{
     Account, AccountId, Change, DeliveryTarget, DomainId, LeaverMail, LeaverPolicy,
 };
+use posthouse_filter::rules::external_forwards;
 use uuid::Uuid;
 
 use super::{accounts, aliases, domains};
@@ -33,7 +34,14 @@ fn policy_view(chosen: Option<&LeaverMail>, domain: &LeaverPolicy) -> LeaverMail
         Some(LeaverMail::Reject) => (LeaverChoice::Reject, String::new(), false),
     };
     let holds = describe(chosen.unwrap_or(&domain.mail));
-    LeaverMailView { mail: choice, to, copy, outside: domain.outside, holds }
+    LeaverMailView {
+        mail: choice,
+        to,
+        copy,
+        outside: domain.outside,
+        holds,
+        rule_forwards: Vec::new(),
+    }
 }
 
 fn user_policy_view(
@@ -41,7 +49,9 @@ fn user_policy_view(
     account: &Account,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let own = context.directory.leaver_mail(account.id)?;
-    Ok(Json(policy_view(own.as_ref(), &context.directory.leaver_policy(account.domain)?)))
+    let view = policy_view(own.as_ref(), &context.directory.leaver_policy(account.domain)?);
+    let rule_forwards = external_forwards(&context.directory, account.id);
+    Ok(Json(LeaverMailView { rule_forwards, ..view }))
 }
 
 fn domain_policy_view(

@@ -1,6 +1,6 @@
 //! Tests for what Sieve scripts see at delivery, and for actions that cannot be carried out.
 
-use posthouse_directory::{Account, AccountId, AccountKind, AliasInfo, Change};
+use posthouse_directory::{Account, AccountId, AccountKind, AliasInfo, Change, LeaverPolicy};
 use posthouse_filter::rules::StoredScript;
 use uuid::Uuid;
 
@@ -98,4 +98,43 @@ async fn global_script_tracks_duplicates_when_a_user_script_follows() {
     deliver(&site, "anna@example.test", "two").await;
     let inbox = site.inbox("anna").await;
     assert!(matches!(&*inbox, [one] if one.contains("Subject: one")), "{inbox:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn script_of_a_leaver_sends_externally_only_if_the_domain_allows_it() {
+    let site = TestServer::new().await;
+    site.dns.domain("far.test", "127.0.0.6");
+    site.dns.domain("partner.test", "127.0.0.6");
+    let hop = NextHop::start("127.0.0.6", site.remote_port, WELL_BEHAVED).await;
+    let scripts = [
+        r#"redirect "private@far.test";"#,
+        r#"redirect "private@far.test"; keep;"#,
+        r#"redirect "private@far.test"; discard;"#,
+        r#"require "fileinto"; redirect "private@far.test"; fileinto "Trash";"#,
+        r#"redirect "out@example.test"; redirect "ben@example.test";"#,
+        r#"require "vacation"; vacation :addresses "eve@example.test" "Gone";"#,
+    ];
+    for (index, script) in scripts.into_iter().enumerate() {
+        set_script(&site, site.mailbox("eve").0, script).await;
+        deliver(&site, "eve@example.test", &format!("kept{index}")).await;
+        assert_eq!(site.inbox("eve").await.len(), index + 1, "{script}");
+        assert!(hop.commands().is_empty(), "{script}");
+    }
+    assert_eq!(site.inbox("ben").await.len(), 1);
+    site.wait_for_event("eve@example.test", |event| event.text.contains("is disabled")).await;
+
+    let policy = LeaverPolicy { outside: true, ..LeaverPolicy::default() };
+    site.change(LeaverPolicy::set(site.domain, Some(&policy))).await;
+    site.advance_clock(std::time::Duration::from_hours(8 * 24));
+    for (index, script) in scripts.into_iter().enumerate() {
+        set_script(&site, site.mailbox("eve").0, script).await;
+        deliver(&site, "eve@example.test", &format!("sent{index}")).await;
+        hop.wait(index + 1).await;
+    }
+
+    // The administrator's script is not the leaver's.
+    site.change(LeaverPolicy::set(site.domain, None)).await;
+    set_script(&site, Uuid::nil(), r#"redirect "journal@far.test";"#).await;
+    deliver(&site, "eve@example.test", "global").await;
+    hop.wait(scripts.len() + 1).await;
 }

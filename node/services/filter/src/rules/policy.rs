@@ -1,7 +1,7 @@
 //! Enforces a domain's policy on the Sieve scripts of its users. Out-of-office replies are always
 //! allowed.
 
-use posthouse_directory::{AccountId, Directory, UserPermissions};
+use posthouse_directory::{AccountId, DeliveryTarget, Directory, UserPermissions};
 
 use super::{
     SieveAction, SieveResult, UserRules, WEB_UI_SCRIPT, scripts, sieve_actions::redirect_address,
@@ -16,6 +16,38 @@ fn domain_policy(directory: &Directory, user: AccountId) -> UserPermissions {
 /// Returns whether an address is outside the local domains.
 pub fn is_external(directory: &Directory, address: &str) -> bool {
     address.rsplit_once('@').is_none_or(|(_, host)| directory.domain_by_name(host.trim()).is_none())
+}
+
+/// Returns whether mail for an address can leave the local domains, directly or through an alias,
+/// a group or a mailing list.
+pub fn reaches_external(directory: &Directory, address: &str) -> bool {
+    let leaves = |address: &str| {
+        is_external(directory, address) || directory.list_address(address).is_some()
+    };
+    leaves(address)
+        || directory
+            .resolve(address)
+            .targets
+            .iter()
+            .any(|target| matches!(target, DeliveryTarget::Remote(remote) if leaves(remote)))
+}
+
+/// Returns the addresses through which the user's active script forwards mail externally, except
+/// those that it computes.
+pub fn external_forwards(directory: &Directory, user: AccountId) -> Vec<String> {
+    let stored = scripts(directory, user.0);
+    let has_include = stored.iter().filter(|script| script.active).any(|script| {
+        Syntax::parse(&script.text).unwrap_or_default().calls().any(|call| call.name == "include")
+    });
+    let mut addresses: Vec<_> = stored
+        .iter()
+        .filter(|script| script.active || has_include)
+        .flat_map(|script| constant_redirects(&script.text))
+        .collect();
+    addresses.sort_unstable();
+    addresses.dedup();
+    addresses.retain(|to| reaches_external(directory, to));
+    addresses
 }
 
 /// Returns the reason why the user may not store this script, so that the error is reported at

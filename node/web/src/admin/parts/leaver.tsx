@@ -5,6 +5,7 @@ import { api, type Schemas } from "../../shared/api/client";
 import { said, t } from "../../shared/language";
 import { fieldError, ProblemAlert } from "../../shared/parts/feedback";
 import { useDraft, useSection } from "../../shared/parts/form";
+import { RuleForwards } from "./rule-forwards";
 
 type View = Schemas["LeaverMailView"];
 type Input = Schemas["LeaverMailInput"];
@@ -58,6 +59,7 @@ function Choice({ of, before, readOnly }: { of: Of; before: View; readOnly?: boo
           <Checkbox label={t("Keep a copy in the mailbox")} checked={copy} disabled={readOnly} onChange={(e) => setCopy(e.currentTarget.checked)} />
         </>
       )}
+      <RuleForwards policy={before} />
       {ofDomain && (
         <Checkbox label={t("Allow forwarding to external addresses")} checked={outside} disabled={readOnly} onChange={(e) => setOutside(e.currentTarget.checked)} />
       )}

@@ -60,7 +60,8 @@ impl Quarantine {
         public_url: &str,
     ) -> Result<bool> {
         let owner = self.0.directory.account(AccountId(mailbox.0));
-        let owner = owner.filter(|owner| owner.state.is_in_use());
+        let owner = owner
+            .filter(|owner| owner.state.is_in_use() && !owner.has_left(self.0.env.clock.now()));
         let Some(owner) = owner.filter(|owner| self.0.directory.address_of(owner).is_some()) else {
             return Ok(false);
         };

@@ -72,11 +72,13 @@ impl Quarantine {
         Ok(LinkToken { mailbox, uid, release, expires }.encode(&self.link_key()?))
     }
 
-    /// Returns the message that a digest link names. The links of a disabled user do not work.
+    /// Returns the message that a digest link names. The links of a leaver do not work.
     pub async fn get_by_link(&self, token: &str) -> Result<HeldMessage> {
         let is_in_use = |token: &LinkToken| {
             let owner = self.0.directory.account(AccountId(token.mailbox.0));
-            owner.is_some_and(|owner| owner.state.is_in_use())
+            owner.is_some_and(|owner| {
+                owner.state.is_in_use() && !owner.has_left(self.0.env.clock.now())
+            })
         };
         let token = LinkToken::decode(token, &self.link_key()?, self.0.env.clock.now());
         let token = token.filter(is_in_use).ok_or(QuarantineError::NotFound)?;

@@ -11,6 +11,7 @@ use super::{
 use crate::{notices::Text, queue::QueueContext, tracking::EventKind};
 
 const JUNK: DeliveryFolder = DeliveryFolder::SpecialUse(FolderUse::Junk);
+const OWNER_HAS_LEFT: &str = "the account is disabled or expired";
 
 pub(super) struct ActionRunner<'a> {
     context: &'a QueueContext,
@@ -43,6 +44,7 @@ impl<'a> ActionRunner<'a> {
     pub(super) async fn run(mut self, result: SieveResult) -> Result<Vec<FolderDelivery>, String> {
         let is_first = self.context.claim_once_actions(self.incoming, &result).await;
         let is_notable = !result.is_plain_keep() || !result.spam_redirects.is_empty();
+        let mut has_skipped_redirect = false;
         self.warnings = result.warnings;
         for action in result.actions {
             match action {
@@ -53,7 +55,10 @@ impl<'a> ActionRunner<'a> {
                 SieveAction::Reject(_) => {
                     self.place(JUNK, &[], "rejected the message (filed into Junk)".to_owned());
                 }
-                SieveAction::Redirect(to) => self.redirect(&to).await?,
+                SieveAction::Redirect(to) => has_skipped_redirect |= !self.redirect(&to).await?,
+                SieveAction::Vacation { to, .. } if self.environment.is_suspended(&to) => {
+                    self.done.push(format!("sent no automatic reply because {OWNER_HAS_LEFT}"));
+                }
                 SieveAction::Vacation { to, message, copy } if is_first => {
                     self.context.send_vacation_reply(self.incoming, &to, &message).await?;
                     self.done.push("sent an automatic reply".to_owned());
@@ -63,6 +68,11 @@ impl<'a> ActionRunner<'a> {
                 }
                 SieveAction::Vacation { .. } => {}
             }
+        }
+        // A script that forwards and deletes a message relies on the forwarded copy.
+        if has_skipped_redirect && self.placements.iter().all(|one| self.is_trash(one.destination))
+        {
+            self.place(self.default_folder, &[], "kept the message".to_owned());
         }
         for to in result.spam_redirects {
             self.done.push(format!("did not forward the message to {to} because it is spam"));
@@ -122,20 +132,35 @@ impl<'a> ActionRunner<'a> {
         Ok(())
     }
 
-    async fn redirect(&mut self, to: &str) -> Result<(), String> {
-        let (context, incoming, primary) = (self.context, self.incoming, self.primary);
-        if context.may_forward(incoming, primary, to).await {
+    fn is_trash(&self, destination: DeliveryFolder) -> bool {
+        match destination {
+            DeliveryFolder::SpecialUse(purpose) => purpose == FolderUse::Trash,
+            DeliveryFolder::Folder(id) => self
+                .environment
+                .folders
+                .iter()
+                .any(|one| one.id == id && one.purpose == FolderUse::Trash),
+        }
+    }
+
+    /// Returns whether the message was forwarded.
+    async fn redirect(&mut self, to: &str) -> Result<bool, String> {
+        let Self { context, incoming, primary, .. } = *self;
+        let reason = if self.environment.is_suspended(to) {
+            OWNER_HAS_LEFT
+        } else if context.may_forward(incoming, primary, to).await {
             context.redirect(incoming, primary, to).await?;
             self.done.push(format!("forwarded the message to {to}"));
-            return Ok(());
-        }
-        // The forwarding limit has its own notification, and a loop is no error of this script.
-        if context.is_restricted(incoming, to) {
-            self.warnings.push(format!("this account is not allowed to send mail to {to}"));
-        }
-        let done = format!("kept the message because forwarding to {to} was not allowed");
-        self.place(self.default_folder, &[], done);
-        Ok(())
+            return Ok(true);
+        } else {
+            // The forwarding limit has its own notification, and a loop is no error of this script.
+            if context.is_restricted(incoming, to) {
+                self.warnings.push(format!("this account is not allowed to send mail to {to}"));
+            }
+            "forwarding was not allowed"
+        };
+        self.done.push(format!("did not forward the message to {to} because {reason}"));
+        Ok(false)
     }
 
     fn track(&mut self) {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use posthouse_directory::{AccountId, Directory, DomainId};
 use posthouse_filter::rules::{
-    SieveHost, SieveInput, SieveResult, SieveScript, active_script, find_folder, is_external,
-    parse_special_use, scripts,
+    SieveHost, SieveInput, SieveResult, SieveScript, active_script, find_folder, parse_special_use,
+    reaches_external, scripts,
 };
 use posthouse_store::{DeliveryId, Folder};
 use uuid::Uuid;
@@ -34,6 +34,17 @@ pub(super) struct SieveEnvironment {
 }
 
 impl SieveEnvironment {
+    /// Returns whether the script may not send to this address because its owner has left. An
+    /// unreadable leaver policy allows no external mail.
+    pub(super) fn is_suspended(&self, to: &str) -> bool {
+        let directory = &self.directory;
+        let is_confined = directory.account(self.owner).is_none_or(|account| {
+            account.has_left(directory.environment().clock.now())
+                && !directory.leaver_policy(account.domain).is_ok_and(|policy| policy.outside)
+        });
+        self.is_own_script && is_confined && self.is_external(to)
+    }
+
     /// Runs the scripts in order, until one does anything other than keep the message.
     pub(super) fn run_scripts(
         &mut self,
@@ -92,7 +103,7 @@ impl SieveHost for SieveEnvironment {
     }
 
     fn is_external(&self, address: &str) -> bool {
-        is_external(&self.directory, address)
+        reaches_external(&self.directory, address)
     }
 
     fn is_duplicate(&self, id: &str) -> bool {
