@@ -86,6 +86,11 @@ pub enum RulesCommand {
         /// A JSON file in the format that `show` prints, or `-` for standard input.
         file: PathBuf,
     },
+    /// Deactivate a user's hand-written Sieve script. It remains stored, and the rules apply again.
+    DeactivateScript {
+        /// Login name or address.
+        user: String,
+    },
     /// Enable or disable the out-of-office reply. The rules are not changed.
     #[command(name = "out-of-office", alias = "away")]
     Away {
@@ -111,6 +116,7 @@ fn read(file: &Path) -> Result<String> {
 pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result<()> {
     let (RulesCommand::Show { user }
     | RulesCommand::Set { user, .. }
+    | RulesCommand::DeactivateScript { user }
     | RulesCommand::Away { user, .. }) = &command;
     let path = format!("users/{}/rules", session.id("users", user).await?);
     let now = session.get_as::<UserRulesView>(&path).await?;
@@ -129,6 +135,11 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
                 say!("{}", sanitized(line));
             }
             return Ok(());
+        }
+        RulesCommand::DeactivateScript { .. } => {
+            let view = session.post(&format!("{path}/deactivate-script"), &json!({})).await?;
+            let text = format!("No hand-written Sieve script of {user} is active now.");
+            return session.print_success(&text, &view);
         }
         RulesCommand::Set { file, .. } => {
             serde_json::from_str(&read(file)?).context("the file is not valid JSON")?

@@ -275,3 +275,26 @@ async fn put_user_rules(
     caller.check_can_modify(&account, effective_rights(&context, &account))?;
     set_user_rules(&context, caller.actor.clone(), &account, rules).await
 }
+
+/// Deactivates a user's custom Sieve script without deleting it. The user's mail rules and
+/// out-of-office reply then apply again.
+#[operation(POST "/users/{id}/rules/deactivate-script", ChangeAccounts, tag = "users")]
+async fn deactivate_user_script(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<UserRulesView>, Problem> {
+    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
+    let before = rules_view(&context, &account);
+    if before.by_hand.is_empty() {
+        return Ok(before);
+    }
+    let successor = if before.rules == UserRules::default() { "" } else { WEB_UI_SCRIPT };
+    let change = rules::activate_script(&context.directory, account.id.0, successor)
+        .ok_or_else(|| Problem::not_found("Sieve script"))?;
+    let owner = accounts::qualified_name(&context, &account);
+    let audit =
+        Change::Audit(format!("deactivated the Sieve script {:?} of {owner}", before.by_hand));
+    context.directory.change(caller.actor, Change::All(vec![change, audit])).await?;
+    Ok(rules_view(&context, &account))
+}

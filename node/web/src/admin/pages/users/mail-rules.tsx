@@ -3,12 +3,13 @@
 import { Fieldset, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
-import { AwayFields, CustomScriptAlert, RuleList } from "../../../shared/account/sorting";
+import { AwayFields, RuleList } from "../../../shared/account/sorting";
 import { api, Problem, type Schemas } from "../../../shared/api/client";
 import { lines } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { Loaded } from "../../../shared/parts/feedback";
 import { useDraft, useSection } from "../../../shared/parts/form";
+import { CustomScript } from "./custom-script";
 
 type Rule = Schemas["UserRule"];
 type View = Schemas["SortingView"];
@@ -69,7 +70,7 @@ function Form({ id, view }: { id: string; view: View }) {
   useSection(forwardingChanged || awayChanged, () => saveFields.mutateAsync({ ...(forwardingChanged && { forwardTo: lines(forwardTo) }), ...(awayChanged && { away }) }));
   return (
     <Stack gap="lg">
-      <CustomScriptAlert view={view} />
+      <CustomScript userId={id} view={view} />
       <Paper withBorder p="md">
         <Stack gap="xs">
           <Title order={2} size="h4">{t("Forwarding")}</Title>

@@ -1,0 +1,28 @@
+import { Alert, Button, Code, Group, Stack, Text } from "@mantine/core";
+import { useMutation, useQueryClient } from "@tanstack/react-query";
+
+import { api, type Schemas } from "../../../shared/api/client";
+import { t } from "../../../shared/language";
+import { ProblemAlert } from "../../../shared/parts/feedback";
+
+/** Shows a user's active custom Sieve script, and lets the administrator deactivate it. */
+export function CustomScript({ userId, view }: { userId: string; view: Schemas["SortingView"] }) {
+  const queries = useQueryClient();
+  const deactivate = useMutation({
+    mutationFn: () => api("post", "/users/{id}/rules/deactivate-script", { at: { id: userId } }),
+    onSuccess: () => queries.invalidateQueries(),
+  });
+  if (!view.by_hand) return null;
+  return (
+    <Alert color="yellow" variant="light" title={t("The custom Sieve script {name} is active", { name: view.by_hand })}>
+      <Stack gap="xs">
+        <Text size="sm">{t("The script runs instead of the settings below. Changing them also deactivates it. It remains stored.")}</Text>
+        <Code block className="wrap">{view.text}</Code>
+        <ProblemAlert error={deactivate.error} />
+        <Group>
+          <Button variant="default" loading={deactivate.isPending} onClick={() => deactivate.mutate()}>{t("Deactivate script")}</Button>
+        </Group>
+      </Stack>
+    </Alert>
+  );
+}
