@@ -117,6 +117,49 @@ scenario("an administrator sets forwarding and out of office, and the user's rul
   await expect.poll(async () => (await api("GET", rulesPath)).rules.rules.map((rule) => rule.name)).toEqual(["Added meanwhile"]);
 });
 
+/** Activates a forwarding script and schedules a message as the user. */
+async function forwardAndSchedule(user) {
+  const client = await httpClient(browser);
+  await client.post(`${URL}/api/v1/session`, { headers: HEADERS, data: { name: user.mail, password: PASSWORD } });
+  const session = await (await client.get(`${URL}/jmap/session`)).json();
+  const accountId = session.primaryAccounts["urn:ietf:params:jmap:mail"];
+  const post = async (path, data) => (await client.post(`${URL}${path}`, { headers: HEADERS, data })).json();
+  const call = async (method, parameters) => {
+    const methodCalls = [[method, { accountId, ...parameters }, "0"]];
+    return (await post("/jmap/api", { using: Object.keys(session.capabilities), methodCalls })).methodResponses[0][1];
+  };
+  const uploadPath = session.uploadUrl.replace(/^.*(?=\/jmap\/)/, "").replace("{accountId}", accountId);
+  const { blobId } = await post(uploadPath, 'redirect "private@remote.example";');
+  await call("SieveScript/set", { create: { script: { name: "Custom", blobId } }, onSuccessActivateScript: "#script" });
+  const sent = (await call("Mailbox/get")).list.find((folder) => folder.role === "sent");
+  const email = { mailboxIds: { [sent.id]: true }, from: [{ email: user.mail }], subject: "Lottery" };
+  const emailId = (await call("Email/set", { create: { email } })).created.email.id;
+  const identityId = (await call("Identity/get")).list[0].id;
+  const envelope = { mailFrom: { email: user.mail, parameters: { HOLDFOR: "3600" } }, rcptTo: [{ email: user.mail }] };
+  await call("EmailSubmission/set", { create: { submission: { emailId, identityId, envelope } } });
+}
+
+scenario("an administrator stops a user's forwarding script and scheduled message", async () => {
+  ({ page } = await signedIn(browser));
+  const user = await addUser("mona", { password: PASSWORD });
+  await forwardAndSchedule(user);
+  await openUser(user, "forwarding");
+  await openTab("Sign-in");
+  await expect(page.getByText("forward mail to private@remote.example")).toBeVisible();
+  await openTab("Forwarding and out of office");
+  await button("Deactivate script").click();
+  await expect(button("Deactivate script")).toBeHidden();
+  await deliver(user.mail);
+  await receives(user, 2);
+
+  await page.goto(`${URL}/admin/queue`);
+  await page.getByRole("checkbox", { name: "Select Lottery" }).check();
+  await assertAccessible(page);
+  await button("Cancel delivery").click();
+  await page.getByRole("dialog").getByRole("button", { name: "Cancel delivery" }).click();
+  await expect.poll(async () => (await api("GET", `/queue/scheduled?text=${user.name}`)).total).toBe(0);
+});
+
 scenario("an administrator's save keeps the name of the forwarding rule and a rule that the user has just added", async () => {
   ({ page } = await signedIn(browser));
   const [user, colleague] = [await addUser("kai"), await addUser("lea")];

@@ -134,6 +134,10 @@ impl MailControl for MailService {
         self.mta.tracker()
     }
 
+    fn scheduled(&self) -> Option<posthouse_mta::ScheduledMail> {
+        Some(posthouse_mta::ScheduledMail::new(self.mta.clone()))
+    }
+
     fn quarantine(&self) -> Option<posthouse_mta::Quarantine> {
         Some(posthouse_mta::Quarantine::new(self.mta.clone()))
     }

@@ -8,6 +8,7 @@ mod calendars;
 mod cli;
 pub(crate) mod clock;
 mod compatibility;
+mod compromised_account;
 mod conversations;
 mod diagnostics;
 mod disclaimers;

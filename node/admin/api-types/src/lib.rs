@@ -140,7 +140,8 @@ pub use quarantine::{
 };
 pub use queue::{
     ForwardingForm, ForwardingModeName, QueueAction, QueueBatch, QueueBatchResult, QueueEntry,
-    QueueMatch, QueueMatches, QueueRecipient, SendingPatch, SendingView,
+    QueueMatch, QueueMatches, QueueRecipient, ScheduledCancellation, ScheduledMessage,
+    ScheduledMessageList, SendingPatch, SendingView,
 };
 pub use recoverable_items::{
     FolderContentKind, ItemSelectionInput, MailboxAuditAction, MailboxAuditEntryView,

@@ -88,6 +88,42 @@ pub struct QueueBatchResult {
     pub error: Option<String>,
 }
 
+/// A message that a user has scheduled for later.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ScheduledMessage {
+    /// The ID by which the message is cancelled.
+    pub id: String,
+    /// The address of the user who scheduled the message; empty if the user was deleted.
+    pub user: String,
+    /// The envelope sender.
+    pub sender: String,
+    /// The envelope recipients.
+    pub recipients: Vec<String>,
+    /// The subject; empty if it is unknown.
+    pub subject: String,
+    /// The send time, in milliseconds since the Unix epoch.
+    pub send_at: u64,
+}
+
+/// The scheduled messages that match a search.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ScheduledMessageList {
+    /// The first 100 matches, in the order of their send times.
+    pub items: Vec<ScheduledMessage>,
+    /// The number of matches.
+    pub total: usize,
+    /// Whether a store could not be read, so that matches may be missing.
+    pub incomplete: bool,
+}
+
+/// The scheduled messages to cancel.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ScheduledCancellation {
+    /// The IDs, from 1 to 100 of them.
+    pub ids: Vec<String>,
+}
+
 /// The hold and the sending window of the queue.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct SendingView {

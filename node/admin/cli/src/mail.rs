@@ -167,7 +167,7 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
     )
 }
 
-fn percent_encode_all(text: &str) -> String {
+pub(super) fn percent_encode_all(text: &str) -> String {
     percent::utf8_percent_encode(text, percent::NON_ALPHANUMERIC).to_string()
 }
 

@@ -3,11 +3,12 @@
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use posthouse_api_types::{
-    ForwardingForm, ForwardingModeName, QueueEntry, SendingPatch, SendingView,
+    ForwardingForm, ForwardingModeName, QueueEntry, ScheduledCancellation, ScheduledMessage,
+    ScheduledMessageList, SendingPatch, SendingView,
 };
 use serde_json::{Value, json};
 
-use super::{CliSession, output::TableColumn, time::format_utc};
+use super::{CliSession, mail::percent_encode_all, output::TableColumn, time::format_utc};
 
 const SENDING: &str = "queue/sending";
 
@@ -23,6 +24,14 @@ const QUEUE: &[TableColumn<QueueEntry>] = &[
     ("WAITING", |entry| json!(entry.recipients.iter().find_map(|to| to.waiting.as_deref()))),
 ];
 
+const SCHEDULED: &[TableColumn<ScheduledMessage>] = &[
+    ("ID", |message| json!(message.id)),
+    ("USER", |message| json!(message.user)),
+    ("RECIPIENTS", |message| json!(message.recipients)),
+    ("SUBJECT", |message| json!(message.subject)),
+    ("SEND TIME", |message| json!(format_utc(message.send_at))),
+];
+
 #[derive(Debug, Subcommand)]
 pub enum QueueCommand {
     /// List queued messages.
@@ -36,6 +45,17 @@ pub enum QueueCommand {
     Remove {
         /// Queue id of the message.
         id: u64,
+    },
+    /// List the messages that users have scheduled for later.
+    Scheduled {
+        /// Any part of the user, the sender, a recipient or the subject.
+        text: Option<String>,
+    },
+    /// Cancel scheduled messages and notify their senders.
+    Cancel {
+        /// The ids that `queue scheduled` shows.
+        #[arg(required = true)]
+        ids: Vec<String>,
     },
     /// Show whether the queue is on hold, and its sending window.
     Status,
@@ -80,6 +100,16 @@ pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result
     match command {
         QueueCommand::List => {
             let queue = session.get_as::<Vec<QueueEntry>>("queue?limit=1000").await?;
+            if !session.json
+                && let Ok(scheduled) =
+                    session.get_as::<ScheduledMessageList>("queue/scheduled").await
+                && scheduled.total > 0
+            {
+                eprintln!(
+                    "Scheduled messages: {}. To list them, run: posthouse queue scheduled",
+                    scheduled.total
+                );
+            }
             session.print_rows(&queue.json, &queue.body, None, QUEUE)
         }
         QueueCommand::Retry { id } => {
@@ -90,6 +120,13 @@ pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result
         QueueCommand::Remove { id } => {
             session.delete(&format!("queue/{id}")).await?;
             session.print_success(&format!("{id} was removed from the queue."), &Value::Null)
+        }
+        QueueCommand::Scheduled { text } => {
+            list_scheduled(session, &text.unwrap_or_default()).await
+        }
+        QueueCommand::Cancel { ids } => {
+            session.post("queue/scheduled/cancel", &ScheduledCancellation { ids }).await?;
+            session.print_success("The messages were cancelled.", &Value::Null)
         }
         QueueCommand::Status => print_sending(session, session.get(SENDING).await?),
         QueueCommand::Hold => change_sending(session, Some(true), None).await,
@@ -103,6 +140,22 @@ pub(super) async fn queue(session: &CliSession, command: QueueCommand) -> Result
         }
         QueueCommand::Forwarding(arguments) => forwarding(session, arguments).await,
     }
+}
+
+async fn list_scheduled(session: &CliSession, text: &str) -> Result<()> {
+    let path = format!("queue/scheduled?text={}", percent_encode_all(text));
+    let list = session.get_as::<ScheduledMessageList>(&path).await?;
+    if list.incomplete {
+        eprintln!("A store did not respond, so the list may be incomplete.");
+    }
+    if list.total > list.items.len() {
+        eprintln!(
+            "Only the first {} of {} messages are listed. Narrow the search.",
+            list.items.len(),
+            list.total
+        );
+    }
+    session.print_rows(&list.json, &list.items, None, SCHEDULED)
 }
 
 async fn change_sending(

@@ -26,6 +26,7 @@ mod quarantine;
 mod recipient;
 mod restrictions;
 mod routing;
+pub(crate) mod scheduled;
 mod send_as;
 mod split_domain;
 mod subject_tags;

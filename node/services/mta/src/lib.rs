@@ -23,6 +23,7 @@ mod transaction;
 mod unpack;
 
 pub use inbound::mailing_lists::{List, ListAction, ListError, ListRequest, MailingLists};
+pub use inbound::scheduled::{ScheduledListing, ScheduledMail};
 pub use inbound::{
     Accepted, CollectedMessage, DnsRecord, FILTER_TIMEOUT, HeldPreview, MAX_TARGETS, Mta,
     PostTarget, Quarantine, QuarantineError, RecordState, Requester, ScannerStatistics, SenderKind,

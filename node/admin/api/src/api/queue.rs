@@ -1,6 +1,7 @@
 //! Endpoints for the mail queue.
 
 mod batch;
+mod scheduled;
 mod search;
 pub(super) mod sending;
 

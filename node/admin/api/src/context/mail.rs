@@ -49,6 +49,10 @@ pub trait MailControl: Send + Sync {
     fn correct(&self, id: String, is_spam: bool) -> BoxFuture<Option<Correction>>;
     /// Returns the quarantine, or `None` if there is no mail service.
     fn quarantine(&self) -> Option<posthouse_mta::Quarantine>;
+    /// Returns the scheduled messages, or `None` if there is no mail service.
+    fn scheduled(&self) -> Option<posthouse_mta::ScheduledMail> {
+        None
+    }
     /// Returns the mailing list service, or `None` if there is no mail service.
     fn mailing_lists(&self) -> Option<posthouse_mta::MailingLists> {
         None

@@ -101,6 +101,10 @@ texts! {
          Absenderadresse nicht mehr verwenden.\n\n\
          Die Nachricht liegt weiterhin im Ordner „Gesendet“. Wenden Sie sich an Ihren \
          Administrator und senden Sie die Nachricht danach erneut.";
+    ScheduledCancelled "scheduled.cancelled.text":
+        "An administrator cancelled your scheduled message. It was not sent to any recipient.",
+        "Ein Administrator hat den Versand Ihrer geplanten Nachricht abgebrochen. Sie wurde an \
+         keinen Empfänger gesendet.";
     NotRestoredSubject "scheduled.not_restored.subject":
         "A scheduled message may not have been sent",
         "Eine geplante Nachricht wurde möglicherweise nicht gesendet";

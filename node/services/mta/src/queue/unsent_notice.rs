@@ -19,6 +19,8 @@ pub enum UnsentReason {
     NotPermitted,
     /// A restore from a backup did not schedule the message again, usually because it was overdue.
     NotRestored,
+    /// An administrator cancelled the message.
+    Cancelled,
 }
 
 impl UnsentReason {
@@ -26,6 +28,7 @@ impl UnsentReason {
     fn texts(self) -> (Text, Text) {
         match self {
             Self::NotPermitted => (Text::NotPermittedSubject, Text::NotPermitted),
+            Self::Cancelled => (Text::NotPermittedSubject, Text::ScheduledCancelled),
             Self::NotRestored => (Text::NotRestoredSubject, Text::NotRestored),
         }
     }

@@ -12,6 +12,7 @@ import { Page } from "../../shared/parts/page";
 import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
 import { type Batch, BatchDialog } from "../parts/queue-batch";
+import { ScheduledMessages } from "../parts/queue-scheduled";
 import { type QueuedMessage as Entry, useQueueSearch } from "../parts/queue-search";
 import { QueueSending } from "../parts/queue-sending";
 import { type Order, type SortColumn, Sorted } from "../parts/sortable";
@@ -81,6 +82,7 @@ export function QueuePage() {
           </>
         )}
       </Loaded>
+      <ScheduledMessages text={text} canCancel={rights.full} />
       {opened && <EntryDialog entry={opened} close={() => setOpened(null)} full={rights.full} />}
       {batch && <BatchDialog batch={batch} close={closeBatch} />}
     </Page>

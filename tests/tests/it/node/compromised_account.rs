@@ -1,0 +1,52 @@
+//! Tests the commands that stop the mail which a compromised account has set up.
+
+use anyhow::{Context, Result};
+use posthouse_tests::{clients::output_to_string, node::TestNode};
+use serde_json::json;
+
+use crate::cluster::user_data::client::Client;
+
+#[test]
+fn administrator_lists_and_cancels_scheduled_messages() -> Result<()> {
+    let node = TestNode::start()?;
+    let anna = Client::new(&node, "anna", "example.test")?;
+    anna.schedule("anna", "Lottery", 3600)?;
+    Client::new(&node, "chen", "example.test")?.schedule("chen", "Minutes", 3600)?;
+    assert!(output_to_string(&node.command(["queue", "list"])?).contains("Scheduled messages: 2"));
+    let found = anna.cli("queue scheduled ANNA@")?;
+    let message = &found["items"][0];
+    assert_eq!(found["total"], 1);
+    assert_eq!(message["subject"], "Lottery");
+    assert_eq!(message["recipients"], json!(["bob@example.test"]));
+
+    let id = message["id"].as_str().context("no id")?;
+    node.json(["queue", "cancel", id])?;
+    assert_eq!(anna.records("EmailSubmission")?[0]["undoStatus"], "canceled");
+    assert!(anna.imap(&["SELECT INBOX", "FETCH 1 BODY[]"])?.contains("An administrator cancelled"));
+    assert!(anna.cli("audit")?.to_string().contains("cancellation of scheduled message"));
+
+    let remaining = anna.cli("queue scheduled")?;
+    let other = remaining["items"][0]["id"].as_str().context("no id")?;
+    let error = node.json(["queue", "cancel", id, other]).unwrap_err().to_string();
+    assert!(error.contains("1 of 2 messages were cancelled"), "{error}");
+    assert_eq!(anna.cli("queue scheduled")?["total"], 0);
+    Ok(())
+}
+
+#[test]
+fn administrator_sees_and_deactivates_a_forwarding_script() -> Result<()> {
+    let node = TestNode::start()?;
+    let anna = Client::new(&node, "anna", "example.test")?;
+    anna.cli("rules out-of-office USER Away")?;
+    anna.activate_script(r#"redirect "private@remote.example"; redirect "bob@example.test";"#)?;
+    let output = output_to_string(&node.command(["user", "disable", "anna"])?);
+    assert!(output.contains("no longer forward mail to private@remote.example."), "{output}");
+
+    assert_eq!(anna.cli("rules deactivate-script USER")?["by_hand"], "");
+    anna.cli("user enable USER")?;
+    let scripts = anna.records("SieveScript")?;
+    assert_eq!(scripts.len(), 2);
+    assert!(scripts.iter().all(|one| one["isActive"] == (one["name"] == "Rules")), "{scripts:?}");
+    assert!(anna.cli("audit")?.to_string().contains("deactivated the Sieve script"));
+    Ok(())
+}
