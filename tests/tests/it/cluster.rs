@@ -26,7 +26,7 @@ mod recovery;
 mod replication;
 mod retention;
 mod rules_without_quorum;
-mod scim;
+pub(crate) mod scim;
 mod sender_retries;
 mod updates;
 mod upgrade;

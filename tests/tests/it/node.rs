@@ -7,7 +7,7 @@ mod attacks;
 mod calendars;
 mod cli;
 pub(crate) mod clock;
-mod compatibility;
+pub(crate) mod compatibility;
 mod compromised_account;
 mod conversations;
 mod diagnostics;

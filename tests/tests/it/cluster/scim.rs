@@ -14,7 +14,13 @@ const MAIL_GROUP: &str = "urn:ietf:params:scim:schemas:extension:Posthouse:2.0:G
 const LOGIN: &str = "dora@corp.onmicrosoft.test";
 
 /// Sends a SCIM request, and returns the status and the body of the response.
-fn send(node: &TestNode, token: &str, method: &str, path: &str, body: &Value) -> (u16, Value) {
+pub(crate) fn send(
+    node: &TestNode,
+    token: &str,
+    method: &str,
+    path: &str,
+    body: &Value,
+) -> (u16, Value) {
     let output = Command::new("curl")
         .args(["--silent", "--insecure", "--max-time", "60", "--write-out", "\n%{http_code}"])
         .args(["--request", method, "--oauth2-bearer", token, "--data-raw", &body.to_string()])
@@ -31,7 +37,7 @@ fn run(node: &TestNode, command: &str) -> Result<Value> {
     node.json(command.split(' '))
 }
 
-fn text(object: &Value, name: &str) -> Result<String> {
+pub(crate) fn text(object: &Value, name: &str) -> Result<String> {
     object[name].as_str().map(str::to_owned).with_context(|| format!("no {name} in {object}"))
 }
 

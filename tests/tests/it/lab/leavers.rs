@@ -4,6 +4,10 @@
 //!
 //! Requires root; see `tests/lab/README.md`.
 
+mod credentials;
+mod departures;
+mod signers;
+
 use std::{
     collections::BTreeMap,
     thread::JoinHandle,

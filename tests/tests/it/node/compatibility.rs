@@ -4,7 +4,7 @@
 mod api;
 mod comparison;
 mod fixture;
-mod identity_provider;
+pub(crate) mod identity_provider;
 mod queries;
 mod server;
 mod sync_states;

@@ -26,19 +26,29 @@ pub(crate) struct Client<'a> {
     pub(super) name: &'a str,
     pub(super) domain: &'a str,
     options: ClientOptions,
+    password: &'a str,
     /// The JMAP session resource.
     session: Value,
 }
 
 impl<'a> Client<'a> {
     pub(crate) fn new(node: &'a TestNode, name: &'a str, domain: &'a str) -> Result<Self> {
+        Self::with_password(node, name, domain, PASSWORD)
+    }
+
+    pub(crate) fn with_password(
+        node: &'a TestNode,
+        name: &'a str,
+        domain: &'a str,
+        password: &'a str,
+    ) -> Result<Self> {
         let options = ClientOptions {
             tls: tls_config(&node.ca())?,
             command_prefix: Vec::new(),
             renamed_commands: &[],
             has_jmap: true,
         };
-        Self::with(node, name, domain, options)
+        Self { node, name, domain, options, password, session: Value::Null }.open_session()
     }
 
     pub(crate) fn with(
@@ -47,13 +57,17 @@ impl<'a> Client<'a> {
         domain: &'a str,
         options: ClientOptions,
     ) -> Result<Self> {
-        let client = Self { node, name, domain, options, session: Value::Null };
-        if !client.options.has_jmap {
-            return Ok(client);
+        Self { node, name, domain, options, password: PASSWORD, session: Value::Null }
+            .open_session()
+    }
+
+    fn open_session(self) -> Result<Self> {
+        if !self.options.has_jmap {
+            return Ok(self);
         }
         let session =
-            serde_json::from_str(&client.http("GET", "/jmap/session", "text/plain", "")?)?;
-        Ok(Self { session, ..client })
+            serde_json::from_str(&self.http("GET", "/jmap/session", "text/plain", "")?)?;
+        Ok(Self { session, ..self })
     }
 
     pub(crate) fn address(&self, local: &str) -> String {
@@ -89,7 +103,7 @@ impl<'a> Client<'a> {
 
     /// Runs IMAP commands in a new session and returns the response to the last one.
     pub(crate) fn imap(&self, commands: &[&str]) -> Result<String> {
-        let mut imap = self.login(self.name, PASSWORD)?;
+        let mut imap = self.login(self.name, self.password)?;
         commands.iter().try_fold(String::new(), |_, command| Ok(imap.ok(command)?.join("\n")))
     }
 
@@ -103,7 +117,7 @@ impl<'a> Client<'a> {
         let mut curl = Command::new("env");
         curl.args(&self.options.command_prefix).arg("curl");
         curl.args(["-sS", "--fail-with-body", "--noproxy", "*", "--max-time", "60", "-X", method]);
-        curl.args(["-u", &format!("{}:{PASSWORD}", self.address(self.name))]);
+        curl.args(["-u", &format!("{}:{}", self.address(self.name), self.password)]);
         curl.args(["-H", &format!("Content-Type: {media_type}"), "--data-raw", body]);
         curl.arg("--cacert").arg(self.node.ca());
         let url = format!("https://localhost:{}{path}", self.node.port("https").port());
@@ -164,7 +178,17 @@ impl<'a> Client<'a> {
 
     /// Schedules a message to Bob for `seconds` from now, from the address `local`.
     pub(crate) fn schedule(&self, local: &str, subject: &str, seconds: u32) -> Result<()> {
-        let (from, to) = (self.address(local), self.address("bob"));
+        self.schedule_to(local, &self.address("bob"), subject, seconds)
+    }
+
+    pub(crate) fn schedule_to(
+        &self,
+        local: &str,
+        to: &str,
+        subject: &str,
+        seconds: u32,
+    ) -> Result<()> {
+        let from = self.address(local);
         let text = format!(
             "From: {from}\r\nTo: {to}\r\nSubject: {subject}\r\nMessage-ID: <{subject}>\r\n\r\nx\r\n"
         );

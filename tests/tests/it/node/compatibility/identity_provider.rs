@@ -14,10 +14,10 @@ use rustls::{
     crypto::ring::default_provider,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// Starts the provider and returns its issuer URL.
-pub(super) fn start(certificate: &Path, key: &Path) -> Result<String> {
+pub(crate) fn start(certificate: &Path, key: &Path, signing_keys: &[Value]) -> Result<String> {
     let chain = vec![CertificateDer::from_pem_file(certificate)?];
     let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
         .with_safe_default_protocol_versions()?
@@ -28,7 +28,7 @@ pub(super) fn start(certificate: &Path, key: &Path) -> Result<String> {
     // One document serves as both the metadata and the key set.
     let document = json!({
         "issuer": issuer, "authorization_endpoint": issuer, "token_endpoint": issuer,
-        "jwks_uri": format!("{issuer}/keys"), "keys": [],
+        "jwks_uri": format!("{issuer}/keys"), "keys": signing_keys,
     });
     thread::spawn(move || {
         for socket in listener.incoming().flatten() {

@@ -113,7 +113,7 @@ fn evaluate(server: &Server, anna: &Client<'_>, expression: &str) -> Result<Stri
         ("totp-code", secret) => totp_code(secret, server.machine.now()),
         ("identity-provider", files) => {
             let (certificate, key) = first_word(files)?;
-            identity_provider::start(certificate.as_ref(), key.as_ref())
+            identity_provider::start(certificate.as_ref(), key.as_ref(), &[])
         }
         _ => Ok(serde_json::from_value(query(server, anna, expression)?)?),
     }
