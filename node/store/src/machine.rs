@@ -13,6 +13,7 @@ mod objects;
 mod quarantine;
 mod quota;
 mod recoverable_items;
+mod renewal;
 mod response_cache;
 mod single_instance;
 mod spool;
@@ -236,6 +237,7 @@ impl ApplyContext<'_> {
                 self.remove_folder(mailbox, &name, Self::soft_delete_folder)
             }
             Sweep => self.sweep(),
+            RenewSyncState(scope) => self.renew_sync_state(scope),
             TransferMailbox { mailbox, to, under } => self.transfer_mailbox(mailbox, to, &under),
             Subscribe { mailbox, name, subscribed } => self.subscribe(mailbox, &name, subscribed),
             Append { mailbox, folder, messages } => {

@@ -427,6 +427,20 @@ pub enum Request {
     /// Reads several small messages at less cost than one [`Request::Body`] for each. Returns
     /// [`Response::Bodies`].
     Bodies { mailbox: MailboxId, bodies: Vec<BodyHash> },
+
+    // --- level 31: must not be sent below `Request::RENEWAL_LEVEL` ---
+    /// Invalidates the identifiers and synchronisation states that clients may know from changes
+    /// which the store has lost. See [`crate::Stores::renew_sync_states`].
+    RenewSyncState(RenewalScope),
+}
+
+/// The target of [`Request::RenewSyncState`].
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub enum RenewalScope {
+    /// The counters from which the store allocates the ids of folders, objects and queued mail.
+    Store,
+    /// The UIDVALIDITY values, UIDs, modseqs and email ids of a mailbox.
+    Mailbox(MailboxId),
 }
 
 /// The operations of [`Request::ChangeFolder`].
@@ -467,6 +481,7 @@ impl Request {
             | Self::Header { mailbox, .. }
             | Self::Bodies { mailbox, .. }
             | Self::Search { mailbox, .. }
+            | Self::RenewSyncState(RenewalScope::Mailbox(mailbox))
             | Self::Quota { mailbox }
             | Self::CreateMailbox { mailbox, .. }
             | Self::BeginMailbox { mailbox, .. }
@@ -516,6 +531,7 @@ impl Request {
             | Self::SpoolBatches { .. }
             // These requests are addressed to a specific store.
             | Self::Sweep
+            | Self::RenewSyncState(RenewalScope::Store)
             | Self::Submissions(_)
             | Self::Quarantine(crate::QuarantineQuery::Mailboxes)
             | Self::Archive(_)
@@ -599,6 +615,11 @@ impl Request {
     /// The minimum cluster level for storing messages compressed, and for [`Request::Header`] and
     /// [`Request::Bodies`].
     pub const COMPRESSION_LEVEL: u32 = 29;
+    /// The minimum cluster level for [`Request::RenewSyncState`].
+    pub const RENEWAL_LEVEL: u32 = 31;
+    /// The minimum number of modseqs and UIDs that a folder skips when its UIDVALIDITY changes.
+    /// Lost changes may have used them, and NNTP and JMAP have no UIDVALIDITY.
+    pub const RENEWAL_GAP: u32 = 1 << 20;
     /// The total size of the messages for which one [`Request::Bodies`] is meant.
     pub const BODIES_BYTES: u32 = 256 << 10;
 

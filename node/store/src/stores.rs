@@ -6,6 +6,7 @@ mod locate;
 mod object_folders;
 mod recent_copies;
 mod recoverable_items;
+mod renewal;
 mod route;
 mod serve;
 mod submissions;

@@ -14,6 +14,7 @@ mod objects;
 mod quarantine;
 mod reads;
 mod recoverable_items;
+mod renewal;
 mod response_cache;
 mod sort_thread;
 mod submissions;

@@ -12,7 +12,26 @@ use crate::codec::{RangeSet, SeqNumber, SequenceSet};
 impl<P: SessionBackend> ImapSession<P> {
     async fn unreported_changes(&mut self) -> Result<FolderChanges, CommandError> {
         let since = self.view()?.modseq;
-        self.changes_since(since).await
+        let changes = self.changes_since(since).await?;
+        if changes.modseq.saturating_sub(since) >= Request::RENEWAL_GAP.into() {
+            self.check_uid_validity().await?;
+        }
+        Ok(changes)
+    }
+
+    /// Ends the session if the selected folder has a new UIDVALIDITY, which clients read only when
+    /// they select a folder (RFC 9051 §2.3.1.1).
+    async fn check_uid_validity(&mut self) -> Result<(), CommandError> {
+        let (mailbox, id) = self.require_selected()?;
+        let known = self.view()?.folder.uid_validity;
+        let Response::Folders(folders) = self.call_store(Request::Folders { mailbox }).await?
+        else {
+            return Err(CommandError::unexpected_response());
+        };
+        if folders.iter().any(|folder| folder.id == id && folder.uid_validity != known) {
+            return Err(CommandError::Bye("UIDVALIDITY has changed, select the mailbox again"));
+        }
+        Ok(())
     }
 
     /// Returns the sequence numbers as the client knows them, loading them on first use.

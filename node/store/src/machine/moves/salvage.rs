@@ -6,15 +6,10 @@ use rusqlite::{OptionalExtension, params};
 
 use super::super::{ApplyContext, OperationError, OperationResult, row};
 use crate::{
-    ArrivalState, Departure, DepartureState, Event, MailboxId, MoveId, Response,
+    ArrivalState, Departure, DepartureState, Event, MailboxId, MoveId, Request, Response,
     default_folders::DEFAULT_MAIL_FOLDERS,
     rows::{FolderRow, MailboxRow, cached, signed},
 };
-
-/// The number of UIDs and modseqs that a salvaged mailbox skips. The lost store may have assigned
-/// them to items that a session has already seen. A session that has the folder open does not
-/// notice the new UIDVALIDITY, so these values must not be reused.
-const UID_GAP: u32 = 1 << 20;
 
 impl ApplyContext<'_> {
     pub(super) fn salvage(&mut self, mailbox: MailboxId, lost: GroupId) -> OperationResult {
@@ -78,14 +73,14 @@ impl ApplyContext<'_> {
         // newer than the stored modseq of the mailbox.
         let highest = folders.iter().map(|folder| folder.folder.highest_modseq).max();
         let modseq = salvaged.modseq.max(modseq).max(highest.unwrap_or(0));
-        salvaged.modseq = modseq.saturating_add(u64::from(UID_GAP));
+        salvaged.modseq = modseq.saturating_add(u64::from(Request::RENEWAL_GAP));
         self.rename_mailbox(hidden, mailbox)?;
         salvaged.id = mailbox;
         self.events.push(Event::Folders { mailbox });
         let standard =
             if folders.is_empty() { &DEFAULT_MAIL_FOLDERS[..] } else { &DEFAULT_MAIL_FOLDERS[..1] };
         for folder in folders.into_iter().filter(|folder| folder.folder.is_present()) {
-            self.reset_folder(&mut salvaged, folder)?;
+            self.reset_folder(&mut salvaged, folder, Request::RENEWAL_GAP)?;
         }
         for (name, purpose) in standard {
             if FolderRow::by_name(self.db, &salvaged, name)?.is_none() {
@@ -96,10 +91,13 @@ impl ApplyContext<'_> {
         Ok(salvaged.save(self.db)?)
     }
 
-    fn reset_folder(
+    /// Gives a folder a new UIDVALIDITY and erases its change history. The caller must save the
+    /// mailbox.
+    pub(in crate::machine) fn reset_folder(
         &mut self,
         mailbox: &mut MailboxRow,
         mut folder: FolderRow,
+        uid_gap: u32,
     ) -> Result<(), OperationError> {
         let id = folder.folder.id;
         cached(self.db, "UPDATE folders SET uid_validity = ? WHERE id = ?")?
@@ -126,7 +124,7 @@ impl ApplyContext<'_> {
         }
         (folder.tombstones, folder.horizon) = (0, mailbox.modseq);
         folder.folder.highest_modseq = mailbox.modseq;
-        folder.folder.uid_next = folder.folder.uid_next.saturating_add(UID_GAP);
+        folder.folder.uid_next = folder.folder.uid_next.saturating_add(uid_gap);
         folder.save(self.db)?;
         self.clear_import_position(&folder)?;
         self.events.push(Event::Folder { mailbox: mailbox.id, folder: id, modseq: mailbox.modseq });
