@@ -77,7 +77,8 @@ pub use http_proxy::HttpProxyConfig;
 pub use index::SyncConflict;
 pub use leaver::{LeaverMail, LeaverPolicy, MailboxTransfer};
 pub use machine::{
-    BACKUP_FILE, RestoredCluster, init_cluster_from_backup, proposed_at, read_cluster_level,
+    BACKUP_FILE, RestoredCluster, init_cluster_from_backup, lost_audit_entries, proposed_at,
+    read_cluster_level,
 };
 pub use mail_limits::{MailLimitViolations, MailLimits};
 pub use mailing_list::{

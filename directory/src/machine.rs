@@ -36,7 +36,7 @@ use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
 pub(crate) use backup::RESTORE_ACTOR;
 pub(crate) use backup::write_backup as write_copy;
-pub use backup::{BACKUP_FILE, RestoredCluster, init_cluster_from_backup};
+pub use backup::{BACKUP_FILE, RestoredCluster, init_cluster_from_backup, lost_audit_entries};
 pub(crate) use bayes::{read_bayes_table, read_bayes_totals};
 
 pub(crate) use validate::validate_account as check_account;

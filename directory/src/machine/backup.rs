@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use posthouse_cluster::{MachineError, Timestamp, sqlite::Database};
-use rusqlite::{Connection, Transaction, backup::Backup, params};
+use rusqlite::{Connection, OpenFlags, Transaction, backup::Backup, params};
 
 use super::{
     DATABASE_FILE, check_level, mailboxes,
@@ -93,6 +93,27 @@ pub fn init_cluster_from_backup(
     db.commit()?;
     file.checkpoint()?;
     Ok(RestoredCluster { node, store })
+}
+
+/// Returns the audit entries of the diverged directory in the folder `copy` that the directory in
+/// the folder `current` lacks, oldest first. This function blocks.
+pub fn lost_audit_entries(copy: &Path, current: &Path) -> Result<Vec<AuditEntry>, MachineError> {
+    let open = |folder: &Path| {
+        Connection::open_with_flags(folder.join(DATABASE_FILE), OpenFlags::SQLITE_OPEN_READ_ONLY)
+    };
+    let copy = open(copy)?;
+    let current = open(current)?;
+    let mut lost: Vec<AuditEntry> = Vec::new();
+    let latest = |db, before| super::read_audit(db, before, 1, |_| true).map(|mut one| one.pop());
+    while let Some(entry) = latest(&copy, lost.last().map(|entry| entry.sequence))? {
+        let kept = latest(&current, Some(entry.sequence + 1))?;
+        if kept.is_some_and(|kept| kept.at == entry.at && kept.text == entry.text) {
+            break;
+        }
+        lost.push(entry);
+    }
+    lost.reverse();
+    Ok(lost)
 }
 
 fn node_key(id: u64) -> Result<i64, MachineError> {

@@ -9,6 +9,7 @@
 mod compaction;
 pub(crate) mod fuzz;
 mod garbage_collection;
+mod hard_links;
 mod header_file;
 mod load;
 mod record;
@@ -27,7 +28,11 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use posthouse_cluster::{DirSecret, Environment, MachineError, Timestamp, env::File, watch};
+use posthouse_cluster::{
+    DirSecret, Environment, MachineError, Timestamp,
+    env::{File, OpenMode},
+    watch,
+};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -35,6 +40,7 @@ use crate::{
     compression::{self, EncodingPolicy},
 };
 pub(crate) use compaction::{Compaction, Effort, Step};
+pub(crate) use hard_links::link_files;
 use load::FileFormat;
 use record::{HEADER_LEN, Marker};
 use writer::{NewRecord, WriteQueue};
@@ -145,9 +151,18 @@ impl BodyLog {
     /// Opens the log in the store's directory. A torn tail is truncated, and corrupt records are
     /// skipped.
     pub(crate) fn open(env: Environment, folder: &Path) -> Result<Self, BodyLogError> {
+        Self::open_with(env, folder, OpenMode::Write)
+    }
+
+    /// Like [`Self::open`]. With [`OpenMode::Read`], no log file is modified.
+    pub(crate) fn open_with(
+        env: Environment,
+        folder: &Path,
+        mode: OpenMode,
+    ) -> Result<Self, BodyLogError> {
         let folder = folder.join(DIRECTORY);
         env.disk.create_dir_all(&folder)?;
-        let (secret, index) = load::load(&env, &folder)?;
+        let (secret, index) = load::load(&env, &folder, mode)?;
         let opened = env.clock.monotonic();
         let shared = Arc::new(Shared {
             env,

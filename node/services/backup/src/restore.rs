@@ -7,6 +7,7 @@
 
 pub mod browse;
 mod compare;
+pub mod diverged;
 mod execution;
 mod folder_kind;
 mod jobs;

@@ -65,7 +65,11 @@ fn open_secret(env: &Environment, folder: &Path, used: bool) -> Result<DirSecret
 
 /// Builds the index from the record headers of all files. Every indexed body is durable on return,
 /// even if a killed process wrote it without syncing.
-pub(super) fn load(env: &Environment, folder: &Path) -> Result<(DirSecret, Index), BodyLogError> {
+pub(super) fn load(
+    env: &Environment,
+    folder: &Path,
+    mode: OpenMode,
+) -> Result<(DirSecret, Index), BodyLogError> {
     let paths = env.disk.list(folder)?;
     let mut files: Vec<_> =
         paths.iter().filter_map(|path| Some((parse_file_name(path)?, path))).collect();
@@ -78,11 +82,14 @@ pub(super) fn load(env: &Environment, folder: &Path) -> Result<(DirSecret, Index
             FileFormat::Legacy => LEGACY_MARKER,
             _ => secret.tag(u64::from(number)),
         };
-        let handle = env.disk.open(path, OpenMode::Write)?;
+        let handle = env.disk.open(path, mode)?;
         let length = handle.len()?;
         let path = Arc::from(path.as_path());
         let mut file = LogFile { handle, path, format, marker, length, has_gaps: false };
         let found = match position + 1 == files.len() {
+            true if matches!(mode, OpenMode::Read) => {
+                scan(&*file.handle, &marker, &file.name(), true)?
+            }
             true => recover_last(&file)?,
             false => header_file::records(&*env.disk, &file)?,
         };

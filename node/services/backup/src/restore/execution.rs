@@ -4,7 +4,7 @@
 //! extra items, never missing ones.
 
 mod settings;
-mod write;
+pub(super) mod write;
 
 use std::time::Duration;
 

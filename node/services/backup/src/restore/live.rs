@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use posthouse_store::{
-    BodyHash, Call, FolderId, FolderUse, ItemParts, MailboxId, ModSeq, ObjectChange,
+    BodyHash, Call, DetachedStore, FolderId, FolderUse, ItemParts, MailboxId, ModSeq, ObjectChange,
     ObjectSelector, Property, Refusal, Request, RequestId, Response, StoreError, Stores, Uid,
     UidSet,
 };
@@ -21,20 +21,33 @@ pub(super) struct LiveFolder {
     modseq: ModSeq,
 }
 
+/// The stores that hold a mailbox.
+#[derive(Clone, Copy)]
+enum Backend<'a> {
+    Cluster(&'a Stores),
+    Detached(&'a DetachedStore),
+}
+
 pub(super) struct LiveMailbox<'a> {
-    stores: &'a Stores,
+    backend: Backend<'a>,
     pub(super) mailbox: MailboxId,
 }
 
 const QUOTA_HINT: &str = "Increase its quota, restore fewer items, or restore into another mailbox";
 
-fn unexpected_response() -> RestoreError {
+pub(super) fn unexpected_response() -> RestoreError {
     RestoreError::Transient("a store returned an unexpected response".into())
 }
 
 /// Returns the path of a calendar or address book, as used by stores and restore points.
 pub(super) fn object_path(kind: FolderKind, slug: &str) -> String {
     format!("/{}/{slug}", if kind == FolderKind::Contacts { "card" } else { "cal" })
+}
+
+/// Derives a resource name from the UID of an object whose own name another object has taken.
+pub(super) fn substitute_name(kind: FolderKind, ident: &str) -> String {
+    let extension = if kind == FolderKind::Contacts { "vcf" } else { "ics" };
+    format!("{:.32}.{extension}", blake3::hash(ident.as_bytes()).to_hex().as_str())
 }
 
 /// Converts a store's refusal to a transient error, an error for the current folder or an error for
@@ -52,7 +65,9 @@ fn refusal_to_error(refusal: Refusal) -> RestoreError {
 
 /// Converts a store result. Refusals that indicate that the desired state already holds, or that a
 /// concurrent change took precedence, are treated as normal responses.
-fn check_response(response: Result<Response, StoreError>) -> Result<Response, RestoreError> {
+pub(super) fn check_response(
+    response: Result<Response, StoreError>,
+) -> Result<Response, RestoreError> {
     use Refusal::{FolderExists, NotFound, PreconditionFailed, UidConflict};
     match response {
         Ok(
@@ -69,16 +84,31 @@ fn check_response(response: Result<Response, StoreError>) -> Result<Response, Re
 
 impl<'a> LiveMailbox<'a> {
     pub(super) fn new(stores: &'a Stores, mailbox: Uuid) -> Self {
-        Self { stores, mailbox: MailboxId(mailbox) }
+        Self { backend: Backend::Cluster(stores), mailbox: MailboxId(mailbox) }
+    }
+
+    /// Returns read access to a mailbox in a diverged replica.
+    pub(super) fn detached(store: &'a DetachedStore, mailbox: MailboxId) -> Self {
+        Self { backend: Backend::Detached(store), mailbox }
     }
 
     pub(super) async fn request(&self, request: Request) -> Result<Response, RestoreError> {
-        check_response(self.stores.request(request).await)
+        check_response(match self.backend {
+            // An export is addressed to a store, not to a mailbox.
+            Backend::Cluster(stores) if matches!(request, Request::Export(_)) => {
+                stores.request_in(stores.store_of(self.mailbox), request).await
+            }
+            Backend::Cluster(stores) => stores.request(request).await,
+            Backend::Detached(store) => store.request(request).await,
+        })
     }
 
     /// Sends an idempotent request, which takes effect once even if two nodes send it.
     pub(super) async fn call(&self, call: Call) -> Result<Response, RestoreError> {
-        check_response(self.stores.call(call).await)
+        check_response(match self.backend {
+            Backend::Cluster(stores) => stores.call(call).await,
+            Backend::Detached(store) => store.request(call.request).await,
+        })
     }
 
     pub(super) async fn change(&self, change: ObjectChange) -> Result<Response, RestoreError> {

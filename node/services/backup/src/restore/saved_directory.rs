@@ -58,7 +58,7 @@ impl SavedDirectory {
         remove_dir(scratch).await.and(loaded)
     }
 
-    fn read(path: &Path, mailbox: Option<Uuid>) -> rusqlite::Result<Self> {
+    pub(super) fn read(path: &Path, mailbox: Option<Uuid>) -> rusqlite::Result<Self> {
         let (db, mut saved) = (Connection::open(path)?, Self::default());
         let mut accounts = db.prepare("select data from account")?;
         for row in accounts.query_map([], |row| row.get::<_, Vec<u8>>(0))? {

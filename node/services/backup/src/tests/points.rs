@@ -252,3 +252,19 @@ async fn invalid_plans_are_rejected_and_passphrase_is_not_stored() {
     let again = fixture.plans.save(actor(), None, other(PASSPHRASE)).await.unwrap();
     assert_eq!(fixture.plans.repository(again.id).unwrap().points().await.unwrap()[0].id, point);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_after_a_renewal_of_sync_states_is_complete() {
+    let fixture = BackupFixture::new().await;
+    let stores = &fixture.parts.stores;
+    let anna = fixture.user("anna").await;
+    for subject in ["removed", "stays"] {
+        fixture.append(anna, "INBOX", subject, 10).await;
+    }
+    fixture.back_up().await;
+    remove(&fixture.parts, anna, 1, 1).await;
+    stores.renew_sync_states(stores.store_of(anna), posthouse_store::RequestId(1)).await.unwrap();
+    fixture.append(anna, "INBOX", "new", 10).await;
+    let point = fixture.back_up().await;
+    assert_eq!(saved_items(&fixture.repository(), point).await, live_items(&fixture.parts).await);
+}

@@ -197,14 +197,8 @@ impl FolderWriter<'_> {
         let (live, folder) = (&self.context.live, self.folder);
         let name = match current.and_then(|current| current.object.as_ref()) {
             Some((name, _)) => name.clone(),
-            // Another object has taken the saved resource name since the backup, so a new name is
-            // derived from the UID.
             None if self.names.contains(row.name.as_str()) => {
-                let extension = if self.pair.kind == FolderKind::Contacts { "vcf" } else { "ics" };
-                format!(
-                    "{:.32}.{extension}",
-                    blake3::hash(row.facts.ident.as_bytes()).to_hex().as_str()
-                )
+                live::substitute_name(self.pair.kind, &row.facts.ident)
             }
             None => row.name.clone(),
         };
@@ -227,7 +221,7 @@ impl FolderWriter<'_> {
     }
 }
 
-async fn remove_object(
+pub(in crate::restore) async fn remove_object(
     live: &LiveMailbox<'_>,
     folder: FolderId,
     current: &LiveItem,

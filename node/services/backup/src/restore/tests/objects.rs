@@ -17,7 +17,12 @@ async fn change(fixture: &RestoreFixture, change: ObjectChange) {
     assert!(!matches!(response, Response::Refused(_)), "{response:?}");
 }
 
-async fn put(fixture: &RestoreFixture, path: &str, name: &str, (ident, title): (&str, &str)) {
+pub(super) async fn put(
+    fixture: &RestoreFixture,
+    path: &str,
+    name: &str,
+    (ident, title): (&str, &str),
+) {
     let kind = if path.starts_with("/card") { ObjectKind::Contact } else { ObjectKind::Event };
     let facts = ObjectMetadata {
         ident: ident.into(),
