@@ -100,5 +100,5 @@ pub(crate) async fn quarantine_directory(
     tracing::error!(target: "error",
         "this node's configuration database was lost and is being restored from the other nodes: \
          {error:#}");
-    replica_removal::reset_if_marked(node, GroupId::DOMAIN, layout.domain()).await
+    replica_removal::reset_if_marked(node, layout, GroupId::DOMAIN).await
 }

@@ -4,6 +4,7 @@
 mod certificates;
 mod cli;
 mod corruption;
+mod diverged_replica;
 #[cfg(test)]
 mod golden;
 mod identity;
@@ -18,6 +19,7 @@ mod restore;
 mod run;
 mod setup;
 mod start;
+mod sync_renewal;
 mod text_extraction;
 mod web_ui;
 

@@ -4,6 +4,7 @@
 //! directory.
 
 use std::{
+    collections::BTreeSet,
     fs, io,
     path::{Path, PathBuf},
     time::Duration,
@@ -12,6 +13,9 @@ use std::{
 use anyhow::{Context, Result};
 use posthouse_cluster::{GroupId, Node};
 use posthouse_datadir::DataDirectory;
+use posthouse_store::DetachedStore;
+
+use crate::{diverged_replica::DivergedCopy, sync_renewal};
 
 /// Removes this node's replica of a store and frees its disk space.
 pub(crate) async fn remove_replica(node: &Node, layout: &DataDirectory, store: u64) -> Result<()> {
@@ -47,8 +51,7 @@ pub(crate) async fn finish_removal(node: &Node, layout: &DataDirectory, store: u
 
 /// The marker file that declares the state in its directory invalid.
 const RESET_MARKER: &str = "begin-anew";
-/// The subdirectory that keeps the invalid state for a while, because it may be the only copy until
-/// the new one has arrived.
+/// The subdirectory in which the invalid state is collected before it becomes a [`DivergedCopy`].
 const PRE_RESET_DIR: &str = "before";
 /// The marker file that declares the database in its directory corrupt. The database is then kept
 /// in `CORRUPT_DIR` for a while.
@@ -56,7 +59,7 @@ const CORRUPT_MARKER: &str = "is-damaged";
 const CORRUPT_DIR: &str = "damaged";
 const QUARANTINE_RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// Marks the state of the group in `folder` to be discarded before the group next starts on this
+/// Marks the state of the group in `folder` to be set aside before the group next starts on this
 /// node. Message bodies are kept, because other replicas may need them.
 pub(crate) async fn mark_for_reset(node: &Node, folder: PathBuf) -> Result<()> {
     write_marker(node, folder, RESET_MARKER).await
@@ -81,36 +84,94 @@ pub(crate) fn is_marked_for_reset(folder: &Path) -> bool {
     folder.join(RESET_MARKER).exists()
 }
 
-/// Quarantines state that [`mark_for_reset`] or [`mark_corrupt`] has marked, so that the group
-/// fetches a new copy. Also deletes quarantined state that is older than `QUARANTINE_RETENTION`.
-pub(crate) async fn reset_if_marked(node: &Node, group: GroupId, folder: PathBuf) -> Result<()> {
-    let directory = folder.clone();
-    let read_markers = move || {
-        for quarantined in [PRE_RESET_DIR, CORRUPT_DIR].map(|name| directory.join(name)) {
-            let since = fs::metadata(&quarantined).and_then(|known| known.modified()).ok();
-            if since
-                .and_then(|since| since.elapsed().ok())
-                .is_some_and(|age| age > QUARANTINE_RETENTION)
-            {
-                fs::remove_dir_all(quarantined)?;
-            }
-        }
-        Ok((is_marked_for_reset(&directory), directory.join(CORRUPT_MARKER).exists()))
-    };
-    let (needs_reset, damaged) = run_blocking(node, read_markers).await?;
-    if needs_reset {
+/// Returns the directory of a group's replica.
+pub(crate) fn replica_folder(layout: &DataDirectory, group: GroupId) -> PathBuf {
+    if group == GroupId::DOMAIN { layout.domain() } else { layout.store(group.0) }
+}
+
+/// Sets aside the state that [`mark_for_reset`] or [`mark_corrupt`] has marked, so that the group
+/// fetches a new copy.
+pub(crate) async fn reset_if_marked(
+    node: &Node,
+    layout: &DataDirectory,
+    group: GroupId,
+) -> Result<()> {
+    let folder = replica_folder(layout, group);
+    if is_marked_for_reset(&folder) {
         node.stop_group(group).await?;
         let files = folder.clone();
         run_blocking(node, move || sync_files(&files)).await?;
         node.forget_group(group).await?;
-        let folder = folder.clone();
+        if group != GroupId::DOMAIN {
+            sync_renewal::request(layout, group).await?;
+        }
+        if holds_earlier_state(&folder, PRE_RESET_DIR)? {
+            keep_diverged(node, layout, group).await?;
+        }
         run_blocking(node, move || quarantine_files(&folder, RESET_MARKER, PRE_RESET_DIR)).await?;
-    }
-    if damaged && !needs_reset {
+    } else if folder.join(CORRUPT_MARKER).exists() {
         node.stop_group(group).await?;
-        run_blocking(node, move || quarantine_files(&folder, CORRUPT_MARKER, CORRUPT_DIR)).await?;
+        run_blocking(node, move || quarantine_corrupt(&folder)).await?;
+    }
+    keep_diverged(node, layout, group).await
+}
+
+/// Turns the contents of `PRE_RESET_DIR`, which a crash or an earlier release may also have left,
+/// into a [`DivergedCopy`]. The replica must not run before, because it would erase the bodies.
+async fn keep_diverged(node: &Node, layout: &DataDirectory, group: GroupId) -> Result<()> {
+    let folder = replica_folder(layout, group);
+    let collected = folder.join(PRE_RESET_DIR);
+    if !collected.try_exists()? {
+        return Ok(());
+    }
+    let copy = DivergedCopy::unused(layout, node.id(), group, node.environment().clock.now());
+    let layout = layout.clone();
+    run_blocking(node, move || {
+        DetachedStore::link_bodies(&folder, &collected)?;
+        fs::create_dir_all(layout.diverged())?;
+        sync_directory(&layout.data)?;
+        fs::rename(collected, &copy.folder)?;
+        sync_directory(&layout.diverged())?;
+        sync_directory(&folder)
+    })
+    .await
+}
+
+/// Returns whether a subdirectory holds an earlier state, as opposed to some files of the current
+/// one that were moved before a crash.
+fn holds_earlier_state(folder: &Path, subdirectory: &str) -> io::Result<bool> {
+    let names = file_names(&folder.join(subdirectory))?;
+    Ok(names.iter().any(|name| folder.join(name).is_file()))
+}
+
+fn quarantine_corrupt(folder: &Path) -> io::Result<()> {
+    if holds_earlier_state(folder, CORRUPT_DIR)? {
+        let earlier = format!("{CORRUPT_DIR}-{}", uuid::Uuid::new_v4());
+        fs::rename(folder.join(CORRUPT_DIR), folder.join(earlier))?;
+    }
+    quarantine_files(folder, CORRUPT_MARKER, CORRUPT_DIR)
+}
+
+/// Deletes the corrupt databases that were set aside more than `QUARANTINE_RETENTION` ago. The
+/// replica in `folder` must be complete again. This function blocks.
+pub(crate) fn delete_expired_corrupt(folder: &Path) -> io::Result<()> {
+    for name in file_names(folder)?.iter().filter(|name| name.starts_with(CORRUPT_DIR)) {
+        let path = folder.join(name);
+        if path.metadata()?.modified()?.elapsed().is_ok_and(|age| age > QUARANTINE_RETENTION) {
+            fs::remove_dir_all(path)?;
+        }
     }
     Ok(())
+}
+
+/// Returns the sorted names in a directory, which need not exist.
+pub(crate) fn file_names(folder: &Path) -> io::Result<BTreeSet<String>> {
+    match fs::read_dir(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
+        entries => {
+            entries?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+        }
+    }
 }
 
 /// Moves the files in `folder` to a subdirectory, and then removes the marker file.
@@ -121,12 +182,7 @@ fn quarantine_files(folder: &Path, marker: &str, subdirectory: &str) -> io::Resu
         let entry = entry?;
         let destination = quarantine.join(entry.file_name());
         if entry.file_type()?.is_file() && entry.file_name() != marker {
-            match destination.exists() && subdirectory == PRE_RESET_DIR {
-                // The copy from an earlier reset is kept and the newer file is deleted, because the
-                // earlier copy was complete.
-                true => fs::remove_file(entry.path())?,
-                false => fs::rename(entry.path(), destination)?,
-            }
+            fs::rename(entry.path(), destination)?;
         }
     }
     sync_directory(&quarantine)?;
@@ -152,7 +208,7 @@ async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T> {
     let done = node.environment().blocking(work).await.map_err(anyhow::Error::msg)?;
-    done.context("cannot delete the files of a removed replica")
+    done.context("cannot move or delete the files of a replica")
 }
 
 fn ignore_not_found(outcome: io::Result<()>) -> io::Result<()> {
@@ -175,7 +231,7 @@ fn sync_files(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn sync_directory(folder: &Path) -> io::Result<()> {
+pub(crate) fn sync_directory(folder: &Path) -> io::Result<()> {
     fs::File::open(folder)?.sync_all()
 }
 
@@ -278,7 +334,49 @@ pub(crate) mod tests {
         let folders = store.request(Request::Folders { mailbox }).await.unwrap();
         assert!(!matches!(folders, Response::Folders(_)), "{folders:?}");
         assert!(kept.exists() && !is_marked_for_reset(&own));
-        assert!(own.join(PRE_RESET_DIR).join("store.db").exists(), "until the new copy is whole");
+        assert!(DivergedCopy::list(&layout).unwrap()[0].folder.join("store.db").exists());
         node.shutdown().await.unwrap();
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn each_reset_is_kept_with_its_bodies_and_outlives_the_replica() {
+        let data = tempfile::tempdir().unwrap();
+        let layout = DataDirectory::create(data.path()).unwrap();
+        let node = node(&layout).await;
+        let folder = layout.store(7);
+        for name in ["bodies", PRE_RESET_DIR] {
+            fs::create_dir_all(folder.join(name)).unwrap();
+        }
+        fs::write(folder.join("bodies/log"), "body").unwrap();
+        fs::write(folder.join("before/store.db"), "earlier release").unwrap();
+        for content in ["first", "second"] {
+            fs::write(folder.join("store.db"), content).unwrap();
+            mark_for_reset(&node, folder.clone()).await.unwrap();
+            reset_if_marked(&node, &layout, GroupId(7)).await.unwrap();
+        }
+        remove_replica(&node, &layout, 7).await.unwrap();
+        let copies = DivergedCopy::list(&layout).unwrap();
+        let contents = |name| -> Vec<_> {
+            copies.iter().map(|copy| fs::read_to_string(copy.folder.join(name)).unwrap()).collect()
+        };
+        assert_eq!(contents("store.db"), ["earlier release", "first", "second"]);
+        assert_eq!(contents("bodies/log"), ["body"; 3]);
+        node.shutdown().await.unwrap();
+    }
+
+    #[test]
+    fn corrupt_databases_are_kept_separately_and_expire() {
+        let data = tempfile::tempdir().unwrap();
+        let folder = data.path();
+        for (content, age) in [("recent", Duration::ZERO), ("old", 2 * QUARANTINE_RETENTION)] {
+            fs::write(folder.join("store.db"), content).unwrap();
+            fs::write(folder.join(CORRUPT_MARKER), "").unwrap();
+            quarantine_corrupt(folder).unwrap();
+            let kept = fs::File::open(folder.join(CORRUPT_DIR)).unwrap();
+            kept.set_modified(std::time::SystemTime::now() - age).unwrap();
+        }
+        delete_expired_corrupt(folder).unwrap();
+        let read = |name| fs::read_to_string(folder.join(name).join("store.db")).unwrap();
+        assert_eq!(Vec::from_iter(file_names(folder).unwrap().into_iter().map(read)), ["recent"]);
     }
 }

@@ -30,6 +30,7 @@ mod tasks;
 #[cfg(test)]
 mod testing;
 mod unattended_setup;
+mod vm_generation;
 mod write_back;
 
 use std::{
@@ -121,6 +122,9 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
         return close(Some(open), &stop).await;
     }
     catch_up(&open).await;
+    if let Err(error) = vm_generation::check(&layout, &open.parts).await {
+        tracing::error!(target: "error", "cannot act on the VM generation ID: {error:#}");
+    }
     let mut certificate = CertificateSync::new(open.parts.clone(), layout.tls());
     if certificate.sync().await {
         let names = certificate.names();

@@ -66,7 +66,7 @@ pub(crate) async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<
         level: config.level(),
     };
     let node = Node::open(env.clone(), options).await.context("the Raft log cannot be opened")?;
-    replica_removal::reset_if_marked(&node, GroupId::DOMAIN, layout.domain()).await?;
+    replica_removal::reset_if_marked(&node, layout, GroupId::DOMAIN).await?;
     let bootstrap = !identity.trust.joined;
     let peers = identity.trust.peers.iter().filter(|peer| !peer.removed);
     let others: Vec<_> = peers.map(|peer| peer.node).collect();
@@ -140,7 +140,7 @@ pub(crate) async fn open_store(
     // No files of an earlier replica may remain.
     replica_removal::finish_removal(node, layout, info.id.0).await?;
     let folder = layout.store(info.id.0);
-    replica_removal::reset_if_marked(node, GroupId(info.id.0), folder.clone()).await?;
+    replica_removal::reset_if_marked(node, layout, GroupId(info.id.0)).await?;
     let bootstrap = info.home == me && info.replicas == [me];
     let options = StoreOptions {
         group: GroupId(info.id.0),

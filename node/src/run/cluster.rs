@@ -9,6 +9,7 @@ mod ca;
 mod connections;
 mod controller;
 mod deferred_audit;
+mod diverged;
 mod expiry;
 mod failed_entries;
 mod floating_address;
@@ -30,6 +31,8 @@ mod requests;
 mod reseed;
 mod retention;
 mod secure_channel;
+mod snapshot_health;
+mod snapshot_jobs;
 mod sources;
 mod status;
 mod store_membership;
@@ -181,6 +184,9 @@ impl Cluster {
         tasks.spawn_job("migrations", self, Self::run_migrations);
         tasks.spawn_job("retention", self, retention::run);
         tasks.spawn_job("recoverable-items", self, retention::purge_recoverable_items);
+        tasks.spawn_job("diverged-replicas", self, snapshot_jobs::process_diverged);
+        tasks.spawn_job("sync-state-renewal", self, snapshot_jobs::renew_sync_states);
+        tasks.spawn_job("damaged-databases", self, snapshot_jobs::delete_damaged);
         tasks.spawn_job("cluster-recovery", self, recovery::run);
     }
 

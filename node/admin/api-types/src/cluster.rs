@@ -38,6 +38,9 @@ pub struct ClusterStatus {
     /// The log entries at which replicas have stopped.
     #[serde(default)]
     pub failed_entries: Vec<FailedLogEntry>,
+    /// The diverged replicas that the responding nodes keep.
+    #[serde(default)]
+    pub diverged_replicas: Vec<crate::DivergedReplica>,
     /// The problems that need attention, most severe first, one sentence each.
     pub warnings: Vec<String>,
 }
@@ -448,6 +451,21 @@ pub enum ClusterOrder {
         /// The index of the entry.
         index: u64,
     },
+    /// Starts restoring the items that only a diverged replica has. The cluster status shows the
+    /// result.
+    RestoreDiverged {
+        /// The ID of the diverged replica.
+        id: String,
+    },
+    /// Permanently deletes a diverged replica. For the configuration database, the plan lists the
+    /// lost changes.
+    DiscardDiverged {
+        /// The ID of the diverged replica.
+        id: String,
+    },
+    /// Declares that a single node, or all nodes, were restored from a snapshot or a VM backup. All
+    /// clients then synchronise from the beginning.
+    Restored,
 }
 
 impl fmt::Display for ClusterOrder {
@@ -478,6 +496,11 @@ impl fmt::Display for ClusterOrder {
             Self::SkipEntry { group, index } => {
                 write!(f, "skip log entry {index} of group {group}")
             }
+            Self::RestoreDiverged { id } => {
+                write!(f, "restore the missing items from the diverged replica {id}")
+            }
+            Self::DiscardDiverged { id } => write!(f, "discard the diverged replica {id}"),
+            Self::Restored => write!(f, "renew all synchronisation states after a restore"),
             Self::Drain { node } => write!(f, "drain node {node}"),
             Self::Activate { node } => write!(f, "reactivate node {node}"),
             Self::SetReplicas { store, replicas } => {

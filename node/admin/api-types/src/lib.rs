@@ -24,6 +24,7 @@ mod credentials;
 mod diagnostics;
 mod disclaimers;
 mod disks;
+mod diverged;
 mod domain_join;
 mod domains;
 mod etrn;
@@ -97,6 +98,7 @@ pub use diagnostics::{
 };
 pub use disclaimers::{DisclaimerForm, DisclaimerPreview, DisclaimerPreviewInput};
 pub use disks::{DataDiskInput, DiskStatus, NodeDisks, UnusedDisk};
+pub use diverged::{DivergedReplica, DivergedState};
 pub use domain_join::{
     AdministratorInput, CommandsView, DirectoryLocation, DirectoryProbeView, FindingView,
     JoinInput, JoinedView, KeysInput, LeaveInput, MembershipView, NamesInput, NotesView,

@@ -7,7 +7,8 @@ use posthouse_net::percent;
 use serde_json::Value;
 
 use super::{
-    CliSession, cluster_invites, cluster_operation::ConfirmOptions, cluster_status, units,
+    CliSession, cluster_diverged, cluster_invites, cluster_operation::ConfirmOptions,
+    cluster_status, units,
 };
 
 #[derive(Debug, Subcommand)]
@@ -149,6 +150,16 @@ Example, with two nodes of which the first is lost:
     /// Resume service on the remaining nodes when permanent node loss has made mailboxes
     /// unavailable or settings read-only.
     Recover(super::recover::RecoverArguments),
+    /// Restore or discard replicas that have changes which the cluster has lost.
+    #[command(subcommand)]
+    Diverged(cluster_diverged::DivergedCommand),
+    /// Make all clients synchronise again after this node was restored from a snapshot or a VM
+    /// backup.
+    #[command(after_help = "Example:\n  posthouse cluster restored")]
+    Restored {
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
 }
 
 pub(super) async fn cluster(session: &CliSession, command: ClusterCommand) -> Result<()> {
@@ -182,6 +193,11 @@ async fn run_operation(session: &CliSession, command: ClusterCommand) -> Result<
         ClusterCommand::SkipEntry { group, index, confirm } => {
             let done = "The replicas have recorded the decision, and their nodes are restarting.";
             session.run_operation(ClusterOrder::SkipEntry { group, index }, confirm, done).await
+        }
+        ClusterCommand::Diverged(command) => cluster_diverged::run(session, command).await,
+        ClusterCommand::Restored { confirm } => {
+            let done = "The synchronisation states are being renewed.";
+            session.run_operation(ClusterOrder::Restored, confirm, done).await
         }
         ClusterCommand::Leave { confirm } => {
             let done =

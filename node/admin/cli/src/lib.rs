@@ -35,6 +35,7 @@ mod certificate;
 mod client;
 mod clock;
 mod cluster;
+mod cluster_diverged;
 mod cluster_invites;
 mod cluster_operation;
 mod cluster_status;

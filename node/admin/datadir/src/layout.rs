@@ -100,6 +100,18 @@ impl DataDirectory {
     pub fn orphaned_store(&self, number: u64) -> PathBuf {
         self.data.join(format!("store-{number}.kept"))
     }
+    /// Returns the directory in which diverged replicas are kept.
+    pub fn diverged(&self) -> PathBuf {
+        self.data.join("diverged")
+    }
+    /// Returns the directory that records the stores whose synchronisation states must be renewed.
+    pub fn renewals(&self) -> PathBuf {
+        self.data.join("renewals")
+    }
+    /// Returns the file with the VM generation ID of the last start.
+    pub fn vm_generation(&self) -> PathBuf {
+        self.data.join("vm-generation")
+    }
     /// Returns the stores whose removed replicas have left a directory behind. This function
     /// blocks.
     pub fn removed_stores(&self) -> std::io::Result<Vec<u64>> {

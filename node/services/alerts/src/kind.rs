@@ -107,6 +107,12 @@ kinds! {
         Warning, Shared, DAY, LOST_NODE;
     CLUSTER_RECOVERY: "cluster_recovery", "Cluster recovery in progress", "/cluster",
         Warning, Local, QUARTER_HOUR, &[];
+    REPLICA_DIVERGED: "replica_diverged", "Cluster has lost acknowledged changes", "/cluster",
+        Critical, Shared, AT_ONCE, &[];
+    RENEWAL_PENDING: "sync_renewal_pending", "Clients may show outdated mail", "/cluster",
+        Critical, Shared, FIVE_MINUTES, &[];
+    NODE_DUPLICATE: "node_duplicate", "Second instance of a node", "/cluster",
+        Critical, Shared, AT_ONCE, &[];
     CLOCK_SKEW: "clock_skew", "Node clocks differ", "/cluster",
         Warning, Shared, QUARTER_HOUR, &[];
     CLOCK_JUMP: "clock_jump", "Expiry paused after a clock jump or shutdown", "/keeping",

@@ -158,7 +158,10 @@ impl ClusterControl for ClusterApi {
 
     fn findings(&self) -> BoxFuture<Vec<Finding>> {
         let cluster = self.0.clone();
-        Box::pin(async move { super::view::findings(&cluster.cluster_status().await) })
+        Box::pin(async move {
+            [cluster.snapshot_findings(), super::view::findings(&cluster.cluster_status().await)]
+                .concat()
+        })
     }
 
     fn peers(&self) -> Vec<PeerHealth> {

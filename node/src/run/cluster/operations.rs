@@ -9,8 +9,8 @@ use posthouse_directory::{
 use uuid::Uuid;
 
 use super::{
-    Cluster, api::to_cluster_error, group_state::GroupState, recovery::describe_last_change,
-    requests::NodeRequest,
+    Cluster, api::to_cluster_error, diverged::DivergedAction, group_state::GroupState,
+    recovery::describe_last_change, requests::NodeRequest,
 };
 
 impl Cluster {
@@ -53,6 +53,11 @@ impl Cluster {
             ClusterOrder::SkipEntry { group, index } => {
                 self.plan_skip(GroupId(*group), *index, &mut plan).await?
             }
+            ClusterOrder::RestoreDiverged { id } => self.plan_diverged_restore(id, &mut plan)?,
+            ClusterOrder::DiscardDiverged { id } => {
+                self.plan_diverged_discard(id, &mut plan).await?
+            }
+            ClusterOrder::Restored => self.plan_renewal(&mut plan),
             ClusterOrder::CancelMove { id } => self.plan_cancel(*id, &mut plan)?,
             ClusterOrder::Drain { node } => self.plan_drain(*node, &mut plan).await?,
             ClusterOrder::Activate { node } => self.plan_activation(*node, &mut plan)?,
@@ -63,6 +68,7 @@ impl Cluster {
                 self.plan_leader_transfer(*store, *node, &mut plan)?
             }
         }
+        self.warn_about_lost_changes(operation, &mut plan);
         if let Err(reason) = self.writable()
             && !matches!(
                 operation,
@@ -182,6 +188,13 @@ impl Cluster {
             ClusterOrder::SkipEntry { group, index } => {
                 return self.skip_entry(actor, GroupId(group), index).await.map(|()| None);
             }
+            ClusterOrder::RestoreDiverged { id } => {
+                return self.act_on_copy(&id, DivergedAction::Restore(actor)).await.map(|_| None);
+            }
+            ClusterOrder::DiscardDiverged { id } => {
+                return self.act_on_copy(&id, DivergedAction::Discard).await.map(|_| None);
+            }
+            ClusterOrder::Restored => return self.request_renewals().await.map(|()| None),
             ClusterOrder::CancelMove { id } => {
                 Change::MoveState { id: id.as_u128(), state: MoveState::Cancelling }
             }
@@ -270,6 +283,9 @@ impl Cluster {
         // The reconciliation with the directory reopens the store.
         drop(store);
         let forced = self.node.force_members(group).await.map_err(|error| error.to_string())?;
+        // Clients may know UIDs that only the lost replicas had assigned.
+        let renewal = crate::sync_renewal::request(&self.layout, group).await;
+        renewal.map_err(|error| format!("{error:#}"))?;
         Ok(format!(
             "store {} continues from entry {}; changes acknowledged after it are missing, and {} \
              entries before it may not have been committed",

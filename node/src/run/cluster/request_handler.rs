@@ -76,6 +76,9 @@ impl RequestHandler for NodeRequestHandler {
                 NodeRequest::Antivirus { update } => {
                     message_tracking::encode_response(&cluster.local_antivirus(update).as_slice())
                 }
+                NodeRequest::Diverged { id, action } => {
+                    message_tracking::encode_response(&cluster.act_on_local_copy(id, action).await?)
+                }
                 NodeRequest::MailRuleUse => {
                     message_tracking::encode_response(&cluster.local_rule_use().await)
                 }

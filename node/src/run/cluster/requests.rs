@@ -80,6 +80,8 @@ pub(super) enum NodeRequest {
     MailRuleUse,
     /// Returns the node's background jobs.
     Jobs,
+    /// Acts on a diverged replica that the node keeps.
+    Diverged { id: String, action: super::diverged::DivergedAction },
 }
 
 impl Cluster {

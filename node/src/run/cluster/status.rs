@@ -57,6 +57,8 @@ pub(super) struct NodeStatus {
     /// Descriptions of the node's database problems. Earlier releases omit this field.
     #[serde(default, rename = "damages")]
     pub(super) database_problems: Vec<String>,
+    /// The consequences of reverted and cloned machines.
+    pub(super) snapshot_health: super::snapshot_health::SnapshotHealth,
 }
 
 impl NodeStatus {
@@ -188,6 +190,7 @@ impl Cluster {
             replicas: join_all(local.iter().map(ReplicaStatus::from_store)).await,
             peers: self.links.peers(),
             moves: self.moves.progress(),
+            snapshot_health: self.local_snapshot_health(),
             database_problems: self.database_problems(),
         }
     }

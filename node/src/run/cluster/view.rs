@@ -53,9 +53,11 @@ impl Cluster {
             authority: self.ca_view(&nodes, &statuses),
             recovery: self.recovery_status(),
             failed_entries: failed_entries::list(&statuses),
+            diverged_replicas: self.diverged_replicas(),
             warnings: Vec::new(),
         };
-        status.warnings = warnings(&status);
+        status.warnings = self.snapshot_findings().into_iter().map(|found| found.message).collect();
+        status.warnings.extend(warnings(&status));
         status
     }
 
