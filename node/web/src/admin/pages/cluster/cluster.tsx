@@ -15,6 +15,7 @@ import { LossTable, MatrixTable } from "./matrix";
 import { Moves } from "./moves";
 import { Nodes } from "./nodes";
 import { Replication } from "./replication";
+import { Snapshots } from "./snapshots";
 import { Stores } from "./stores";
 
 export type Cluster = Schemas["ClusterStatus"];
@@ -60,6 +61,7 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
           <Tabs.Tab value="moves" rightSection={waiting > 0 && <Badge size="sm" circle>{waiting}</Badge>}>{t("Moves")}</Tabs.Tab>
           <Tabs.Tab value="invites">{t("Invitations")}</Tabs.Tab>
           <Tabs.Tab value="authority">{t("Certificates")}</Tabs.Tab>
+          <Tabs.Tab value="snapshots">{t("Snapshots")}</Tabs.Tab>
         </Tabs.List>
         <Tabs.Panel value="nodes" pt="md"><Stack><Nodes cluster={cluster} /><LossTable cluster={cluster} /></Stack></Tabs.Panel>
         <Tabs.Panel value="stores" pt="md"><Stores cluster={cluster} /></Tabs.Panel>
@@ -69,6 +71,7 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
         <Tabs.Panel value="moves" pt="md"><Moves /></Tabs.Panel>
         <Tabs.Panel value="invites" pt="md"><Invites /></Tabs.Panel>
         <Tabs.Panel value="authority" pt="md"><AuthorityPanel cluster={cluster} /></Tabs.Panel>
+        <Tabs.Panel value="snapshots" pt="md"><Snapshots cluster={cluster} /></Tabs.Panel>
       </Tabs>
       {cluster.planned.length > 0 && (
         <Paper withBorder p="md">
