@@ -323,6 +323,18 @@ impl TestNode {
         Ok(std::fs::write(self.data.join("node.toml"), text.join("\n"))?)
     }
 
+    /// Copies the data directory of a stopped node, and returns the copy.
+    pub fn take_snapshot(&self) -> Result<PathBuf> {
+        let snapshot = self.scratch().join("snapshot");
+        copy_directory(&self.data, &snapshot).map(|()| snapshot)
+    }
+
+    /// Replaces the data directory of a stopped node with a snapshot.
+    pub fn revert_to(&self, snapshot: &Path) -> Result<()> {
+        fs::remove_dir_all(&self.data)?;
+        copy_directory(snapshot, &self.data)
+    }
+
     /// Runs a CLI command against this node.
     pub fn command<I, S>(&self, arguments: I) -> Result<Output>
     where
@@ -349,6 +361,12 @@ impl TestNode {
         ensure!(output.status.success(), "{args:?}: {errors}");
         Ok(serde_json::from_slice(&output.stdout)?)
     }
+}
+
+fn copy_directory(from: &Path, to: &Path) -> Result<()> {
+    let output = Command::new("cp").args(["-aT", "--sparse=always"]).args([from, to]).output()?;
+    ensure!(output.status.success(), "{output:?}");
+    Ok(())
 }
 
 /// Returns whether a process was terminated by SIGKILL.

@@ -10,6 +10,7 @@ mod certificate_orders;
 mod certificates;
 pub(crate) mod collection;
 mod connections;
+mod diverged;
 mod ews;
 mod faults;
 pub(crate) mod floating_lease;

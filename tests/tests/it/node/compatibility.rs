@@ -6,6 +6,7 @@ mod comparison;
 mod fixture;
 pub(crate) mod identity_provider;
 mod queries;
+mod reverted;
 mod server;
 mod sync_states;
 mod writer;
