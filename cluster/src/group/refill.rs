@@ -107,7 +107,11 @@ impl Group {
 
     /// Returns whether a log that ends at `last` lacks an entry that is known to be committed.
     pub(crate) fn is_before_committed(&self, last: Option<LogId>) -> bool {
-        last < self.inner.refill.lock().committed
+        last < self.announced_commit()
+    }
+
+    pub(super) fn announced_commit(&self) -> Option<LogId> {
+        self.inner.refill.lock().committed
     }
 
     pub(super) fn refill_target(&self) -> Option<RefillTarget> {
@@ -184,7 +188,7 @@ impl Group {
     }
 }
 
-pub(super) fn last_log(raft: &Raft) -> Option<LogId> {
+fn last_log(raft: &Raft) -> Option<LogId> {
     raft.data_metrics().borrow_watched().last_log
 }
 

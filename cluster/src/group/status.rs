@@ -14,7 +14,7 @@ use openraft::{
     storage::RaftLogStorage,
 };
 
-use super::{Group, GroupInner, refill};
+use super::{Group, GroupInner};
 use crate::{FailedEntry, GroupId, NodeId, SnapshotProgress, watch};
 
 /// The status of a group. Nodes exchange it, and fields that another release omits take their
@@ -56,8 +56,8 @@ pub struct GroupStatus {
     pub reverted: bool,
     /// Whether such a refill has ended within the last hour.
     pub recently_reverted: bool,
-    /// Whether the log lacks an entry that is known to be committed, so that it cannot be elected.
-    pub lacks_committed: bool,
+    /// The term and index that a candidate's log must reach to get this replica's vote.
+    pub announced_commit: (u64, u64),
     /// See [`Group::is_stale`].
     pub stale: bool,
 }
@@ -206,7 +206,9 @@ impl Group {
             log_full: inner.engine.is_full(),
             reverted: self.is_reverted(),
             recently_reverted: self.was_recently_reverted(),
-            lacks_committed: self.is_before_committed(refill::last_log(&inner.raft())),
+            announced_commit: self
+                .announced_commit()
+                .map_or((0, 0), |id| (id.leader_id.term, id.index)),
             stale: self.is_stale(),
         }
     }

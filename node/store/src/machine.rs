@@ -40,8 +40,8 @@ use std::{
 
 use bytes::Bytes;
 use posthouse_cluster::{
-    AppliedPosition, Command as LogEntry, GroupId, MachineError, SchemaVersion, SnapshotJob,
-    StateMachine, Timestamp, failpoint, sqlite::Database,
+    AppliedPosition, Command as LogEntry, CompletenessCheck, GroupId, MachineError, SchemaVersion,
+    SnapshotJob, StateMachine, Timestamp, failpoint, sqlite::Database,
 };
 use rusqlite::Connection;
 use tokio::sync::broadcast;
@@ -155,6 +155,11 @@ impl StateMachine for StoreMachine {
 
     fn command_kind(&self, command: &[u8]) -> String {
         command_kind(command)
+    }
+
+    fn completeness_check(&self) -> CompletenessCheck {
+        let missing_bodies = self.missing_bodies();
+        Box::new(move || missing_bodies.is_complete())
     }
 
     fn schema(&self) -> SchemaVersion {

@@ -71,7 +71,9 @@ impl Store {
     /// unapplied log entries may add some, and a corrupt one may have lost some.
     fn may_collect(&self) -> bool {
         let status = self.inner.group.status();
-        let is_current = status.quorum && status.last_log.saturating_sub(status.applied) <= MAX_LAG;
+        let is_current = status.quorum
+            && !status.stale
+            && status.last_log.saturating_sub(status.applied) <= MAX_LAG;
         is_current && self.damage().is_none() && !self.inner.group.is_stopped()
     }
 

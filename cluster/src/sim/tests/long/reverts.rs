@@ -78,7 +78,8 @@ fn revert_without_refill(cluster: &mut SimCluster, snapshot: &SimDisk) {
     });
     set_link(cluster, FIRST, THIRD, false);
     cluster.run_for(ms(10));
-    assert!(status(cluster, THIRD).lacks_committed);
+    let third = status(cluster, THIRD);
+    assert!(third.last_log < third.announced_commit.1);
 }
 
 #[test]
