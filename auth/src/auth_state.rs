@@ -279,6 +279,9 @@ impl AuthState {
         origin: &LoginOrigin,
     ) -> AuthError {
         let LoginFailure { reason, name, account, explanation } = failure;
+        // The user or the password may be newer than this node's configuration.
+        let reason =
+            if self.directory.is_stale() { AuthError::stale_configuration() } else { reason };
         let mut explanation = *explanation;
         if let (AuthError::Disabled(_), Some(account)) = (&reason, &account)
             && let Some(conflict) = self.directory.login_conflict(account.id)

@@ -240,7 +240,8 @@ impl Authenticator {
     /// Returns whether the access rules allow an account that has authenticated to one service to
     /// use the service of `origin` from its address.
     pub fn is_allowed(&self, account: AccountId, origin: &LoginOrigin) -> bool {
-        self.inner.admission.check_access_rules(account, origin).is_ok()
+        let rules = self.inner.admission.rules();
+        rules.check(&*self.inner.directory, account, origin.service, origin.address).is_ok()
     }
 
     /// Starts monitoring the session of a long-lived connection, such as IMAP. The returned handle

@@ -69,6 +69,8 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     fn change(&self, actor: Actor, change: Change) -> BoxFuture<Result<(), ChangeError>>;
     /// Returns whether a write can currently succeed, which requires a quorum.
     fn is_writable(&self) -> bool;
+    /// See [`Directory::is_stale`].
+    fn is_stale(&self) -> bool;
     /// Returns whether this is the only node.
     fn is_single_node(&self) -> bool;
     fn updates(&self) -> broadcast::Receiver<DirectoryUpdate>;
@@ -219,6 +221,10 @@ impl DirectoryAccess for Directory {
 
     fn is_writable(&self) -> bool {
         self.has_quorum()
+    }
+
+    fn is_stale(&self) -> bool {
+        self.is_stale()
     }
 
     fn is_single_node(&self) -> bool {

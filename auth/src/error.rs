@@ -112,14 +112,23 @@ pub enum AuthError {
     /// that contains the user's SID.
     #[error("the ticket of {0} has no verified PAC")]
     NoPac(String),
+    /// This node's replica of the configuration is out of date or cannot be written in time.
+    #[error("the configuration database is not available: {0}")]
+    ConfigurationUnavailable(String),
 }
 
 impl AuthError {
+    /// Returns the error for any login on a node whose configuration is stale.
+    pub fn stale_configuration() -> Self {
+        Self::ConfigurationUnavailable("this node's replica is out of date".to_owned())
+    }
+
     /// Returns the message that may be sent to the client.
     pub fn client_message(&self) -> &'static str {
         match self {
             Self::DirectoryDown(_)
             | Self::Busy
+            | Self::ConfigurationUnavailable(_)
             | Self::Directory(DirectoryAuthError::NotLookedAt(_)) => {
                 "authentication is temporarily unavailable, try again later"
             }
@@ -138,7 +147,11 @@ impl AuthError {
     /// Returns whether the same attempt may succeed later, so that a temporary reply code applies.
     pub fn is_temporary(&self) -> bool {
         let not_checked = matches!(self, Self::Directory(DirectoryAuthError::NotLookedAt(_)));
-        not_checked || matches!(self, Self::DirectoryDown(_) | Self::Busy)
+        not_checked
+            || matches!(
+                self,
+                Self::DirectoryDown(_) | Self::Busy | Self::ConfigurationUnavailable(_)
+            )
     }
 
     /// Returns the label used in metrics. The set of labels is fixed.
@@ -178,6 +191,7 @@ impl AuthError {
             Self::Kerberos(_) => "kerberos",
             Self::SidMismatch(..) => "sid_mismatch",
             Self::NoPac(_) => "no_pac",
+            Self::ConfigurationUnavailable(_) => "configuration_unavailable",
         }
     }
 

@@ -323,6 +323,10 @@ impl DirectoryAccess for MemoryDirectory {
         Box::pin(async { Ok(()) })
     }
 
+    fn is_stale(&self) -> bool {
+        false
+    }
+
     fn is_writable(&self) -> bool {
         !self.down.load(SeqCst)
     }

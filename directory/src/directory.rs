@@ -983,6 +983,12 @@ impl Directory {
         self.inner.group.status().quorum
     }
 
+    /// Returns whether this node knows that it lacks committed changes. It must then neither admit
+    /// a user nor reject mail permanently. A node that is merely cut off is not stale.
+    pub fn is_stale(&self) -> bool {
+        self.inner.group.is_stale()
+    }
+
     /// Returns the domain group.
     pub fn group(&self) -> &Group {
         &self.inner.group

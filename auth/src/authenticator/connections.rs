@@ -33,7 +33,7 @@ impl Authenticator {
         for (info, grant) in inner.sessions.list(inner.now()) {
             // Older releases did not store the address.
             let address = info.address.unwrap_or(std::net::Ipv4Addr::LOCALHOST.into());
-            if inner.validate_session(&grant, (&*rules, Service::Http, address)).is_ok() {
+            if inner.validate_login(&grant, (&*rules, Service::Http, address)).is_ok() {
                 valid.push(info);
             }
         }

@@ -36,7 +36,7 @@ impl Authenticator {
     /// Returns the identity of a stored login if it is still valid for `service`.
     pub fn validate_stored_login(&self, login: &StoredLogin, service: Service) -> Option<Identity> {
         let access = (&*self.inner.admission.rules(), service, login.address);
-        let account = self.inner.validate_session(&login.grant, access).ok()?;
+        let account = self.inner.validate_login(&login.grant, access).ok()?;
         let (rights, grant) = (self.inner.directory.rights(account.id), login.grant.clone());
         Some(Identity { account, mechanism: grant.mechanism, rights, grant, proxy_user: None })
     }

@@ -61,6 +61,7 @@ pub(crate) enum FailureCause {
     AppPasswordNeeded,
     NewPassword,
     Busy,
+    ConfigurationUnavailable,
     Cancelled,
     Other,
 }
@@ -124,6 +125,7 @@ impl FailureCause {
         Self::AppPasswordNeeded,
         Self::NewPassword,
         Self::Busy,
+        Self::ConfigurationUnavailable,
         Self::Cancelled,
         Self::Other,
     ];
@@ -439,6 +441,10 @@ impl FailureCause {
                 "This condition is temporary. If it persists, check for a flood of failed \
                  sign-ins.",
             ),
+            Self::ConfigurationUnavailable => (
+                "The node's configuration was out of date, or the cluster responded too slowly.",
+                "This condition is temporary. If it persists, check the cluster status.",
+            ),
             Self::Cancelled => (
                 "The client cancelled the authentication.",
                 "No action is needed unless it happens on every attempt.",
@@ -485,6 +491,7 @@ impl FailureCause {
             AuthError::NewPassword(_) => Self::NewPassword,
             AuthError::Cancelled => Self::Cancelled,
             AuthError::Busy => Self::Busy,
+            AuthError::ConfigurationUnavailable(_) => Self::ConfigurationUnavailable,
             AuthError::Ntlm(refusal) => match refusal {
                 NtlmError::OldVersion => Self::NtlmOld,
                 NtlmError::Anonymous => Self::NtlmAnonymous,

@@ -99,6 +99,7 @@ fn every_error_has_description_and_remedy() {
         AuthError::NotAuthorized(text()),
         AuthError::Cancelled,
         AuthError::Busy,
+        AuthError::stale_configuration(),
         AuthError::Kerberos(text()),
     ] {
         let explanation = super::reason(&reason);

@@ -157,12 +157,15 @@ impl Admission {
         cached.clone()
     }
 
-    /// Checks a new session against the access rules.
+    /// Checks a new session against the access rules. A node with stale configuration admits nobody.
     pub(crate) fn check_access_rules(
         &self,
         account: AccountId,
         origin: &LoginOrigin,
     ) -> Result<(), AuthError> {
+        if self.ctx.directory.is_stale() {
+            return Err(AuthError::stale_configuration());
+        }
         self.rules().check(&*self.ctx.directory, account, origin.service, origin.address)
     }
 }

@@ -95,7 +95,7 @@ pub(crate) async fn check_and_record(
         let slow = matches!(error, ChangeError::Unavailable(_) | ChangeError::NoQuorum(_));
         if slow && replays.ctx.directory.is_writable() {
             let text = format!("cannot write to the Kerberos replay cache: {error}");
-            return Err(AuthError::DirectoryDown(text));
+            return Err(AuthError::ConfigurationUnavailable(text));
         }
         error
     } else {
@@ -253,7 +253,7 @@ mod tests {
         fake.set_silent(true);
         let started = tokio::time::Instant::now();
         let refused = check_and_record(&auth.inner.replays, b"one").await.unwrap_err();
-        assert_eq!(refused.label(), "directory_down");
+        assert_eq!(refused.label(), "configuration_unavailable");
         assert!(started.elapsed() < WRITE_TIMEOUT + Duration::from_secs(2));
         // Once the node knows that it has no quorum, it accepts tickets by itself.
         fake.set_down(true);

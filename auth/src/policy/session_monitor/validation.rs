@@ -48,6 +48,9 @@ pub enum SessionEndReason {
     /// The login had one factor, and the two-factor policy now applies to the account.
     #[error("two-factor authentication is now required")]
     SecondFactorRequired,
+    /// This node's configuration is stale, so the account may have been disabled.
+    #[error("the configuration of this node is out of date")]
+    StaleConfiguration,
 }
 
 impl SessionEndReason {
@@ -57,6 +60,7 @@ impl SessionEndReason {
         match self {
             Self::Removed | Self::Disabled(_) => "the account is no longer enabled",
             Self::Expired => "the account has expired",
+            Self::StaleConfiguration => "the server is temporarily unavailable, try again later",
             Self::PasswordChanged => "the password was changed, sign in again",
             Self::CredentialRevoked => "the app password was revoked",
             Self::SignedOut => "all sessions of the account were ended, sign in again",
@@ -72,6 +76,18 @@ impl AuthContext {
     /// Returns the account if a session with this grant may continue. `access` holds the access
     /// rules, the service and the client address.
     pub(crate) fn validate_session(
+        &self,
+        grant: &SessionGrant,
+        access: (&AccessRules, Service, IpAddr),
+    ) -> Result<Arc<Account>, SessionEndReason> {
+        if self.directory.is_stale() {
+            return Err(SessionEndReason::StaleConfiguration);
+        }
+        self.validate_login(grant, access)
+    }
+
+    /// Like [`Self::validate_session`], but never fails temporarily.
+    pub(crate) fn validate_login(
         &self,
         grant: &SessionGrant,
         access: (&AccessRules, Service, IpAddr),

@@ -164,7 +164,9 @@ impl SessionMonitor {
         let number = services.len() as u64;
         metrics::counter!("posthouse_auth_sessions_ended_total").increment(number);
         tracing::warn!(target: "security", ?name, number, cause = ?cause.to_string(), services = which.join(", "), "open sessions ended");
-        if !self.admission.ctx.directory.is_writable() {
+        if !self.admission.ctx.directory.is_writable()
+            || *cause == SessionEndReason::StaleConfiguration
+        {
             return;
         }
         let sessions = if number == 1 { "session" } else { "sessions" };

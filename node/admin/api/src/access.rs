@@ -109,10 +109,19 @@ pub(crate) async fn authenticate(
             rejected");
         return Err(Problem::unauthenticated());
     }
+    require_current_configuration(context)?;
     if let Some(token) = credentials(request, "basic") {
         return authenticate_basic(context, &peer, token).await.map(Some);
     }
     Ok(Caller::from_cookie(context, &peer, &request.headers))
+}
+
+/// Fails with status 503 while no session can be validated. Status 401 would sign the user out.
+pub(crate) fn require_current_configuration(context: &HttpContext) -> Result<(), Problem> {
+    match context.directory.is_stale() {
+        true => Err(api::login_error(&posthouse_auth::AuthError::stale_configuration())),
+        false => Ok(()),
+    }
 }
 
 /// Verifies the Basic credentials of a single request. No session is created.

@@ -75,6 +75,9 @@ async fn authenticate(
     {
         return problem.into_response();
     }
+    if let Err(problem) = crate::access::require_current_configuration(&context) {
+        return problem.into_response();
+    }
     let session = session_token(request_headers).filter(|_| basic.is_none()).map(str::to_owned);
     let jmap_origin = peer.origin_for(Service::Jmap);
     let identity: Option<Identity> = match basic {

@@ -85,7 +85,9 @@ impl ProtocolAuth {
 
     fn rejection(&self, reason: &AuthError) -> Response {
         // After a 401, a client stops synchronising and asks its user for the password.
-        if self.is_exchange() && reason.is_temporary() {
+        if matches!(reason, AuthError::ConfigurationUnavailable(_))
+            || (self.is_exchange() && reason.is_temporary())
+        {
             return (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "30")])
                 .into_response();
         }

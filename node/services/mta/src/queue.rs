@@ -244,7 +244,11 @@ pub fn run_queue(context: Arc<QueueContext>, stop: CancellationToken) -> ServerF
                 });
             }
             // A node that has lost the lease starts no deliveries.
-            for store in context.stores.local().iter().filter(|store| store.has_lease()) {
+            // A node with stale configuration would bounce mail for addresses that it does not know.
+            let is_current = !context.directory.is_stale();
+            for store in
+                context.stores.local().iter().filter(|store| is_current && store.has_lease())
+            {
                 context.release_due(store).await;
                 start_due(&context, store, &tasks, wait_logs.entry(store.id()).or_default()).await;
             }

@@ -363,6 +363,7 @@ fn revocation_reply(cause: &SessionEndReason) -> Reply {
         | SessionEndReason::PasskeyRemoved
         | SessionEndReason::SecondFactorRequired
         | SessionEndReason::SignedOut
+        | SessionEndReason::StaleConfiguration
         | SessionEndReason::NotAllowedHere
         | SessionEndReason::ProxyRevoked => Reply::AuthRevoked,
     }

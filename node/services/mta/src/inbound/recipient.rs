@@ -33,6 +33,30 @@ impl Mta {
     pub async fn check_recipient(
         &self,
         channel: Channel,
+        client: (IpAddr, SenderKind),
+        rcpt: RcptTo,
+        size: u64,
+    ) -> Result<Recipient, Reply> {
+        if self.directory.is_stale() {
+            return Err(Reply::StoreUnavailable);
+        }
+        match self.look_up_recipient(channel, client, rcpt, size).await {
+            // The address may have been created since this node was last in contact with the
+            // quorum. Another server retries, whereas a user needs to know about a typing error.
+            Err(Reply::NoSuchMailbox) if channel == Channel::Transfer && self.is_cut_off() => {
+                Err(Reply::StoreUnavailable)
+            }
+            result => result,
+        }
+    }
+
+    fn is_cut_off(&self) -> bool {
+        !self.directory.is_single_node() && !self.directory.has_quorum()
+    }
+
+    async fn look_up_recipient(
+        &self,
+        channel: Channel,
         (from, sender): (IpAddr, SenderKind),
         rcpt: RcptTo,
         size: u64,
