@@ -26,6 +26,7 @@ pub(super) mod message_tracking;
 mod operations;
 mod recovery;
 mod registration;
+mod replica_health;
 mod request_handler;
 mod requests;
 mod reseed;
@@ -105,6 +106,7 @@ pub(super) struct Cluster {
     started: Timestamp,
     /// The last status of each other node.
     peer_statuses: Mutex<BTreeMap<u64, CachedStatus>>,
+    replica_health: Mutex<replica_health::ReplicaHealth>,
     /// The actions that the cluster controller has planned, each with its reason.
     planned: Mutex<Vec<(String, String)>>,
     /// Shuts the process down when cancelled.
@@ -144,6 +146,7 @@ impl Cluster {
             leaving: AtomicBool::new(false),
             started: open.parts.env.clock.now(),
             peer_statuses: Mutex::default(),
+            replica_health: Mutex::default(),
             planned: Mutex::default(),
             stop,
             restart: CancellationToken::new(),

@@ -137,8 +137,8 @@ async fn read_body(response: Response<Incoming>) -> Result<Bytes> {
     if status.is_success() { Ok(bytes) } else { Err(parse_problem(status, &bytes)) }
 }
 
-/// Checks that the node reports readiness within `timeout`: it is serving and its groups have
-/// leaders.
+/// Checks that the node reports readiness within `timeout`: it is serving and can use a mail
+/// store.
 ///
 /// A full disk is ignored: the update trial uses this check, and rolling back a release would not
 /// free any space.

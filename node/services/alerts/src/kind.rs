@@ -101,6 +101,12 @@ kinds! {
         Critical, Local, QUARTER_HOUR, LOST_NODE_OR_DISK;
     REPLICA_MISSING: "replica_missing", "Mail store has too few replicas", "/cluster",
         Warning, Shared, HOUR, LOST_NODE;
+    REPLICA_STALLED: "replica_stalled", "Replica makes no progress", "/cluster",
+        Critical, Shared, FIVE_MINUTES, &[];
+    REPLICA_REVERTED: "replica_reverted", "Node lost acknowledged data", "/cluster",
+        Warning, Shared, AT_ONCE, &[];
+    NODE_NOT_SERVING: "node_not_serving", "Cluster node is not serving", "/cluster",
+        Critical, Shared, NodeDown, &[];
     MEMBERSHIP_CHANGE: "membership_change", "Membership change unfinished", "/cluster",
         Warning, Shared, QUARTER_HOUR, LOST_NODE;
     REMOTE_QUORUM: "remote_quorum", "Mail store depends on another site", "/cluster",

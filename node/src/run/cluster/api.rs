@@ -159,8 +159,12 @@ impl ClusterControl for ClusterApi {
     fn findings(&self) -> BoxFuture<Vec<Finding>> {
         let cluster = self.0.clone();
         Box::pin(async move {
-            [cluster.snapshot_findings(), super::view::findings(&cluster.cluster_status().await)]
-                .concat()
+            [
+                cluster.snapshot_findings(),
+                super::view::findings(&cluster.cluster_status().await),
+                cluster.replica_findings(),
+            ]
+            .concat()
         })
     }
 

@@ -186,6 +186,7 @@ fn group_view(id: GroupId, statuses: &NodeStatuses) -> GroupView {
     let voters = |wanted: bool| state.member_ids(wanted).into_iter().map(NodeId).collect();
     let ready = state.members.iter().filter(|member| {
         let current = match state.leader {
+            Some(_) if statuses.get(&member.node.0).is_some_and(|own| own.is_impaired(id)) => false,
             Some(_) => member.responsive && member.lag.is_some_and(|lag| lag <= MAX_READY_LAG),
             None => member.lag == Some(0),
         };

@@ -20,6 +20,9 @@ pub(super) struct GroupState {
     /// The voter sets of a joint configuration, each of which needs a quorum. This is set only
     /// while the group has no leader.
     pub(super) joint_voters: Vec<BTreeSet<u64>>,
+    /// Whether all responding members lack an entry that one of them knows to be committed. They
+    /// then wait for a member that has it.
+    pub(super) lacks_committed: bool,
 }
 
 /// The state of one member of a group.
@@ -41,23 +44,25 @@ impl GroupState {
     pub(super) fn from_statuses(group: GroupId, statuses: &NodeStatuses) -> Self {
         let leader = leader_status(group, statuses);
         match leader.filter(|status| status.quorum) {
-            Some(status) => Self::from_leader(status),
+            Some(status) => Self::from_leader(status, statuses),
             None => Self::from_members(group, statuses)
-                .or_else(|| Some(Self { leader: None, ..Self::from_leader(leader?) }))
+                .or_else(|| Some(Self { leader: None, ..Self::from_leader(leader?, statuses) }))
                 .unwrap_or_default(),
         }
     }
 
-    fn from_leader(status: &GroupStatus) -> Self {
+    fn from_leader(status: &GroupStatus, statuses: &NodeStatuses) -> Self {
+        // The leader knows only what a member has acknowledged, not what it has kept and applied.
+        let own_lag = |node: NodeId| statuses.get(&node.0).map_or(0, |own| own.lag(status.id));
         let member = |member: &MemberStatus| MemberState {
             node: member.node,
             voter: member.voter,
             responsive: member.heard_ago.is_some_and(|ago| ago <= MEMBER_TIMEOUT),
-            lag: Some(member.lag_entries),
+            lag: Some(member.lag_entries.max(own_lag(member.node))),
             last_change: None,
         };
         let members = status.members.iter().map(member).collect();
-        Self { leader: status.leader, members, joint_voters: Vec::new() }
+        Self { leader: status.leader, members, ..Self::default() }
     }
 
     fn from_members(group: GroupId, statuses: &NodeStatuses) -> Option<Self> {
@@ -77,8 +82,10 @@ impl GroupState {
             }
         };
         let node_ids = |set: &BTreeSet<NodeId>| set.iter().map(|node| node.0).collect();
+        let mut replicas = statuses.values().filter_map(|node| node.group(group));
         Some(Self {
             leader: None,
+            lacks_committed: replicas.any(|replica| replica.announced_commit > newest.sort_key()),
             members: voters.union(learners).map(member).collect(),
             joint_voters: joint_voters.iter().map(node_ids).collect(),
         })
@@ -161,6 +168,16 @@ mod tests {
             groups: vec![GroupStatus { id: STORE, known, ..GroupStatus::default() }],
             ends: vec![LogPosition { group: STORE, term, index, at }],
             ..NodeStatus::default()
+        }
+    }
+
+    #[test]
+    fn survivors_can_lack_an_entry_that_one_knows_to_be_committed() {
+        for (announced, expected) in [((4, 100), false), ((4, 101), true), ((5, 95), true)] {
+            let mut reverted = leaderless_status(4, 90);
+            reverted.groups[0].announced_commit = announced;
+            let statuses = NodeStatuses::from([(2, reverted), (3, leaderless_status(4, 100))]);
+            assert_eq!(GroupState::from_statuses(STORE, &statuses).lacks_committed, expected);
         }
     }
 

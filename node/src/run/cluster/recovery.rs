@@ -387,7 +387,7 @@ impl GroupState {
     fn can_elect(&self, lost: &BTreeSet<u64>) -> bool {
         let voters: BTreeSet<u64> = self.member_ids(true).into_iter().collect();
         let has_quorum = |set: &BTreeSet<u64>| set.difference(lost).count() > set.len() / 2;
-        has_quorum(&voters) && self.joint_voters.iter().all(has_quorum)
+        !self.lacks_committed && has_quorum(&voters) && self.joint_voters.iter().all(has_quorum)
     }
 
     /// Returns the voters among the lost nodes. They may have accepted entries that no other node

@@ -12,7 +12,10 @@ use posthouse_jobs::Job;
 use posthouse_store::Store;
 use serde::{Deserialize, Serialize};
 
-use super::{CachedStatus, Cluster, group_state::is_any_leader_pending, requests::NodeRequest};
+use super::{
+    CachedStatus, Cluster, group_state::is_any_leader_pending, replica_health::ReplicaProgress,
+    requests::NodeRequest,
+};
 
 /// The interval at which the status of all other nodes is polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -57,11 +60,18 @@ pub(super) struct NodeStatus {
     /// Descriptions of the node's database problems. Earlier releases omit this field.
     #[serde(default, rename = "damages")]
     pub(super) database_problems: Vec<String>,
+    /// How the node's replicas keep up with their groups. The receiver of the status adds this.
+    #[serde(skip)]
+    pub(super) progress: BTreeMap<GroupId, ReplicaProgress>,
     /// The consequences of reverted and cloned machines.
     pub(super) snapshot_health: super::snapshot_health::SnapshotHealth,
 }
 
 impl NodeStatus {
+    pub(super) fn group(&self, id: GroupId) -> Option<&GroupStatus> {
+        self.groups.iter().find(|group| group.id == id)
+    }
+
     /// Whether a full disk prevents the node from accepting writes. Earlier releases report only their free space.
     pub(super) fn is_disk_full(&self) -> bool {
         self.groups.iter().any(GroupStatus::is_disk_full)
@@ -192,6 +202,7 @@ impl Cluster {
             moves: self.moves.progress(),
             snapshot_health: self.local_snapshot_health(),
             database_problems: self.database_problems(),
+            progress: BTreeMap::new(),
         }
     }
 
@@ -219,6 +230,7 @@ impl Cluster {
         let mut statuses: NodeStatuses =
             nodes.filter_map(|node| Some((node.id, self.peer_status(node.id)?))).collect();
         statuses.insert(self.parts.node, self.local_status().await);
+        self.replica_health.lock().annotate(&mut statuses);
         statuses
     }
 
@@ -272,6 +284,7 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         let members = cluster.parts.directory.nodes().into_iter().filter(|node| node.is_member());
         let members: Vec<u64> = members.map(|node| node.id).collect();
         cluster.peer_statuses.lock().retain(|node, _| members.contains(node));
+        cluster.check_replica_health().await;
     }
 }
 

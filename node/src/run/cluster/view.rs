@@ -29,7 +29,11 @@ impl Cluster {
         let statuses = self.settled_statuses().await;
         let nodes = self.parts.directory.nodes();
         let writable = self.writable();
-        let placement_view = self.placement_view_from(&statuses);
+        let mut placement_view = self.placement_view_from(&statuses);
+        // A stalled node cannot be relied on to keep a quorum when another one is lost.
+        for node in &mut placement_view.nodes {
+            node.reachable &= !statuses.get(&node.id.0).is_some_and(NodeStatus::has_stalled_log);
+        }
         let mut status = ClusterStatus {
             name: self.parts.directory.cluster_name(),
             this_node: self.parts.node,
@@ -58,6 +62,7 @@ impl Cluster {
         };
         status.warnings = self.snapshot_findings().into_iter().map(|found| found.message).collect();
         status.warnings.extend(warnings(&status));
+        status.warnings.extend(self.replica_findings().into_iter().map(|found| found.message));
         status
     }
 
@@ -238,6 +243,7 @@ fn replica_view(
         lag,
         last_change: member.and_then(|member| member.last_change).map(|at| at.0),
         complete: has_data
+            && !statuses.get(&node).is_some_and(|own| own.is_impaired(GroupId(store)))
             && replica.is_some_and(|replica| replica.complete)
             && lag.is_none_or(|lag| lag < 1000),
         missing_bodies: replica.map(|replica| replica.missing_bodies),

@@ -163,7 +163,7 @@ pub(super) fn api_context(
         ),
         devices: components.devices.clone(),
         queue_backlog: Default::default(),
-        ready: ready(except_directory_on_full_disk(groups.clone())),
+        ready: ready(&node.open.parts, except_directory_on_full_disk(groups.clone())),
         groups,
         metrics: Arc::new(move || {
             record_certificate_expiry(&tls);

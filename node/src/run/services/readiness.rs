@@ -25,18 +25,34 @@ pub(super) fn except_directory_on_full_disk(groups: GroupStatusFn) -> GroupStatu
     Arc::new(move || groups().into_iter().filter(|group| !omitted(group)).collect())
 }
 
-/// Returns the readiness check. It fails if a group has no leader or cannot acknowledge writes
-/// because of its disk.
-pub(super) fn ready(groups: GroupStatusFn) -> Arc<dyn Fn() -> Result<(), String> + Send + Sync> {
+/// Returns the readiness check. It fails if a replica has stopped, if the configuration is stale or
+/// if no store is usable. A site that is cut off stays ready as long as its own store works.
+pub(super) fn ready(
+    parts: &NodeState,
+    groups: GroupStatusFn,
+) -> Arc<dyn Fn() -> Result<(), String> + Send + Sync> {
+    let parts = parts.clone();
     Arc::new(move || {
         for group in groups() {
             if let Some(reason) = group.failed {
                 return Err(format!("{} cannot accept writes: {reason}", group.name));
             }
-            if group.leader.is_none() {
-                return Err(format!("{} has no leader", group.name));
-            }
+        }
+        if parts.directory.is_stale() {
+            return Err("the configuration of this node is out of date".into());
+        }
+        if !parts.stores.all().into_iter().any(|store| is_usable(&parts, store)) {
+            return Err("this node cannot reach a quorum of any mail store".into());
         }
         Ok(())
     })
+}
+
+fn is_usable(parts: &NodeState, store: GroupId) -> bool {
+    match parts.stores.store(store).map(|local| local.group().status()) {
+        Some(status) => status.quorum || status.changing_leader,
+        // A store counts as unreachable until a call succeeds, and a node that is not ready may get
+        // no client that makes one.
+        None => parts.stores.is_reachable(store) || parts.directory.has_quorum(),
+    }
 }

@@ -75,7 +75,7 @@ pub(super) async fn watch(node: &NodeResources<'_>, parts: &NodeState) {
     let mut last_modified = certificates::custom_files_modified(&folder);
     let mut certificate = CertificateSync::new(parts.clone(), folder.clone());
     let groups = groups(parts);
-    let ready = ready(groups);
+    let ready = ready(parts, groups);
     let mut healthy = true;
     // The initial value forces the first check to update the console, which may still show the
     // status from before the restart.

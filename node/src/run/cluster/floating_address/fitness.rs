@@ -25,6 +25,9 @@ impl Cluster {
 
     /// Returns the reason why this node cannot use a store of its site.
     pub(super) fn store_problem(&self, site: &str) -> Option<String> {
+        if self.parts.directory.is_stale() {
+            return Some("the configuration of this node is out of date".into());
+        }
         let members = self.site_members(site);
         let mut stores = self.parts.directory.stores();
         stores.retain(|store| {
