@@ -17,6 +17,7 @@ use crate::{cluster::TestCluster, link_proxy::LinkConditions, load::Load};
 
 pub mod disk;
 pub mod io_error;
+mod snapshot;
 pub mod timeline;
 
 use disk::LoopDisk;
@@ -71,6 +72,10 @@ pub enum Fault {
     Rolling,
     /// Flips a bit in the message bodies of a stopped node and restarts it.
     FlipBody,
+    /// Restarts a node from an earlier copy of its data, while the other nodes are current.
+    Revert,
+    /// Runs an earlier copy of a node on another host, beside the original.
+    Clone,
 }
 
 impl Fault {
@@ -98,7 +103,14 @@ impl Fault {
         Self::KillAll,
         Self::Rolling,
         Self::FlipBody,
+        Self::Revert,
+        Self::Clone,
     ];
+
+    /// Returns whether the cluster is only required to survive the fault while all links work.
+    pub fn needs_working_links(self) -> bool {
+        matches!(self, Self::Revert | Self::Clone)
+    }
 
     /// Returns whether the fault only affects links, so that another fault can overlap with it.
     pub fn is_link_fault(self) -> bool {
@@ -193,6 +205,8 @@ impl Nemesis<'_> {
             Fault::KillAll => self.kill_all(),
             Fault::Rolling => self.rolling_restart(),
             Fault::FlipBody => self.corrupt_body(node),
+            Fault::Revert => self.revert(node),
+            Fault::Clone => self.run_clone(node),
         }
     }
 

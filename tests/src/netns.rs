@@ -216,7 +216,12 @@ impl NetnsHosts {
 
     /// Makes new connections between hosts direct, without the proxy.
     pub fn bypass_proxies(&self) -> Result<()> {
-        (1..=self.count).try_for_each(|host| self.filter(host, "delete table ip relay\n"))
+        (1..=self.count).try_for_each(|host| self.bypass_proxy(host))
+    }
+
+    /// Makes new connections from one host direct. The call can be repeated.
+    pub fn bypass_proxy(&self, host: usize) -> Result<()> {
+        self.filter(host, "flush table ip relay\n")
     }
 
     /// Returns the command prefix that runs a program on a host. The program keeps the process id.

@@ -26,6 +26,7 @@ pub(crate) mod queue_hold;
 mod recovery;
 mod replication;
 mod retention;
+pub(crate) mod reverted;
 mod rules_without_quorum;
 pub(crate) mod scim;
 mod sender_retries;

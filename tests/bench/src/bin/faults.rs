@@ -27,7 +27,7 @@ use posthouse_tests::{
 };
 
 /// The number of faults per round. A round's history is checked as a whole.
-const FAULTS_PER_ROUND: usize = 22;
+const FAULTS_PER_ROUND: usize = Fault::ALL.len();
 /// The only node whose clock can be shifted, because libfaketime costs time and may have bugs of
 /// its own.
 const FAKETIME_NODE: usize = 3;
@@ -238,7 +238,7 @@ fn round(
     let (mut links, others): (Vec<_>, Vec<_>) =
         chosen.into_iter().partition(|fault| fault.is_link_fault());
     for fault in others {
-        let link_fault = links.pop();
+        let link_fault = links.pop_if(|_| !fault.needs_working_links());
         let start = load.recorder().now();
         let at = start / 1_000_000;
         let begun = link_fault.map(|fault| nemesis.begin_link_fault(fault)).transpose()?;
