@@ -3,7 +3,6 @@
 use posthouse_directory::{
     AccountId, AccountKind, GroupInfo, LeaverMail, LeaverPolicy, Rights, key,
 };
-use posthouse_filter::rules::{Action, UserRule, UserRules};
 use posthouse_mta::{Quarantine, Requester, tracking::EventKind};
 use posthouse_testkit::account;
 
@@ -91,23 +90,4 @@ async fn other_mail_is_forwarded_and_so_is_spam_on_request() {
     server.set(key::QUARANTINE_FORWARDED_SPAM, "false").await;
     send(&server, SPAMMER, "out").await;
     hop.wait(2).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn rule_that_applies_to_spam_forwards_it_only_on_request() {
-    let actions = vec![Action::Forward("pal@partner.test".into()), Action::Delete];
-    let rules = vec![UserRule { actions, even_junk: true, ..UserRule::default() }];
-    let generated = UserRules { rules, ..UserRules::default() }.to_script().unwrap();
-    let custom = r#"require "spamtest"; if spamtest "10" { keep; } redirect "out@example.test";"#;
-    for script in [generated.as_str(), custom] {
-        let (server, hop) = start().await;
-        server.set_script("ben", script).await;
-        send(&server, SPAMMER, "ben").await;
-        assert_eq!(hop.wait(0).await, [""; 0]);
-        assert_eq!(server.folder("ben", "Junk").await.len(), 1);
-
-        server.set(key::QUARANTINE_FORWARDED_SPAM, "false").await;
-        send(&server, SPAMMER, "ben+again").await;
-        hop.wait(1).await;
-    }
 }

@@ -80,7 +80,6 @@ impl QueueContext {
             folders: self.folders(incoming.mailbox).await?,
             delivery: incoming.delivery,
             records: self.duplicate_records.clone(),
-            is_junk: is_junk(&incoming.message.0) || default_folder == FolderUse::Junk,
             is_own_script: false,
         };
         let (message, envelope) = (incoming.message.clone(), incoming.entry.envelope.clone());
@@ -103,7 +102,7 @@ impl QueueContext {
                 host: &host,
                 now,
                 reply_id,
-                is_junk: environment.is_junk,
+                is_junk: is_junk(&message.0) || default_folder == FolderUse::Junk,
                 is_internal,
             };
             environment.run_scripts(texts, &mail).map(|result| (result, environment))

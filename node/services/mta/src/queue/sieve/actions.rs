@@ -148,8 +148,6 @@ impl<'a> ActionRunner<'a> {
         let Self { context, incoming, primary, .. } = *self;
         let reason = if self.environment.is_suspended(to) {
             OWNER_HAS_LEFT
-        } else if self.environment.is_forbidden_spam(to) {
-            "it is spam"
         } else if context.may_forward(incoming, primary, to).await {
             context.redirect(incoming, primary, to).await?;
             self.done.push(format!("forwarded the message to {to}"));

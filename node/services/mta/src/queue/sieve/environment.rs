@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use posthouse_directory::{AccountId, Directory, DomainId, key};
+use posthouse_directory::{AccountId, Directory, DomainId};
 use posthouse_filter::rules::{
     SieveHost, SieveInput, SieveResult, SieveScript, active_script, find_folder, parse_special_use,
     reaches_external, scripts,
@@ -29,8 +29,6 @@ pub(super) struct SieveEnvironment {
     pub(super) folders: Vec<Folder>,
     pub(super) delivery: DeliveryId,
     pub(super) records: Arc<DuplicateRecords>,
-    /// The message is spam for this mailbox.
-    pub(super) is_junk: bool,
     /// The script that is running, or that ran last, is the owner's and not an administrator's.
     pub(super) is_own_script: bool,
 }
@@ -45,15 +43,6 @@ impl SieveEnvironment {
                 && !directory.leaver_policy(account.domain).is_ok_and(|policy| policy.outside)
         });
         self.is_own_script && is_confined && self.is_external(to)
-    }
-
-    /// Returns whether a user's script would forward spam externally although the administrator
-    /// does not allow that. The interpreter leaves this to scripts that test for spam.
-    pub(super) fn is_forbidden_spam(&self, to: &str) -> bool {
-        self.is_own_script
-            && self.is_junk
-            && self.directory.flag(key::QUARANTINE_FORWARDED_SPAM)
-            && self.is_external(to)
     }
 
     /// Runs the scripts in order, until one does anything other than keep the message.
