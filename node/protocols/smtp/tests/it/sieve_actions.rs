@@ -1,6 +1,8 @@
 //! Tests for what Sieve scripts see at delivery, and for actions that cannot be carried out.
 
-use posthouse_directory::{Account, AccountId, AccountKind, AliasInfo, Change, LeaverPolicy};
+use posthouse_directory::{
+    Account, AccountId, AccountKind, AccountState, AliasInfo, Change, LeaverPolicy,
+};
 use posthouse_filter::rules::StoredScript;
 use uuid::Uuid;
 
@@ -137,4 +139,22 @@ async fn script_of_a_leaver_sends_externally_only_if_the_domain_allows_it() {
     set_script(&site, Uuid::nil(), r#"redirect "journal@far.test";"#).await;
     deliver(&site, "eve@example.test", "global").await;
     hop.wait(scripts.len() + 1).await;
+}
+
+/// Active Directory marks these accounts as disabled, but nobody has left.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn shared_and_linked_mailboxes_forward_and_reply_externally() {
+    let site = TestServer::new().await;
+    site.dns.domain("far.test", "127.0.0.6");
+    let hop = NextHop::start("127.0.0.6", site.remote_port, WELL_BEHAVED).await;
+    let script = r#"require "vacation"; vacation "Thank you"; redirect "desk@far.test";"#;
+    for (name, cause, sent) in [("eve", AccountState::SHARED, 2), ("ben", AccountState::LINKED, 4)]
+    {
+        let account = AccountId(site.mailbox(name).0);
+        site.change(Change::SetState { account, state: AccountState::Disabled(cause.into()) })
+            .await;
+        set_script(&site, account.0, script).await;
+        deliver(&site, &format!("{name}@example.test"), name).await;
+        assert_eq!(hop.wait(sent).await.len(), sent);
+    }
 }

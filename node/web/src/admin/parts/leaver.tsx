@@ -59,7 +59,7 @@ function Choice({ of, before, readOnly }: { of: Of; before: View; readOnly?: boo
           <Checkbox label={t("Keep a copy in the mailbox")} checked={copy} disabled={readOnly} onChange={(e) => setCopy(e.currentTarget.checked)} />
         </>
       )}
-      <RuleForwards policy={before} />
+      {!ofDomain && <RuleForwards policy={before} />}
       {ofDomain && (
         <Checkbox label={t("Allow forwarding to external addresses")} checked={outside} disabled={readOnly} onChange={(e) => setOutside(e.currentTarget.checked)} />
       )}

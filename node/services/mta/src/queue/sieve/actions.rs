@@ -72,7 +72,7 @@ impl<'a> ActionRunner<'a> {
         // A script that forwards and deletes a message relies on the forwarded copy.
         if has_skipped_redirect && self.placements.iter().all(|one| self.is_trash(one.destination))
         {
-            self.place(self.default_folder, &[], "kept the message".to_owned());
+            self.placements.push(self.placement(self.default_folder, &[]));
         }
         for to in result.spam_redirects {
             self.done.push(format!("did not forward the message to {to} because it is spam"));
@@ -146,20 +146,21 @@ impl<'a> ActionRunner<'a> {
     /// Returns whether the message was forwarded.
     async fn redirect(&mut self, to: &str) -> Result<bool, String> {
         let Self { context, incoming, primary, .. } = *self;
-        let reason = if self.environment.is_suspended(to) {
-            OWNER_HAS_LEFT
-        } else if context.may_forward(incoming, primary, to).await {
+        let refusal = format!("kept the message because forwarding to {to} was not allowed");
+        if self.environment.is_suspended(to) {
+            self.done.push(format!("{refusal} ({OWNER_HAS_LEFT})"));
+            return Ok(false);
+        }
+        if context.may_forward(incoming, primary, to).await {
             context.redirect(incoming, primary, to).await?;
             self.done.push(format!("forwarded the message to {to}"));
             return Ok(true);
-        } else {
-            // The forwarding limit has its own notification, and a loop is no error of this script.
-            if context.is_restricted(incoming, to) {
-                self.warnings.push(format!("this account is not allowed to send mail to {to}"));
-            }
-            "forwarding was not allowed"
-        };
-        self.done.push(format!("did not forward the message to {to} because {reason}"));
+        }
+        // The forwarding limit has its own notification, and a loop is no error of this script.
+        if context.is_restricted(incoming, to) {
+            self.warnings.push(format!("this account is not allowed to send mail to {to}"));
+        }
+        self.done.push(refusal);
         Ok(false)
     }
 
