@@ -7,7 +7,7 @@ use std::{
     collections::BTreeSet,
     fs, io,
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, SystemTime},
 };
 
 use anyhow::{Context, Result};
@@ -57,7 +57,7 @@ const PRE_RESET_DIR: &str = "before";
 /// in `CORRUPT_DIR` for a while.
 const CORRUPT_MARKER: &str = "is-damaged";
 const CORRUPT_DIR: &str = "damaged";
-const QUARANTINE_RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
+pub(crate) const QUARANTINE_RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// Marks the state of the group in `folder` to be set aside before the group next starts on this
 /// node. Message bodies are kept, because other replicas may need them.
@@ -152,12 +152,15 @@ fn quarantine_corrupt(folder: &Path) -> io::Result<()> {
     quarantine_files(folder, CORRUPT_MARKER, CORRUPT_DIR)
 }
 
-/// Deletes the corrupt databases that were set aside more than `QUARANTINE_RETENTION` ago. The
-/// replica in `folder` must be complete again. This function blocks.
-pub(crate) fn delete_expired_corrupt(folder: &Path) -> io::Result<()> {
+/// Deletes the corrupt databases that were set aside more than `QUARANTINE_RETENTION` before `now`.
+/// The replica in `folder` must be complete again. This function blocks.
+pub(crate) fn delete_expired_corrupt(folder: &Path, now: SystemTime) -> io::Result<()> {
     for name in file_names(folder)?.iter().filter(|name| name.starts_with(CORRUPT_DIR)) {
         let path = folder.join(name);
-        if path.metadata()?.modified()?.elapsed().is_ok_and(|age| age > QUARANTINE_RETENTION) {
+        if now
+            .duration_since(path.metadata()?.modified()?)
+            .is_ok_and(|age| age > QUARANTINE_RETENTION)
+        {
             fs::remove_dir_all(path)?;
         }
     }
@@ -373,9 +376,9 @@ pub(crate) mod tests {
             fs::write(folder.join(CORRUPT_MARKER), "").unwrap();
             quarantine_corrupt(folder).unwrap();
             let kept = fs::File::open(folder.join(CORRUPT_DIR)).unwrap();
-            kept.set_modified(std::time::SystemTime::now() - age).unwrap();
+            kept.set_modified(SystemTime::now() - age).unwrap();
         }
-        delete_expired_corrupt(folder).unwrap();
+        delete_expired_corrupt(folder, SystemTime::now()).unwrap();
         let read = |name| fs::read_to_string(folder.join(name).join("store.db")).unwrap();
         assert_eq!(Vec::from_iter(file_names(folder).unwrap().into_iter().map(read)), ["recent"]);
     }

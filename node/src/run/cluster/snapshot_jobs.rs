@@ -1,6 +1,9 @@
 //! The jobs that act on the replicas which this node has set aside.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, UNIX_EPOCH},
+};
 
 use anyhow::Result;
 use posthouse_backup::restore::diverged::DivergedStore;
@@ -54,7 +57,10 @@ pub(super) async fn delete_damaged(cluster: Arc<Cluster>) {
                 continue;
             }
             let folder = replica_removal::replica_folder(&cluster.layout, group.status().id);
-            let delete = move || Ok(replica_removal::delete_expired_corrupt(&folder)?);
+            let status = cluster.parts.directory.clock_status();
+            let now = status.expiry_time_for(replica_removal::QUARANTINE_RETENTION);
+            let now = UNIX_EPOCH + Duration::from_millis(now.0);
+            let delete = move || Ok(replica_removal::delete_expired_corrupt(&folder, now)?);
             if let Err(error) = run_blocking(delete).await {
                 tracing::warn!(target: "warning", "cannot delete a damaged database: {error:#}");
             }
