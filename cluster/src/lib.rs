@@ -49,7 +49,8 @@
 /// 32. DKIM signing that does not depend on the name servers.
 /// 33. Holding spam instead of forwarding it to external addresses.
 /// 34. Skipping a log entry that cannot be applied.
-pub const LEVEL: u32 = 34;
+/// 35. Deliveries that the sender may repeat.
+pub const LEVEL: u32 = 35;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

@@ -272,6 +272,8 @@ impl ApplyContext<'_> {
             DeliverTo { delivery, envelope, local, relay, message: _ } => {
                 self.deliver(Some(delivery), envelope, spool::to_folders(local)?, relay, &bodies)
             }
+            DeliverRepeatable { delivery, envelope, local, relay, message: _ } => self
+                .deliver_repeatable(delivery, envelope, spool::to_folders(local)?, relay, &bodies),
             SpoolUpdate { id, outcomes, due, dsn } => {
                 self.spool_update(id, outcomes, due, dsn.map(|dsn| *dsn), &bodies)
             }

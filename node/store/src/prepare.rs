@@ -110,6 +110,7 @@ fn take_messages(request: &mut Request) -> Vec<Message> {
         | Request::SpoolBatches { message, .. }
         | Request::ChangeSubmission(crate::SubmissionChange::Add { message, .. })
         | Request::ChangeQuarantine(crate::QuarantineChange::Hold { message, .. })
+        | Request::DeliverRepeatable { message, .. }
         | Request::DeliverTo { message, .. } => vec![take(message)],
         Request::ChangeArchive(crate::ArchiveChange::Import { bodies, .. }) => {
             std::mem::take(bodies)

@@ -432,6 +432,18 @@ pub enum Request {
     /// Invalidates the identifiers and synchronisation states that clients may know from changes
     /// which the store has lost. See [`crate::Stores::renew_sync_states`].
     RenewSyncState(RenewalScope),
+
+    // --- level 35: must not be sent below `Request::REPEATABLE_LEVEL` ---
+    /// Like [`Request::DeliverTo`], which [`crate::Stores`] sends instead below that level, but only
+    /// mailboxes ignore a repetition. `relay` is spooled again, because its earlier copies may have
+    /// failed. Returns [`Response::Delivered`].
+    DeliverRepeatable {
+        delivery: DeliveryId,
+        envelope: Envelope,
+        local: Vec<FolderDelivery>,
+        relay: Vec<RelayRecipient>,
+        message: Message,
+    },
 }
 
 /// The target of [`Request::RenewSyncState`].
@@ -518,7 +530,7 @@ impl Request {
             Self::Deliver { local, .. } | Self::DeliverOnce { local, .. } => {
                 local.iter().map(|recipient| recipient.mailbox).collect()
             }
-            Self::DeliverTo { local, .. } => {
+            Self::DeliverTo { local, .. } | Self::DeliverRepeatable { local, .. } => {
                 local.iter().map(|delivery| delivery.recipient.mailbox).collect()
             }
             Self::Archived { request, .. } => request.mailboxes(),
@@ -560,6 +572,8 @@ impl Request {
     pub const FOLDERS_LEVEL: u32 = 7;
     /// The minimum cluster level for [`Request::DeliverTo`].
     pub const DELIVER_TO_LEVEL: u32 = 9;
+    /// The minimum cluster level for [`Request::DeliverRepeatable`].
+    pub const REPEATABLE_LEVEL: u32 = 35;
     /// The minimum cluster level for events, tasks, notes and contacts.
     pub const OBJECTS_LEVEL: u32 = 10;
     /// The minimum cluster level for emails, threads and uploads.

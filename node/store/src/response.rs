@@ -159,6 +159,11 @@ pub enum Response {
     /// limit is omitted, and [`crate::Request::Body`] then returns it or the reason. Requires
     /// cluster level 29.
     Bodies(Vec<Option<Bytes>>),
+    /// The message was accepted. `duplicates` are the mailboxes that had received it before.
+    /// Requires cluster level 35.
+    Delivered {
+        duplicates: Vec<MailboxId>,
+    },
 }
 
 /// The reason why a request was refused.

@@ -333,7 +333,10 @@ impl Store {
                 | Request::ChangeObjects { change: ObjectChange::DiscardFolder { .. }, .. }
         );
         // Only deliveries wait for each other, because no user waits for them.
-        let is_delivery = matches!(call.request.inner(), Request::DeliverTo { .. });
+        let is_delivery = matches!(
+            call.request.inner(),
+            Request::DeliverTo { .. } | Request::DeliverRepeatable { .. }
+        );
         let prepared = match self.prepare(call).await? {
             Ok(prepared) => prepared,
             Err(refusal) => return Ok(Response::Refused(refusal)),
@@ -385,6 +388,7 @@ impl Store {
                 | Request::DeliverOnce { .. }
                 | Request::SpoolBatches { .. }
                 | Request::DeliverTo { .. }
+                | Request::DeliverRepeatable { .. }
                 | Request::SpoolUpdate { .. }
                 | Request::ChangeSubmission(_)
                 | Request::ChangeArchive(_)
@@ -397,7 +401,8 @@ impl Store {
         );
         let is_small_delivery = matches!(
             call.request.inner(),
-            Request::DeliverTo { message, .. } if message.0.len() <= MAX_INLINE_PREPARE_BYTES
+            Request::DeliverTo { message, .. } | Request::DeliverRepeatable { message, .. }
+                if message.0.len() <= MAX_INLINE_PREPARE_BYTES
         );
         let prepared = if is_small_delivery {
             self.inner.refresh_free_space();

@@ -352,6 +352,12 @@ impl Stores {
             {
                 Request::Deliver { envelope, local, relay, message }
             }
+            Request::DeliverRepeatable { delivery, envelope, local, relay, message }
+                if level < Request::REPEATABLE_LEVEL =>
+            {
+                let request = Request::DeliverTo { delivery, envelope, local, relay, message };
+                return self.adapt_to_level(Call { request, ..call });
+            }
             Request::DeliverTo { delivery, envelope, local, relay, message }
                 if level < Request::DELIVER_TO_LEVEL =>
             {

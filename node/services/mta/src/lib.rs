@@ -1,7 +1,7 @@
 //! The mail transfer agent. It owns a message from acceptance to its last delivery attempt.
 //!
 //! Protocols hand messages to [`Mta::accept`], which stores each with a single
-//! [`posthouse_store::Request::DeliverTo`] and returns once a quorum has it on disk. [`run_queue`]
+//! [`posthouse_store::Request`] and returns once a quorum has it on disk. [`run_queue`]
 //! delivers spooled messages, retries them and sends DSNs. [`tracking`] records every decision.
 #![forbid(unsafe_code)]
 

@@ -51,6 +51,10 @@ const MAX_EVENT_RECIPIENTS: usize = 100;
 /// Maximum length of a text field of an event, in characters.
 const MAX_TEXT: usize = 300;
 
+/// The note for a delivery that a mailbox has ignored.
+pub(crate) const DUPLICATE_NOTE: &str =
+    "The mailbox had already received the message, so no duplicate was stored.";
+
 /// The type of a tracking event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -340,6 +344,20 @@ impl MessageTracker {
             let text = text.to_owned();
             let event = TrackingEvent::for_mailbox(directory, *mailbox, delivery_ref);
             self.record(TrackingEvent { what: EventKind::Sorted, junk, text, ..event });
+        }
+    }
+
+    /// Records that these mailboxes have ignored the repetition of a message.
+    pub(crate) fn record_duplicates(
+        &self,
+        directory: &Directory,
+        mailboxes: &[MailboxId],
+        delivery_ref: DeliveryRef<'_>,
+    ) {
+        for mailbox in mailboxes {
+            let event = TrackingEvent::for_mailbox(directory, *mailbox, delivery_ref);
+            let text = DUPLICATE_NOTE.to_owned();
+            self.record(TrackingEvent { what: EventKind::Delivered, text, ..event });
         }
     }
 

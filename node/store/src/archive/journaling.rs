@@ -76,7 +76,8 @@ fn messages<'a>(call: &'a Call) -> Vec<RequestMessage<'a>> {
         Request::SpoolBatches { delivery, envelope, relay, message } => {
             only(*delivery, &envelope.sender, &message.0, Vec::new(), relay)
         }
-        Request::DeliverTo { delivery, envelope, local, relay, message } => {
+        Request::DeliverTo { delivery, envelope, local, relay, message }
+        | Request::DeliverRepeatable { delivery, envelope, local, relay, message } => {
             let local = local.iter().map(|placed| &placed.recipient).collect();
             only(*delivery, &envelope.sender, &message.0, local, relay)
         }

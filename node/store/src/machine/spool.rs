@@ -66,15 +66,57 @@ impl ApplyContext<'_> {
             return Err(Refusal::Limit("no recipient".into()).into());
         }
         if let Some(delivery) = delivery {
-            for mailbox in local.keys().copied().collect::<Vec<_>>() {
-                if self.is_delivered(DeliveryTarget::Mailbox(mailbox), delivery)? {
-                    local.remove(&mailbox);
-                }
-            }
+            self.remove_duplicates(delivery, &mut local)?;
             if !relay.is_empty() && self.is_delivered(DeliveryTarget::Spool, delivery)? {
                 relay.clear();
             }
         }
+        let local = self.check_mailboxes(local, body)?;
+        let spool = self.store_message(envelope, Recipients { delivery, local, relay }, body)?;
+        Ok(Response::Accepted { spool })
+    }
+
+    /// Applies [`Request::DeliverRepeatable`].
+    pub(super) fn deliver_repeatable(
+        &mut self,
+        delivery: DeliveryId,
+        envelope: Envelope,
+        mut local: LocalCopies,
+        relay: Vec<RelayRecipient>,
+        bodies: &[NewBody],
+    ) -> OperationResult {
+        let body = single_body(bodies)?;
+        if local.is_empty() && relay.is_empty() {
+            return Err(Refusal::Limit("no recipient".into()).into());
+        }
+        let duplicates = self.remove_duplicates(delivery, &mut local)?;
+        let local = self.check_mailboxes(local, body)?;
+        self.store_message(envelope, Recipients { delivery: Some(delivery), local, relay }, body)?;
+        Ok(Response::Delivered { duplicates })
+    }
+
+    /// Removes and returns the mailboxes that have already received this delivery.
+    fn remove_duplicates(
+        &self,
+        delivery: DeliveryId,
+        local: &mut LocalCopies,
+    ) -> Result<Vec<MailboxId>, OperationError> {
+        let mut duplicates = Vec::new();
+        for mailbox in local.keys().copied().collect::<Vec<_>>() {
+            if self.is_delivered(DeliveryTarget::Mailbox(mailbox), delivery)? {
+                local.remove(&mailbox);
+                duplicates.push(mailbox);
+            }
+        }
+        Ok(duplicates)
+    }
+
+    /// Resolves the folders of all copies, and checks that the mailboxes have room for them.
+    fn check_mailboxes(
+        &self,
+        local: LocalCopies,
+        body: &NewBody,
+    ) -> Result<Vec<ResolvedMailbox>, OperationError> {
         let local = local
             .into_iter()
             .map(|(id, copies)| self.resolve_folders(id, copies))
@@ -90,8 +132,7 @@ impl ApplyContext<'_> {
         for (folder, _) in local.iter().flat_map(|to| &to.copies) {
             check_uid_space(folder, 1)?;
         }
-        let spool = self.store_message(envelope, Recipients { delivery, local, relay }, body)?;
-        Ok(Response::Accepted { spool })
+        Ok(local)
     }
 
     /// Resolves the folders that receive a copy, and falls back to INBOX for those that do not

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use posthouse_directory::AccountId;
 use posthouse_mta::message::date_time;
 
 use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
@@ -40,6 +41,38 @@ async fn retry_repeats_only_the_remote_copies() {
     assert_eq!(server.inbox("ben").await.len(), 2, "one from each sender");
     assert_eq!(server.inbox("anna").await.len(), 1);
     assert_eq!(hop.wait(4).await.len(), 4);
+    for to in [BEN, "anna@example.test"] {
+        server.wait_for_event(to, |one| one.to == [to] && one.text.contains("no duplicate")).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn copy_that_was_not_stored_arrives_when_it_is_sent_again() {
+    let server = TestServer::new().await;
+    let text = message(&server, "discarded");
+    for (script, copies) in [("discard;", 0), ("keep;", 1), ("keep;", 0)] {
+        server.set_script("ben", script).await;
+        assert_eq!(send(&server, BEN, &text).await, copies, "{script}");
+    }
+
+    server.set("queue.give_up_hours", "1").await;
+    server.set("queue.min_retry_minutes", "30").await;
+    server.add_alias("pair", &["ben", "full"]).await;
+    let text = message(&server, "bounced");
+    let submit = async || {
+        let mut client = server.authenticated("anna").await;
+        client.transaction("anna@example.test", &["pair@example.test"], &text).await;
+    };
+    for bounces in 1..=2 {
+        submit().await;
+        server.wait_for_spool(|spool| spool[0].recipients[0].attempts == 1).await;
+        server.advance_clock(Duration::from_secs(2 * 3600));
+        server.wait_for_inbox("anna", bounces).await;
+    }
+    server.create_mailbox(AccountId(server.mailbox("full").0), None).await;
+    submit().await;
+    server.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!((server.inbox("full").await.len(), server.inbox("ben").await.len()), (1, 2));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -218,3 +218,22 @@ async fn held_message_is_sent_once_after_accepting_node_fails() {
     let found: Vec<_> = found.all.iter().map(|(store, one)| (store.0, one.status)).collect();
     assert_eq!(found, [(1, UndoStatus::Final), (1, UndoStatus::Cancelled)]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn cancelled_message_is_no_duplicate_when_it_is_submitted_again() {
+    let site = TestServer::new().await;
+    site.dns.domain("partner.test", "127.0.0.2");
+    let hop = NextHop::start("127.0.0.2", site.remote_port, WELL_BEHAVED).await;
+    let request = |until| SubmissionRequest {
+        message: format!("Message-ID: <1@x>\n{TEXT}").into(),
+        ..submission(&site, 1, &["ben@example.test", "friend@partner.test"], until)
+    };
+    let held = site.mta.submit(request(from_now(DAY))).await.unwrap();
+    cancel(&site.stores, &held).await;
+    // The protocols name the earlier submissions of a message that the user sends again.
+    let mut again = request(None);
+    again.options.known = vec![held.id];
+    site.mta.submit(again).await.unwrap();
+    site.wait_for_inbox("ben", 1).await;
+    hop.wait(1).await;
+}

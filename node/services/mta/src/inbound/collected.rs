@@ -149,6 +149,7 @@ impl Mta {
     pub(super) fn pin_collected(&self, mail: &mut InboundMail<'_>) {
         let Some(collected) = mail.collected else { return };
         mail.delivery = DeliveryId(collected.id);
+        mail.plan.is_spooled_once = true;
         let of_recipient =
             mail.plan.local.keys().next().map(|mailbox| self.stores.store_of(*mailbox));
         let active = self.directory.stores().into_iter().filter(|store| !store.retired);

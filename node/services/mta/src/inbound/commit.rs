@@ -11,14 +11,14 @@ use posthouse_directory::AccountId;
 use posthouse_filter::{reports, rules::has_rules};
 use posthouse_smtp_proto::{Address, BodyType, Reply};
 use posthouse_store::{
-    DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId, Message, OutgoingMessage,
-    Quota, Refusal, RelayRecipient, Request, Response, StoreError, Stores, SubmissionChange,
+    DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId, Message, Quota, Refusal,
+    RelayRecipient, Request, Response, StoreError, Stores, SubmissionChange,
 };
 
 use super::{
     Mta,
     delivery_plan::{DeliveryPlan, MAX_TARGETS, MailboxRecipient},
-    hold::{derive_id, hold_reason},
+    hold::hold_reason,
     mail::InboundMail,
     provenance::provenance,
     recipient::store_error_reply,
@@ -26,7 +26,6 @@ use super::{
 use crate::{
     folder_selector::FolderSelector,
     mailboxes::{create_mailboxes, mailbox_quota, parse_remote},
-    queue::is_remote,
     spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, NOTIFY_SUCCESS},
     transaction::Transaction,
 };
@@ -128,20 +127,10 @@ impl Mta {
             let Some(store) = self.choose_store(&plan, &excluded) else { return reply };
             let Some(store_plan) = self.plan_for_store(&plan, store) else { return reply };
             let nothing_relayed = store_plan.relay.is_empty();
-            let request = Request::DeliverTo {
-                delivery,
-                envelope: envelope.clone(),
-                local: self.placements(&store_plan, &selector),
-                relay: store_plan.relay,
-                message: message.clone(),
-            };
+            let local = self.placements(&store_plan, &selector);
+            let request = store_plan.request(delivery, envelope.clone(), local, message.clone());
             match self.request_delivery(&stores, store, request).await {
-                Ok(Response::Accepted { spool: None }) if !nothing_relayed => {
-                    let repeated =
-                        OutgoingMessage { delivery, envelope, recipients: plan.relay, message };
-                    return self.relay_again(&stores, store, repeated).await;
-                }
-                Ok(Response::Accepted { .. }) => {
+                Ok(response @ (Response::Accepted { .. } | Response::Delivered { .. })) => {
                     if let Some(tracker) = &self.tracker {
                         let delivery_ref = (delivery, &envelope, self.env.clock.now());
                         let local = store_plan.local.keys();
@@ -151,6 +140,9 @@ impl Mta {
                             local,
                             delivery_ref,
                         );
+                        if let Response::Delivered { duplicates } = response {
+                            tracker.record_duplicates(&self.directory, &duplicates, delivery_ref);
+                        }
                     }
                     return self.acceptance_reply(&plan, store);
                 }
@@ -174,28 +166,6 @@ impl Mta {
             }
         }
         reply
-    }
-
-    /// Queues the remote copies of a message that the spool has recognised as a duplicate. They may
-    /// have failed at the other server, in which case the repetition is intentional.
-    async fn relay_again(
-        &self,
-        stores: &Stores,
-        store: GroupId,
-        repeated: OutgoingMessage,
-    ) -> Reply {
-        let OutgoingMessage { delivery, envelope, recipients: mut relay, message } = repeated;
-        relay.retain(|to| is_remote(&self.directory, to));
-        if relay.is_empty() {
-            return Reply::Accepted;
-        }
-        let delivery = derive_id(delivery, &format!("repetition {}", self.env.random.u128()));
-        let request = Request::DeliverTo { delivery, envelope, local: Vec::new(), relay, message };
-        match self.request_delivery(stores, store, request).await {
-            Ok(Response::Accepted { .. }) => Reply::Accepted,
-            Ok(_) => Reply::StoreUnavailable,
-            Err(error) => store_error_reply(&error),
-        }
     }
 
     /// Sends a delivery to a store. If its response is lost, the caller tries another store, which

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, HashSet};
 
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_smtp_proto::Address;
-use posthouse_store::{LocalRecipient, MailboxId, RelayRecipient};
+use posthouse_store::{
+    DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId, Message, RelayRecipient,
+    Request,
+};
 
 use crate::{spool_flags::NOTIFY_SUCCESS, transaction::Transaction};
 
@@ -31,6 +34,8 @@ pub(super) struct DeliveryPlan {
     pub(super) is_meeting: bool,
     /// The only store that may accept the message, if the choice must not depend on the node.
     pub(super) pinned_store: Option<posthouse_cluster::GroupId>,
+    /// A repetition is never intentional, so the spool ignores it too.
+    pub(super) is_spooled_once: bool,
     /// The message may have packed files, which the queue converts at delivery.
     pub(super) may_unpack: bool,
     /// The `Delivered-To` value of the shared copy. A mailbox that needs a different value gets its
@@ -98,6 +103,21 @@ impl DeliveryPlan {
             address: rcpt.address.clone(),
         };
         self.local.iter().map(recipient).collect()
+    }
+
+    /// Returns the request that delivers to the folders in `local` and spools the other recipients.
+    pub(super) fn request(
+        &self,
+        delivery: DeliveryId,
+        envelope: Envelope,
+        local: Vec<FolderDelivery>,
+        message: Message,
+    ) -> Request {
+        let relay = self.relay.clone();
+        match self.is_spooled_once {
+            true => Request::DeliverTo { delivery, envelope, local, relay, message },
+            false => Request::DeliverRepeatable { delivery, envelope, local, relay, message },
+        }
     }
 
     pub(super) fn len(&self) -> usize {

@@ -124,15 +124,14 @@ impl Mta {
     }
 
     /// Returns the delivery id. If the message has local recipients, the id derives from the
-    /// content, so that any node recognises a client's retry. It covers the plan, because a spool
-    /// ignores a known id for all of its recipients, including any that an address has gained.
+    /// content, so that their mailboxes recognise a client's retry at any node.
     fn delivery_id(&self, plan: &DeliveryPlan, transaction: &Transaction) -> DeliveryId {
-        let has_local =
-            !plan.local.is_empty() || plan.relay.iter().any(|to| !is_remote(&self.directory, to));
-        let same = has_local.then(|| {
-            let given = transaction.recipients.iter().map(|to| to.address.to_string());
-            let mailboxes = plan.local.keys().map(|mailbox| mailbox.0.to_string());
-            let recipients = given.chain(mailboxes).chain(plan.relayed.iter().cloned()).collect();
+        let remote = plan.relay.iter().filter(|to| is_remote(&self.directory, to)).count();
+        // Below this level the spool ignores a known id, but a message that failed remotely may be
+        // resent on purpose.
+        let is_resent = self.stores.level() >= Request::REPEATABLE_LEVEL;
+        let same = (remote == 0 || is_resent && remote < plan.len()).then(|| {
+            let recipients = transaction.recipients.iter().map(|r| r.address.to_string()).collect();
             let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
             dedup_key(&sender, recipients, &transaction.message, self.env.clock.now())
         });

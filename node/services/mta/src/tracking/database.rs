@@ -298,7 +298,7 @@ impl TrackingDb {
                 discarded.insert(event.to.clone());
             }
             // The queue records a discarded message as delivered, so that event is hidden.
-            if event.what != EventKind::Delivered || !discarded.contains(&event.to) {
+            if event.what != EventKind::Delivered || !discarded.remove(&event.to) {
                 events.push(event);
             }
         }

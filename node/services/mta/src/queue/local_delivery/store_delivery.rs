@@ -23,6 +23,7 @@ use crate::{
         retry::{DeliveryFailure, DeliveryOutcome},
         sieve::IncomingMessage,
     },
+    tracking::DUPLICATE_NOTE,
 };
 
 /// Maximum number of calendars that process an invitation concurrently.
@@ -150,6 +151,11 @@ impl StoreDelivery<'_> {
             }
             match stores.request_in(self.target, self.request()).await {
                 Ok(Response::Accepted { .. }) => return Ok(()),
+                Ok(Response::Delivered { duplicates }) => {
+                    let outcome = DeliveryOutcome::Delivered(Some(DUPLICATE_NOTE.to_owned()));
+                    self.outcomes.extend(duplicates.into_iter().map(|id| (id, outcome.clone())));
+                    return Ok(());
+                }
                 Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => {
                     let all = self.pending.keys().copied();
                     let created = create_mailboxes(&stores, &self.context.directory, all).await;
@@ -175,7 +181,7 @@ impl StoreDelivery<'_> {
 
     fn request(&self) -> Request {
         let local = self.pending.keys().filter_map(|mailbox| self.placements.get(mailbox));
-        Request::DeliverTo {
+        Request::DeliverRepeatable {
             delivery: self.spooled.delivery,
             envelope: self.spooled.entry.envelope.clone(),
             local: local.flatten().cloned().collect(),
