@@ -1,5 +1,6 @@
 //! Tests that spam is held instead of being forwarded to external addresses.
 
+use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     AccountId, AccountKind, GroupInfo, LeaverMail, LeaverPolicy, Rights, key,
 };
@@ -90,4 +91,17 @@ async fn other_mail_is_forwarded_and_so_is_spam_on_request() {
     server.set(key::QUARANTINE_FORWARDED_SPAM, "false").await;
     send(&server, SPAMMER, "out").await;
     hop.wait(2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn digest_lists_held_forwards_only_for_a_full_administrator() {
+    let (server, _hop) = start().await;
+    send(&server, SPAMMER, "out").await;
+    server.add_alias("postmaster", &["ben"]).await;
+    send(&server, SPAMMER, "out").await;
+    let quarantine = Quarantine::new(server.mta.clone());
+    let mailboxes = quarantine.mailboxes().await.0;
+    assert_eq!(mailboxes.len(), 2);
+    assert_eq!(quarantine.send_digests(&mailboxes, Timestamp(u64::MAX), "").await, (1, 0));
+    assert!(server.wait_for_inbox("anna", 1).await[0].contains("friend@partner[.]test"));
 }

@@ -158,6 +158,9 @@ texts! {
     DigestAskAdministrator "digest.ask_administrator":
         "If you need this message, ask your administrator to release it.",
         "Wenn Sie diese Nachricht benötigen, bitten Sie Ihren Administrator, sie freizugeben.";
+    DigestExternal "digest.external":
+        "This copy is for {address}. You can release it in the admin console.",
+        "Diese Kopie ist für {address} bestimmt. Sie können sie in der Verwaltung freigeben.";
     DigestTruncated "digest.truncated":
         "Only the newest {count} messages are listed.",
         "Nur die neuesten {count} Nachrichten sind aufgeführt.";

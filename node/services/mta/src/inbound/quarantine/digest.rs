@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, key};
-use posthouse_store::{DeliveryId, HeldMessage, MailboxId, QuarantineChange, Request};
+use posthouse_directory::{AccountId, Rights, key};
+use posthouse_store::{DeliveryId, HeldMessage, HoldReason, MailboxId, QuarantineChange, Request};
 
 use super::{Quarantine, Result, explain_hold, unavailable};
 use crate::{
@@ -66,9 +66,13 @@ impl Quarantine {
             return Ok(false);
         };
         let mut new = self.list(mailbox).await?;
-        new.retain(|held| {
-            !held.is_announced && held.received < cutoff && Self::is_visible_to_owner(held)
-        });
+        // Nobody else learns of the copies for external addresses, except a list's moderators.
+        let is_administrator = self.0.directory.rights(owner.id) == Rights::Full;
+        let is_listed = |held: &HeldMessage| {
+            Self::is_visible_to_owner(held)
+                || is_administrator && !matches!(held.record.reason, HoldReason::Moderation(_))
+        };
+        new.retain(|held| !held.is_announced && held.received < cutoff && is_listed(held));
         let texts = Catalogue::for_account(&self.0.directory, owner.id);
         let subject = match new.len() {
             0 => return Ok(false),
@@ -99,6 +103,8 @@ impl Quarantine {
                     let url = format!("{public_url}/quarantine-link#{}", self.link_token(held)?);
                     texts.format(Text::DigestRelease, &[("url", &url)])
                 }
+                false if !Self::is_visible_to_owner(held) => texts
+                    .format(Text::DigestExternal, &[("address", &defang(&self.recipient(held)))]),
                 false => texts.get(Text::DigestAskAdministrator).to_owned(),
             };
             let details = texts.format(
