@@ -13,9 +13,13 @@ use uuid::Uuid;
 
 use crate::replica_removal::{file_names, sync_directory};
 
+/// Marks a request that lacks only its audit entry, for example because the directory has diverged.
+const APPLIED_EXTENSION: &str = "applied";
+
 /// A renewal that has not finished.
 pub(crate) struct PendingRenewal {
     pub(crate) store: GroupId,
+    pub(crate) is_applied: bool,
     id: RequestId,
     file: PathBuf,
 }
@@ -33,8 +37,12 @@ pub(crate) async fn request(layout: &DataDirectory, store: GroupId) -> Result<()
 
 pub(crate) fn pending(layout: &DataDirectory) -> io::Result<Vec<PendingRenewal>> {
     let from_name = |name: &String| {
-        let (store, id) = name.split_once('-')?;
-        Some(PendingRenewal {
+        let (stem, extension) = name.split_once('.').unwrap_or((name, ""));
+        let (store, id) = stem.split_once('-')?;
+        let is_applied = extension == APPLIED_EXTENSION;
+        // A file with another extension is still being written.
+        (is_applied || extension.is_empty()).then_some(PendingRenewal {
+            is_applied,
             store: GroupId(store.parse().ok()?),
             id: RequestId(Uuid::parse_str(id).ok()?.as_u128()),
             file: layout.renewals().join(name),
@@ -53,7 +61,7 @@ pub(crate) async fn run_pending(layout: &DataDirectory, parts: &NodeState) -> Re
 }
 
 impl PendingRenewal {
-    async fn run(self, parts: &NodeState) -> Result<()> {
+    async fn run(mut self, parts: &NodeState) -> Result<()> {
         let exists =
             || parts.stores.all().contains(&self.store) && !parts.stores.is_lost(self.store);
         if !exists() {
@@ -61,13 +69,14 @@ impl PendingRenewal {
             parts.directory.group().read_barrier().await?;
         }
         if exists() {
-            parts.stores.renew_sync_states(self.store, self.id).await?;
-            let text = format!("renewed the synchronisation states of store {}", self.store.0);
-            // The request is not kept for the sake of the entry, because the directory may be
-            // unavailable for so long that the store would apply the renewal again.
-            if let Err(error) = parts.directory.change(actor(), Change::Audit(text.clone())).await {
-                tracing::warn!(target: "warning", %error, text, "cannot write to the audit log");
+            if !self.is_applied {
+                parts.stores.renew_sync_states(self.store, self.id).await?;
+                let applied = self.file.with_extension(APPLIED_EXTENSION);
+                tokio::fs::rename(&self.file, &applied).await?;
+                self.file = applied;
             }
+            let text = format!("renewed the synchronisation states of store {}", self.store.0);
+            parts.directory.change(actor(), Change::Audit(text)).await?;
         }
         Ok(tokio::fs::remove_file(self.file).await?)
     }

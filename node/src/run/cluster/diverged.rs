@@ -63,6 +63,7 @@ impl Cluster {
             "missing queued, scheduled, quarantined and archived mail is added".into(),
         ]);
         plan.warnings.extend([
+            "items that were erased permanently since the loss are added again".into(),
             "flags, moves and deletions are not restored".into(),
             "the items of a user who no longer exists go to the current user with that address"
                 .into(),

@@ -28,7 +28,11 @@ impl Cluster {
         let renewals = sync_renewal::pending(&self.layout).unwrap_or_default();
         SnapshotHealth {
             diverged: copies.iter().map(DivergedCopy::view).collect(),
-            pending_renewals: renewals.iter().map(|renewal| renewal.store).collect(),
+            pending_renewals: renewals
+                .iter()
+                .filter(|renewal| !renewal.is_applied)
+                .map(|renewal| renewal.store)
+                .collect(),
             duplicates: self.links.duplicates().into_iter().collect(),
         }
     }

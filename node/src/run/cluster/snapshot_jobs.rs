@@ -9,7 +9,7 @@ use anyhow::Result;
 use posthouse_backup::restore::diverged::DivergedStore;
 use posthouse_cluster::{Backoff, GroupId};
 use posthouse_directory::{Actor, Change};
-use posthouse_jobs::Job;
+use posthouse_jobs::{Job, fail_run};
 
 use super::{Cluster, run_blocking, snapshot_health::describe_loss};
 use crate::{diverged_replica::DivergedCopy, replica_removal, sync_renewal};
@@ -27,6 +27,7 @@ pub(super) async fn renew_sync_states(cluster: Arc<Cluster>) {
     while job.next_run().await {
         if let Err(error) = sync_renewal::run_pending(&cluster.layout, &cluster.parts).await {
             tracing::warn!(target: "warning", "cannot renew synchronisation states yet: {error:#}");
+            fail_run(error);
             job.back_off(BACKOFF);
         }
     }
@@ -38,6 +39,7 @@ pub(super) async fn process_diverged(cluster: Arc<Cluster>) {
     while job.next_run().await {
         if let Err(error) = cluster.process_copies().await {
             tracing::warn!(target: "warning", "cannot process a diverged replica yet: {error:#}");
+            fail_run(error);
             job.back_off(BACKOFF);
         }
     }
@@ -63,6 +65,7 @@ pub(super) async fn delete_damaged(cluster: Arc<Cluster>) {
             let delete = move || Ok(replica_removal::delete_expired_corrupt(&folder, now)?);
             if let Err(error) = run_blocking(delete).await {
                 tracing::warn!(target: "warning", "cannot delete a damaged database: {error:#}");
+                fail_run(error);
             }
         }
     }

@@ -86,6 +86,7 @@ fn recover_on_survivor(cluster: &mut TestCluster, survivor: usize, lost: &[usize
     assert!(stores.iter().all(|store| store["quorum"] == true), "{status:#}");
     let again = run_failing(cluster.node(survivor), &["cluster", "recover", "--yes"]);
     assert!(again.contains("nothing to recover"), "{again}");
+    cluster.node(survivor).wait_for_log(&["renewed the synchronisation states"]).unwrap();
 }
 
 /// Checks the status on node 2 after the loss of node 1, which was the only voter of store 1 and of
