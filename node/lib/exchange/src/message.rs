@@ -9,6 +9,7 @@ mod compose;
 mod conversation;
 mod draft;
 mod fingerprint;
+mod resent;
 mod response;
 mod state;
 #[cfg(test)]
@@ -161,16 +162,14 @@ impl<'a> Message<'a> {
 
     /// Returns the envelope sender: the user who redirects the message, or else its author.
     pub fn envelope_sender(&self) -> Option<Mailbox> {
-        let resent_from =
-            self.header().resent_addresses().map(|resent| Mailbox::list(&resent.from));
-        resent_from.into_iter().flatten().next().or_else(|| self.from.clone())
+        self.redirection().map(|redirection| redirection.from).or_else(|| self.from.clone())
     }
 
     /// Returns the distinct envelope recipients, sorted: the addresses in To, Cc and Bcc, or in
     /// their Resent counterparts if the message is redirected.
     pub fn recipients(&self) -> Vec<String> {
-        let all = match self.header().resent_addresses() {
-            Some(resent) => Mailbox::list(&resent.recipients),
+        let all = match self.redirection() {
+            Some(redirection) => redirection.recipients,
             None => [&self.to[..], &self.cc, &self.bcc].concat(),
         };
         let mut addresses: Vec<_> = all.into_iter().map(|one| one.address).collect();

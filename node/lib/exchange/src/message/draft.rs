@@ -6,6 +6,7 @@ use super::{
     BodyFormat, Importance, Mailbox, Message,
     body::{html_to_text, is_html},
     compose::{Content, HeaderEdit, copy_entity, multipart, text_entity},
+    resent::RESENT_FIELDS,
 };
 
 /// A file to attach.
@@ -90,6 +91,11 @@ impl DraftPatch {
             if let Some(list) = list {
                 edit.set_addresses(name, list);
             }
+        }
+        // The fields of an earlier redirection would override the new recipients.
+        let recipients = [(&self.to, &draft.to), (&self.cc, &draft.cc), (&self.bcc, &draft.bcc)];
+        if recipients.into_iter().any(|(new, old)| new.as_ref().is_some_and(|new| new != old)) {
+            RESENT_FIELDS.into_iter().for_each(|name| edit.set(name, ""));
         }
         if let Some(subject) = &self.subject {
             edit.set("Subject", &format_text(subject));

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use posthouse_cluster::Timestamp;
-use posthouse_mime::Header;
 use posthouse_store::{EnvelopeAddress, MailAddress, MailEnvelope};
 use serde::{Deserialize, Serialize};
 
@@ -52,15 +51,12 @@ impl Address {
 
 impl Envelope {
     /// Builds an envelope from the identity's address and the deduplicated To, Cc and Bcc
-    /// recipients, or their Resent counterparts if the message is redirected.
-    pub(super) fn from_headers(identity: &str, fields: &MailEnvelope, message: &[u8]) -> Self {
+    /// recipients.
+    pub(super) fn from_headers(identity: &str, fields: &MailEnvelope) -> Self {
         let format_address =
             |one: &MailAddress| Some(format!("{}@{}", one.mailbox.as_ref()?, one.host.as_ref()?));
-        let recipients = match Header::parse(message).resent_addresses() {
-            Some(resent) => resent.recipients,
-            None => [&fields.to[..], &fields.cc, &fields.bcc].concat(),
-        };
-        let all = recipients.iter().filter_map(format_address);
+        let all =
+            [&fields.to, &fields.cc, &fields.bcc].into_iter().flatten().filter_map(format_address);
         let mut seen = BTreeSet::new();
         let rcpt_to = all.filter(|one| seen.insert(one.clone())).map(Address::new).collect();
         Self { mail_from: Address::new(identity.to_owned()), rcpt_to }

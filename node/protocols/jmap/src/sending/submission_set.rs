@@ -220,8 +220,7 @@ async fn create(
     let is_filed = moves_to_shared_sent(call, found.folder, patch).await?;
     check_attachment_size(context, viewer, &structure.root)?;
     let address = sender_identity["email"].as_str().unwrap_or_default();
-    let envelope =
-        given.unwrap_or_else(|| Envelope::from_headers(address, &structure.envelope, &message));
+    let envelope = given.unwrap_or_else(|| Envelope::from_headers(address, &structure.envelope));
     if envelope.rcpt_to.is_empty() {
         return Err(SetError::new("noRecipients", "the message has no recipients"));
     }

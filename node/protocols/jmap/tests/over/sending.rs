@@ -359,19 +359,6 @@ async fn preferences_quota_and_principals() {
 }
 
 #[tokio::test]
-async fn redirected_message_goes_to_its_resent_recipients() {
-    let server = TestServer::new().await;
-    let anna = &server.anna;
-    let message = "Resent-From: anna@example.test\r\nResent-To: new@far.test\r\n\
-        From: author@far.test\r\nTo: first@far.test\r\n\r\nHello\r\n";
-    server.deliver(server.mailbox("anna"), message.as_bytes()).await;
-    let email = anna.call("Email/query", json!({})).await["ids"][0].take();
-    let identity = list(anna, "Identity").await[0]["id"].take();
-    create(anna, "EmailSubmission", json!({ "emailId": email, "identityId": identity })).await;
-    assert_eq!(spooled_recipients(&server).await, [["new@far.test"]]);
-}
-
-#[tokio::test]
 async fn alias_of_one_mailbox_is_an_identity_with_its_signature() {
     let server = TestServer::new().await;
     let anna = &server.anna;

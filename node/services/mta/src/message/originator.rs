@@ -55,13 +55,23 @@ pub(super) fn read<'a>(
         Ok((field, claim(field.name, &header.text(&field), is_utf8, sender)?))
     };
     let is_one = |names: [&str; 2], field: &Field<'_>| names.iter().any(|name| field.is(name));
-    let newest = header.newest_resent_fields().filter(|field| is_one(RESENT_FIELDS, field));
+    let newest = header
+        .fields()
+        .skip_while(|field| !is_resent(field.name))
+        // The newest Resent fields end at the next Received field, because each hop adds its
+        // Received field above the fields that it received.
+        .take_while(|field| !field.is("Received"))
+        .filter(|field| is_one(RESENT_FIELDS, field));
     let mut claims: Vec<_> = newest.map(read).collect::<Result<_, Rejection>>()?;
     if claims.iter().all(|(_, claim)| claim.addresses.is_empty()) {
         let authors = header.fields().filter(|field| is_one(ORIGINATOR_FIELDS, field)).map(read);
         claims.extend(authors.collect::<Result<Vec<_>, Rejection>>()?);
     }
     Ok(Originators(claims))
+}
+
+fn is_resent(name: &str) -> bool {
+    name.get(..7).is_some_and(|start| start.eq_ignore_ascii_case("resent-"))
 }
 
 /// Parses a field value. The field is rewritten unless `is_utf8` is set, because other software may

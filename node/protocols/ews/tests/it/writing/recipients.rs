@@ -37,6 +37,29 @@ async fn redirected_message_goes_to_its_newest_resent_recipients() {
 }
 
 #[tokio::test]
+async fn earlier_redirection_does_not_choose_the_recipients() {
+    let server = TestServer::new().await;
+    let message = |fields: &str, to: &str| {
+        format!(
+            "{fields}Resent-To: old@x.test\r\nFrom: anna@example.test\r\nTo: {to}\r\n\r\nHello\r\n"
+        )
+    };
+    let received = message("Received: by x.test\r\nResent-From: ben@example.test\r\n", "a@x.test");
+    let own = message("Resent-From: anna@example.test\r\n", "first@x.test");
+    let draft = add(&server.anna, "Drafts", &own).await;
+    for request in [
+        create(SEND, "", "Message", &mime(&received)),
+        create(SEND, "", "Message", &mime(&message("", "b@x.test"))),
+        create(SEND, "", "Message", &(mime(&own) + &recipient("To", "c@x.test"))),
+        update(SEND, &draft, &set("ToRecipients", &mailbox("d@x.test"))),
+    ] {
+        server.anna.ok(&request).await;
+    }
+    let recipients: Vec<_> = server.spool().await.into_iter().flat_map(|(to, _)| to).collect();
+    assert_eq!(recipients, ["a@x.test", "b@x.test", "c@x.test", "d@x.test"]);
+}
+
+#[tokio::test]
 async fn reply_goes_to_the_other_party() {
     let server = TestServer::new().await;
     for (name, target) in [("sales", "anna"), ("returns", "ben")] {
