@@ -829,6 +829,40 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/clock": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Compares this node's clock with the guarded time, by which data expires. */
+        get: operations["get_clock"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/clock/confirm": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Confirms that the clock is correct. Data that has expired by this time is then erased. */
+        post: operations["confirm_clock"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/cluster": {
         parameters: {
             query?: never;
@@ -1921,6 +1955,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/jobs": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the background jobs of all nodes with their last results. */
+        get: operations["list_background_jobs"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/keeping": {
         parameters: {
             query?: never;
@@ -2383,6 +2434,26 @@ export interface paths {
         get: operations["export_mailing_list_members"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/mailing-lists/{id}/members/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Returns the result that an import would have for each line of a table. This operation changes
+         *     nothing.
+         */
+        post: operations["preview_mailing_list_members"];
         delete?: never;
         options?: never;
         head?: never;
@@ -3255,6 +3326,43 @@ export interface paths {
         put?: never;
         /** Retries all queued messages now. */
         post: operations["retry_queue"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/queue/scheduled": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the messages that users have scheduled. They enter the queue at their send time. */
+        get: operations["list_scheduled_messages"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/queue/scheduled/cancel": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Cancels up to 100 scheduled messages and notifies their senders. If some are not found, the
+         *     others are still cancelled, and the response is an error.
+         */
+        post: operations["cancel_scheduled_messages"];
         delete?: never;
         options?: never;
         head?: never;
@@ -5356,7 +5464,7 @@ export interface paths {
         /** Installs a certificate. All nodes use it within seconds. */
         put: operations["put_tls"];
         post?: never;
-        /** Reverts to certificates from the internal CA. */
+        /** Removes the installed certificate, if any. All nodes issue new ones from the internal CA. */
         delete: operations["remove_tls"];
         options?: never;
         head?: never;
@@ -6515,6 +6623,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/users/{id}/rules/deactivate-script": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Deactivates a user's custom Sieve script without deleting it. The user's mail rules and
+         *     out-of-office reply then apply again.
+         */
+        post: operations["deactivate_user_script"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/sign-out": {
         parameters: {
             query?: never;
@@ -7298,6 +7426,39 @@ export interface components {
              */
             until: string;
         };
+        /** @description A background job on one node, with its result since that node started. */
+        BackgroundJob: {
+            /** @description The error of the last run, if it failed. */
+            error?: string | null;
+            /**
+             * Format: int64
+             * @description The end of the last run, in milliseconds since the Unix epoch.
+             */
+            last_run?: number | null;
+            /** @description The name. A job of one replication group ends with a slash and the number of that group. */
+            name: string;
+            /** @description The host name of the node. */
+            node: string;
+            /**
+             * Format: int32
+             * @description The number of restarts after an internal error.
+             */
+            restarts: number;
+            /** @description The last result. */
+            state: components["schemas"]["BackgroundJobState"];
+        };
+        /** @description The background jobs of all nodes. */
+        BackgroundJobList: {
+            /** @description The jobs: failed ones first, and then by name and node. */
+            items: components["schemas"]["BackgroundJob"][];
+            /** @description The host names of the nodes that did not respond. */
+            silent: string[];
+        };
+        /**
+         * @description The last result of a background job.
+         * @enum {string}
+         */
+        BackgroundJobState: "started" | "completed" | "failed" | "standby";
         /** @description A request for an encrypted backup file. */
         BackupInput: {
             /**
@@ -7945,6 +8106,35 @@ export interface components {
             /** @description The Internet free/busy URL for Outlook; null while publishing is off. */
             free_busy_url?: string | null;
         };
+        /** @description The statement that the clock is correct. */
+        ClockConfirmation: {
+            /**
+             * Format: int64
+             * @description The time to confirm, in milliseconds since the Unix epoch. The node's clock must agree with
+             *     it within an hour.
+             */
+            now: number;
+            /**
+             * @description Whether the age of all existing data counts from now, because the server was installed with
+             *     a clock that was behind.
+             */
+            restart_periods?: boolean;
+        };
+        /** @description The clock of a node and the guarded time. */
+        ClockView: {
+            /**
+             * Format: int64
+             * @description The guarded time, in milliseconds since the Unix epoch.
+             */
+            guarded_time: number;
+            /**
+             * Format: int64
+             * @description The time on the node's clock, in milliseconds since the Unix epoch.
+             */
+            now: number;
+            /** @description Whether expiry is paused because the two times differ by more than three days. */
+            paused: boolean;
+        };
         /** @description The connectivity from one node to another, as measured by the first. */
         ClusterLink: {
             /**
@@ -8168,6 +8358,32 @@ export interface components {
              * @description The store.
              */
             store: number;
+        } | {
+            /**
+             * Format: int64
+             * @description The replication group: the number of a store, or 0 for the configuration database.
+             */
+            group: number;
+            /**
+             * Format: int64
+             * @description The index of the entry.
+             */
+            index: number;
+            /** @enum {string} */
+            kind: "skip_entry";
+        } | {
+            /** @description The ID of the diverged replica. */
+            id: string;
+            /** @enum {string} */
+            kind: "restore_diverged";
+        } | {
+            /** @description The ID of the diverged replica. */
+            id: string;
+            /** @enum {string} */
+            kind: "discard_diverged";
+        } | {
+            /** @enum {string} */
+            kind: "restored";
         };
         /** @description The result of a cluster command. */
         ClusterOutcome: components["schemas"]["ClusterPlan"] & {
@@ -8227,8 +8443,12 @@ export interface components {
         ClusterStatus: {
             /** @description The CA that issues node certificates. */
             authority: components["schemas"]["AuthorityView"];
+            /** @description The diverged replicas that the responding nodes keep. */
+            diverged_replicas?: components["schemas"]["DivergedReplica"][];
             /** @description The group that replicates the directory and all settings. */
             domain_group: components["schemas"]["DomainGroupView"];
+            /** @description The log entries at which replicas have stopped. */
+            failed_entries?: components["schemas"]["FailedLogEntry"][];
             /** @description The connectivity between each pair of nodes. */
             matrix: components["schemas"]["ClusterLink"][];
             /** @description The running and waiting mailbox moves. */
@@ -9018,6 +9238,40 @@ export interface components {
             /** @description The disks of at least 3 GiB that the appliance does not use. */
             unused: components["schemas"]["UnusedDisk"][];
         };
+        /** @description The kept copy of a replica that had changes which the cluster has lost. */
+        DivergedReplica: {
+            /**
+             * Format: int64
+             * @description When the copy was set aside.
+             */
+            detected: number;
+            /** @description The ID of the copy. */
+            id: string;
+            /**
+             * Format: int64
+             * @description The node that keeps the copy.
+             */
+            node: number;
+            /** @description The first problems of the last restore. */
+            problems: string[];
+            /**
+             * Format: int64
+             * @description The number of items that the last restore added, without archive records.
+             */
+            restored: number;
+            /** @description The state of the copy. */
+            state: components["schemas"]["DivergedState"];
+            /**
+             * Format: int64
+             * @description The store; null for the configuration database.
+             */
+            store?: number | null;
+        };
+        /**
+         * @description The state of a diverged replica.
+         * @enum {string}
+         */
+        DivergedState: "kept" | "restoring" | "incomplete" | "restored";
         /**
          * @description The DKIM signatures that are added to mail sent through a relay host: `both` (RSA and Ed25519), `rsa` (one RSA signature that does
          *     not cover Date and Message-ID, as Amazon SES requires) or `none`.
@@ -9161,6 +9415,25 @@ export interface components {
          * @enum {string}
          */
         ExternalScannerState: "off" | "unused" | "running" | "failed";
+        /** @description A log entry that cannot be applied because of an internal error. */
+        FailedLogEntry: {
+            /**
+             * Format: int64
+             * @description The replication group: the number of a store, or 0 for the configuration database.
+             */
+            group: number;
+            /**
+             * Format: int64
+             * @description The index of the entry in the log of the group.
+             */
+            index: number;
+            /** @description The kind of its command. */
+            kind: string;
+            /** @description The nodes whose replicas have stopped at the entry. */
+            nodes: number[];
+            /** @description Whether another replica has applied or skipped the entry. */
+            others_continued: boolean;
+        };
         /** @description A test that moves the floating addresses to another node. */
         FailoverTest: {
             /**
@@ -9950,6 +10223,11 @@ export interface components {
             mail: components["schemas"]["LeaverChoice"];
             /** @description Whether the domain allows mail for leavers to be forwarded to external addresses. */
             outside: boolean;
+            /**
+             * @description For users only: the addresses through which the user's own rules or script forward mail
+             *     externally. A leaver's forwards are suspended unless `outside` is set.
+             */
+            rule_forwards?: string[];
             /** @description The forwarding address; empty if mail is not forwarded. */
             to: string;
         };
@@ -9995,6 +10273,11 @@ export interface components {
              * @default []
              */
             remove: string[];
+            /**
+             * @description Skips the lines of `csv` that the preview reports as `bad`, instead of refusing the change.
+             * @default null
+             */
+            skip_invalid: boolean | null;
         };
         /** @description The members of a mailing list, sorted by address. */
         ListMemberPage: {
@@ -10384,6 +10667,29 @@ export interface components {
             /** @description The accounts to remove. */
             remove?: string[];
         };
+        /** @description The result that the import of a member table would have. */
+        MemberImportPreview: {
+            rows: components["schemas"]["MemberImportRow"][];
+            /** @description The titles of the columns that were not recognised. */
+            unknown_columns: string[];
+        };
+        /** @description A line of a member table. */
+        MemberImportRow: {
+            /** @description The address, which is empty if the line cannot be read. */
+            address: string;
+            /** @description The line or spreadsheet row. */
+            line: number;
+            name: string;
+            /** @description The reason why the line needs attention; otherwise empty. */
+            problem: string;
+            state: components["schemas"]["MemberImportState"];
+            status?: components["schemas"]["MemberStatus"] | null;
+        };
+        /**
+         * @description What an import does with a line.
+         * @enum {string}
+         */
+        MemberImportState: "new" | "exists" | "duplicate" | "opted_out" | "bad";
         /**
          * @description The state of an address on a mailing list. Only subscribed addresses receive posts.
          * @enum {string}
@@ -10461,8 +10767,8 @@ export interface components {
              */
             by: string;
             /**
-             * @description The reason why the message was rejected, deferred or filed as junk, as a keyword for the
-             *     statistics.
+             * @description The reason why the message was rejected, deferred, discarded or filed as junk, as a keyword
+             *     for the statistics.
              * @default
              */
             cause: string;
@@ -12816,6 +13122,38 @@ export interface components {
             /** @description The mailboxes on this page. */
             items: components["schemas"]["SavedMailbox"][];
             /** @description The total number of matching mailboxes. */
+            total: number;
+        };
+        /** @description The scheduled messages to cancel. */
+        ScheduledCancellation: {
+            /** @description The IDs, from 1 to 100 of them. */
+            ids: string[];
+        };
+        /** @description A message that a user has scheduled for later. */
+        ScheduledMessage: {
+            /** @description The ID by which the message is cancelled. */
+            id: string;
+            /** @description The envelope recipients. */
+            recipients: string[];
+            /**
+             * Format: int64
+             * @description The send time, in milliseconds since the Unix epoch.
+             */
+            send_at: number;
+            /** @description The envelope sender. */
+            sender: string;
+            /** @description The subject; empty if it is unknown. */
+            subject: string;
+            /** @description The address of the user who scheduled the message; empty if the user was deleted. */
+            user: string;
+        };
+        /** @description The scheduled messages that match a search. */
+        ScheduledMessageList: {
+            /** @description Whether a store could not be read, so that matches may be missing. */
+            incomplete: boolean;
+            /** @description The first 100 matches, in the order of their send times. */
+            items: components["schemas"]["ScheduledMessage"][];
+            /** @description The number of matches. */
             total: number;
         };
         /** @description The settings for a SCIM client. The token is returned only once. */
@@ -16238,6 +16576,66 @@ export interface operations {
             };
         };
     };
+    get_clock: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ClockView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    confirm_clock: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ClockConfirmation"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ClockView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     cluster_status: {
         parameters: {
             query?: never;
@@ -19036,6 +19434,34 @@ export interface operations {
             };
         };
     };
+    list_background_jobs: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackgroundJobList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_keeping: {
         parameters: {
             query?: never;
@@ -20049,6 +20475,40 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ListMemberTable"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_mailing_list_members: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ListMemberTable"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MemberImportPreview"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -21928,6 +22388,71 @@ export interface operations {
         requestBody?: never;
         responses: {
             /** @description Retry scheduled */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_scheduled_messages: {
+        parameters: {
+            query?: {
+                /**
+                 * @description Any part of the user, the sender, a recipient or the subject, ignoring case; empty for all
+                 *     messages.
+                 */
+                text?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ScheduledMessageList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    cancel_scheduled_messages: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ScheduledCancellation"];
+            };
+        };
+        responses: {
+            /** @description Cancelled */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -29303,6 +29828,36 @@ export interface operations {
                 "application/json": components["schemas"]["UserRules"];
             };
         };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SortingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    deactivate_user_script: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
         responses: {
             200: {
                 headers: {
