@@ -16,6 +16,9 @@ export CARGO_INCREMENTAL := 0
 export CARGO_PROFILE_DEV_CODEGEN_UNITS := 1
 build test test-core test-system lint-code: export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/tests/tools/rustc-with-clippy
 endif
+ifeq ($(origin TEST),command line)
+$(error To select tests, use TESTS=regex)
+endif
 DATA ?= data
 NODE_BIN = $(shell tests/tools/need-node)
 NPM = PATH="$(NODE_BIN):$$PATH" npm
@@ -51,7 +54,7 @@ first-build:
 build: first-build packages web ## Build the server
 	@tests/tools/build-server >/dev/null
 
-run: build ## Build, start a node on loopback ports, set it up, show that it works, print what to open
+run: build ## Build, start a node on loopback ports, set it up, show that it works, print what to open (DATA=folder)
 	@tests/tools/run $(POSTHOUSE) "$(DATA)"
 
 setup: build ## Start an unconfigured node to try the setup wizard
@@ -111,4 +114,5 @@ docs: ## The manual as HTML, in the cache folder
 	@tests/tools/docs
 
 clean: ## Remove what was built, and the data folder of `make run`
-	rm -rf node/web/dist node/web/node_modules "$(CARGO_TARGET_DIR)" "$(DATA)"
+	rm -rf node/web/dist node/web/node_modules "$(CARGO_TARGET_DIR)"
+	[ ! -e "$(DATA)/node.toml" ] || rm -rf "$(DATA)"

@@ -79,7 +79,7 @@ impl SelfCheck {
 
     async fn connect(&self, port: Port) -> Result<TcpStream> {
         let address =
-            self.ports.get(&port).with_context(|| format!("{} is disabled", port.name()))?;
+            self.ports.get(&port).with_context(|| format!("{} is not listening", port.name()))?;
         TcpStream::connect(address)
             .await
             .with_context(|| format!("cannot connect to {}", port.name()))
@@ -123,7 +123,8 @@ impl SelfCheck {
     }
 
     async fn check_ldap(&self) -> Result<()> {
-        let url = format!("ldaps://{}", self.ports.get(&Port::Ldaps).context("ldaps is disabled")?);
+        let url =
+            format!("ldaps://{}", self.ports.get(&Port::Ldaps).context("ldaps is not listening")?);
         let settings = ldap3::LdapConnSettings::new().set_config(self.tls.clone());
         let (connection, mut ldap) = ldap3::LdapConnAsync::with_settings(settings, &url).await?;
         let driver = tokio::spawn(connection.drive());
