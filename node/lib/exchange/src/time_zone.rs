@@ -116,7 +116,7 @@ impl TimeZoneRule {
     pub fn to_zone(&self, zones: &TimeZones, from: i64) -> Option<Arc<TimeZone>> {
         let named = windows_zones().find(|(name, _)| name.eq_ignore_ascii_case(&self.name));
         let named = named.map_or(self.name.as_str(), |(_, iana)| iana);
-        // A fixed rule also fits a zone that is about to change its offset for good. Only the
+        // A fixed rule also fits a zone that is about to change its offset permanently. Only the
         // rule's name then tells whether the client means a zone with that change.
         let meant =
             zones.by_name(named).filter(|zone| self.daylight.is_none() && self.fits(zone, from));

@@ -1,4 +1,4 @@
-//! Judges each replica by the position that its own node reports, and finds the replicas and nodes
+//! Checks each replica by the position that its own node reports, and finds the replicas and nodes
 //! that make no progress, whatever the cause.
 
 use std::{collections::BTreeMap, time::Duration};
@@ -237,7 +237,7 @@ mod tests {
 
     /// Polls for 20 seconds while node 1 leads, applies an entry per second from index 100 on, and
     /// believes that node 2 is current. Returns the lag and the findings of node 2.
-    fn judge(report: impl Fn(u64) -> Option<NodeStatus>) -> (u64, Vec<&'static str>) {
+    fn assess(report: impl Fn(u64) -> Option<NodeStatus>) -> (u64, Vec<&'static str>) {
         let mut health = ReplicaHealth::default();
         let mut statuses = NodeStatuses::new();
         for second in 0..=20 {
@@ -255,18 +255,18 @@ mod tests {
 
     #[test]
     fn replica_that_makes_progress_is_not_reported() {
-        assert_eq!(judge(|second| Some(replica(99 + second, 0))), (0, vec![]));
-        assert_eq!(judge(|second| Some(replica(second, 0))), (99, vec![]));
-        assert_eq!(judge(|second| Some(replica(100 + second, 50 - second))), (0, vec![]));
-        assert_eq!(judge(|second| (second < 10).then(|| replica(100 + second, 0))), (0, vec![]));
+        assert_eq!(assess(|second| Some(replica(99 + second, 0))), (0, vec![]));
+        assert_eq!(assess(|second| Some(replica(second, 0))), (99, vec![]));
+        assert_eq!(assess(|second| Some(replica(100 + second, 50 - second))), (0, vec![]));
+        assert_eq!(assess(|second| (second < 10).then(|| replica(100 + second, 0))), (0, vec![]));
     }
 
     #[test]
     fn lack_of_progress_is_reported_whatever_the_leader_believes() {
         let stalled = |lag| (lag, vec!["replica_stalled"]);
-        assert_eq!(judge(|_| Some(replica(95, 0))), stalled(24));
-        assert_eq!(judge(|_| Some(NodeStatus::default())), stalled(119));
-        assert_eq!(judge(|second| Some(replica(100 + second, 3))), stalled(0));
-        assert_eq!(judge(|_| None), (0, vec!["node_not_serving"]));
+        assert_eq!(assess(|_| Some(replica(95, 0))), stalled(24));
+        assert_eq!(assess(|_| Some(NodeStatus::default())), stalled(119));
+        assert_eq!(assess(|second| Some(replica(100 + second, 3))), stalled(0));
+        assert_eq!(assess(|_| None), (0, vec!["node_not_serving"]));
     }
 }

@@ -19,7 +19,7 @@ const FRESH_SECONDS: u64 = 24 * 3600;
 /// may send the same file every day.
 const DEDUP_WINDOW_MS: u64 = 6 * 3_600_000;
 
-/// The fields that a sender's outbound servers may write anew for each attempt.
+/// The fields that a sender's outbound servers may rewrite for each attempt.
 const TRANSIT_FIELDS: [&str; 9] = [
     "Received",
     "X-Received",

@@ -49,7 +49,7 @@ impl QueueLifetime {
 pub(super) struct EntryUpdate {
     pub(super) outcomes: Vec<(String, SpoolOutcome)>,
     pub(super) dsn_recipients: Vec<DsnRecipient>,
-    /// The recipients that have failed for good, and for which the sender gets no DSN.
+    /// The recipients that have failed permanently, and for which the sender gets no DSN.
     pub(super) unreported: Vec<DsnRecipient>,
     /// The earliest retry time among the deferred recipients.
     pub(super) due: Option<Timestamp>,
@@ -81,7 +81,7 @@ impl EntryUpdate {
         update
     }
 
-    /// Returns the recipients that have failed for good, including those that have expired.
+    /// Returns the recipients that have failed permanently, including those that have expired.
     pub(super) fn failures(&self) -> impl Iterator<Item = &DsnRecipient> {
         let reported = self.dsn_recipients.iter().filter(|to| to.action == DsnAction::Failed);
         reported.chain(&self.unreported)

@@ -27,7 +27,7 @@ macro_rules! discard_reasons {
 
 discard_reasons! {
     MailRule = "mail-rule", "A mail rule or Sieve script kept no copy.";
-    Cancelled = "cancelled", "A scheduled message was cancelled by its sender, or because the sender may no longer send it.";
+    Cancelled = "cancelled", "A scheduled message was cancelled by its sender or an administrator, or because the sender may no longer send it.";
     Restricted = "restricted", "A delivery restriction excludes this target of a group, alias or forward.";
     NoMailbox = "no-mailbox", "The address is a spam trap or receives only DMARC and TLS reports.";
     MailingList = "mailing-list", "A mailing list ignored a looping post, an automatic reply, a list's own notice, an unsigned bounce, or a command that is automatic, spam, without effect or over the daily limit.";
