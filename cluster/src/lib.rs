@@ -50,7 +50,8 @@
 /// 33. Holding spam instead of forwarding it to external addresses.
 /// 34. Skipping a log entry that cannot be applied.
 /// 35. Deliveries that the sender may repeat.
-pub const LEVEL: u32 = 35;
+/// 36. Checks for releases, and the maintenance window.
+pub const LEVEL: u32 = 36;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
