@@ -51,7 +51,8 @@
 /// 34. Skipping a log entry that cannot be applied.
 /// 35. Deliveries that the sender may repeat.
 /// 36. Checks for releases, and the maintenance window.
-pub const LEVEL: u32 = 36;
+/// 37. The networks from which web pages try Kerberos automatically.
+pub const LEVEL: u32 = 37;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
