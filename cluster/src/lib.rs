@@ -52,7 +52,8 @@
 /// 35. Deliveries that the sender may repeat.
 /// 36. Checks for releases, and the maintenance window.
 /// 37. The networks from which web pages try Kerberos automatically.
-pub const LEVEL: u32 = 37;
+/// 38. The built-in DNS resolver.
+pub const LEVEL: u32 = 38;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
