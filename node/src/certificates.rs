@@ -191,6 +191,8 @@ fn issue(folder: &Path, files: (&str, &str), host: &str, extra_names: &[String])
     params.distinguished_name.push(DnType::CommonName, common_name);
     params.serial_number = Some(new_serial_number());
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    // RFC 5280 §4.2.1.1 requires this extension, and Python 3.13 rejects certificates without it.
+    params.use_authority_key_identifier_extension = true;
     let now = OffsetDateTime::now_utc();
     params.not_before = now - Duration::days(1);
     params.not_after = now + Duration::days(LEAF_VALIDITY_DAYS);

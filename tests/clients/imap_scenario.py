@@ -8,6 +8,8 @@ import time
 
 host, port, user, password, ca = sys.argv[1:6]
 context = ssl.create_default_context(cafile=ca)
+# This is the default from Python 3.13 on.
+context.verify_flags |= ssl.VERIFY_X509_STRICT
 
 
 def connect():
