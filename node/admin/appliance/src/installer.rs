@@ -16,6 +16,8 @@ use super::{ESP, RUNTIME_DIR, data_disk, lock, system, update};
 
 /// The minimum size of a target disk in bytes: two release slots and some space for mail.
 const MIN_DISK_SIZE: u64 = 3 << 30;
+/// The only logical sector size that the BIOS boot code supports.
+const BIOS_SECTOR_SIZE: u32 = 512;
 /// The size of the BIOS boot code in the first sector. The partition table follows it.
 const MBR_BOOT_CODE_LEN: u64 = 440;
 /// The offset and length of the GRUB partition. They are the same on every appliance disk, because
@@ -105,6 +107,8 @@ pub(super) fn install(disk: &Disk, on_progress: &mut dyn FnMut(&str)) -> Result<
     let head = system::boot_info("medium").map(|folder| Path::new(&folder).join("bios.img"));
     let tree = VerityTree::from_cmdline()?;
     let target = format!("/dev/{}", disk.name);
+    let sector_size = system::output("blockdev", &["--getss", &target])?.trim().parse()?;
+    check_sector_size(sector_size, Path::new("/sys/firmware/efi").exists())?;
 
     on_progress("Creating partitions");
     let definitions = "--definitions=/usr/lib/repart.d";
@@ -122,6 +126,16 @@ pub(super) fn install(disk: &Disk, on_progress: &mut dyn FnMut(&str)) -> Result<
     tree.verify(&root, on_progress)?;
     // This is the last step, so that the BIOS cannot boot an incomplete disk.
     copy_boot_code(&head.unwrap_or_else(|| own.into()), Path::new(&target))
+}
+
+/// Refuses a disk that this machine's firmware could not boot.
+fn check_sector_size(bytes: u32, is_uefi: bool) -> Result<()> {
+    ensure!(
+        is_uefi || bytes == BIOS_SECTOR_SIZE,
+        "a BIOS cannot boot a disk with {bytes}-byte sectors: switch the firmware to UEFI and \
+         start the installation again"
+    );
+    Ok(())
 }
 
 /// Returns the device of the partition with the given label.
@@ -295,6 +309,15 @@ mod tests {
         for (blocks, all) in [(2, 4), (128, 130), (129, 133), (16_385, 16_518), (29_707, 29_944)] {
             let tree = VerityTree { blocks, salt: String::new(), root: String::new() };
             assert_eq!(tree.length(), all * BLOCK_SIZE, "{blocks}");
+        }
+    }
+
+    #[test]
+    fn large_sectors_require_uefi() {
+        for (bytes, is_uefi, boots) in
+            [(512, false, true), (512, true, true), (4096, true, true), (4096, false, false)]
+        {
+            assert_eq!(check_sector_size(bytes, is_uefi).is_ok(), boots, "{bytes}, {is_uefi}");
         }
     }
 
