@@ -6,7 +6,7 @@ VERSION=${IMAGE_VERSION:-$(sed -n 's/^version = "\(.*\)"/\1/p' "$REPO/Cargo.toml
 OUT=${IMAGE_OUT:-$CACHE/$VERSION}
 # For tests: the program without optimisation, which they have anyway, and quick compression.
 DEBUG=${IMAGE_DEBUG:-}
-SUITE=bookworm
+SUITE=trixie
 
 # The time that all files get: that of the commit.
 EPOCH=$(git -C "$REPO" log -1 --format=%ct 2>/dev/null || echo 1790000000)

@@ -44,9 +44,9 @@ ova() {
 sums() {
     {
         cat "$OUT/packages.tsv"
-        # what this machine contributes: boot loaders, and the shell of the initial file system
+        # what this machine contributes: the boot loader for BIOS
         dpkg-query -W -f='${Package}\t${Version}\t${Architecture}\t${source:Package}\t${source:Version}\n' \
-            busybox-static grub-pc-bin grub-common systemd-boot-efi
+            grub-pc-bin grub-common
     } >"$WORK/software.tsv"
     python3 -B "$IMAGE/boot/software-list.py" "$VERSION" "$EPOCH" "$WORK/software.tsv" "$REPO" "$1.spdx.json"
     (cd "$OUT" && shopt -s nullglob && sha256sum -- *.raw *.raw.zst *.qcow2 *.vhdx *.ova *.iso *.update *.spdx.json \

@@ -15,7 +15,7 @@ initrd() {
     local stage=$WORK/initrd-tree module file
     rm -rf "$stage"
     mkdir -p "$stage"/{bin,sbin,dev,proc,sys,run,root,lib/modules/"$KERNEL"}
-    cp "$(command -v busybox)" "$stage/bin/busybox"
+    cp "$WORK/busybox" "$stage/bin/busybox"
     cp "$IMAGE/initrd/init" "$stage/init"
     chmod 755 "$stage/init"
     with_libraries "$TREE/usr/sbin/dmsetup" "$stage"
@@ -25,6 +25,8 @@ initrd() {
     done | awk '/^insmod/ { print $2 }' | sort -u | while read -r file; do
         install -D -m 644 "$file" "$stage/lib/modules/$KERNEL/${file##*/lib/modules/"$KERNEL"/}"
     done
+    # The archive is compressed as a whole, which is faster to unpack than each module with xz.
+    find "$stage" -name '*.ko.xz' -exec xz --decompress {} +
     cp "$TREE/lib/modules/$KERNEL"/modules.{order,builtin,builtin.modinfo} "$stage/lib/modules/$KERNEL/"
     depmod -b "$stage" "$KERNEL"
     rm -f "$stage/lib/modules/$KERNEL"/*.bin

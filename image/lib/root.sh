@@ -19,4 +19,6 @@ root() {
     # A crash becomes a new start, which counts as a failed try of an update. The last console gets what init says.
     CMDLINE+=" console=tty1 console=ttyS0,115200 loglevel=4 quiet panic=5 oops=panic printk.devkmsg=on"
     CMDLINE+=" systemd.show_status=no systemd.gpt_auto=no lockdown=integrity"
+    # The network settings can name an interface, so a newer systemd must not rename it.
+    CMDLINE+=" net.naming_scheme=v252"
 }

@@ -10,9 +10,9 @@ UNWANTED_MODULES=(
     fs/xfs fs/orangefs fs/ubifs fs/jffs2 fs/hfs fs/hfsplus fs/minix fs/nilfs2 fs/udf fs/ntfs3 fs/9p fs/lockd
     net/sctp net/tipc net/rds net/dccp net/9p net/ceph net/openvswitch net/rxrpc net/sunrpc net/atm drivers/atm
     drivers/rapidio drivers/accessibility drivers/parport drivers/w1 drivers/ipack
-    drivers/edac drivers/leds drivers/regulator drivers/extcon drivers/hwtracing drivers/misc/habanalabs
-    arch/x86/kvm virt drivers/net/hamradio net/ax25 net/netrom net/rose drivers/net/arcnet drivers/crypto/qat
-    drivers/memstick drivers/gnss drivers/soundwire drivers/net/wwan drivers/target drivers/uwb
+    drivers/edac drivers/leds drivers/regulator drivers/extcon drivers/hwtracing drivers/accel
+    arch/x86/kvm virt drivers/net/hamradio net/ax25 net/netrom net/rose drivers/net/arcnet drivers/crypto/intel/qat
+    drivers/memstick drivers/gnss drivers/soundwire drivers/net/wwan drivers/target drivers/uwb fs/bcachefs
 )
 # Files that only a machine on which packages are installed needs.
 UNWANTED_FILES=(
@@ -22,7 +22,7 @@ UNWANTED_FILES=(
     usr/lib/x86_64-linux-gnu/gconv usr/share/i18n usr/share/info usr/share/keymaps/mac
     usr/share/keymaps/atari usr/share/keymaps/sun usr/share/keymaps/amiga usr/share/keyrings usr/share/fonts
     usr/bin/perl* usr/share/perl usr/share/perl5 usr/lib/x86_64-linux-gnu/perl* usr/lib/x86_64-linux-gnu/libperl.so*
-    usr/bin/apt* usr/lib/x86_64-linux-gnu/libapt-* usr/lib/modules/*/kernel/lib/test_*.ko
+    usr/bin/apt* usr/lib/x86_64-linux-gnu/libapt-* usr/lib/modules/*/kernel/lib/test_*.ko*
 )
 # pst-utils includes pst2dii, which renders mail as images and is the only user of these libraries.
 UNWANTED_FILES+=(
@@ -30,12 +30,19 @@ UNWANTED_FILES+=(
     usr/lib/x86_64-linux-gnu/lib{gd,heif,avif,x265,de265,SvtAv1Enc,aom,rav1e,dav1d,gav1,yuv}.so*
     usr/lib/x86_64-linux-gnu/lib{tiff,Lerc,jbig,jpeg,png16,webp,freetype,fontconfig,X11,Xpm,xcb}.so*
 )
+# Unbound links to libpython for a module that is not enabled, so Python's standard library is unused.
+UNWANTED_FILES+=(usr/lib/python3* etc/python3*)
+# The appliance has no SSH server.
+UNWANTED_FILES+=(usr/lib/systemd/system-generators/systemd-ssh-generator usr/lib/tmpfiles.d/20-systemd-ssh-generator.conf)
+# The folders with the firmware of wired network adapters. The rest of the firmware packages is removed.
+FIRMWARE=(bnx2 bnx2x cxgb3 cxgb4 intel/ice qed rtl_nic tigon)
 # What shall not run.
 MASKED=(
     getty.target getty@.service serial-getty@.service console-getty.service container-getty@.service
     autovt@.service systemd-remount-fs.service systemd-hwdb-update.service systemd-binfmt.service
     systemd-machine-id-commit.service systemd-firstboot.service systemd-update-done.service ldconfig.service
     systemd-pcrphase.service systemd-pcrphase-initrd.service systemd-pcrphase-sysinit.service
+    systemd-pcrmachine.service systemd-tpm2-setup-early.service systemd-tpm2-setup.service
     systemd-udev-settle.service systemd-boot-update.service debug-shell.service emergency.service rescue.service
     apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer e2scrub_reap.service
     proc-sys-fs-binfmt_misc.automount nftables.service logrotate.timer
@@ -50,8 +57,11 @@ tree() {
     tar -x -f "$BASE" -C "$TREE" --exclude=./dev/* --exclude=./var/cache/apt/* --exclude=./var/lib/apt/lists/*
     KERNEL=$(basename "$TREE"/lib/modules/*)
     cp "$TREE/boot/vmlinuz-$KERNEL" "$WORK/vmlinuz"
+    mv "$TREE/usr/bin/busybox" "$WORK/busybox"
     dpkg-query --admindir="$TREE/var/lib/dpkg" -W \
         -f='${Package}\t${Version}\t${Architecture}\t${source:Package}\t${source:Version}\n' >"$WORK/packages.tsv"
+    "$IMAGE/agents/install" "$TREE"
+    select_firmware
     prune
     program
     accounts
@@ -60,6 +70,13 @@ tree() {
     "$IMAGE/clamav/install" "$TREE" "$TREE/usr/lib/systemd/system"
     settle
     clamp
+}
+
+select_firmware() {
+    mv "$TREE/usr/lib/firmware" "$WORK/firmware"
+    mkdir "$TREE/usr/lib/firmware"
+    # Links may lead out of these folders. Squashfs stores the resulting duplicates once.
+    (cd "$WORK/firmware" && cp -r --dereference --parents "${FIRMWARE[@]}" "$TREE/usr/lib/firmware")
 }
 
 prune() {
@@ -74,7 +91,7 @@ prune() {
     [ -z "$missing" ] || die "programs of the image need the removed libraries $(xargs <<<"$missing")"
 }
 
-# Our program and what it was built against comes from the same Debian.
+# A program that was built on Debian 12 also runs with the libraries of Debian 13.
 program() {
     local built=${IMAGE_PROGRAM:-$(builder)}
     # debugging symbols would be most of the image; what is no program of this kind is a test's
@@ -82,6 +99,7 @@ program() {
     chmod 755 "$TREE/usr/bin/posthouse"
     mkdir -p "$TREE/usr/share/posthouse/update-keys" "$TREE/efi"
     cp "$SIGNING_PUBLIC" "$TREE/usr/share/posthouse/update-keys/release.pub"
+    printf '{"version":"%s","built":%s,"kind":"appliance"}\n' "$VERSION" "$EPOCH" >"$TREE/usr/share/posthouse/release.json"
     printf 'ID=posthouse\nID_LIKE=debian\nNAME="Posthouse"\nPRETTY_NAME="Posthouse %s"\nVERSION_ID=%s\nIMAGE_ID=posthouse\nIMAGE_VERSION=%s\n' \
         "$VERSION" "$VERSION" "$VERSION" >"$TREE/usr/lib/os-release"
 }
@@ -105,9 +123,6 @@ settle() {
         posthouse-clamd.socket posthouse-freshclam.socket
     systemctl --root="$TREE" --quiet set-default multi-user.target
     ln -sf /run/systemd/resolve/stub-resolv.conf "$TREE/etc/resolv.conf"
-    ln -sf /usr/share/systemd/tmp.mount "$TREE/etc/systemd/system/tmp.mount"
-    mkdir -p "$TREE/etc/systemd/system/local-fs.target.wants"
-    ln -sf /usr/share/systemd/tmp.mount "$TREE/etc/systemd/system/local-fs.target.wants/tmp.mount"
     : >"$TREE/etc/fstab"
     : >"$TREE/etc/machine-id"
     echo posthouse >"$TREE/etc/hostname"

@@ -8,20 +8,15 @@ uki() {
         "$VERSION" "$VERSION" "$VERSION" >"$WORK/osrel"
     unified "$UKI" "$CMDLINE"
     LOADER=$WORK/loader.efi
-    cp /usr/lib/systemd/boot/efi/systemd-bootx64.efi "$LOADER"
+    cp "$TREE/usr/lib/systemd/boot/efi/systemd-bootx64.efi" "$LOADER"
     sign_efi "$LOADER"
 }
 
 # unified FILE CMDLINE
 unified() {
     printf '%s\0' "$2" >"$WORK/cmdline0"
-    # -p: the stub's time in the header, not that of the clock
-    objcopy -p \
-        --add-section .osrel="$WORK/osrel" --change-section-vma .osrel=0x20000 \
-        --add-section .cmdline="$WORK/cmdline0" --change-section-vma .cmdline=0x30000 \
-        --add-section .linux="$WORK/vmlinuz" --change-section-vma .linux=0x2000000 \
-        --add-section .initrd="$INITRD" --change-section-vma .initrd=0x3000000 \
-        /usr/lib/systemd/boot/efi/linuxx64.efi.stub "$1"
+    "$IMAGE/boot/make-uki" "$TREE/usr/lib/systemd/boot/efi/linuxx64.efi.stub" "$1" \
+        .osrel="$WORK/osrel" .cmdline="$WORK/cmdline0" .initrd="$INITRD" .linux="$WORK/vmlinuz"
     sign_efi "$1"
 }
 
