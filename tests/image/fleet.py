@@ -21,6 +21,8 @@ from vm import SLOW, Failed, Machine, with_credential
 
 # Every port that may be open.
 KNOWN_PORTS = {25, 465, 587, 143, 993, 110, 995, 389, 636, 80, 443, 4040, 4041}
+# The address of the test itself in a directory lab.
+CLIENT_ADDRESS = "10.77.0.30"
 
 
 @contextlib.contextmanager
@@ -357,63 +359,74 @@ def update_all(nodes, path, version):
 
 def directory(image, work):
     """Joins a real Active Directory at the console; its people sign on by ticket and by password."""
+    with directory_lab(work, "ad.example.test") as facts:
+        node = Machine("directory", work, named(image, "raw"), tap="tap1", mac="52:54:00:77:00:01", memory=1024)
+        try:
+            join_directory(node, facts)
+            node.power_off()
+        finally:
+            node.cut()
+
+
+@contextlib.contextmanager
+def directory_lab(work, domain):
+    """Starts an Active Directory and enters its network, where tap1 awaits a machine. Yields the contents of lab.json."""
     lab, tools = os.path.join(work, "lab"), os.path.join(REPO, "tests/lab")
-    environment = dict(os.environ, LAB=lab)
-    run(os.path.join(tools, "ad-up"), lab)
+    run(os.path.join(tools, "ad-up"), lab, env=dict(os.environ, LAB_DOMAIN=domain))
     try:
         with open(os.path.join(lab, "lab.json"), encoding="utf-8") as file:
             facts = json.load(file)
         # the names belong to an account of the lab: given back as an administrator would
         free = [{"op": "modify", "name": "posthouse-mail", "attributes": {"servicePrincipalName": None}}]
-        run(os.path.join(tools, "lab-exec"), "dc1", os.path.join(tools, "ad-admin"), env=environment, input=json.dumps(free).encode())
+        run(*lab_host(facts, "dc1"), os.path.join(tools, "ad-admin"), input=json.dumps(free).encode())
         with open(os.path.join(lab, "run/mail.pid"), encoding="ascii") as file:
             network = f"/proc/{file.read().strip()}/ns/net"
         with in_network(network):
-            join_directory(image, work, facts, environment, tools)
+            # the machine takes the place of the lab's mail host, which becomes the client
+            wires(1, CLIENT_ADDRESS)
+            for command in (f"addr del {facts['mail_ip']}/24 dev eth0", "link set eth0 master lan"):
+                run("ip", *command.split())
+            yield facts
     finally:
         run(os.path.join(tools, "ad-down"), lab)
 
 
-def join_directory(image, work, facts, environment, tools):
-    # the machine takes the place of the lab's mail host, which becomes the client
-    wires(1, "10.77.0.30")
-    for command in (f"addr del {facts['mail_ip']}/24 dev eth0", "link set eth0 master lan"):
-        run("ip", *command.split())
-    node = Machine("directory", work, named(image, "raw"), tap="tap1", mac="52:54:00:77:00:01", memory=1024)
+def lab_host(facts, host):
+    """Returns the prefix of a command that runs on a host of the lab."""
+    return [os.path.join(REPO, "tests/lab/lab-exec"), "-l", facts["folder"], host]
+
+
+def join_directory(node, facts, time_server="", options=()):
     machine = f'[machine.network]\naddresses = ["{facts["mail_ip"]}/24"]\ndns = ["{facts["dc_ip"]}"]\n'
-    node.power_on(with_credential(machine))
-    try:
-        node.expect("not set up yet", 120)
-        node.choose("Set up this node")
-        for question, answer in (
-            ("Keyboard", ""), ("VLAN", ""), ("Address with prefix", ""), ("Gateway", ""), ("DNS servers", ""),
-            ("Time zone", ""), ("Time servers", ""), ("Setup type", "1"), ("Host name", facts["mail_host"]),
-            ("Mail domain", "example.test"), ("Login name", "admin"), ("Display name of the first", ""), ("Password", PASSWORD),
-            ("Confirm password", PASSWORD), ("Active Directory", "y"), ("Directory domain", facts["dns_domain"]),
-            ("Domain controllers", ""), ("Join the Active Directory domain", ""), ("Active Directory administrator", "Administrator"),
-            ("Password of this account", facts["admin_password"]),
-        ):
-            node.answer(question, answer)
-        shown = node.expect(r"trusted CA:(.*)Has the directory administrator", 120).group(1)
-        node.screen("certificate")
-        # that of the authority, or of the controller if it shows no other
-        files = [facts["ca"], os.path.join(os.path.dirname(facts["ca"]), "dc1.pem")]
-        known = [run("openssl", "x509", "-in", path, "-noout", "-fingerprint", "-sha256").decode().split("=")[1] for path in files]
-        check(any(re.sub(r"\W", "", one) in re.sub(r"\W", "", shown) for one in known), f"none of {known} in {shown}")
-        node.type("y")
-        node.answer("Set up with these settings", "y", 120)
-        node.expect("is set up", 180)
-        node.screen("joined")
-        node.back()
-        node.expect(SERVES, 180)
-        check(facts["admin_password"] not in node.text, "the administrator's password was shown")
-        signs_on(facts, environment, tools)
-        node.power_off()
-    finally:
-        node.cut()
+    node.power_on([*with_credential(machine), *options])
+    node.expect("not set up yet", 120)
+    node.choose("Set up this node")
+    for question, answer in (
+        ("Keyboard", ""), ("VLAN", ""), ("Address with prefix", ""), ("Gateway", ""), ("DNS servers", ""),
+        ("Time zone", ""), ("Time servers", time_server), ("Setup type", "1"), ("Host name", facts["mail_host"]),
+        ("Mail domain", "example.test"), ("Login name", "admin"), ("Display name of the first", ""), ("Password", PASSWORD),
+        ("Confirm password", PASSWORD), ("Active Directory", "y"), ("Directory domain", facts["dns_domain"]),
+        ("Domain controllers", ""), ("Join the Active Directory domain", ""), ("Active Directory administrator", "Administrator"),
+        ("Password of this account", facts["admin_password"]),
+    ):
+        node.answer(question, answer)
+    shown = node.expect(r"trusted CA:(.*)Has the directory administrator", 120).group(1)
+    node.screen("certificate")
+    # that of the authority, or of the controller if it shows no other
+    files = [facts["ca"], os.path.join(os.path.dirname(facts["ca"]), "dc1.pem")]
+    known = [run("openssl", "x509", "-in", path, "-noout", "-fingerprint", "-sha256").decode().split("=")[1] for path in files]
+    check(any(re.sub(r"\W", "", one) in re.sub(r"\W", "", shown) for one in known), f"none of {known} in {shown}")
+    node.type("y")
+    node.answer("Set up with these settings", "y", 120)
+    node.expect("is set up", 180)
+    node.screen("joined")
+    node.back()
+    node.expect(SERVES, 180)
+    check(facts["admin_password"] not in node.text, "the administrator's password was shown")
+    signs_on(facts)
 
 
-def signs_on(facts, environment, tools):
+def signs_on(facts):
     host, password = facts["mail_host"], facts["accounts"]["alice"]["password"]
 
     def by_password():
@@ -425,10 +438,10 @@ def signs_on(facts, environment, tools):
 
     # mapping begins after the join
     check(retried(by_password, 120) == "OK", "alice has no mailbox")
-    execute = [os.path.join(tools, "lab-exec"), "mail"]
-    run(*execute, "kinit", "alice", env=environment, input=f"{password}\n".encode())
+    execute = lab_host(facts, "mail")
+    run(*execute, "kinit", "alice", input=f"{password}\n".encode())
     said = run(*execute, "/usr/lib/cyrus/bin/imtest", "-l", "0", "-p", "143", "-m", "GSSAPI", "-u", "alice", "-a", "alice", host,
-               env=environment, input=b". LOGOUT\r\n").decode()
+               input=b". LOGOUT\r\n").decode()
     check("Authenticated." in said, f"no sign-on by ticket: {said}")
     print("  alice signs on by password and by ticket", flush=True)
 

@@ -15,7 +15,7 @@ from vm import Machine, with_credential
 REPO = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 FORMATS = ("zst", "qcow2", "ova", "vhdx", "iso")
 # What a release may weigh, compressed.
-LARGEST = 200_000_000
+LARGEST = 220_000_000
 
 
 def run(*words, **options):

@@ -17,6 +17,7 @@ import threading
 import time
 import traceback
 
+from guest_agent import GuestAgent
 from vm import SLOW, WEB, Failed, Machine, with_credential
 
 PASSWORD = "correct-horse-1"
@@ -92,19 +93,21 @@ def by_answers(image, work, name, uefi=True, more="", **options):
 
 
 # What a machine may use of its memory, in MiB, while nobody is there.
-IDLE = 400
+IDLE = 300
 MAC = "52:54:00:77:00:01"
 
 
 def short(image, work):
-    """First start by answers, mail, an update on a disk that has grown; a support bundle, a VLAN, and the way back."""
+    """First start by answers, mail, the guest agent, an update on a disk that has grown; a support bundle, a VLAN, and the way back."""
     version = f"{version_of(image)}.1"
-    extra = volume(work, [variant(image, work, version, PATIENT)])
+    agent = GuestAgent(work)
+    extra = volume(work, [variant(image, work, version, PATIENT)]) + agent.options
     more = f'[machine]\nports = ["pop3=off"]\n[machine.network]\ninterface = "{MAC}"\n'
     node = by_answers(image, work, "short", size="6G", extra=extra, more=more, mac=MAC)
     try:
         retried(lambda: send(node.ports[25], "first"), 30)
         check(retried(lambda: subjects(node.ports[993]), 30) == ["first"], "the message is not there")
+        agent.verify("10.0.2.15")
         has_room(node, r"[45]\.\d")
         node.screen("serving")
         used = node.memory_used()
@@ -307,12 +310,11 @@ def variant(image, work, version, words=""):
         file.write(f"ID=posthouse\nNAME=Posthouse\nPRETTY_NAME=\"Posthouse {version}\"\nIMAGE_ID=posthouse\nIMAGE_VERSION={version}\nVERSION_ID={version}\n")
     with open(os.path.join(parts, "release.cfg"), "w", encoding="utf-8") as file:
         file.write(f'set cmdline="{line}"\n')
-    subprocess.run(
-        ["objcopy", "--add-section", f".osrel={parts}/osrel", "--change-section-vma", ".osrel=0x20000",
-         "--add-section", f".cmdline={parts}/cmdline", "--change-section-vma", ".cmdline=0x30000",
-         "--add-section", f".linux={parts}/vmlinuz", "--change-section-vma", ".linux=0x2000000",
-         "--add-section", f".initrd={parts}/initrd", "--change-section-vma", ".initrd=0x3000000",
-         "/usr/lib/systemd/boot/efi/linuxx64.efi.stub", f"{parts}/posthouse.efi"], check=True)
+    with open(f"{parts}/stub", "wb") as file:
+        subprocess.run(["unsquashfs", "-cat", f"{parts}/root.img", "usr/lib/systemd/boot/efi/linuxx64.efi.stub"], stdout=file, check=True)
+    make_uki = os.path.abspath(os.path.join(os.path.dirname(__file__), "../../image/boot/make-uki"))
+    subprocess.run([make_uki, "stub", "posthouse.efi", ".osrel=osrel", ".cmdline=cmdline", ".initrd=initrd", ".linux=vmlinuz"],
+                   cwd=parts, check=True)
     target = os.path.join(work, f"posthouse-{version}.update")
     subprocess.run([os.environ["POSTHOUSE"], "update", "pack", parts, "--release", version, "--key", signing_key(image),
                     "--output", target], check=True)
@@ -555,7 +557,9 @@ def main():
     import first
     import fleet
     import media
-    for others in (first, disk, data_disk, encryption, media, fleet, failover):
+    import office
+    import upgrade
+    for others in (first, disk, data_disk, encryption, media, fleet, failover, upgrade, office):
         SCENARIOS.update(others.SCENARIOS)
     names = names or list(SCENARIOS)
     if unknown := set(names) - set(SCENARIOS):

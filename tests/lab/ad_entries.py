@@ -17,8 +17,8 @@ creds = Credentials()
 creds.guess(lp)
 sam = SamDB(url="/var/lib/samba/private/sam.ldb", session_info=system_session(), credentials=creds, lp=lp)
 base = sam.domain_dn()
-DOMAIN = "ad.example.test"
-REALM = "AD.EXAMPLE.TEST"
+DOMAIN = sam.domain_dns_name()
+REALM = DOMAIN.upper()
 MAIL = mail_host.split(".", 1)[1]
 
 # By sAMAccountName, for tests.
