@@ -29,6 +29,7 @@ use crate::{
         session_monitor::SessionMonitor,
         upstream_throttle::UpstreamThrottle,
     },
+    protocol_trace::TraceRecorder,
     state::{
         auth_cache::AuthCache, failures::FailureLog, last_login::LastLoginRecorder,
         replay_cache::ReplayCache, sessions::SessionStore, verifier_cache::VerifierCache,
@@ -103,6 +104,7 @@ pub(crate) struct AuthState {
     pub(crate) lockout: Lockout,
     pub(crate) sessions: SessionStore,
     pub(crate) connections: ConnectionRegistry,
+    pub(crate) traces: Arc<TraceRecorder>,
     pub(crate) failures: Arc<FailureLog>,
     /// Limits how often the last use of an app password is written to the directory.
     pub(crate) app_password_uses: HourlyThrottle<CredentialId>,
@@ -165,6 +167,7 @@ impl AuthState {
         Ok(Self {
             lockout: Lockout::new(directory.clone()),
             connections: ConnectionRegistry::default(),
+            traces: Arc::new(TraceRecorder::new(ctx.clone())),
             sessions: SessionStore::new(directory.clone()),
             failures: Arc::default(),
             app_password_uses: HourlyThrottle::default(),
@@ -242,6 +245,7 @@ impl AuthState {
             target: "security", service = origin.service.kerberos_name(), address = %origin.address,
             mechanism, name = %escaped(&identity.account.name), "login succeeded"
         );
+        self.traces.record_login(identity.account.id, origin, identity.mechanism, "succeeded");
         // The last login belongs to the user who authenticated, not to the owner of the mailbox.
         let authenticated = identity.proxy_user.as_ref().unwrap_or(&identity.account);
         self.last_logins.record(authenticated.id, origin.service, self.now());
@@ -304,6 +308,9 @@ impl AuthState {
             {
                 tracing::warn!(target: "security", address = %origin.address, "address locked out");
             }
+        }
+        if let Some(account) = &account {
+            self.traces.record_login(account.id, origin, mechanism, reason.label());
         }
         let service = origin.service.kerberos_name();
         let (mechanism, name) = (mechanism.name(), escaped(&name));

@@ -91,9 +91,13 @@ impl RegisteredConnection {
         self.stop.clone()
     }
 
+    pub(crate) fn info(&self) -> Option<ConnectionInfo> {
+        self.registry.get(self.id)
+    }
+
     /// Returns whether an administrator has disconnected the client.
     pub fn is_disconnected(&self) -> bool {
-        self.registry.get(self.id).is_some_and(|info| info.closing)
+        self.info().is_some_and(|info| info.closing)
     }
 
     /// Records a completed TLS handshake.

@@ -46,6 +46,7 @@ pub mod membership;
 mod password_generator;
 mod password_policy;
 mod policy;
+mod protocol_trace;
 mod sasl;
 mod state;
 mod tls;
@@ -78,6 +79,7 @@ pub use policy::{
     session_monitor::{SessionEndReason, SessionWatch},
     two_factor::{TwoFactorPolicy, TwoFactorRequirement, TwoFactorScope},
 };
+pub use protocol_trace::{ConnectionTrace, TraceRecorder, allowed_word};
 pub use sasl::{Base64Driver, Base64Step, Exchange, SaslDriver, SaslProfile, Step};
 pub use state::{
     failures::FailureRecord,

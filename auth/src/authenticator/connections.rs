@@ -1,12 +1,13 @@
-//! Lists and ends client connections and web sessions on behalf of an administrator.
+//! Lists, traces and ends client connections and web sessions on behalf of an administrator.
 
 use std::net::SocketAddr;
 
-use posthouse_directory::ChangeError;
+use posthouse_directory::{AccountId, ChangeError};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    Authenticator, ConnectionRegistry, RegisteredConnection, Service, WebSessionId, WebSessionInfo,
+    Authenticator, ConnectionRegistry, ConnectionTrace, RegisteredConnection, Service,
+    TraceRecorder, WebSessionId, WebSessionInfo,
 };
 
 impl Authenticator {
@@ -23,6 +24,21 @@ impl Authenticator {
     /// Returns the open connections of this node.
     pub fn connections(&self) -> &ConnectionRegistry {
         &self.inner.connections
+    }
+
+    /// Returns the protocol traces of this node.
+    pub fn trace_recorder(&self) -> &TraceRecorder {
+        &self.inner.traces
+    }
+
+    /// Returns the trace of a connection that has logged in to the mailbox of `account`.
+    pub fn trace_connection(
+        &self,
+        connection: &RegisteredConnection,
+        account: AccountId,
+    ) -> ConnectionTrace {
+        let Some(info) = connection.info() else { return ConnectionTrace::default() };
+        ConnectionTrace::new(self.inner.traces.clone(), account, &info)
     }
 
     /// Returns the web sessions that this node would accept from the address of their login.

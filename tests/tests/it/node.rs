@@ -24,6 +24,7 @@ mod migration;
 mod migration_files;
 mod notice_languages;
 mod pop3_clients;
+mod protocol_trace;
 mod recoverable_items;
 mod scheduling_model;
 mod server;

@@ -15,7 +15,9 @@ use futures_util::StreamExt;
 use posthouse_api_types::CSRF_HEADER;
 use posthouse_auth::{Identity, LoginOrigin, Service, WebSessionId};
 use posthouse_directory::key;
-use posthouse_http::{Peer, UPLOAD_READ_TIMEOUT, headers, login, negotiate::with_negotiate};
+use posthouse_http::{
+    Peer, UPLOAD_READ_TIMEOUT, headers, login, negotiate::with_negotiate, run_traced,
+};
 use tower_http::{
     compression::{CompressionLayer, DefaultPredicate, Predicate},
     timeout::RequestBodyTimeoutLayer,
@@ -107,7 +109,7 @@ async fn authenticate(
     let person = identity.as_ref().map(|one| &**one.proxy_user.as_ref().unwrap_or(&one.account));
     let actor =
         login::audit_actor(&context.directory, person, "JMAP", (Some(&peer), request.headers()));
-    let mut response = actor.scope(next.run(request)).await;
+    let mut response = actor.scope(run_traced(&context.auth, Service::Jmap, request, next)).await;
     response.headers_mut().extend(release.map(|value| (RELEASE_HEADER, value)));
     let kind = response.headers().get(header::CONTENT_TYPE);
     let is_event_stream =

@@ -104,7 +104,7 @@ pub enum ApiCommand {
     /// List and disconnect the client connections and web sessions of all nodes.
     #[command(subcommand)]
     Connection(connections::ConnectionCommand),
-    /// Manage access and remote wipe of ActiveSync devices, and trace ActiveSync and EWS requests.
+    /// Manage access and remote wipe of ActiveSync devices, and trace a user's clients.
     #[command(subcommand)]
     Device(devices::DeviceCommand),
     /// Track messages: show what happened to them, and why.

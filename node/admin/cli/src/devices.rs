@@ -110,7 +110,7 @@ Examples:
         /// Name or address of the user.
         user: String,
     },
-    /// Record a user's ActiveSync and EWS requests, without their content.
+    /// Record the requests of a user's mail and calendar clients, without credentials or content.
     #[command(subcommand)]
     Trace(TraceCommand),
 }

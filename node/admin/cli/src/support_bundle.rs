@@ -10,7 +10,7 @@ use super::CliSession;
 
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The bundle contains the version, status, cluster state, services, settings and recent log lines.
+The bundle contains the version, status, cluster state, services, settings, log and protocol traces.
 It contains no passwords, keys or mail, but it does contain email addresses and IP addresses.
 
 Example:

@@ -67,12 +67,12 @@ async fn post(mut session: Session, user_agent: &str, body: Body) -> Response {
     let started = session.service.env.clock.monotonic();
     let envelope = match read_envelope(&session, body).await {
         Ok(envelope) => envelope,
-        Err(error) => return fault(&error),
+        Err(error) => return fault(&session, &error),
     };
     session.header = envelope.child_named("Header").cloned();
     let request = match check_impersonation(&session).and(soap::operation(&envelope)) {
         Ok(request) => request,
-        Err(error) => return fault(&error),
+        Err(error) => return fault(&session, &error),
     };
     let reply = operations::execute(&session, request).await;
     let response = if let Reply::Document(document) = &reply { Some(document) } else { None };
@@ -117,8 +117,10 @@ fn check_impersonation(session: &Session) -> Result<()> {
 }
 
 /// SOAP prescribes the status 500, after which Outlook asks its user for the password.
-fn fault(error: &Error) -> Response {
-    (StatusCode::BAD_REQUEST, encode(soap::fault(error))).into_response()
+fn fault(session: &Session, error: &Error) -> Response {
+    let fault = soap::fault(error);
+    trace::record_fault(session, &fault);
+    (StatusCode::BAD_REQUEST, encode(fault)).into_response()
 }
 
 fn encode(body: Xml) -> impl IntoResponse {

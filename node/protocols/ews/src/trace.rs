@@ -67,6 +67,12 @@ pub(crate) fn record_streamed(session: &Session, response: &Xml) {
     session.server.devices.add_to_trace(session.account().id, text);
 }
 
+/// Adds the response to a request that could not be executed to the user's trace, if one is running.
+pub(crate) fn record_fault(session: &Session, fault: &Xml) {
+    let text = || format!("EWS request from {} rejected\n{}", session.client, render('<', [fault]));
+    session.server.devices.add_to_trace(session.account().id, text);
+}
+
 /// An element of a request or of a response.
 trait Tree {
     fn name(&self) -> &str;

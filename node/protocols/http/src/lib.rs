@@ -28,6 +28,7 @@ pub mod profile;
 mod protocol_auth;
 mod redirect;
 mod serve;
+mod trace;
 mod ui_routing;
 mod unread_body;
 
@@ -44,4 +45,5 @@ pub use mta_sts::mta_sts_router;
 pub use peer::Peer;
 pub use redirect::redirect_to_https;
 pub use serve::{ConnectionLimits, ServeOptions, serve};
+pub use trace::run_traced;
 pub use ui_routing::for_admin_port;

@@ -17,6 +17,7 @@ use crate::{
     Peer, UPLOAD_READ_TIMEOUT,
     login::{self, BASIC_CHALLENGE},
     negotiate::with_negotiate,
+    run_traced,
 };
 
 /// The authentication of one protocol.
@@ -128,11 +129,12 @@ async fn authenticate(
     let Some(identity) = request.extensions().get::<Identity>() else {
         return next.run(request).await;
     };
-    let ProtocolAuth { directory, audit_name, .. } = &protocol;
+    let ProtocolAuth { auth, directory, service, audit_name } = &protocol;
     peer.mark_authenticated(identity.account.id, directory.integer(key::SESSIONS_PER_ADDRESS));
     let person = identity.proxy_user.as_ref().unwrap_or(&identity.account);
     let client = (Some(&peer), request.headers());
-    login::audit_actor(directory, Some(person), audit_name, client).scope(next.run(request)).await
+    let actor = login::audit_actor(directory, Some(person), audit_name, client);
+    actor.scope(run_traced(auth, *service, request, next)).await
 }
 
 #[cfg(test)]

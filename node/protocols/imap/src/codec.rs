@@ -17,6 +17,7 @@ mod sequence_set;
 mod sort;
 #[cfg(test)]
 mod tests;
+pub(crate) mod trace;
 pub use posthouse_mime::utf7;
 mod write;
 

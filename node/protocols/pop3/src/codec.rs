@@ -8,6 +8,7 @@ pub mod limits;
 mod reply;
 #[cfg(test)]
 mod tests;
+pub(crate) mod trace;
 
 pub use command::{Command, ParseError, parse};
 pub use dot_stuffing::{DotStuffer, top};

@@ -8,8 +8,10 @@ mod auth;
 mod command;
 mod input;
 mod starttls;
+mod trace;
 mod transaction;
 
+use posthouse_auth::ConnectionTrace;
 use posthouse_mta::{AuthenticatedUser, Channel, EarlyRejection, Recipient, Transaction};
 use posthouse_smtp_proto::{
     Address, Auth, ChunkReader, DataReader, HeloName, LineReader, MailFrom, RcptTo, Rejection,
@@ -195,6 +197,7 @@ pub struct Session {
     /// The recipient that is being resolved.
     pending_recipient: String,
     rejections: Vec<EarlyRejection>,
+    pub(crate) trace: ConnectionTrace,
 }
 
 impl Session {
@@ -216,6 +219,7 @@ impl Session {
             commands: 0,
             pending_recipient: String::new(),
             rejections: Vec::new(),
+            trace: ConnectionTrace::default(),
         }
     }
 
@@ -355,6 +359,11 @@ impl Session {
     }
 
     fn reply_with(&mut self, reply: Reply, detail: Option<&str>) {
+        // The detail can contain the client's input.
+        self.trace.response(|| {
+            let (code, enhanced, text) = reply.parts();
+            format!("{code} {enhanced} {text}")
+        });
         reply.write_with(detail, &mut self.output);
         if reply.code() == 421 || reply == Reply::BareLineEnding {
             self.state = SessionState::Closed;

@@ -89,6 +89,7 @@ impl DeviceService {
             decisions,
         });
         service.serve_peers();
+        service.reload_traces();
         service
     }
 

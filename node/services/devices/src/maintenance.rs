@@ -24,6 +24,7 @@ impl DeviceService {
         tokio::join!(
             self.env.supervise("device-wipes", self.clone(), Self::run_leaver_job),
             self.env.supervise("device-cleanup", self.clone(), Self::run_cleanup_job),
+            self.env.supervise("protocol-traces", self.clone(), Self::follow_traces),
         );
     }
 
@@ -44,7 +45,8 @@ impl DeviceService {
     async fn run_cleanup_job(self: Arc<Self>) {
         let mut job = Job::every(CLEANUP_INTERVAL, &self.env);
         while job.next_run().await {
-            self.memory.lock().prune(self.env.clock.monotonic(), self.env.clock.now());
+            self.memory.lock().prune(self.env.clock.monotonic());
+            self.prune_traces();
             if Leadership::WithQuorum.is_held(&self.directory, self.node.0)
                 && let Some(now) = self.directory.clock_status().expiry_time()
                 && let Err(error) = self.remove_inactive(now).await

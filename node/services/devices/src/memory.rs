@@ -3,10 +3,9 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use posthouse_cluster::Timestamp;
 use posthouse_directory::AccountId;
 
-use crate::{DeviceId, DeviceKey, DeviceService, loops::LoopDetector, trace::TraceBuffer};
+use crate::{DeviceId, DeviceKey, DeviceService, loops::LoopDetector};
 
 /// This exceeds the largest value of `activesync.max_devices`, because refused devices count too.
 const MAX_DEVICES_PER_USER: usize = 128;
@@ -20,7 +19,6 @@ pub(crate) struct Memory(HashMap<AccountId, UserMemory>);
 #[derive(Default)]
 pub(crate) struct UserMemory {
     devices: HashMap<DeviceId, DeviceMemory>,
-    pub(crate) trace: TraceBuffer,
     /// Whether the refusal of a device over the limit has been logged since the last pruning.
     pub(crate) at_limit: bool,
 }
@@ -54,12 +52,11 @@ impl Memory {
         device
     }
 
-    pub(crate) fn prune(&mut self, monotonic: Duration, now: Timestamp) {
+    pub(crate) fn prune(&mut self, monotonic: Duration) {
         self.0.retain(|_, user| {
             user.at_limit = false;
             user.devices.retain(|_, device| monotonic.saturating_sub(device.last_used) < RETENTION);
-            user.trace.remove_while(|entry| now.since(entry.at) >= RETENTION);
-            !user.devices.is_empty() || !user.trace.is_empty()
+            !user.devices.is_empty()
         });
     }
 }
@@ -98,9 +95,9 @@ mod tests {
         let devices = &memory.user(account).devices;
         assert_eq!(devices.len(), MAX_DEVICES_PER_USER);
         assert!(devices.contains_key(&id(999)) && !devices.contains_key(&id(0)));
-        memory.prune(RETENTION + Duration::from_secs(998), Timestamp(0));
+        memory.prune(RETENTION + Duration::from_secs(998));
         assert_eq!(memory.user(account).devices.len(), 1);
-        memory.prune(RETENTION * 2, Timestamp(0));
+        memory.prune(RETENTION * 2);
         assert!(memory.0.is_empty());
     }
 }

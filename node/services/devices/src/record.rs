@@ -109,6 +109,9 @@ pub struct UserOptions {
     pub disabled: bool,
     /// The end of the last protocol trace.
     pub trace_until: Option<Timestamp>,
+    /// The end of the last trace that was stopped. Stopping clears `trace_until`, so that the trace
+    /// does not continue on a node whose clock is behind.
+    pub trace_stopped: Option<Timestamp>,
     /// Whether the devices have had their wipe request since the user left. The request is made
     /// only once, so that an administrator can cancel it.
     pub leaver_wipe_requested: bool,

@@ -385,6 +385,37 @@ async fn trace_records_only_while_it_runs_and_drops_its_oldest_entries() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn trace_follows_the_directory_and_stays_listed_after_it_is_stopped() {
+    let it = Fixture::start().await;
+    let recorder = it.service.auth.trace_recorder();
+    let mut following = Box::pin(it.service.clone().follow_traces());
+    assert!(following.as_mut().now_or_never().is_none());
+    tokio::spawn(following);
+    let now = it.service.env.clock.now();
+    for (end, is_running) in [(now.after(MAX_TRACE_DURATION), true), (now, false)] {
+        // Another node changes only the document.
+        let options = UserOptions { trace_until: Some(end), ..UserOptions::default() };
+        it.change(Change::put(it.user, &options)).await;
+        let applied = async {
+            while recorder.is_running(it.user) != is_running {
+                tokio::task::yield_now().await;
+            }
+        };
+        timeout(TIMEOUT, applied).await.unwrap();
+        recorder.record(it.user, || {
+            assert!(is_running, "an entry was built although the trace has ended");
+            "entry".into()
+        });
+    }
+    it.service.set_trace(actor(), it.user, Duration::ZERO).await.unwrap();
+    assert_eq!(it.service.traced_users(), [it.user]);
+    it.service.prune_traces();
+    assert_eq!(recorder.entries(it.user).len(), 1);
+    recorder.remove_older_than(Duration::ZERO);
+    assert!(recorder.entries(it.user).is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waiting_request_of_a_leaver_ends() {
     const PASSWORD: &str = "correct horse 7 battery";
     let it = Fixture::start().await;

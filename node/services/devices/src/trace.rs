@@ -1,23 +1,24 @@
-//! The trace of one user's ActiveSync and EWS requests. The protocol removes the user's text before
-//! it adds an entry.
+//! Starts and stops the protocol trace of a user, and collects it from the
+//! [`posthouse_auth::TraceRecorder`] of each node.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{cmp::Reverse, sync::Arc, time::Duration};
 
 use posthouse_cluster::{NodeId, Timestamp};
-use posthouse_directory::{AccountId, Actor, Change, ChangeError};
+use posthouse_directory::{AccountId, Actor, Change, ChangeError, DirectoryUpdate, DocumentSpace};
 use serde::{Deserialize, Serialize};
+use tokio::sync::broadcast::error::RecvError;
 
 use crate::{DeviceService, UserOptions};
 
 /// The longest time for which a trace runs.
 pub const MAX_TRACE_DURATION: Duration = Duration::from_secs(24 * 3600);
-/// The size of one user's trace on one node. The oldest entries are dropped first.
-const MAX_BUFFER_BYTES: usize = 2 << 20;
+/// How long an entry is kept.
+const RETENTION: Duration = Duration::from_secs(24 * 3600);
 
-/// One request with its response.
+/// A login, an HTTP request with its response, or one command or response of a connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TraceEntry {
-    /// The time at which the request was completed.
+    /// The time at which the entry was recorded.
     pub at: Timestamp,
     pub node: NodeId,
     pub text: String,
@@ -30,36 +31,6 @@ pub struct Trace {
     pub entries: Vec<TraceEntry>,
     /// The nodes that have not responded.
     pub silent: Vec<NodeId>,
-}
-
-#[derive(Default)]
-pub(crate) struct TraceBuffer {
-    entries: VecDeque<TraceEntry>,
-    bytes: usize,
-}
-
-impl TraceBuffer {
-    fn push(&mut self, entry: TraceEntry) {
-        self.bytes += entry.text.len();
-        self.entries.push_back(entry);
-        while self.bytes > MAX_BUFFER_BYTES {
-            self.remove_oldest();
-        }
-    }
-
-    fn remove_oldest(&mut self) {
-        self.bytes -= self.entries.pop_front().map_or(0, |entry| entry.text.len());
-    }
-
-    pub(crate) fn remove_while(&mut self, is_expired: impl Fn(&TraceEntry) -> bool) {
-        while self.entries.front().is_some_and(&is_expired) {
-            self.remove_oldest();
-        }
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.entries.is_empty()
-    }
 }
 
 impl DeviceService {
@@ -77,8 +48,59 @@ impl DeviceService {
             0 => format!("stopped the protocol trace of {user}"),
             minutes => format!("started a protocol trace of {user} for {minutes} min"),
         };
-        let options = UserOptions { trace_until, ..self.user_options(account) };
-        self.apply_audited(actor, vec![Change::put(account, &options)], text).await
+        let mut options = self.user_options(account);
+        if trace_until.is_none()
+            && let Some(end) = options.trace_until
+        {
+            options.trace_stopped = Some(end.min(self.env.clock.now()));
+        }
+        options.trace_until = trace_until;
+        self.apply_audited(actor, vec![Change::put(account, &options)], text).await?;
+        self.reload_traces();
+        Ok(())
+    }
+
+    /// Tells this node's recorder which traces are running.
+    pub(crate) fn reload_traces(&self) {
+        self.auth.trace_recorder().reload(|| {
+            let users = self.directory.get_all::<UserOptions>().into_iter();
+            users.filter_map(|(account, options)| Some((account, options.trace_until?))).collect()
+        });
+    }
+
+    /// Applies the starts and stops of traces that were requested on other nodes.
+    pub(crate) async fn follow_traces(self: Arc<Self>) {
+        let mut updates = self.directory.updates();
+        self.reload_traces();
+        loop {
+            match updates.recv().await {
+                Ok(DirectoryUpdate::Document(DocumentSpace::DeviceUser))
+                | Err(RecvError::Lagged(_)) => self.reload_traces(),
+                Ok(_) => {}
+                Err(RecvError::Closed) => return,
+            }
+        }
+    }
+
+    /// Forgets the traces that have ended and the entries that have expired.
+    pub(crate) fn prune_traces(&self) {
+        self.reload_traces();
+        self.auth.trace_recorder().remove_older_than(RETENTION);
+    }
+
+    /// Returns the users whose traces can still have entries, starting with the latest end.
+    pub fn traced_users(&self) -> Vec<AccountId> {
+        let now = self.env.clock.now();
+        let mut users = Vec::new();
+        for (account, options) in self.directory.get_all::<UserOptions>() {
+            if let Some(end) = options.trace_until.or(options.trace_stopped)
+                && now.since(end) < RETENTION
+            {
+                users.push((account, end));
+            }
+        }
+        users.sort_by_key(|(_, end)| Reverse(*end));
+        users.into_iter().map(|(account, _)| account).collect()
     }
 
     /// Returns the end of a user's trace, if it is running.
@@ -88,14 +110,12 @@ impl DeviceService {
 
     /// Adds an entry to a user's trace. `text` is called only if the trace is running.
     pub fn add_to_trace(&self, account: AccountId, text: impl FnOnce() -> String) {
-        if self.trace_end(account).is_some() {
-            let entry = TraceEntry { at: self.env.clock.now(), node: self.node, text: text() };
-            self.memory.lock().user(account).trace.push(entry);
-        }
+        self.auth.trace_recorder().record(account, text);
     }
 
     pub(crate) fn local_trace(&self, account: AccountId) -> Vec<TraceEntry> {
-        self.memory.lock().user(account).trace.entries.iter().cloned().collect()
+        let entries = self.auth.trace_recorder().entries(account).into_iter();
+        entries.map(|(at, text)| TraceEntry { at, node: self.node, text: text.into() }).collect()
     }
 
     /// Collects a user's trace from all nodes.

@@ -28,7 +28,7 @@ fn markers(node: &TestNode, options: &[&str]) -> Result<Vec<Value>> {
 }
 
 /// Returns the names and contents of all files in a ZIP file as one text.
-fn unpack(file: &Path) -> Result<String> {
+pub(super) fn unpack(file: &Path) -> Result<String> {
     let mut archive = zip::ZipArchive::new(File::open(file)?)?;
     let mut text = String::new();
     for index in 0..archive.len() {

@@ -218,7 +218,7 @@ async fn wipe_user_devices(
     Ok(Json(user_view(&context, user)))
 }
 
-/// Starts or stops the ActiveSync and EWS trace of a user on all nodes.
+/// Starts or stops the protocol trace of a user on all nodes.
 #[operation(PUT "/users/{id}/activesync/trace", ChangeAccounts, tag = "devices")]
 async fn set_device_trace(
     State(context): State<Arc<HttpContext>>,
@@ -235,7 +235,7 @@ async fn set_device_trace(
     Ok(Json(user_view(&context, user)))
 }
 
-/// Returns the ActiveSync and EWS trace of a user from all nodes as a text file, oldest first.
+/// Returns the protocol trace of a user from all nodes as a text file, oldest first.
 ///
 /// The trace contains neither the content of items nor credentials.
 #[operation(GET "/users/{id}/activesync/trace", SeeAccounts, tag = "devices",
@@ -246,12 +246,14 @@ async fn download_device_trace(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Response, Problem> {
     let user = accounts::find(&context, &caller, "user", id)?.id;
-    let text = trace_text(&context.devices.user_name(user), context.devices.trace(user).await);
+    let text = trace_text(&context, user).await;
     Ok(attachment(&context, ("protocol-trace", "txt"), "text/plain; charset=utf-8", text.into()))
 }
 
-fn trace_text(user: &str, Trace { entries, silent }: Trace) -> String {
-    let mut text = format!("# Protocol trace of {user}, requests: {}\n", entries.len());
+pub(super) async fn trace_text(context: &HttpContext, account: AccountId) -> String {
+    let Trace { entries, silent } = context.devices.trace(account).await;
+    let user = context.devices.user_name(account);
+    let mut text = format!("# Protocol trace of {user}, entries: {}\n", entries.len());
     for node in silent {
         let _ = writeln!(text, "# The requests to {node} are missing, because it did not respond.");
     }

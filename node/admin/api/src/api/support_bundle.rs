@@ -1,5 +1,5 @@
-//! The support bundle: a ZIP file with the status, the settings and the log, without secrets or
-//! mail.
+//! The support bundle: a ZIP file with the status, the settings, the log and the protocol traces,
+//! without secrets or mail.
 
 mod redaction;
 
@@ -9,6 +9,7 @@ use std::{
 };
 
 use axum::{extract::State, response::Response};
+use futures_util::future::join_all;
 use posthouse_api_macros::operation;
 use posthouse_api_types::LogSearch;
 use posthouse_directory::{SETTINGS, key};
@@ -20,13 +21,17 @@ use self::redaction::Redactor;
 use super::{
     cluster::audit,
     logs::{LogExcerpt, MAX_FILE_LINES, attachment},
+    mobile_devices::trace_text,
     status,
 };
 use crate::{Caller, ClusterError, HttpContext, Problem};
 
-/// Returns a ZIP file with the version, status, cluster state, services, settings and recent log
-/// lines. It contains no secrets and no mail. The download is recorded in the audit log or, without
-/// a quorum, in the node's log.
+/// Limits the size of a bundle, because each trace can have 2 MiB from each node.
+const MAX_TRACES: usize = 10;
+
+/// Returns a ZIP file with the version, status, cluster state, services, settings, recent log lines
+/// and protocol traces. It contains no secrets and no mail. The download is recorded in the audit
+/// log or, without a quorum, in the node's log.
 #[operation(GET "/support-bundle", Full, tag = "status",
     responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
 async fn download_support_bundle(
@@ -41,7 +46,8 @@ async fn download_support_bundle(
     log.lines.retain(|line| line.level != "trace");
     let lists = [key::FILTER_DNSBLS, key::FILTER_URIBLS].map(|name| context.directory.text(name));
     let redactor = Redactor::new(&lists.join(","));
-    let packed = context.env.blocking(move || pack(reports, &log, &redactor)).await;
+    let traces = traces(&context).await;
+    let packed = context.env.blocking(move || pack(reports, &log, &traces, &redactor)).await;
     let bytes = packed
         .and_then(|written| written.map_err(|error| error.to_string()))
         .map_err(|cause| Problem::internal(&cause))?;
@@ -81,7 +87,25 @@ fn settings(context: &HttpContext) -> Value {
     Value::Object(values.collect())
 }
 
-fn pack(reports: Vec<(&str, Value)>, log: &LogExcerpt, redactor: &Redactor) -> io::Result<Vec<u8>> {
+/// Returns the most recent protocol traces from all nodes.
+async fn traces(context: &HttpContext) -> String {
+    let users = context.devices.traced_users();
+    let pending: Vec<_> =
+        users.iter().take(MAX_TRACES).map(|user| trace_text(context, *user)).collect();
+    let mut texts = join_all(pending).await;
+    for user in users.iter().skip(MAX_TRACES) {
+        let name = context.devices.user_name(*user);
+        texts.push(format!("# The trace of {name} is omitted. Download it separately.\n"));
+    }
+    texts.join("\n")
+}
+
+fn pack(
+    reports: Vec<(&str, Value)>,
+    log: &LogExcerpt,
+    traces: &str,
+    redactor: &Redactor,
+) -> io::Result<Vec<u8>> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     for (name, mut report) in reports {
         redactor.redact_json(&mut report);
@@ -90,5 +114,9 @@ fn pack(reports: Vec<(&str, Value)>, log: &LogExcerpt, redactor: &Redactor) -> i
     }
     zip.start_file("log.txt", SimpleFileOptions::default())?;
     zip.write_all(redactor.redact(&log.text()).as_bytes())?;
+    if !traces.is_empty() {
+        zip.start_file("protocol-traces.txt", SimpleFileOptions::default())?;
+        zip.write_all(redactor.redact(traces).as_bytes())?;
+    }
     Ok(zip.finish()?.into_inner())
 }

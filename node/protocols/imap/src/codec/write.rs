@@ -3,6 +3,7 @@
 use std::fmt::{Display, Write as _};
 
 use bytes::{Bytes, BytesMut};
+use posthouse_auth::ConnectionTrace;
 use posthouse_store::Flags;
 
 /// The maximum length in bytes of a string that is sent quoted rather than as a literal.
@@ -82,6 +83,8 @@ pub struct ResponseWriter {
     /// Whether the client has enabled UTF-8 in quoted strings and mailbox names (RFC 9051,
     /// RFC 6855).
     pub utf8: bool,
+    /// Receives the status of each response, but no message data.
+    pub(crate) trace: ConnectionTrace,
 }
 
 impl ResponseWriter {
@@ -137,11 +140,19 @@ impl ResponseWriter {
 
     /// Appends an untagged response. The text is not escaped.
     pub fn untagged(&mut self, text: impl Display) {
+        if self.trace.is_running() {
+            super::trace::record_untagged(&self.trace, &text.to_string());
+        }
         self.text("* ").text(text).text("\r\n");
     }
 
     /// Appends a status response: `tag OK [CODE] text`.
     pub fn status(&mut self, tag: &str, kind: &str, code: Option<&str>, text: &str) {
+        // The tag and the text can contain the client's input.
+        self.trace.response(|| match code {
+            Some(code) => format!("{kind} [{code}]"),
+            None => kind.to_owned(),
+        });
         self.text(tag).text(" ").text(kind).text(" ");
         if let Some(code) = code {
             self.text("[").text(code).text("] ");

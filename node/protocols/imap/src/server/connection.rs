@@ -20,7 +20,7 @@ use super::{
 use crate::{
     codec::{
         self, CommandLimits, Frame, FrameError, Framer, InvalidCommandError, ParseError,
-        RawCommand, ResponseCode, limits,
+        RawCommand, ResponseCode, TaggedCommand, limits,
     },
     session::{ClosedError, ImapSession, NextAction, ResponseOutput, ServerInfo},
 };
@@ -204,6 +204,7 @@ impl ImapConnection {
                 ("NO", Some(ResponseCode::PrivacyRequired), "TLS required: use STARTTLS first")
             }
         };
+        self.out.writer.trace.command(|| format!("? (invalid: {text})"));
         if let Some(tag) = tag {
             self.out.writer.status(&tag, kind, code.map(ResponseCode::as_str), text);
         }
@@ -310,7 +311,7 @@ impl ImapConnection {
         raw: &RawCommand,
         stop: &CancellationToken,
     ) -> Result<bool, ClosedError> {
-        let tagged = match codec::parse(raw) {
+        let tagged = match self.parse_command(raw) {
             Ok(tagged) => tagged,
             Err(invalid) => return Ok(self.reject_invalid_command(&invalid)),
         };
@@ -332,6 +333,12 @@ impl ImapConnection {
             NextAction::Login { tag, request } => self.login(&tag, request, stop).await,
             NextAction::Idle { tag } => self.idle_until_done(&tag, stop).await,
         }
+    }
+
+    fn parse_command(&self, raw: &RawCommand) -> Result<TaggedCommand, InvalidCommandError> {
+        let parsed = codec::parse(raw);
+        codec::trace::record_command(&self.out.writer.trace, raw, &parsed);
+        parsed
     }
 
     fn reject_invalid_command(&mut self, invalid: &InvalidCommandError) -> bool {

@@ -87,6 +87,8 @@ impl ImapConnection {
         tag: &str,
         identity: &Identity,
     ) -> Result<bool, ClosedError> {
+        self.out.writer.trace =
+            self.context.services.auth.trace_connection(&self.registered, identity.account.id);
         let per_user = self.context.services.directory.integer(key::SESSIONS_PER_ADDRESS);
         if let Err(refused) = self.permit.assign_to_user(identity.account.id, per_user) {
             self.out.writer.untagged(format!("BYE [UNAVAILABLE] {refused}"));

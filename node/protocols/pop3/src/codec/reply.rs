@@ -3,6 +3,7 @@
 use std::fmt::{self, Write as _};
 
 use bytes::{Bytes, BytesMut};
+use posthouse_auth::ConnectionTrace;
 
 /// Extended response codes, which tell a client why a command failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,41 +32,47 @@ impl ResponseCode {
 
 /// A buffer in which responses are encoded.
 #[derive(Debug, Default)]
-pub struct ResponseWriter(BytesMut);
+pub struct ResponseWriter {
+    buffer: BytesMut,
+    /// Receives the status of each response, but no message data.
+    pub(crate) trace: ConnectionTrace,
+}
 
 impl ResponseWriter {
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.buffer.is_empty()
     }
 
     /// Returns the number of buffered bytes.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.buffer.len()
     }
 
     /// Removes and returns the buffered bytes.
     pub fn take(&mut self) -> Bytes {
-        self.0.split().freeze()
+        self.buffer.split().freeze()
     }
 
     /// Appends raw bytes.
     pub fn bytes(&mut self, bytes: &[u8]) {
-        self.0.extend_from_slice(bytes);
+        self.buffer.extend_from_slice(bytes);
     }
 
     /// Appends a line and its CRLF.
     pub fn line(&mut self, text: impl fmt::Display) {
         // Writing to memory cannot fail.
-        let _ = write!(self.0, "{text}\r\n");
+        let _ = write!(self.buffer, "{text}\r\n");
     }
 
     /// Appends a `+OK` response.
     pub fn ok(&mut self, text: impl fmt::Display) {
+        self.trace.response(|| "+OK".to_owned());
         self.line(format_args!("+OK {text}"));
     }
 
     /// Appends an `-ERR` response.
     pub fn err(&mut self, code: Option<ResponseCode>, text: impl fmt::Display) {
+        self.trace.response(|| format!("-ERR {}", code.map_or("", ResponseCode::as_str)));
         match code {
             Some(code) => self.line(format_args!("-ERR [{}] {text}", code.as_str())),
             None => self.line(format_args!("-ERR {text}")),

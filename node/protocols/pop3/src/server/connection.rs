@@ -15,7 +15,9 @@ use super::{
     Pop3Context, TlsMode, backend::StoreBackend, lock::MaildropLock, transport::Transport,
 };
 use crate::{
-    codec::{Command, LineBuffer, LineTooLongError, ParseError, ResponseCode, limits, parse},
+    codec::{
+        Command, LineBuffer, LineTooLongError, ParseError, ResponseCode, limits, parse, trace,
+    },
     session::{ClosedError, NextAction, Pop3Session, ResponseOutput},
 };
 
@@ -207,7 +209,9 @@ impl Pop3Connection {
         line: &[u8],
         stop: &CancellationToken,
     ) -> Result<bool, ClosedError> {
-        let command = match parse(line) {
+        let parsed = parse(line);
+        self.out.writer.trace.command(|| trace::describe(line, &parsed));
+        let command = match parsed {
             Ok(command) => command,
             Err(error) => return Ok(self.reject_invalid_command(error)),
         };

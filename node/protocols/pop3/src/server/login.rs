@@ -84,6 +84,8 @@ impl Pop3Connection {
     /// Locks and loads the maildrop. Returns whether the connection stays open.
     async fn complete_login(&mut self, identity: &Identity) -> Result<bool, ClosedError> {
         let account = identity.account.id;
+        self.out.writer.trace =
+            self.context.services.auth.trace_connection(&self.registered, account);
         let per_user = self.context.services.directory.integer(key::SESSIONS_PER_ADDRESS);
         if let Err(refused) = self.permit.assign_to_user(account, per_user) {
             self.out.writer.err(Some(ResponseCode::SysTemp), refused);

@@ -35,6 +35,8 @@ impl SmtpConnection {
         match step {
             Step::Challenge(challenge) => AuthStep::Challenge(challenge),
             Step::Done { identity, last } => {
+                self.session.trace =
+                    self.context.mta.auth().trace_connection(&self.registered, identity.account.id);
                 let per_user = self.context.mta.directory().integer(key::SESSIONS_PER_ADDRESS);
                 if let Err(refused) = self.permit.assign_to_user(identity.account.id, per_user) {
                     tracing::info!(target: "security", user = ?identity.account.name, %refused, "submission rejected");

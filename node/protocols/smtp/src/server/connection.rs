@@ -4,8 +4,8 @@
 use std::{io, net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::{
-    ConnectionPermit, LoginOrigin, RegisteredConnection, SaslDriver, ServerTls, Service,
-    SessionEndReason, SessionWatch, TlsSessionInfo,
+    ConnectionPermit, ConnectionTrace, LoginOrigin, RegisteredConnection, SaslDriver, ServerTls,
+    Service, SessionEndReason, SessionWatch, TlsSessionInfo,
 };
 use posthouse_directory::key;
 use posthouse_mta::{Accepted, Peer, Recipient, SenderKind};
@@ -33,7 +33,7 @@ pub(super) struct SmtpConnection {
     mode: ListenerMode,
     peer: Peer,
     tls: Option<TlsSessionInfo>,
-    session: Session,
+    pub(super) session: Session,
     reservation: MemoryReservation,
     pub(super) permit: ConnectionPermit,
     pub(super) registered: RegisteredConnection,
@@ -280,6 +280,7 @@ impl SmtpConnection {
         self.auth_watch = None;
         self.registered.set_tls();
         self.registered.set_user(None);
+        self.session.trace = ConnectionTrace::default();
         self.session.tls_started(Vec::new());
         self.update_mechanisms();
         Ok(stream)

@@ -5,7 +5,7 @@ use posthouse_smtp_proto::{
     ChunkReader, Command, DataReader, LineError, MAX_MAIL_LINE, Rejection, Reply,
 };
 
-use super::{MAX_SASL_LINE, Session, SessionAction, SessionState};
+use super::{MAX_SASL_LINE, Session, SessionAction, SessionState, trace};
 
 impl Session {
     /// Buffers input from the client. The caller must read at most a few tens of KiB between calls
@@ -109,7 +109,9 @@ impl Session {
     }
 
     fn on_line(&mut self, line: &[u8]) -> Option<SessionAction> {
-        match Command::parse(line) {
+        let parsed = Command::parse(line);
+        self.trace.command(|| trace::describe(line, &parsed));
+        match parsed {
             Ok(command) => self.on_command(command),
             Err(Rejection { reply, detail }) => {
                 // After a malformed BDAT, the start of the next command is unknown, so the

@@ -14,6 +14,9 @@ impl Session {
         message: Result<Vec<u8>, DataError>,
     ) -> Option<SessionAction> {
         self.state = SessionState::Idle;
+        if let Ok(message) = &message {
+            self.trace.command(|| format!("({} bytes)", message.len()));
+        }
         let error_reply = |error| match error {
             DataError::TooLarge => self.size_limit().1,
             error => Reply::from(error),

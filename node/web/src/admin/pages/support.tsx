@@ -12,6 +12,7 @@ const INCLUDED = [
   t("The services of this node and their addresses"),
   t("The values under System › All settings"),
   t("The most recent 50,000 log entries of the cluster"),
+  t("The protocol traces of the last 24 hours"),
 ];
 const EXCLUDED = [
   t("Messages, attachments, calendars and contacts"),

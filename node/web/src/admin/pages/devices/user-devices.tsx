@@ -78,7 +78,7 @@ function Trace({ user, until }: { user: User; until: State["trace_until"] }): Re
     <Paper withBorder p="md">
       <Stack gap="xs">
         <Title order={2} size="h4">{t("Protocol trace")}</Title>
-        <Text size="sm">{t("The trace records the ActiveSync and EWS requests of this user on all nodes. It contains neither the content of items nor credentials.")}</Text>
+        <Text size="sm">{t("The trace records the sign-ins and the IMAP, POP3, SMTP, DAV, JMAP, ActiveSync and EWS requests of this user on all nodes. It contains neither the content of items nor credentials.")}</Text>
         <Text size="sm" fw={600} role="status">{until ? t("The trace is running until {time}.", { time: when(until) }) : t("No trace is running.")}</Text>
         <Group gap="xs" align="flex-end">
           {changeAccounts && !until && <NativeSelect label={t("Turn off after")} data={DURATIONS} value={minutes} onChange={(event) => setMinutes(event.currentTarget.value)} />}
