@@ -296,12 +296,9 @@ pub fn settings_markdown() -> String {
             SettingType::DomainAddresses { max } => format!("`address=domain`, {max} bytes"),
             SettingType::Networks { max } => format!("networks, {max} bytes"),
         };
-        let name = match spec.alias {
-            Some(alias) => format!("`{alias}` (stored as `{}`)", spec.name),
-            None => format!("`{}`", spec.name),
-        };
+        let name = spec.standard_name();
         let (what, default) = (spec.description.trim(), spec.default);
-        out += &format!("| {name} | {what} | {values} | {default} |\n");
+        out += &format!("| `{name}` | {what} | {values} | {default} |\n");
     }
     out
 }
@@ -443,7 +440,7 @@ settings! {
     /// Further messages are deferred. 0 means unlimited.
     SMTP_CLIENT_MESSAGES_HOURLY = "smtp.client_messages_hourly", integer(0, 1_000_000), "0", since 19;
     /// Number of unknown recipients from one external IP address at which the address is blocked
-    /// for the rest of the hour (directory harvest protection).
+    /// for the rest of the hour.
     SMTP_MAX_UNKNOWN_RECIPIENTS = "smtp.max_unknown_recipients", integer(1, 100_000), "100", since 19;
     /// Comma-separated networks that are exempt from the greeting delay, the reverse DNS check, the
     /// sender checks and the hourly message limit. Private, trusted and relay networks are always
@@ -457,15 +454,15 @@ settings! {
     FILTER_JUNK_SCORE = "filter.junk_points" alias "filter.junk_score", integer(0, 100), "6", since 9;
     /// Spam score at or above which external mail is rejected. 0 disables this action.
     FILTER_REJECT_SCORE = "filter.refuse_points" alias "filter.reject_score", integer(0, 100), "0", since 9;
-    /// Comma-separated DNS block lists (DNSBL, RBL) of IP addresses, such as `zen.spamhaus.org`. By
-    /// adding a list, you accept its terms of use. If the list requires an access key, the key is
-    /// part of the name. If empty, no list is queried.
+    /// Comma-separated DNS block lists of IP addresses, such as `zen.spamhaus.org`. By adding a
+    /// list, you accept its terms of use. If the list requires an access key, the key is part of
+    /// the name. If empty, no list is queried.
     FILTER_DNSBLS = "filter.address_lists" alias "filter.dnsbl", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
-    /// DNS block lists of the domains that links in spam point to (URIBL), in the same format as
+    /// DNS block lists of the domains that links in spam point to, in the same format as
     /// `filter.dnsbl`.
     FILTER_URIBLS = "filter.link_lists" alias "filter.uribl", SettingType::Hosts { max: 4096 }, "\"\"", since 9;
-    /// Comma-separated unused addresses that serve as spam traps (honeypots). Senders to them are
-    /// treated as spammers, and other mail is compared with those messages.
+    /// Comma-separated unused addresses that serve as spam traps. Senders to them are treated as
+    /// spammers, and other mail is compared with those messages.
     FILTER_SPAM_TRAPS = "filter.traps" alias "filter.spam_traps", SettingType::Text { max: 4096 }, "\"\"", since 9;
     /// External spam filter that also scores external mail: `rspamd://host:11333` for Rspamd or
     /// `spamd://host:783` for SpamAssassin. If empty, none is used.
@@ -528,11 +525,10 @@ settings! {
     /// Comma-separated networks of devices and applications that may relay mail to external
     /// recipients without authentication, such as scanners and telephone systems.
     SMTP_SENDING_NETWORKS = "smtp.sending_networks" alias "smtp.relay_networks", SettingType::Networks { max: 4096 }, "\"\"", since 9;
-    /// Maximum number of external recipients per user per hour. 0 means unlimited. This outbound
-    /// rate limit reduces the damage from a compromised account.
+    /// Maximum number of external recipients per user per hour. 0 means unlimited. This limit
+    /// reduces the damage from a compromised account.
     EXTERNAL_RECIPIENTS_HOURLY = "smtp.outside_recipients_hourly" alias "smtp.external_recipients_hourly", integer(0, 1_000_000), "500", since 9;
-    /// Maximum number of external recipients per user per day (outbound rate limit). 0 means
-    /// unlimited.
+    /// Maximum number of external recipients per user per day. 0 means unlimited.
     EXTERNAL_RECIPIENTS_DAILY = "smtp.outside_recipients_daily" alias "smtp.external_recipients_daily", integer(0, 10_000_000), "2000", since 9;
     /// The MTA-STS policy mode for your servers: `testing` asks senders to report TLS failures,
     /// `enforce` makes them defer mail rather than send it unencrypted, and `none` announces no
@@ -552,8 +548,8 @@ settings! {
     /// Seconds for which a node must be unreachable before an alert is sent. A shorter restart raises
     /// no alert.
     ALERT_NODE_DOWN = "alerts.node_down_seconds", integer(5, 3_600), "60", since 16;
-    /// Separator for subaddresses (plus addressing). With `+`, mail for `anna+shop` reaches `anna`,
-    /// unless an account has exactly that address. This also applies to groups, aliases and rooms.
+    /// Separator for subaddresses. With `+`, mail for `anna+shop` reaches `anna`, unless an account
+    /// has exactly that address. This also applies to groups, aliases and rooms.
     SUBADDRESS_SEPARATOR = "smtp.subaddress_sign", SettingType::Choice { of: &["+", "-", "=", "_", ""] }, "\"+\"", since 7;
     /// Maximum number of concurrent connections to one service, per IP address and per user.
     /// Connections that have signed in do not count towards the limit of the IP address.
@@ -573,17 +569,17 @@ settings! {
     /// List only proxies, because they can claim any client address.
     PROXY_FORWARDED_NETWORKS = "proxy.forwarded_networks", SettingType::Networks { max: 4096 }, "\"\"", since 16;
     /// Number of failed sign-in attempts for one account within `auth.lockout.seconds` before the
-    /// account is locked out (brute-force protection).
+    /// account is locked out.
     LOCKOUT_ACCOUNT = "auth.lockout.account_failures", integer(3, 1_000), "10";
     /// Number of failed sign-in attempts from one IP address within `auth.lockout.seconds` before
-    /// the address is locked out (brute-force protection).
+    /// the address is locked out.
     LOCKOUT_ADDRESS = "auth.lockout.address_failures", integer(3, 100_000), "50";
     /// Duration of a lockout and of the window in which failures are counted, in seconds.
     LOCKOUT_SECONDS = "auth.lockout.seconds", integer(10, 86_400), "300";
     /// Minimum number of characters in a local user's new password.
     PASSWORD_MIN_LENGTH = "auth.password.min_length", integer(10, 128), "10", since 5;
-    /// Minimum number of character classes in a local user's new password (password complexity).
-    /// The classes are lower-case letters, upper-case letters, digits and other characters.
+    /// Minimum number of character classes in a local user's new password. The classes are
+    /// lower-case letters, upper-case letters, digits and other characters.
     PASSWORD_CLASSES = "auth.password.classes", integer(1, 4), "1", since 5;
     /// Number of recent passwords, including the current one, that a local user cannot reuse. 0
     /// disables the password history.
@@ -620,8 +616,7 @@ settings! {
     KERBEROS_TLS = "auth.kerberos.require_tls", SettingType::Bool, "false", since 6;
     /// Comma-separated networks whose clients may sign in with NTLM. If empty, NTLM is disabled.
     NTLM_NETWORKS = "auth.ntlm.networks", SettingType::Networks { max: 4096 }, "\"\"", since 5;
-    /// Reject NTLM authentication that is not bound to the TLS connection (channel binding, also
-    /// called Extended Protection).
+    /// Reject NTLM authentication that is not bound to the TLS connection (channel binding).
     NTLM_REQUIRE_BINDING = "auth.ntlm.require_channel_binding", SettingType::Bool, "true", since 5;
     /// Store an encrypted NT hash whenever a local password is set or verified, so that local users
     /// can sign in with NTLM.
@@ -673,8 +668,8 @@ settings! {
     /// Hours for which a directory user's last valid password is accepted while the directory is
     /// unreachable. 0 disables cached passwords.
     CACHED_PASSWORDS_HOURS = "auth.cached_passwords_hours", integer(0, 8_760), "72", since 5;
-    /// Require users with two-factor authentication (2FA, TOTP) to use app passwords or Kerberos
-    /// tickets everywhere except in webmail and the admin console.
+    /// Require users with two-factor authentication to use app passwords or Kerberos tickets
+    /// everywhere except in webmail and the admin console.
     TOTP_APP_PASSWORDS_ONLY = "auth.totp.app_passwords_only", SettingType::Bool, "true", since 5;
     /// Comma-separated networks from which administrators may use the admin console and the admin
     /// API. If empty, they may do so from anywhere. Webmail, self-service and the command line on a
@@ -747,7 +742,7 @@ settings! {
     /// means unlimited.
     LDAP_USER_ENTRIES = "ldap.user_entries", integer(0, 1_000_000_000), "100000", since 5;
     /// Restrict the global address list to the users, contacts, groups and rooms of each user's own
-    /// domain. This is intended for organisations that share a server (multi-tenancy).
+    /// domain. This is intended for organisations that share a server.
     LDAP_OWN_DOMAIN_ONLY = "ldap.own_domain_only", SettingType::Bool, "false", since 7;
     /// Language by which the global address list is sorted, such as `de` or `de-u-co-phonebk`. If
     /// empty, a language-neutral order is used.
@@ -763,8 +758,7 @@ settings! {
     SOURCE_INTERVAL = "sources.interval_seconds", integer(5, 86_400), "30";
     /// Hours that a message waits in the queue before its sender receives a delay notification.
     DELAY_WARNING_HOURS = "queue.delay_report_hours" alias "queue.delay_warning_hours", integer(1, 240), "4";
-    /// Hours for which delivery of a queued message is retried before the sender receives a bounce
-    /// (NDR).
+    /// Hours for which delivery of a queued message is retried before the sender receives a bounce.
     QUEUE_LIFETIME_HOURS = "queue.give_up_hours" alias "queue.lifetime_hours", integer(1, 720), "120";
     /// Minimum minutes between two delivery attempts. The intervals are 1, 5, 15, 30, 60, 120 and
     /// then 240 minutes, and those below this value are raised to it.

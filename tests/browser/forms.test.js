@@ -109,6 +109,8 @@ scenario("several settings are discarded, saved and reset together", async () =>
   await assertUsable("forms-passwords");
 
   await go(page, "All settings");
+  await page.getByRole("main").getByRole("searchbox").fill("honeypot");
+  await expect(page.locator(".setting")).toHaveCount(1);
   await page.getByLabel("Only settings that differ from the default").check();
   await page.getByRole("main").getByRole("searchbox").fill("scram");
   await expect(page.locator(".setting")).toHaveCount(2);

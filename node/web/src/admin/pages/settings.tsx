@@ -6,6 +6,7 @@ import { t } from "../../shared/language";
 import { Empty, Loaded } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { wayTo } from "../areas";
+import { keywordsOf } from "../search/keywords";
 import { SettingsForm } from "../settings/form";
 import { homeOf, SECTIONS } from "../settings/homes";
 import { helpOf, isDefault, type Setting, settingsOf, useSettings } from "../settings/setting";
@@ -20,7 +21,7 @@ export const PasswordsPage = only(t("Passwords"), t("Set the password policy and
 
 function searchText(setting: Setting): string {
   const { at, label } = homeOf(setting.name);
-  return [setting.name, setting.alias, label, helpOf(setting), setting.description, wayTo(at ?? "")].join(" ").toLowerCase();
+  return [setting.name, setting.alias, label, helpOf(setting), setting.description, ...keywordsOf(setting.name), wayTo(at ?? "")].join(" ").toLowerCase();
 }
 
 export function SettingsPage() {
