@@ -53,7 +53,8 @@
 /// 36. Checks for releases, and the maintenance window.
 /// 37. The networks from which web pages try Kerberos automatically.
 /// 38. The built-in DNS resolver.
-pub const LEVEL: u32 = 38;
+/// 39. The ACME challenge http-01.
+pub const LEVEL: u32 = 39;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
