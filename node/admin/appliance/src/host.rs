@@ -107,7 +107,9 @@ fn addressing(network: &NetworkSettings) -> String {
 
 fn timesyncd_config(servers: &[String]) -> String {
     let servers = servers.join(" ");
-    format!("[Time]\nNTP={servers}\n")
+    // A Windows domain controller that runs on its own clock announces a dispersion of 10 seconds,
+    // which exceeds the default limit of 5.
+    format!("[Time]\nNTP={servers}\nRootDistanceMaxSec=30\n")
 }
 
 fn set_time_zone(name: &str) -> Result<()> {
@@ -145,6 +147,12 @@ pub(super) fn load_keymap(layout: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn time_servers_may_have_the_dispersion_of_a_domain_controller() {
+        let config = timesyncd_config(&["dc1.corp.local".to_owned()]);
+        assert_eq!(config, "[Time]\nNTP=dc1.corp.local\nRootDistanceMaxSec=30\n");
+    }
 
     #[test]
     fn networks_are_rendered_for_networkd() {
