@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use hickory_resolver::{TokioResolver, proto::rr::RData};
+use hickory_resolver::{
+    TokioResolver, net::runtime::TokioRuntimeProvider, proto::rr::RData,
+    system_conf::read_system_conf,
+};
 use tokio::time::timeout;
 
 pub(super) const DNS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -15,7 +18,14 @@ pub(super) struct SrvRecord {
 }
 
 pub(super) fn resolver() -> Result<TokioResolver, String> {
-    TokioResolver::builder_tokio().and_then(|builder| builder.build()).map_err(|e| e.to_string())
+    let (mut config, options) = read_system_conf().map_err(|e| e.to_string())?;
+    // The servers are queried concurrently, and a public one denies that an internal domain exists.
+    for server in &mut config.name_servers {
+        server.trust_negative_responses = false;
+    }
+    let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
+    *builder.options_mut() = options;
+    builder.build().map_err(|e| e.to_string())
 }
 
 /// Returns the targets of the SRV records for `name`, in the order in which they are tried.
