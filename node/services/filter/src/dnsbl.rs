@@ -21,8 +21,10 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout_at};
 use utoipa::ToSchema;
 
-/// How long the result of a health check remains valid.
+/// How long a successful health check remains valid.
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
+/// A failed check is repeated sooner, because a short outage of the resolver also fails it.
+const HEALTH_RETRY_INTERVAL: Duration = Duration::from_secs(300);
 /// Maximum number of link hosts that are looked up.
 const MAX_HOSTS: usize = 20;
 
@@ -151,7 +153,8 @@ impl DnsblClient {
     ) -> bool {
         let cached = self.0.lock().get(zone).cloned();
         let is_healthy = match cached {
-            Some((at, problem)) if at.elapsed() < HEALTH_CHECK_INTERVAL => problem.is_none(),
+            Some((at, None)) if at.elapsed() < HEALTH_CHECK_INTERVAL => true,
+            Some((at, Some(_))) if at.elapsed() < HEALTH_RETRY_INTERVAL => false,
             _ => self.check_health(dns, kind, zone, deadline).await,
         };
         is_healthy && lookup(dns, name, zone, deadline).await == DnsblResponse::Listed
