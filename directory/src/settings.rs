@@ -542,6 +542,14 @@ settings! {
     /// domain here if you have published its DKIM records, but your name servers have an internal
     /// copy of its zone (split DNS).
     DKIM_PUBLISHED_DOMAINS = "smtp.dkim_published_domains", SettingType::Hosts { max: 4096 }, "\"\"", since 32;
+    /// How an appliance resolves Internet names for mail: with its `builtin` validating resolver,
+    /// with the DNS servers of the `network`, or `auto`, which uses the network's servers while the
+    /// built-in resolver fails. `unvalidated` is `network` without DANE. Setup selects `auto` on an
+    /// appliance, and other installations ignore this setting.
+    DNS_RESOLVER = "dns.resolver", SettingType::Choice { of: &["auto", "builtin", "network", "unvalidated"] }, "\"unvalidated\"", since 38;
+    /// Zones that an appliance resolves with the network's DNS servers and without DNSSEC, in
+    /// addition to local domains, directory domains and private zones such as `local`.
+    DNS_INTERNAL_ZONES = "dns.internal_zones", SettingType::Hosts { max: 4096 }, "\"\"", since 38;
     /// Syslog server that receives the logs, as `host` or `host:port` (UDP, RFC 5424), or
     /// `tcp://host:port`. If empty, no logs are sent.
     SYSLOG = "log.syslog", SettingType::Text { max: 512 }, "\"\"", since 9;

@@ -184,6 +184,10 @@ fn start_jobs(
     tasks.spawn_graceful_job("syslog", &parts.directory, move |directory, stop| {
         logging::forward_to_syslog(host.clone(), move || directory.text(key::SYSLOG), stop)
     });
+    if components.resolver.builtin().is_some() {
+        let router = posthouse_mta::DnsRouter::new(&components.resolver, &parts.directory);
+        tasks.spawn_job("dns-resolver", &parts.env, move |env| router.clone().monitor(env));
+    }
     tasks.spawn_graceful_job("dns-check", mail, |mail, stop| mail.check_dns_daily(stop));
     tasks.spawn_graceful_job("dkim-keys", &context, |it, stop| {
         dkim_keys::run(it.parts, it.queue, stop)

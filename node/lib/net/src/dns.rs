@@ -1,10 +1,12 @@
 //! Resolves the next hops of a domain (RFC 5321 §5.1, RFC 7505).
 
+mod builtin;
 mod name_servers;
 
 use std::{
     net::{IpAddr, SocketAddr},
     path::Path,
+    sync::Arc,
 };
 
 use hickory_resolver::{
@@ -12,6 +14,7 @@ use hickory_resolver::{
     proto::rr::{Name, RData, RecordType},
 };
 
+pub use builtin::BuiltinResolver;
 use name_servers::{DnsAnswer, NameServers};
 
 /// Maximum number of MX hosts considered for a domain.
@@ -21,7 +24,10 @@ const MAX_ADDRESSES: usize = 8;
 
 /// The DNS resolver. Cloning is cheap.
 #[derive(Clone)]
-pub struct Resolver(NameServers);
+pub struct Resolver {
+    servers: NameServers,
+    builtin: Option<Arc<BuiltinResolver>>,
+}
 
 /// The result of the MX lookup for a domain.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,6 +81,10 @@ pub enum DnsLookup {
 }
 
 impl Resolver {
+    fn new(servers: NameServers) -> Self {
+        Self { servers, builtin: None }
+    }
+
     /// Uses the system's name servers and follows changes to their configuration.
     pub fn system() -> Result<Self, String> {
         Self::from_file(Path::new("/etc/resolv.conf"), 53)
@@ -82,28 +92,37 @@ impl Resolver {
 
     /// Uses the servers listed in a file in `resolv.conf` format. Tests can choose the port.
     pub fn from_file(path: &Path, port: u16) -> Result<Self, String> {
-        NameServers::from_file(path, port).map(Self)
+        NameServers::from_file(path, port).map(Self::new)
     }
 
     /// Uses a single server, for tests and for nodes with a dedicated name server.
     pub fn with_server(server: SocketAddr) -> Result<Self, String> {
-        NameServers::single(server).map(Self)
+        NameServers::single(server).map(Self::new)
+    }
+
+    /// Adds a built-in resolver. It receives only the lookups made through [`Self::builtin`].
+    pub fn with_builtin(self, address: SocketAddr) -> Result<Self, String> {
+        Ok(Self { builtin: Some(Arc::new(BuiltinResolver::new(address)?)), ..self })
+    }
+
+    pub fn builtin(&self) -> Option<&BuiltinResolver> {
+        self.builtin.as_deref()
     }
 
     /// Returns the address of the first responsive server.
     pub fn first_address(&self) -> Option<SocketAddr> {
-        self.0.first_address()
+        self.servers.first_address()
     }
 
     /// Returns a resolver for the first responsive server, for code that makes its own DNS queries.
     pub fn first(&self) -> Option<TokioResolver> {
-        self.0.first()
+        self.servers.first()
     }
 
     /// Returns the hosts to try for `domain`. `own_host` is the name of this host.
     pub async fn next_hops(&self, domain: &str, own_host: &str) -> NextHops {
         let Some(name) = absolute(domain) else { return NextHops::NoDomain };
-        let records = match self.0.lookup(&name, RecordType::MX).await {
+        let records = match self.servers.lookup(&name, RecordType::MX).await {
             DnsAnswer::Records(records) => records,
             DnsAnswer::None { exists: false, unanswered: None } => return NextHops::NoDomain,
             DnsAnswer::None { .. } => return self.implicit_mx(domain, own_host).await,
@@ -128,7 +147,7 @@ impl Resolver {
     /// Looks up the records of one type.
     pub async fn lookup(&self, name: &str, kind: RecordType) -> DnsLookup {
         let Some(name) = absolute(name) else { return DnsLookup::NoRecords };
-        match self.0.lookup(&name, kind).await {
+        match self.servers.lookup(&name, kind).await {
             DnsAnswer::Records(records) => DnsLookup::Records(records),
             DnsAnswer::None { unanswered: None, .. } => DnsLookup::NoRecords,
             DnsAnswer::None { unanswered: Some(text), .. } | DnsAnswer::Unavailable(text) => {
@@ -156,7 +175,7 @@ impl Resolver {
         let Some(name) = absolute(host) else { return Ok(Vec::new()) };
         let (mut addresses, mut problem) = (Vec::new(), None);
         for kind in [RecordType::A, RecordType::AAAA] {
-            match self.0.lookup(&name, kind).await {
+            match self.servers.lookup(&name, kind).await {
                 DnsAnswer::Records(records) => {
                     addresses.extend(records.iter().filter_map(RData::ip_addr));
                 }

@@ -138,6 +138,10 @@ impl Mta {
         Self { resolver: Some(resolver), ..self }
     }
 
+    fn dns(&self) -> Option<crate::DnsRouter> {
+        Some(crate::DnsRouter::new(self.resolver.as_ref()?, &self.directory))
+    }
+
     /// Overrides the timeout for all filtering of a message.
     pub fn with_filter_timeout(self, filter_timeout: Duration) -> Self {
         Self { filter_timeout, ..self }

@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 pub mod disclaimer;
+mod dns_routing;
 mod folder_selector;
 #[doc(hidden)]
 pub mod fuzz;
@@ -22,6 +23,7 @@ pub mod tracking;
 mod transaction;
 mod unpack;
 
+pub use dns_routing::{DnsRouter, ResolverOutage};
 pub use inbound::mailing_lists::{List, ListAction, ListError, ListRequest, MailingLists};
 pub use inbound::scheduled::{ScheduledListing, ScheduledMail};
 pub use inbound::{

@@ -7,7 +7,7 @@ use posthouse_datadir::NodeConfig;
 use posthouse_devices::DeviceService;
 use posthouse_filter::bayes_training::TrainingQueue;
 use posthouse_mta::{MailingLists, Mta, QueueContext};
-use posthouse_net::dns::Resolver;
+use posthouse_net::dns::{BuiltinResolver, Resolver};
 use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 
@@ -108,9 +108,10 @@ impl ServiceComponents {
 
 /// Returns a resolver that uses the DNS server from `node.toml`, or the system configuration.
 fn resolver(config: &NodeConfig) -> Result<Resolver> {
-    let resolver = match config.dns {
-        Some(server) => Resolver::with_server(server),
-        None => Resolver::system(),
+    let resolver = match (config.dns, BuiltinResolver::installed()) {
+        (Some(server), _) => Resolver::with_server(server),
+        (None, Some(builtin)) => Resolver::system().and_then(|system| system.with_builtin(builtin)),
+        (None, None) => Resolver::system(),
     };
     resolver.map_err(|error| anyhow::anyhow!("the DNS configuration cannot be used: {error}"))
 }

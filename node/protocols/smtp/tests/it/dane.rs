@@ -16,9 +16,10 @@ use crate::support::{
     MockDns, NextHop, Script, TestOptions, TestServer, dns::Fault, next_hop::WELL_BEHAVED,
 };
 
-const SECURE: Script = Script { extensions: &["hop.test", "STARTTLS"], tls: true, ..WELL_BEHAVED };
-const HOP: &str = "127.0.0.31";
-const MISMATCH: &str = "does not match the TLSA records";
+pub(crate) const SECURE: Script =
+    Script { extensions: &["hop.test", "STARTTLS"], tls: true, ..WELL_BEHAVED };
+pub(crate) const HOP: &str = "127.0.0.31";
+pub(crate) const MISMATCH: &str = "does not match the TLSA records";
 
 async fn validating_server() -> (TestServer, MockDns) {
     let dns = MockDns::start().await;
@@ -38,7 +39,7 @@ async fn attempt(site: &TestServer, domain: &str) -> String {
     entry.recipients[0].last_error.clone().unwrap()
 }
 
-async fn expect(site: &TestServer, cases: &[(&str, &str)]) {
+pub(crate) async fn expect(site: &TestServer, cases: &[(&str, &str)]) {
     let mut wrong = Vec::new();
     for (domain, expected) in cases {
         let result = attempt(site, domain).await;

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod addresses;
+mod builtin_resolver;
 mod client_checks;
 mod dane;
 mod discards;

@@ -59,11 +59,12 @@ impl Mta {
             return Err(Reply::LocalSenderNeedsAuth);
         }
         let is_enabled = self.directory.flag(key::SMTP_REJECT_UNKNOWN_SENDER_DOMAIN);
-        let Some(resolver) = self.resolver.as_ref().filter(|_| is_enabled) else { return Ok(()) };
+        let Some(dns) = self.dns().filter(|_| is_enabled) else { return Ok(()) };
         // A local domain need not be in public DNS, and an address literal names no domain.
         if is_local(&self.directory, domain) || domain.starts_with('[') {
             return Ok(());
         }
+        let resolver = dns.for_name(domain);
         match timeout(DNS_TIMEOUT, resolver.next_hops(domain, &self.host)).await {
             Ok(NextHops::Hosts(_) | NextHops::Loop) => Ok(()),
             Ok(NextHops::NoDomain) => Err(Reply::UnknownSenderDomain),
@@ -74,9 +75,10 @@ impl Mta {
 
     async fn check_reverse_dns(&self, client: IpAddr) -> Result<(), Reply> {
         let mode = self.directory.text(key::SMTP_REVERSE_DNS);
-        let Some(resolver) = self.resolver.as_ref().filter(|_| mode != "off") else {
+        let Some(dns) = self.dns().filter(|_| mode != "off") else {
             return Ok(());
         };
+        let resolver = &dns.for_client(client);
         let check = async {
             let names = ptr_names(resolver, client).await?;
             if mode == "confirmed" { confirm(resolver, &names, client).await } else { Ok(()) }

@@ -4,7 +4,10 @@ use posthouse_directory::{EtrnServer, Relay};
 use posthouse_filter::scan::ScannerAddress;
 
 use super::Mta;
-use crate::queue::{ConnectionTest, Prober};
+use crate::{
+    ResolverOutage,
+    queue::{ConnectionTest, Prober},
+};
 
 impl Mta {
     /// Authenticates to a relay host and checks whether it accepts the sender and recipient. No
@@ -20,6 +23,11 @@ impl Mta {
         let Some(resolver) = &self.resolver else { return ConnectionTest::default() };
         let prober = Prober { resolver, auth: &self.auth, host: &self.host };
         prober.send_etrn(poll.server, &poll.domains).await
+    }
+
+    /// Returns `None` unless the built-in resolver is enabled and fails its health check.
+    pub fn resolver_outage(&self) -> Option<ResolverOutage> {
+        self.dns()?.outage()
     }
 
     /// Returns the name of each filter component that is currently failing, and a description.

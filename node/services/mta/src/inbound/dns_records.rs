@@ -245,7 +245,8 @@ impl Mta {
     /// Returns all expected records of a domain with their state. The result is empty if there is
     /// no resolver.
     pub async fn dns_records(&self, domain: &Domain) -> Vec<DnsRecord> {
-        let Some(resolver) = &self.resolver else { return Vec::new() };
+        let Some(dns) = self.dns() else { return Vec::new() };
+        let resolver = &dns.public();
         let nodes = self.directory.nodes().into_iter().filter(|node| node.is_member());
         let mut hosts: Vec<String> = nodes.map(|node| normalise_name(&node.host)).collect();
         if hosts.is_empty() {
@@ -369,8 +370,8 @@ impl Mta {
 
     /// Returns the MX hosts of a domain, or `None` if the lookup fails.
     pub async fn mx_hosts(&self, domain: &str) -> Option<Vec<String>> {
-        match &self.resolver {
-            Some(resolver) => mx_hosts(resolver, domain).await,
+        match self.dns() {
+            Some(dns) => mx_hosts(&dns.public(), domain).await,
             None => Some(Vec::new()),
         }
     }

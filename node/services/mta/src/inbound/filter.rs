@@ -259,7 +259,7 @@ impl Mta {
         transaction: &Transaction,
         message: &[u8],
     ) -> Result<InboundCheck, UnreadableDocument> {
-        let dns = origin.as_ref().and_then(|_| self.resolver.as_ref()?.first());
+        let dns = origin.as_ref().and_then(|_| self.dns());
         let (client, helo) = origin.unwrap_or_else(|| (peer.address, peer.helo.clone()));
         let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
         let header = Header::parse(message);

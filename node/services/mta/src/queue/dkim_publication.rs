@@ -81,8 +81,9 @@ impl QueueContext {
 
     async fn look_up_keys(&self, domain: &str, keys: &DkimKeys) -> Result<bool, String> {
         let Ok(records) = keys.records() else { return Ok(false) };
+        let resolver = self.dns().public();
         for record in records {
-            let texts = self.resolver.txt_records(&format!("{}.{domain}", record.name)).await?;
+            let texts = resolver.txt_records(&format!("{}.{domain}", record.name)).await?;
             let key = record.value.rsplit("p=").next().unwrap_or_default();
             if !texts.iter().any(|text| text.replace([' ', '\t'], "").contains(key)) {
                 return Ok(false);

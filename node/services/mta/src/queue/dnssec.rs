@@ -20,6 +20,8 @@ use parking_lot::Mutex;
 use posthouse_net::dns::host_name;
 use tokio::time::timeout;
 
+use crate::dns_routing::is_private_name;
+
 const DNS_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a name server that returns no signatures is not probed again.
 const PROBE_INTERVAL: Duration = Duration::from_secs(300);
@@ -27,9 +29,6 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(300);
 const PROBE_GRACE: Duration = Duration::from_secs(300);
 /// The maximum length of a CNAME chain.
 const MAX_ALIASES: usize = 8;
-/// Top-level domains that exist only in private networks. The root zone denies their existence, so
-/// every record in them would be bogus.
-const PRIVATE_TLDS: [&str; 7] = ["local", "internal", "intranet", "private", "corp", "home", "lan"];
 
 /// The result of a validated lookup.
 pub(super) enum DnssecAnswer {
@@ -55,9 +54,9 @@ impl ValidatingResolver {
         name: &str,
         kind: RecordType,
     ) -> Result<DnssecAnswer, String> {
-        let tld = name.rsplit('.').next().unwrap_or_default().to_ascii_lowercase();
+        // The root zone denies that private zones exist, so their records would be bogus.
         let mut fqdn = match Name::from_ascii(name) {
-            Ok(fqdn) if !PRIVATE_TLDS.contains(&tld.as_str()) => fqdn,
+            Ok(fqdn) if !is_private_name(name) => fqdn,
             _ => return Ok(DnssecAnswer::Insecure),
         };
         fqdn.set_fqdn(true);

@@ -139,7 +139,8 @@ impl QueueContext {
     }
 
     async fn update_policy(&self, domain: &str) -> Option<Arc<StsPolicy>> {
-        let lookup = self.resolver.txt_records(&format!("_mta-sts.{domain}")).await;
+        let resolver = self.dns().for_name(domain);
+        let lookup = resolver.txt_records(&format!("_mta-sts.{domain}")).await;
         let records = lookup.as_deref().unwrap_or_default();
         let policy = self.discover_policy(domain, records).await.map(Arc::new);
         // A failed lookup does not show that the domain has no policy, so it is not cached.

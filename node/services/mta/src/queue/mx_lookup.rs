@@ -17,8 +17,13 @@ use super::{
     dnssec::{DnssecAnswer, ValidatingResolver},
     retry::{DeliveryFailure, DeliveryOutcome},
 };
+use crate::DnsRouter;
 
 impl QueueContext {
+    pub(super) fn dns(&self) -> DnsRouter {
+        DnsRouter::new(&self.resolver, &self.directory)
+    }
+
     /// Returns the mail hosts of a domain in order of preference, or the result for its recipients.
     pub(super) async fn lookup_mx(&self, domain: &str) -> Result<Vec<String>, DeliveryOutcome> {
         if domain.starts_with('[') {
@@ -44,7 +49,7 @@ impl QueueContext {
     /// Takes the hosts from the validated MX records if they are signed (RFC 7672 §2.2.1).
     async fn next_hops(&self, domain: &str) -> Result<NextHops, String> {
         // This lookup comes first, because it finds out which name server is responsive.
-        let unvalidated = self.resolver.next_hops(domain, &self.host).await;
+        let unvalidated = self.dns().for_name(domain).next_hops(domain, &self.host).await;
         if !matches!(unvalidated, NextHops::Unavailable(_))
             && let Some(dns) = self.validating_resolver(domain).await?
             && let DnssecAnswer::Secure { records, .. } = dns.lookup(domain, RecordType::MX).await?
@@ -55,17 +60,18 @@ impl QueueContext {
     }
 
     /// Returns `None` if this node's name server does not return DNSSEC signatures, or if the
-    /// recipient domain is exempt from validation.
+    /// recipient domain is internal or exempt from validation.
     pub(super) async fn validating_resolver(
         &self,
         domain: &str,
     ) -> Result<Option<ValidatingResolver>, String> {
         let exempt =
             parse_hosts(&self.directory.text(key::DANE_EXEMPT_DOMAINS)).unwrap_or_default();
-        if exempt.iter().any(|one| one.eq_ignore_ascii_case(domain)) {
+        let dns = self.dns();
+        if !dns.may_validate(domain) || exempt.iter().any(|one| one.eq_ignore_ascii_case(domain)) {
             return Ok(None);
         }
-        let Some(server) = self.resolver.first_address() else { return Ok(None) };
+        let Some(server) = dns.public().first_address() else { return Ok(None) };
         self.dnssec.get(server, self.env.clock.monotonic()).await
     }
 }
@@ -136,6 +142,7 @@ impl QueueContext {
     /// Returns the usable addresses of a host. Loopback addresses are excluded because they lead
     /// back to this node, unless the port is not 25, as in tests. An error is a temporary failure.
     async fn addresses(&self, host: &str, port: Option<u16>) -> Result<Vec<SocketAddr>, String> {
+        let is_relay = port.is_some();
         let default_port =
             || u16::try_from(self.directory.integer(key::SMTP_REMOTE_PORT)).unwrap_or(25);
         let port = port.unwrap_or_else(default_port);
@@ -144,7 +151,8 @@ impl QueueContext {
             || Address::parse(&format!("x@{host}")).and_then(|path| path.address.literal());
         let addresses = match host.parse().ok().or_else(literal) {
             Some(address) => vec![address],
-            None => self.resolver.addresses(host).await?,
+            None if is_relay => self.resolver.addresses(host).await?,
+            None => self.dns().for_name(host).addresses(host).await?,
         };
         let usable = |address: &IpAddr| {
             let address = address.to_canonical();

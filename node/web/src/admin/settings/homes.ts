@@ -59,6 +59,10 @@ export const SECTIONS: Section[] = [
   { at: "/records", title: t("DKIM signatures"), settings: {
     "smtp.dkim_published_domains": [t("Domains that always sign with DKIM"), t("Mail from these domains is signed without a check of their DKIM records. List a domain if its records are published, but your name servers have an internal copy of its zone.")],
   } },
+  { at: "/records", title: t("DNS resolver of the appliance"), settings: {
+    "dns.resolver": [t("Resolver for Internet names"), t("The built-in resolver supports DANE and DNS block lists, and needs outbound port 53. Only the appliance has one.")],
+    "dns.internal_zones": [t("Internal DNS zones"), t("The network’s DNS servers resolve these zones. Your mail domains, directory domains and private zones such as .local need no entry.")],
+  } },
   { at: "/queue", title: t("Delayed mail"), settings: {
     "queue.delay_report_hours": [t("Send a delay warning after"), t("The sender is notified if a message is still in the queue after this time.")],
     "queue.give_up_hours": [t("Maximum queue lifetime"), t("A message that cannot be delivered within this time is bounced to its sender.")],

@@ -29,6 +29,7 @@ const CHOICES: Record<string, Record<string, string>> = {
   "filter.spf_fail": { ...ATTACHMENT_ACTIONS, score: t("Only add to the spam score") },
   "smtp.reverse_dns_check": { off: t("No check"), exists: t("Require a PTR record"), confirmed: t("Require a forward-confirmed name") },
   "smtp.mta_sts": { none: t("No policy"), testing: t("Testing (report TLS failures)"), enforce: t("Enforce (require TLS)") },
+  "dns.resolver": { auto: t("Built-in, with fallback to the network"), builtin: t("Built-in only"), network: t("The network’s DNS servers"), unvalidated: t("The network’s DNS servers, without DANE") },
   "smtp.subaddress_sign": { "": t("No separator") },
   "clients.autoconfig_kerberos": { first: t("Kerberos first"), last: t("Password first"), off: t("Password only") },
   "quarantine.user_release": { none: t("None|quarantine"), spam: t("Spam, including DMARC and SPF failures"), all: t("Everything except viruses") },
@@ -48,6 +49,7 @@ export function choicesOf(setting: Setting): { value: string; label: string }[] 
 const LIST_EXAMPLES: Record<string, string> = {
   "filter.address_lists": "zen.spamhaus.org",
   "filter.link_lists": "dbl.spamhaus.org",
+  "dns.internal_zones": "branch.example",
   "filter.traps": "trap@example.com",
   "filter.scanners": "clamd://host:3310",
   "attachments.exempt": "partner.example",

@@ -1,7 +1,8 @@
 //! Checks a message from an external sender. All checks run concurrently.
 
-use std::{fmt::Write, net::IpAddr, sync::Arc, time::Duration};
+use std::{fmt::Write, net::IpAddr, slice, sync::Arc, time::Duration};
 
+use futures_util::future::join_all;
 use hickory_resolver::TokioResolver;
 use posthouse_cluster::Environment;
 use posthouse_directory::{BayesTable, DomainId, key, parse_hosts};
@@ -9,7 +10,7 @@ use posthouse_filter::{
     attachments::{self, Attachment, Removal},
     auth_results, bayes,
     bayes_training::salt,
-    dnsbl::DnsblKind,
+    dnsbl::{DnsblKind, Listing},
     rules::{ActiveMailRules, RuleInput, SenderIdentity, SenderList},
     scan::{ScanRequest, ScanResult},
     sender_auth::{AuthResult, ConnectionInfo, SenderAuth, authenticate},
@@ -23,7 +24,7 @@ use super::{
     ExternalFilter, FilterResult, FilterState, ScannerConfig, attachment_policy, not_scanned,
     reject, reputation::is_in_domain,
 };
-use crate::inbound::Mta;
+use crate::{DnsRouter, inbound::Mta};
 
 /// The timeout for the DNS checks.
 pub(super) const DNS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -101,7 +102,7 @@ pub(super) struct InboundCheck {
     pub(super) tracker: Option<crate::tracking::MessageTracker>,
     /// The resolver. It is `None` if the sender cannot be identified, in which case the message
     /// gets no spam score.
-    pub(super) dns: Option<TokioResolver>,
+    pub(super) dns: Option<DnsRouter>,
     pub(super) client: IpAddr,
     pub(super) helo: String,
     pub(super) host: String,
@@ -337,16 +338,18 @@ impl InboundCheck {
         connection: &ConnectionInfo<'_>,
         message: &[u8],
     ) -> (SenderAuth, ScoreInputs) {
-        let Some(dns) = &self.dns else { return (SenderAuth::unknown(), self.reputation.clone()) };
-        let (lists, deadline) = (&self.filter.dnsbl, Instant::now() + DNS_TIMEOUT);
+        let Some(dns) = self.client_resolver() else {
+            return (SenderAuth::unknown(), self.reputation.clone());
+        };
+        let deadline = Instant::now() + DNS_TIMEOUT;
         let links = match self.uri_dnsbls.is_empty() {
             true => Vec::new(),
             false => spam_score::link_domains(message, MAX_LINK_HOSTS),
         };
         let (sender, listed, links) = tokio::join!(
-            authenticate(dns, connection, message, deadline),
-            lists.check_address(dns, &self.ip_dnsbls, self.client, deadline),
-            lists.check_hosts(dns, &self.uri_dnsbls, &links, deadline),
+            authenticate(&dns, connection, message, deadline),
+            self.listings(DnsblKind::Addresses, &self.ip_dnsbls, &[], deadline),
+            self.listings(DnsblKind::Domains, &self.uri_dnsbls, &links, deadline),
         );
         (
             sender,
@@ -359,7 +362,38 @@ impl InboundCheck {
         )
     }
 
+    fn client_resolver(&self) -> Option<TokioResolver> {
+        self.dns.as_ref()?.for_client(self.client).first()
+    }
+
+    /// Queries each list through the resolver for its zone, because a list can be internal.
+    async fn listings(
+        &self,
+        kind: DnsblKind,
+        zones: &[String],
+        links: &[String],
+        deadline: Instant,
+    ) -> Vec<Listing> {
+        let lists = &self.filter.dnsbl;
+        let mut queries = Vec::new();
+        for zone in zones {
+            let Some(dns) = self.dns.as_ref().and_then(|dns| dns.for_name(zone).first()) else {
+                continue;
+            };
+            let zone = slice::from_ref(zone);
+            queries.push(async move {
+                match kind {
+                    DnsblKind::Addresses => {
+                        lists.check_address(&dns, zone, self.client, deadline).await
+                    }
+                    DnsblKind::Domains => lists.check_hosts(&dns, zone, links, deadline).await,
+                }
+            });
+        }
+        join_all(queries).await.concat()
+    }
+
     async fn external_score(&self, request: &ScanRequest<'_>) -> Option<RuleHit> {
-        self.external_filter.as_ref()?.score(self.dns.as_ref(), request).await
+        self.external_filter.as_ref()?.score(self.client_resolver().as_ref(), request).await
     }
 }

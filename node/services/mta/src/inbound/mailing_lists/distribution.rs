@@ -126,7 +126,7 @@ impl Mta {
         if list.address.ends_with(&format!("@{host}")) {
             return !mail.is_authenticated;
         }
-        let Some(dns) = self.resolver.as_ref().and_then(|resolver| resolver.first()) else {
+        let Some(dns) = self.dns().and_then(|dns| dns.public().first()) else {
             return true;
         };
         let (client, sender) = (Ipv4Addr::UNSPECIFIED.into(), &list.service_address("bounces"));
