@@ -166,6 +166,10 @@ impl MailControl for MailService {
         self.verified.lock().contains(&domain)
     }
 
+    fn resolver_outage(&self) -> Option<posthouse_mta::ResolverOutage> {
+        self.mta.resolver_outage()
+    }
+
     fn hidden_proxies(&self) -> Vec<std::net::IpAddr> {
         self.mta.hidden_proxies()
     }

@@ -123,6 +123,10 @@ kinds! {
         Warning, Shared, QUARTER_HOUR, &[];
     CLOCK_JUMP: "clock_jump", "Expiry paused after a clock jump or shutdown", "/keeping",
         Warning, Local, FIVE_MINUTES, &[NO_QUORUM];
+    CLOCK_UNSYNCHRONISED: "clock_unsynchronised", "Clock is not synchronised", "/cluster",
+        Warning, Local, QUARTER_HOUR, &[];
+    RESOLVER_FAILED: "resolver_failed", "Built-in DNS resolver failed", "/records",
+        Warning, Local, FIVE_MINUTES, &[];
     NODE_CERTIFICATE: "node_certificate_expiry", "Cluster certificate expiry", "/cluster",
         Warning, Shared, HOUR, &[];
     ADDRESS_UNHELD: "floating_address_unheld", "No node holds the floating address", "/cluster",

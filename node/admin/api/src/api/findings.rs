@@ -2,6 +2,7 @@
 //! `posthouse_alert` all render. Computing it does not wait for a node that is known to be down.
 
 mod directory;
+mod host;
 mod queue;
 
 use std::{cmp::Reverse, collections::BTreeMap};
@@ -35,6 +36,8 @@ pub async fn findings(context: &HttpContext) -> Vec<Finding> {
     all.extend(backups(context));
     all.extend(unreadable_documents(context));
     all.extend(super::clock::finding(context));
+    all.extend(host::clock(context));
+    all.extend(host::resolver(context));
     all.extend(tls::findings(context));
     all.extend(client_host_name::finding(context));
     all.extend(trusted_proxies::findings(context));

@@ -21,6 +21,8 @@ pub trait MailControl: Send + Sync {
     fn has_verified_records(&self, domain: DomainId) -> bool;
     /// Returns the private addresses that deliver mail for many external domains to this node.
     fn hidden_proxies(&self) -> Vec<std::net::IpAddr>;
+    /// Returns `None` unless the built-in DNS resolver is enabled and fails its health check.
+    fn resolver_outage(&self) -> Option<posthouse_mta::ResolverOutage>;
     /// Looks up the MX hosts of a domain. Returns `None` if the lookup fails.
     fn mx_hosts(&self, domain: String) -> BoxFuture<Option<Vec<String>>>;
     /// Authenticates at a relay host and checks whether it accepts the recipient. No mail is sent.
@@ -84,6 +86,10 @@ impl MailControl for NoMail {
 
     fn has_verified_records(&self, _: DomainId) -> bool {
         false
+    }
+
+    fn resolver_outage(&self) -> Option<posthouse_mta::ResolverOutage> {
+        None
     }
 
     fn hidden_proxies(&self) -> Vec<std::net::IpAddr> {
