@@ -22,4 +22,5 @@ mod od_user;
 mod proxies;
 mod remote_storage;
 mod renamed_branch;
+mod resolver;
 mod tickets;

@@ -14,6 +14,7 @@ const MAX_EXPOSURE: &[(&str, u32)] = &[
     ("posthouse-address.service", 18),
     ("posthouse-clamd@1.service", 12),
     ("posthouse-freshclam@1.service", 16),
+    ("posthouse-resolver.service", 16),
     ("posthouse-host.service", 60),
     ("posthouse-trial.service", 60),
     ("posthouse-firewall.service", 60),
@@ -31,6 +32,8 @@ fn copy_units(folder: &Path) {
     for unit in ["posthouse.service", "posthouse-address.service", "posthouse-address.socket"] {
         std::fs::copy(image.join(unit), folder.join(unit)).unwrap();
     }
+    let resolver = "posthouse-resolver.service";
+    std::fs::copy(image.join("resolver").join(resolver), folder.join(resolver)).unwrap();
     let clamav = Command::new(image.join("clamav/install")).args([folder, folder]).status();
     assert!(clamav.unwrap().success());
     for (template, instance) in [
