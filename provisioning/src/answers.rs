@@ -27,6 +27,9 @@ pub struct Answers {
     /// The node's site. If empty, see [`Answers::site`].
     #[serde(default)]
     pub site: String,
+    /// Whether the spam filter uses the Spamhaus block lists, which accepts their terms of use.
+    #[serde(default)]
+    pub block_lists: bool,
     /// The first administrator, who is an ordinary user with full rights.
     #[serde(default)]
     pub administrator: UserAnswers,
@@ -299,6 +302,7 @@ impl Answers {
         check("domain", self.domain.is_empty(), from_cluster);
         check("administrator", self.administrator.name.is_empty(), from_cluster);
         check("directory", self.directory.is_none(), from_cluster);
+        check("block_lists", !self.block_lists, from_cluster);
         check("users", self.users.is_empty(), from_cluster);
         check("groups", self.groups.is_empty(), from_cluster);
         check("aliases", self.aliases.is_empty(), from_cluster);

@@ -6,9 +6,10 @@ use posthouse_auth::Authenticator;
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, AliasInfo, Change,
-    ChangeError, Domain, DomainId, GroupInfo, NodeInfo, Person, Rights, SourceId, SourceKind,
-    SourceSpec, SourceTls, StoreId, StoreInfo, User, new_id,
+    ChangeError, Domain, DomainId, GroupInfo, NodeInfo, Person, Rights, SettingChange, SourceId,
+    SourceKind, SourceSpec, SourceTls, StoreId, StoreInfo, User, key, new_id,
 };
+use posthouse_net::dns::BuiltinResolver;
 use posthouse_store::{MailboxId, Quota, Request};
 
 use crate::{
@@ -213,6 +214,15 @@ impl<'a> DomainBuilder<'a> {
             replicas: vec![self.parts.node],
             ..StoreInfo::default()
         }));
+        if answers.block_lists {
+            self.set(key::FILTER_DNSBLS, "zen.spamhaus.org");
+            self.set(key::FILTER_URIBLS, "dbl.spamhaus.org");
+        }
+        // This is not the setting's default, because an existing installation may depend on
+        // internal zones that it has never had to list.
+        if BuiltinResolver::installed().is_some() {
+            self.set(key::DNS_RESOLVER, "auto");
+        }
         self.add_user(&answers.administrator, Rights::Full, &answers.domain).await;
         for user in &answers.users {
             self.add_user(user, Rights::None, &answers.domain).await;
@@ -233,6 +243,11 @@ impl<'a> DomainBuilder<'a> {
             let spec = source_spec(directory, self.domain, &self.parts.auth);
             self.changes.push(Change::PutSource(Box::new(spec)));
         }
+    }
+
+    fn set(&mut self, name: &str, text: &str) {
+        let value = Some(serde_json::Value::from(text).to_string());
+        self.changes.push(Change::Set(SettingChange { name: name.to_owned(), value }));
     }
 
     async fn add_user(&mut self, answers: &UserAnswers, rights: Rights, domain: &str) {

@@ -97,6 +97,7 @@ fn prompt_new_domain(
     let password = prompt_new_password(console)?;
     answers.administrator =
         UserAnswers { name, display_name, password: Some(password), phone: String::new() };
+    answers.block_lists = prompt_block_lists(console)?;
     answers.directory = directory::prompt_directory(console, &answers.host, probe_directory)?;
     console.print_line("")?;
     console.print_line(&format!("Host name      {}", answers.host))?;
@@ -105,11 +106,24 @@ fn prompt_new_domain(
         .print_line(&format!("Administrator  {}@{}", answers.administrator.name, answers.domain))?;
     let mapped = answers.directory.as_ref().map_or("none", |d| d.domain.as_str());
     console.print_line(&format!("Directory      {mapped}"))?;
+    let lists = if answers.block_lists { "Spamhaus" } else { "none" };
+    console.print_line(&format!("Block lists    {lists}"))?;
     if confirm(console, "Set up with these settings?", true)? {
         Ok(answers)
     } else {
         Err(SetupAbortedError::EndOfInput)
     }
+}
+
+fn prompt_block_lists(console: &mut dyn Console) -> Result<bool, SetupAbortedError> {
+    for line in [
+        "The spam filter starts untrained. Without DNS block lists, it misses most spam.",
+        "Spamhaus sees the IP addresses and link domains of your incoming mail.",
+        "Commercial use may require a subscription; see https://www.spamhaus.org/.",
+    ] {
+        console.print_line(line)?;
+    }
+    confirm(console, "Use the Spamhaus block lists and accept their terms?", false)
 }
 
 /// Prompts for the host name, and shows an example if the machine has no fully qualified name.

@@ -170,8 +170,12 @@ async function completeWizard() {
 
   await heading(page, "Summary");
   await page.getByText("admin@browser.test").waitFor();
+  await page.getByText("Without DNS block lists, it misses most spam.").waitFor();
+  await page.getByRole("checkbox", { name: "Use the Spamhaus block lists", checked: false }).check();
+  const applied = page.waitForRequest("**/setup/apply");
   await shot(page, "setup-6-summary");
   await page.getByRole("button", { name: "Set up now" }).click();
+  assert.equal((await applied).postDataJSON().block_lists, true);
   await page.getByRole("heading", { name: "Setup is complete" }).waitFor({ timeout: 60_000 });
   await shot(page, "setup-7-done");
   const kept = await page.evaluate(() => JSON.stringify([{ ...localStorage }, { ...sessionStorage }, location.href]));

@@ -201,6 +201,7 @@ def wizard(image, work, uefi=False):
         node.answer("Display name of the first", "")
         node.answer("Password", PASSWORD)
         node.answer("Confirm password", PASSWORD)
+        node.answer("Use the Spamhaus", "n")
         node.answer("Active Directory", "n")
         node.screen("questions")
         node.answer("Set up with these settings", "y")

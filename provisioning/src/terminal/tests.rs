@@ -53,6 +53,7 @@ fn empty_input_accepts_default_and_invalid_input_prompts_again() {
         "other",
         "long-enough-1",
         "long-enough-1",
+        "y",
         "",
         "",
     ]);
@@ -60,6 +61,7 @@ fn empty_input_accepts_default_and_invalid_input_prompts_again() {
     assert_eq!(answers.host, "mail.example.test");
     assert_eq!(answers.domain, "example.test");
     assert_eq!(answers.administrator.name, "boss");
+    assert!(answers.block_lists && shown.contains("misses most spam"), "{shown}");
     assert!(answers.problems().is_empty());
     assert!(shown.contains("the passwords do not match"), "{shown}");
     assert!(!shown.contains("long-enough-1"), "{shown}");
@@ -97,7 +99,7 @@ fn join_prompts_until_code_is_valid() {
 #[test]
 fn end_of_input_and_final_no_abort_setup() {
     for answers in
-        [&["1", "", ""][..], &["1", "", "", "", "", "long-enough-1", "long-enough-1", "", "n"]]
+        [&["1", "", ""][..], &["1", "", "", "", "", "long-enough-1", "long-enough-1", "", "", "n"]]
     {
         assert!(matches!(run(answers).0, Err(SetupAbortedError::EndOfInput)), "{answers:?}");
     }
@@ -105,7 +107,7 @@ fn end_of_input_and_final_no_abort_setup() {
 
 /// Surrounds the replies to the directory prompts with the rest of the setup input.
 fn with_directory(answers: &[&'static str]) -> Vec<&'static str> {
-    let before = ["1", "", "", "", "", "long-enough-1", "long-enough-1", "y"];
+    let before = ["1", "", "", "", "", "long-enough-1", "long-enough-1", "", "y"];
     [&before[..], answers, &[""]].concat()
 }
 
@@ -118,6 +120,7 @@ fn directory_can_be_joined_or_only_read() {
         let (answers, shown) = run_with(&with_directory(&lines), &|_| Ok(()));
         let answers = answers.unwrap();
         assert_eq!(answers.problems(), [], "{shown}");
+        assert!(!answers.block_lists, "the terms are not accepted by default");
         let directory = answers.directory.unwrap();
         assert_eq!(directory.controllers, ["dc1.ad.example.test"]);
         assert_eq!(directory.bind_name, if joins { "" } else { "reader" });

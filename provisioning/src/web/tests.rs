@@ -338,3 +338,21 @@ async fn successful_join_closes_api_and_refused_join_can_be_retried() {
         assert_eq!(response.status(), StatusCode::GONE, "{path}");
     }
 }
+
+#[tokio::test]
+async fn block_lists_are_used_only_if_requested() {
+    use posthouse_directory::key;
+
+    for (chosen, expected) in [(true, ["zen.spamhaus.org", "dbl.spamhaus.org"]), (false, ["", ""])]
+    {
+        let node = TestNode::new().await;
+        let request = json!({
+            "mail_domain": "example.test", "host": "mail.example.test", "block_lists": chosen,
+            "administrator": { "name": "admin", "password": PASSWORD },
+        });
+        let request: types::SetupRequest = serde_json::from_value(request).unwrap();
+        crate::apply(&request.into_answers(), &node.parts).await.unwrap();
+        let lists = [key::FILTER_DNSBLS, key::FILTER_URIBLS];
+        assert_eq!(lists.map(|name| node.parts.directory.text(name)), expected);
+    }
+}

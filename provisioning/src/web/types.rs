@@ -210,6 +210,8 @@ pub(super) struct SetupRequest {
     host: String,
     administrator: AdministratorRequest,
     #[serde(default)]
+    block_lists: bool,
+    #[serde(default)]
     directory: Option<DirectoryRequest>,
 }
 
@@ -219,6 +221,7 @@ impl SetupRequest {
             host: self.host.trim().to_ascii_lowercase(),
             domain: self.mail_domain.trim().to_ascii_lowercase(),
             site: "main".to_owned(),
+            block_lists: self.block_lists,
             administrator: UserAnswers {
                 name: self.administrator.name,
                 display_name: self.administrator.display_name,

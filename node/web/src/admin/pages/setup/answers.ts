@@ -36,6 +36,7 @@ export interface Answers {
   display_name: string;
   password: string;
   again: string;
+  block_lists: boolean;
   /** No directory, or later; as a member of it; or only with an account that may read it. */
   directoryBy: "none" | "join" | "read";
   directory: DirectoryForm;
@@ -79,6 +80,7 @@ export function firstAnswers(state: SetupState): Answers {
     display_name: "",
     password: "",
     again: "",
+    block_lists: false,
     directoryBy: "none",
     directory: newDirectory,
     membership: newMembership,
@@ -173,6 +175,7 @@ export function toApi(answers: Answers): SetupAnswers {
     mail_domain: answers.mail_domain.trim(),
     host: answers.host.trim(),
     administrator: { name: answers.name.trim(), display_name: answers.display_name.trim(), password: answers.password },
+    block_lists: answers.block_lists,
     directory: DIRECTORY[answers.directoryBy](answers),
   };
 }

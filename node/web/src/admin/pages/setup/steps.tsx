@@ -8,6 +8,7 @@ import { said, t } from "../../../shared/language";
 import { fieldError, ProblemAlert } from "../../../shared/parts/feedback";
 import { PasswordStrength } from "../../../shared/parts/password";
 import { CHOICES, withDomain, withHost } from "./answers";
+import { BlockListQuestion } from "./block-lists";
 import type { StepProps } from "./wizard";
 
 export function ChoiceStep({ answers, set }: StepProps) {
@@ -110,7 +111,7 @@ function directoryLabel({ directoryBy, directory }: StepProps["answers"]): strin
   return directoryBy === "join" ? t("Join {domain}", { domain }) : t("Synchronise accounts from {domain}", { domain });
 }
 
-export function SummaryStep({ answers }: StepProps) {
+export function SummaryStep({ answers, set }: StepProps) {
   const rows: [string, string][] = [
     [t("Mail domain"), answers.mail_domain.trim()],
     [t("Host name"), answers.host.trim()],
@@ -127,6 +128,7 @@ export function SummaryStep({ answers }: StepProps) {
           ))}
         </Table.Tbody>
       </Table>
+      <BlockListQuestion checked={answers.block_lists} onChange={(block_lists) => set({ ...answers, block_lists })} />
     </>
   );
 }
