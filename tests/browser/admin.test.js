@@ -393,6 +393,7 @@ scenario("every page of the administration shows itself, on a desk and on a phon
     }
     await tab.page.goto(`${URL}/source`);
     await tab.page.getByText("GNU Affero General Public License").waitFor();
+    await tab.page.getByText(`Security reports: ${process.env.POSTHOUSE_SECURITY_CONTACT || "not set by the publisher"}`).waitFor();
     await finish(tab);
   }
 });

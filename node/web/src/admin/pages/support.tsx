@@ -5,6 +5,7 @@ import { Empty, ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 import { useDownload } from "../parts/download";
+import { SupportAddress } from "../parts/publisher";
 
 const INCLUDED = [
   t("The version, status and current problems of this node"),
@@ -28,6 +29,7 @@ export function SupportPage() {
     <Page title={t("Support bundle")} about={t("A support bundle is a ZIP file that helps others to diagnose a problem. It is saved to your computer and is not sent anywhere.")}
       actions={full && <Button loading={download.isPending} onClick={() => download.mutate("/support-bundle")}>{t("Download support bundle")}</Button>}>
       {!full && <Empty title={t("Only full administrators can download a support bundle")} />}
+      <SupportAddress />
       <ProblemAlert error={download.error} />
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
         <Contents title={t("The bundle contains")} items={INCLUDED} />
