@@ -25,6 +25,7 @@ NPM = PATH="$(NODE_BIN):$$PATH" npm
 POSTHOUSE = $(CARGO_TARGET_DIR)/debug/posthouse
 
 .PHONY: help run setup test test-core test-system lint lint-code first-build bench docs clean web build packages test-packages failover faults fuzz sim image image-packages image-test package
+.PHONY: container release release-key release-renew release-program
 
 help: ## This list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -43,10 +44,19 @@ web: node/web/dist/mail.html ## Build the front end
 # The list includes folders, whose modification times reveal removed files.
 WEB_SOURCES = $(shell find $(addprefix node/web/,src public tools *.html package.json tsconfig.json vite.config.ts) $(addprefix docs/,SUMMARY.md guide reference webmail))
 
+# The front end shows the publisher's settings, so it is rebuilt when they change.
+PUBLISHER_SETTINGS = POSTHOUSE_DOWNLOAD_URL POSTHOUSE_SOURCE_URL POSTHOUSE_SUPPORT_CONTACT POSTHOUSE_SECURITY_CONTACT
+export PUBLISHER_VALUES := $(strip $(foreach name,$(PUBLISHER_SETTINGS),$(if $($(name)),$(name)=$($(name)))))
+PUBLISHER_STAMP = node/web/node_modules/.publisher
+ifneq ($(PUBLISHER_VALUES),$(file <$(PUBLISHER_STAMP)))
+.PHONY: node/web/dist/mail.html
+endif
+
 # Webmail is built last, so an interrupted build does not count as complete.
 node/web/dist/mail.html: node/web/node_modules/.package-lock.json $(WEB_SOURCES)
 	@echo "Building the front end"
 	cd node/web && $(NPM) run build
+	@echo "$$PUBLISHER_VALUES" >$(PUBLISHER_STAMP)
 
 first-build:
 	@[ -e "$(POSTHOUSE)" ] || echo "The first build takes about 12 minutes on two processors. Later builds compile only what has changed."
@@ -104,6 +114,24 @@ package: packages web ## A Debian package, in the cache folder (PACKAGE_OUT name
 	@tests/tools/need image/package/packages.txt
 	$(if $(PACKAGE_DEBUG),cargo build --locked,tests/tools/cargo-release) -p posthouse
 	@image/package/build
+
+release-program: packages web image-packages
+	$(if $(IMAGE_DEBUG),cargo build --locked,tests/tools/cargo-release) -p posthouse
+
+container: release-program ## A container image, in the cache folder
+	@package=$$(PACKAGE_DEBUG=$(IMAGE_DEBUG) image/package/build); image/container/build "$$package" "$${package%/*}"
+
+release: ## Add a signed release to the folder RELEASE_DIR (IMAGE_SIGNING_KEY=file, RELEASE_SECURITY=1)
+	@tests/tools/need image/package/packages.txt
+	@version=$$(image/release/next-version); echo "Building release $$version"
+	@$(MAKE) --no-print-directory release-program
+	@image/release/build $(FORMATS)
+
+release-key: release-program ## Create the signing key IMAGE_SIGNING_KEY (REPLACES=file rotates a key)
+	@image/release/new-key "$(IMAGE_SIGNING_KEY)" "$(REPLACES)"
+
+release-renew: release-program ## Sign the indexes in RELEASE_DIR again before they expire
+	@image/release/renew
 
 # The program that all tests use; IMAGE_DEBUG= on the command line takes that of a release.
 image-test: export IMAGE_DEBUG := 1

@@ -8,8 +8,8 @@ OUT=${IMAGE_OUT:-$CACHE/$VERSION}
 DEBUG=${IMAGE_DEBUG:-}
 SUITE=trixie
 
-# The time that all files get: that of the commit.
-EPOCH=$(git -C "$REPO" log -1 --format=%ct 2>/dev/null || echo 1790000000)
+# The time that all files get: that of the commit, or of the build for a release.
+EPOCH=${IMAGE_EPOCH:-$(git -C "$REPO" log -1 --format=%ct 2>/dev/null || echo 1790000000)}
 # Without this the tools would look at the clock.
 export TZ=UTC LC_ALL=C
 

@@ -4,6 +4,7 @@
 keys() {
     SIGNING_KEY=${IMAGE_SIGNING_KEY:-$CACHE/signing.key}
     SIGNING_PUBLIC=$SIGNING_KEY.pub
+    [ -n "${IMAGE_SIGNING_KEY:-}" ] || echo "Signing with a trial key in the cache. For production, see docs/releasing.md." >&2
     [ -e "$SIGNING_KEY" ] || "$(builder)" update new-key "$SIGNING_KEY"
     [ -e "$SIGNING_PUBLIC" ] || die "$SIGNING_PUBLIC is missing"
 }
