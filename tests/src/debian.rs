@@ -1,5 +1,4 @@
-//! A Debian 12 container with systemd, built from the same packages as the appliance. It requires
-//! root but not Docker.
+//! A Debian container with systemd. It requires root but not Docker.
 
 use std::{
     ffi::OsStr,
@@ -35,7 +34,18 @@ impl DebianContainer {
     /// Starts a container in its own network namespace. It uses the base archive of the appliance
     /// image, which the first start on a machine builds.
     pub fn start() -> Result<Self> {
-        let base = base()?;
+        Self::boot(&base()?)
+    }
+
+    /// Starts a container with Debian 12, the oldest release that the package supports.
+    pub fn start_debian_12() -> Result<Self> {
+        let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../image/debian-root"))
+            .args(["bookworm", "systemd", "dbus", "adduser", "iproute2", "libgssapi-krb5-2"])
+            .output()?;
+        Self::boot(&archive_path(&output)?)
+    }
+
+    fn boot(base: &Path) -> Result<Self> {
         let hosts = NetnsHosts::new(1, 4041)?;
         let folder = tempfile::tempdir()?;
         let cgroup_roots = ["/sys/fs/cgroup/unified", "/sys/fs/cgroup"].map(Path::new);
@@ -48,7 +58,7 @@ impl DebianContainer {
         let mut args = hosts.command_prefix(1).into_iter();
         let mut command = Command::new(args.next().unwrap_or_default());
         command.args(args).arg("bash").arg("-c").arg(include_str!("debian.sh")).arg("debian");
-        command.arg(folder.path()).arg(&cgroup).arg(&base);
+        command.arg(folder.path()).arg(&cgroup).arg(base);
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).process_group(0);
         let process = command.spawn()?;
         let mut debian = Self { process, folder, cgroup, pid: String::new(), hosts };
@@ -153,6 +163,11 @@ fn base() -> Result<PathBuf> {
         base >&2
         echo "$BASE""#;
     let output = Command::new("bash").args(["-c", make]).current_dir(repository).output()?;
+    archive_path(&output)
+}
+
+/// Returns the path that the script for a base system has printed.
+fn archive_path(output: &Output) -> Result<PathBuf> {
     let error = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "the base system cannot be made: {error}");
     Ok(PathBuf::from(String::from_utf8_lossy(&output.stdout).trim()))

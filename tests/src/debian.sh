@@ -1,4 +1,4 @@
-# A Debian 12 as a container: $1 is an empty folder, $2 the name of its control group, $3 the archive with its files. All of it is in
+# Debian as a container: $1 is an empty folder, $2 the name of its control group, $3 the archive with its files. All of it is in
 # memory and ends with the process.
 set -e
 cd "$1"

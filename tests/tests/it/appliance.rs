@@ -3,4 +3,5 @@
 
 mod image;
 mod package;
+mod release;
 mod units;

@@ -6,7 +6,7 @@ use std::{fs, path::Path};
 use posthouse_tests::{node::server_binary, process::in_own_session};
 
 /// Runs a command, and shows its output if it fails.
-fn run(command: &str, arguments: &[&str], environment: &[(&str, &Path)]) {
+pub(super) fn run(command: &str, arguments: &[&str], environment: &[(&str, &Path)]) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let mut process = in_own_session(command);
     process.args(arguments).current_dir(root);

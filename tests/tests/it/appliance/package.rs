@@ -73,9 +73,19 @@ fn check_address_service(debian: &DebianContainer) {
 
 #[test]
 fn mail_survives_package_upgrade_removal_and_purge() {
+    check_life_cycle(&DebianContainer::start().unwrap(), "13.");
+}
+
+#[test]
+fn debian_12_runs_the_same_package() {
+    check_life_cycle(&DebianContainer::start_debian_12().unwrap(), "12.");
+}
+
+fn check_life_cycle(debian: &DebianContainer, version_prefix: &str) {
+    let debian_version = debian.shell("cat /etc/debian_version").unwrap();
+    assert!(debian_version.starts_with(version_prefix), "{debian_version}");
     let folder = tempfile::tempdir().unwrap();
     let [old, new] = ["1.0.0", "1.1.0"].map(|version| build_package(folder.path(), version));
-    let debian = DebianContainer::start().unwrap();
     // Another service occupies port 25 on loopback, as Exim does.
     let other =
         "systemd-run --quiet --unit=other systemd-socket-activate --listen=127.0.0.1:25 /bin/cat";
@@ -83,7 +93,7 @@ fn mail_survives_package_upgrade_removal_and_purge() {
     debian.shell("until ss -ltnH sport = :25 | grep -q .; do sleep 0.05; done").unwrap();
 
     // Until it is set up, the node listens only on the set-up port.
-    let output = install(&debian, &old);
+    let output = install(debian, &old);
     assert!(
         output.contains("posthouse status") && output.contains("is listening on port 25"),
         "{output}"
@@ -111,7 +121,7 @@ fn mail_survives_package_upgrade_removal_and_purge() {
 
     // All services but SMTP start, and SMTP starts as soon as port 25 is free.
     debian.shell("systemctl start posthouse").unwrap();
-    assert_eq!(inbox_ids(&debian), [""; 0]);
+    assert_eq!(inbox_ids(debian), [""; 0]);
     let status = debian.shell("posthouse status --json").unwrap();
     assert!(
         status.contains(
@@ -128,25 +138,25 @@ fn mail_survives_package_upgrade_removal_and_purge() {
 
     let process = || debian.shell("systemctl show --property=MainPID posthouse").unwrap();
     let before = process();
-    install(&debian, &new);
+    install(debian, &new);
     assert_ne!(process(), before, "the old program still runs");
-    assert_eq!(inbox_ids(&debian), ["kept"]);
-    check_address_service(&debian);
+    assert_eq!(inbox_ids(debian), ["kept"]);
+    check_address_service(debian);
 
     debian.shell("dpkg --remove posthouse").unwrap();
     assert!(Smtp::connect(SocketAddr::from((debian.ip(), 25))).is_err(), "it still runs");
     assert!(!debian.path(DEFAULT_SOCKET).exists(), "the address service still listens");
-    install(&debian, &new);
-    assert_eq!(inbox_ids(&debian), ["kept"]);
+    install(debian, &new);
+    assert_eq!(inbox_ids(debian), ["kept"]);
 
     let output = debian.shell("dpkg --purge posthouse").unwrap();
     assert!(output.contains("has been kept"), "{output}");
-    install(&debian, &new);
-    assert_eq!(inbox_ids(&debian), ["kept"]);
+    install(debian, &new);
+    assert_eq!(inbox_ids(debian), ["kept"]);
 
     // Purging a node that was never set up leaves no files behind.
     debian.shell(&format!("dpkg --purge posthouse && rm -r {DATA}")).unwrap();
-    install(&debian, &new);
+    install(debian, &new);
     let gone = debian.shell("dpkg --purge posthouse").and_then(|output| {
         ensure!(!debian.path(DATA).exists(), "{output}");
         Ok(())
