@@ -21,7 +21,9 @@ pub fn write_file(path: &Path, content: &[u8], private: bool) -> Result<()> {
         file.write_all(content)?;
         file.sync_all()?;
         fs::rename(&new, path)?;
-        fs::File::open(path.parent().unwrap_or(Path::new(".")))?.sync_all()
+        // The parent of a bare file name is the empty path, which cannot be opened.
+        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+        fs::File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
     };
     write().with_context(|| format!("{} cannot be written", path.display()))
 }
