@@ -51,6 +51,7 @@ mod submit;
 mod testing;
 mod time_range;
 mod update;
+mod update_config;
 
 pub use account::*;
 pub use actor::Actor;
@@ -101,3 +102,4 @@ pub use sid::Sid;
 pub use source_attributes::{Forward, ForwardTo, SenderRestrictions, SourceAttributes};
 pub use time_range::{LocalTime, TimeRange, TimeSchedule};
 pub use update::DirectoryUpdate;
+pub use update_config::UpdateConfig;

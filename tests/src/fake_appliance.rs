@@ -29,7 +29,7 @@ pub struct ApplianceState {
     restarts: usize,
 }
 
-/// A fake appliance. It accepts as an update any file whose first line is a version.
+/// A fake appliance. It accepts any real update, and any file whose first line is a version.
 #[derive(Clone)]
 pub struct FakeAppliance {
     socket: PathBuf,
@@ -113,18 +113,18 @@ impl FakeAppliance {
                 } })
             }
             "\"check\"" => {
-                let mut version = String::new();
-                input.read_line(&mut version).ok()?;
-                match version.starts_with(|first: char| first.is_ascii_digit()) {
-                    true => json!({ "version": version.trim() }),
-                    false => json!({ "failed": "the file is not a Posthouse update" }),
+                let mut head = Vec::new();
+                input.read_to_end(&mut head).ok()?;
+                match version_of(&head) {
+                    Some(version) => json!({ "version": version }),
+                    None => json!({ "failed": "the file is not a Posthouse update" }),
                 }
             }
             "\"install\"" => {
                 respond(json!({ "told": "writing it" }))?;
                 let mut content = Vec::new();
                 input.read_to_end(&mut content).ok()?;
-                let version = String::from_utf8_lossy(&content).lines().next()?.to_owned();
+                let version = version_of(&content)?;
                 let mut state = self.lock();
                 (state.written, state.content, state.last) =
                     (version.clone(), content, Value::Null);
@@ -149,4 +149,15 @@ impl FakeAppliance {
         };
         respond(response)
     }
+}
+
+fn version_of(update: &[u8]) -> Option<String> {
+    if let Some(rest) = update.strip_prefix(b"posthouse-update 1\n") {
+        let (length, rest) = rest.split_first_chunk::<4>()?;
+        let manifest = rest.get(..u32::from_be_bytes(*length) as usize)?;
+        let manifest: Value = serde_json::from_slice(manifest).ok()?;
+        return manifest["version"].as_str().map(str::to_owned);
+    }
+    let line = String::from_utf8_lossy(update).lines().next()?.to_owned();
+    line.starts_with(|first: char| first.is_ascii_digit()).then_some(line)
 }

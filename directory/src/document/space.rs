@@ -196,6 +196,8 @@ document_spaces! {
     DkimPublication: "dkim publication", "DKIM publication record", 32, Nothing;
     /// The [`crate::GuardedTime`]. Key: the nil UUID.
     GuardedTime: "guarded time", "guarded time", 30, Nothing;
+    /// The [`crate::UpdateConfig`]. Key: the nil UUID.
+    UpdateConfig: "update config", "update configuration", 36, Nothing;
 }
 
 impl DocumentSpace {

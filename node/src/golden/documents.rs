@@ -121,6 +121,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::DomainLimits => vec![json::<directory::DomainLimits>("")],
         DocumentSpace::GuardedTime => vec![json::<directory::GuardedTime>("")],
         DocumentSpace::HttpProxy => vec![json::<directory::HttpProxyConfig>("")],
+        DocumentSpace::UpdateConfig => vec![json::<directory::UpdateConfig>("")],
         DocumentSpace::MailingList => vec![json::<directory::MailingList>("")],
         DocumentSpace::ListMember => vec![json::<directory::ListMember>("")],
         DocumentSpace::GroupFolder => vec![json::<directory::GroupFolder>("")],

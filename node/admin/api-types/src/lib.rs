@@ -183,8 +183,9 @@ pub use tls::{
 };
 pub use token::LocalToken;
 pub use updates::{
-    FetchInput, InstalledRelease, MANUAL_UPDATE_NOTE, NodeUpdate, OfferedUpdate, RoundInput,
-    RoundState, UpdateRound, UpdateStatus,
+    AvailableRelease, FetchInput, InstallReleaseInput, InstalledRelease, MANUAL_UPDATE_NOTE,
+    NodeUpdate, OfferedUpdate, RoundInput, RoundState, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB,
+    UpdateCheck, UpdateRound, UpdateSettings, UpdateStatus,
 };
 pub use users::{
     MailboxPurpose, MailboxTransferView, MustChange, NewPassword, NewState, RemovalView, UserInput,

@@ -7,6 +7,11 @@ use utoipa::ToSchema;
 pub const MANUAL_UPDATE_NOTE: &str = "this node is not an appliance: install the new release in \
     the same way as the current one, and restart the `posthouse` service";
 
+/// The name of the background job that checks for releases.
+pub const UPDATE_CHECK_JOB: &str = "update-check";
+/// The name of the background job that installs releases in the maintenance window.
+pub const UPDATE_WINDOW_JOB: &str = "update-window";
+
 /// The update status of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UpdateStatus {
@@ -18,6 +23,56 @@ pub struct UpdateStatus {
     pub nodes: Vec<NodeUpdate>,
     /// The last rolling update, whichever node coordinated it.
     pub round: Option<UpdateRound>,
+    /// The result of this node's last check for a release.
+    #[serde(default)]
+    pub check: UpdateCheck,
+}
+
+/// What a node knows about newer releases.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UpdateCheck {
+    /// The time of the last check, in milliseconds since the Unix epoch; null if there was none
+    /// since the node started, or if checks are off.
+    pub checked: Option<u64>,
+    /// The reason why the last check failed; empty if it succeeded.
+    pub problem: String,
+    /// The release to install next, according to the last accepted index.
+    pub available: Option<AvailableRelease>,
+    /// The reason why that release was not installed in the maintenance window; empty if there is
+    /// none.
+    pub window_problem: String,
+    /// The age of the appliance or container image in days; null for other installations.
+    pub image_age_days: Option<u64>,
+}
+
+/// A release that is newer than the running one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AvailableRelease {
+    /// The version of the release.
+    pub version: String,
+    /// Whether any release after the running one fixes a vulnerability.
+    pub security: bool,
+    /// The URL of the release notes.
+    pub notes_url: Option<String>,
+}
+
+/// Where the nodes check for releases, and when appliances install them.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UpdateSettings {
+    /// The URL of the signed release index; empty turns checks off.
+    pub index_url: String,
+    /// The times at which updates start automatically, such as `Sun 02:00-04:00`, in the nodes'
+    /// time zone; null or empty for none.
+    pub window: Option<String>,
+}
+
+/// The release to install.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct InstallReleaseInput {
+    /// The version that the last check offered. The request fails if the index now offers another.
+    pub version: String,
 }
 
 /// An update that was uploaded or fetched.

@@ -64,6 +64,7 @@ mod quarantine;
 mod queue;
 mod recoverable_items;
 mod relay;
+mod releases;
 mod remote_storage;
 mod removal;
 mod resolve;

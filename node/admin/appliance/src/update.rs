@@ -6,17 +6,20 @@ mod boot;
 mod bundle;
 mod handler;
 mod install;
+mod publish;
 mod trial;
 
 use std::{
     io::{BufReader, Read},
     path::{Path, PathBuf},
+    time::UNIX_EPOCH,
 };
 
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use posthouse_api_types::MANUAL_UPDATE_NOTE;
 use posthouse_datadir::{DataDirectory, fetch, web_client::AddressPolicy};
+use posthouse_releases::SigningKey;
 
 use self::{boot::BootPartition, trial::UpdateState};
 use super::{data_disk, system};
@@ -86,7 +89,13 @@ pub enum UpdateCommand {
     NewKey {
         /// The path of the private key.
         path: PathBuf,
+        /// The key to replace. Nodes that trust it or one of its predecessors accept the new key.
+        #[arg(long)]
+        replaces: Option<PathBuf>,
     },
+    /// Add a release to the signed release index, or renew the index.
+    #[command(hide = true)]
+    Index(publish::IndexArguments),
 }
 
 /// Returns the version of the running release from the kernel command line, which also identifies
@@ -126,7 +135,13 @@ pub async fn command(data: &Path, command: UpdateCommand, json: bool) -> Result<
             bundle::pack(&folder, &release, built, &key, &mut file)
         }
         UpdateCommand::Sign { path, key } => bundle::sign(&path, &key),
-        UpdateCommand::NewKey { path } => bundle::generate_key(&path),
+        UpdateCommand::NewKey { path, replaces } => {
+            let old = replaces.as_deref().map(SigningKey::read).transpose()?;
+            SigningKey::generate(&path, old.as_ref()).map(drop)
+        }
+        UpdateCommand::Index(arguments) => {
+            publish::write_index(&arguments, UNIX_EPOCH.elapsed()?.as_secs())
+        }
     }
 }
 

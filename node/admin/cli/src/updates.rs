@@ -6,11 +6,12 @@ use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use hyper::Method;
 use posthouse_api_types::{
-    FetchInput, MAX_BODY, OfferedUpdate, RoundInput, UpdateRound, UpdateStatus,
+    FetchInput, InstallReleaseInput, MAX_BODY, OfferedUpdate, RoundInput, UpdateCheck, UpdateRound,
+    UpdateSettings, UpdateStatus,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::CliSession;
+use super::{CliSession, client::ApiResponse};
 
 /// The interval at which the node is polled while it downloads an update.
 const DOWNLOAD_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -36,6 +37,23 @@ Examples:
     },
     /// Stop the rollout and leave the remaining nodes unchanged.
     Stop,
+    /// Show or change where the nodes check for releases, and when appliances install them.
+    #[command(after_help = "\
+Examples:
+  posthouse update cluster settings --index-url https://updates.example.test/releases.index
+  posthouse update cluster settings --window 'Sun 02:00-04:00'")]
+    Settings {
+        /// URL of the signed release index. An empty value turns checks off.
+        #[arg(long, value_name = "URL")]
+        index_url: Option<String>,
+        /// Times at which updates start automatically. An empty value removes the window.
+        #[arg(long, value_name = "TIMES")]
+        window: Option<String>,
+    },
+    /// Check for a new release now.
+    Check,
+    /// Download the available release and install it on all appliances, one at a time.
+    Install,
 }
 
 /// Runs a command of `posthouse update cluster`.
@@ -60,6 +78,14 @@ pub async fn updates(session: &CliSession, command: ClusterUpdateCommand) -> Res
             );
             session.print_success(&text, &round.json)
         }
+        ClusterUpdateCommand::Settings { index_url, window } => {
+            settings(session, index_url, window).await
+        }
+        ClusterUpdateCommand::Check => {
+            let check = check(session).await?;
+            session.print_success(&describe_available(&check), &check.json)
+        }
+        ClusterUpdateCommand::Install => install(session).await,
         ClusterUpdateCommand::Stop => {
             session.delete("updates/round").await?;
             session.print_success(
@@ -68,6 +94,52 @@ pub async fn updates(session: &CliSession, command: ClusterUpdateCommand) -> Res
             )
         }
     }
+}
+
+async fn settings(
+    session: &CliSession,
+    index_url: Option<String>,
+    window: Option<String>,
+) -> Result<()> {
+    let stored = session.get_as::<UpdateSettings>("updates/settings").await?;
+    if index_url.is_none() && window.is_none() {
+        return session.print_object(&stored.json);
+    }
+    let stored = stored.body;
+    let index_url = index_url.unwrap_or(stored.index_url);
+    let window = if index_url.is_empty() { window } else { window.or(stored.window) };
+    let saved = session.put("updates/settings", &UpdateSettings { index_url, window }).await?;
+    session.print_object(&saved)
+}
+
+async fn check(session: &CliSession) -> Result<ApiResponse<UpdateCheck>> {
+    let check = session.post_as::<UpdateCheck>("updates/check", &json!({})).await?;
+    if !check.problem.is_empty() {
+        bail!("{}", check.problem);
+    }
+    Ok(check)
+}
+
+fn describe_available(check: &UpdateCheck) -> String {
+    let Some(release) = &check.available else { return "This node is up to date.".to_owned() };
+    let noun = if release.security { "Security update" } else { "Update" };
+    let notes = release.notes_url.as_ref().map(|url| format!(" Release notes: {url}"));
+    format!("{noun} {} is available.{}", release.version, notes.unwrap_or_default())
+}
+
+async fn install(session: &CliSession) -> Result<()> {
+    let check = check(session).await?;
+    let Some(release) = &check.available else {
+        return session.print_success(&describe_available(&check), &check.json);
+    };
+    let version = &release.version;
+    session.post("updates/install", &InstallReleaseInput { version: version.clone() }).await?;
+    wait_for_download(session).await?;
+    let text = format!(
+        "{version} has been downloaded: follow its installation with `posthouse update cluster \
+         status`."
+    );
+    session.print_success(&text, &check.json)
 }
 
 /// Uploads a file to the node in chunks of the maximum request size.
@@ -92,6 +164,10 @@ async fn upload(session: &CliSession, path: &str) -> Result<()> {
 /// Makes the node download the update, and waits for the download to complete.
 async fn fetch(session: &CliSession, url: &str) -> Result<()> {
     session.post("updates/fetch", &FetchInput { url: url.to_owned() }).await?;
+    wait_for_download(session).await
+}
+
+async fn wait_for_download(session: &CliSession) -> Result<()> {
     loop {
         tokio::time::sleep(DOWNLOAD_POLL_INTERVAL).await;
         let status = session.get_as::<UpdateStatus>("updates").await?.body;
@@ -114,6 +190,19 @@ async fn status(session: &CliSession) -> Result<()> {
         for text in [&node.work, &node.last, &node.note].into_iter().filter(|text| !text.is_empty())
         {
             say!("    {text}");
+        }
+    }
+    if status.check.available.is_some() {
+        say!("\n{}", describe_available(&status.check));
+    }
+    let download_problem = status.offered.as_ref().map_or("", |offered| offered.problem.as_str());
+    for (label, problem) in [
+        ("The last check failed", status.check.problem.as_str()),
+        ("The automatic update failed", status.check.window_problem.as_str()),
+        ("The last download was discarded", download_problem),
+    ] {
+        if !problem.is_empty() {
+            say!("{label}: {problem}");
         }
     }
     if let Some(round) = &status.round {

@@ -1,4 +1,4 @@
-//! Downloads an update from a URL. Updates are signed, so plain HTTP is acceptable.
+//! Downloads an update or the release index. Both are signed, so plain HTTP is acceptable.
 
 use std::{
     io::{self, Read},
@@ -19,11 +19,37 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// The timeout of the whole download, which allows for a slow connection.
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(4 * 3600);
 const BUFFERED_CHUNKS: usize = 8;
+
 /// Starts a download. Returns a reader for the data and a task that yields the final result.
 pub async fn open(
     url: &str,
     policy: AddressPolicy,
 ) -> Result<(DownloadReader, JoinHandle<Result<()>>)> {
+    let response = get_following_redirects(url, policy).await?;
+    let (sender, receiver) = mpsc::channel(BUFFERED_CHUNKS);
+    let transfer = async {
+        let done = timeout(DOWNLOAD_TIMEOUT, transfer(response.into_body(), sender)).await;
+        done.context("the download timed out")?
+    };
+    let transfer = tokio::spawn(transfer);
+    Ok((DownloadReader { receiver, current: Bytes::new() }, transfer))
+}
+
+/// Downloads a file of at most `max_size` bytes into memory.
+pub async fn read(
+    url: &str,
+    policy: AddressPolicy,
+    max_size: usize,
+    time_limit: Duration,
+) -> Result<Bytes> {
+    let download = async {
+        let response = get_following_redirects(url, policy).await?;
+        anyhow::Ok(http::read_body(response, max_size, None).await?.into_body())
+    };
+    timeout(time_limit, download).await.context("the download timed out")?
+}
+
+async fn get_following_redirects(url: &str, policy: AddressPolicy) -> Result<Response<Incoming>> {
     let mut url: Uri = url.parse().context("invalid URL")?;
     ensure!(
         matches!(url.scheme_str(), Some("http" | "https")),
@@ -39,13 +65,7 @@ pub async fn open(
             continue;
         }
         ensure!(status.is_success(), "the server responded with {status}");
-        let (sender, receiver) = mpsc::channel(BUFFERED_CHUNKS);
-        let transfer = async {
-            let done = timeout(DOWNLOAD_TIMEOUT, transfer(response.into_body(), sender)).await;
-            done.context("the download timed out")?
-        };
-        let transfer = tokio::spawn(transfer);
-        return Ok((DownloadReader { receiver, current: Bytes::new() }, transfer));
+        return Ok(response);
     }
     bail!("too many redirects")
 }

@@ -181,6 +181,16 @@ kinds! {
         Warning, Shared, DAY, &[];
     ACCESS_RULE_ORPHANED: "access_rule_orphaned", "Access rule has no effect", "/access",
         Warning, Shared, HOUR, &[];
+    UPDATE_AVAILABLE: "update_available", "Update available", "/updates",
+        Warning, Local, FIVE_MINUTES, &[];
+    SECURITY_UPDATE_AVAILABLE: "security_update_available", "Security update available", "/updates",
+        Warning, Local, AT_ONCE, &[];
+    UPDATE_CHECK_FAILING: "update_check_failing", "Check for updates keeps failing", "/updates",
+        Warning, Local, DAY, &[];
+    AUTOMATIC_UPDATE_FAILED: "automatic_update_failed", "Automatic update failed", "/updates",
+        Warning, Local, QUARTER_HOUR, LOST_NODE;
+    IMAGE_OUTDATED: "image_outdated", "System image is outdated", "/updates",
+        Warning, Local, DAY, &[CLOCK_JUMP];
     PANIC: "panic", "Internal error", "/log",
         Warning, Local, AT_ONCE, &[];
     JOB_FAILED: "job_failed", "Background job keeps failing", "/jobs",

@@ -7,8 +7,10 @@ mod api;
 mod disks;
 mod host;
 mod peers;
+mod releases;
 mod rollout;
 mod staging;
+mod window;
 
 use std::{
     path::PathBuf,
@@ -18,10 +20,11 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use posthouse_api_types::{RoundState, UpdateRound};
+use posthouse_api_types::{RoundState, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB, UpdateRound};
 use posthouse_cluster::network::{Network, Service};
-use posthouse_datadir::{update_protocol, write_file};
+use posthouse_datadir::{update_protocol, web_client::AddressPolicy, write_file};
 use posthouse_jobs::{Job, fail_run};
+use posthouse_releases::{Installation, ReleaseChecker};
 use tokio::sync::mpsc;
 
 use self::{
@@ -29,6 +32,7 @@ use self::{
     peers::{InstallProgress, NodeUpdateState, UpdateRequest, UpdateRequestHandler},
     rollout::{Rollout, RolloutAction, next_action},
     staging::StagedUpdate,
+    window::WindowFailure,
 };
 use super::{Cluster, run_blocking};
 use crate::run::tasks::ServiceTasks;
@@ -42,6 +46,7 @@ const MAX_QUEUED_CHUNKS: usize = 4;
 pub(in crate::run) struct UpdateManager {
     cluster: Arc<Cluster>,
     host: ApplianceHost,
+    checker: ReleaseChecker,
     folder: PathBuf,
     state: Mutex<UpdateState>,
     /// A reference to this value for background tasks.
@@ -54,6 +59,7 @@ struct UpdateState {
     receiving: bool,
     install: Option<InstallProgress>,
     rollout: Option<Rollout>,
+    window_failure: Option<WindowFailure>,
 }
 
 impl UpdateManager {
@@ -65,22 +71,28 @@ impl UpdateManager {
         let version = rollout.as_ref().filter(|rollout| rollout.current_node().is_some());
         let staged =
             StagedUpdate::open(&folder, version.map(|rollout| rollout.shown.version.clone()));
-        let state = UpdateState { staged, receiving: false, install: None, rollout };
+        let state =
+            UpdateState { staged, receiving: false, install: None, rollout, window_failure: None };
+        let checker =
+            ReleaseChecker::open(Installation::from_env(), &folder, AddressPolicy::RemoteOnly);
         Arc::new_cyclic(|weak_self| Self {
             cluster,
             host: ApplianceHost::from_env(),
+            checker,
             folder,
             state: Mutex::new(state),
             weak_self: weak_self.clone(),
         })
     }
 
-    /// Starts handling requests from other nodes and coordinating any rollout.
+    /// Starts handling requests from other nodes, coordinating any rollout and checking for releases.
     pub(in crate::run) fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
         self.cluster
             .links
             .serve(Service::UPDATES, Arc::new(UpdateRequestHandler(Arc::downgrade(self))));
         tasks.spawn_job("update-rollout", self, Self::coordinate_rollout);
+        tasks.spawn_job(UPDATE_CHECK_JOB, self, Self::check_periodically);
+        tasks.spawn_job(UPDATE_WINDOW_JOB, self, Self::install_in_windows);
     }
 
     /// Drives the rollout, one step at a time.
@@ -199,7 +211,7 @@ impl UpdateManager {
             true => self.host.releases().await,
             false => Err(anyhow::anyhow!("this node is not an appliance")),
         };
-        let program = super::super::VERSION.to_owned();
+        let program = self.checker.running_version();
         NodeUpdateState { releases: releases.ok(), program, work, round }
     }
 

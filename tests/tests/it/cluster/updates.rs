@@ -1,6 +1,8 @@
 //! Tests rolling updates and the disk operations of a cluster with fake appliances.
 //! `make image-test` uses real ones.
 
+mod releases;
+
 use std::{fs, path::Path, process::Command, time::Duration};
 
 use anyhow::{Result, ensure};
@@ -105,6 +107,8 @@ fn non_appliance_node_explains_how_to_update() {
         let stderr = run_failing(&node, args);
         assert!(stderr.contains("restart the `posthouse` service"), "{args:?}: {stderr}");
     }
+    let (_, body) = api(&node, "updates/install", Some(json!({ "version": "2.0.0" })));
+    assert!(body.contains("not an appliance"), "{body}");
     let status = node.json(["update", "cluster", "status"]).unwrap();
     assert_eq!(status["nodes"][0]["appliance"], false);
     assert!(

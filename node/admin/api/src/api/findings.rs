@@ -4,6 +4,7 @@
 mod directory;
 mod host;
 mod queue;
+mod releases;
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -42,6 +43,8 @@ pub async fn findings(context: &HttpContext) -> Vec<Finding> {
     all.extend(client_host_name::finding(context));
     all.extend(trusted_proxies::findings(context));
     all.extend(super::jobs::findings(context));
+    let check = context.updates.last_check();
+    all.extend(releases::findings(&check, &context.host, context.alerts.node()));
     all.extend(mobile_devices::findings(context));
     all.extend(floating_address::findings(context).await);
     let mut of_cluster = context.cluster.findings().await;

@@ -8,7 +8,9 @@ use std::{
 use axum::{Json, extract::State};
 use posthouse_alerts::{Finding, PANICS, kind};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{BackgroundJob, BackgroundJobList, BackgroundJobState};
+use posthouse_api_types::{
+    BackgroundJob, BackgroundJobList, BackgroundJobState, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB,
+};
 use posthouse_cluster::env::{JobRegistry, JobStatus};
 
 use super::findings::own;
@@ -16,6 +18,8 @@ use crate::HttpContext;
 
 /// Shorter series of failures are normal while a leader changes or a node restarts.
 const LASTING_FAILURE: Duration = Duration::from_secs(5 * 60);
+/// The failures of these jobs have their own findings, with more specific remedies.
+const JOBS_WITH_OWN_FINDING: [&str; 2] = [UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB];
 const JOB_REMEDY: &str = "See the error under System › Background jobs, or with posthouse job \
     list, and remove its cause. The job is retried automatically.";
 const PANIC_REMEDY: &str = "This is a fault in Posthouse. Create a support bundle and report it. \
@@ -57,7 +61,9 @@ pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
     let host = &context.host;
     let mut all = Vec::new();
     for JobStatus { name, failure, .. } in context.env.jobs.statuses() {
-        if failure.is_some_and(|failure| failure.duration >= LASTING_FAILURE) {
+        if failure.is_some_and(|failure| failure.duration >= LASTING_FAILURE)
+            && !JOBS_WITH_OWN_FINDING.contains(&name.as_str())
+        {
             let message = format!("the background job {name} keeps failing on {host}");
             all.push(own(context, kind::JOB_FAILED, &name, message, JOB_REMEDY));
         }

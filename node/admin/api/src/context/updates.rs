@@ -3,7 +3,7 @@
 
 use axum::body::Bytes;
 use posthouse_api_types::{
-    MANUAL_UPDATE_NOTE, NodeDisks, OfferedUpdate, UpdateRound, UpdateStatus,
+    MANUAL_UPDATE_NOTE, NodeDisks, OfferedUpdate, UpdateCheck, UpdateRound, UpdateStatus,
 };
 use posthouse_directory::Actor;
 
@@ -13,6 +13,16 @@ use super::{ClusterError, ClusterResult};
 pub trait UpdateControl: Send + Sync {
     /// Returns the full status. It queries the other nodes and waits at most ten seconds for each.
     fn status(&self) -> ClusterResult<UpdateStatus>;
+
+    /// Returns the result of this node's last check for a release.
+    fn last_check(&self) -> UpdateCheck;
+
+    /// Checks for a release now.
+    fn check(&self) -> ClusterResult<UpdateCheck>;
+
+    /// Starts to download the available release, which must be `version`, and to install it on all
+    /// appliances.
+    fn install(&self, version: String) -> ClusterResult<()>;
 
     /// Stores a chunk of an update whose total size is `size` bytes. Chunks must arrive in order,
     /// and offset 0 restarts the upload.
@@ -49,6 +59,18 @@ fn refused<T: Send + 'static>() -> ClusterResult<T> {
 impl UpdateControl for NoUpdates {
     fn status(&self) -> ClusterResult<UpdateStatus> {
         Box::pin(std::future::ready(Ok(UpdateStatus::default())))
+    }
+
+    fn last_check(&self) -> UpdateCheck {
+        UpdateCheck::default()
+    }
+
+    fn check(&self) -> ClusterResult<UpdateCheck> {
+        refused()
+    }
+
+    fn install(&self, _: String) -> ClusterResult<()> {
+        refused()
     }
 
     fn put_chunk(&self, _: u64, _: u64, _: Bytes) -> ClusterResult<OfferedUpdate> {

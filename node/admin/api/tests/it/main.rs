@@ -26,5 +26,6 @@ mod sources;
 mod status;
 mod support;
 mod table_imports;
+mod update_settings;
 mod users;
 mod webmail;

@@ -12,6 +12,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, bail};
+use posthouse_releases::compare_versions;
 
 /// The number of boot attempts for a release on trial. The GRUB script supports at most three.
 pub(super) const MAX_BOOT_ATTEMPTS: u32 = 3;
@@ -239,36 +240,8 @@ fn sync(folder: &Path) -> Result<()> {
     nix::unistd::syncfs(&file).map_err(Into::into)
 }
 
-/// Compares versions: digit runs numerically, and other text lexically. `~` sorts before the end of
-/// the string.
-pub(super) fn compare_versions(a: &str, b: &str) -> std::cmp::Ordering {
-    let key = |text: &str| -> Vec<(u8, u64, String)> {
-        let mut parts = Vec::new();
-        let mut rest = text;
-        while let Some(first) = rest.chars().next() {
-            let digits = first.is_ascii_digit();
-            let end = rest.find(|c: char| {
-                c.is_ascii_digit() != digits || (!digits && c == '~' && first != '~')
-            });
-            let (part, after) = rest.split_at(end.unwrap_or(rest.len()).max(1));
-            parts.push(match (digits, first) {
-                (true, _) => (3, part.parse().unwrap_or(u64::MAX), String::new()),
-                (false, '~') => (0, 0, part.to_owned()),
-                (false, _) => (2, 0, part.to_owned()),
-            });
-            rest = after;
-        }
-        // The end of the string sorts after `~` and before everything else.
-        parts.push((1, 0, String::new()));
-        parts
-    };
-    key(a).cmp(&key(b))
-}
-
 #[cfg(test)]
 mod tests {
-    use std::cmp::Ordering;
-
     use super::*;
 
     fn boot_partition(uefi: bool) -> (tempfile::TempDir, BootPartition) {
@@ -383,20 +356,5 @@ mod tests {
         assert!(!boot.release_folder("1.1.0").exists() && boot.release_folder("1.0.0").exists());
         assert_eq!(fs::metadata(boot.environment_file()).unwrap().len() as usize, GRUB_ENV_SIZE);
         assert!(boot.roll_back("1.0.0", "1.1.0").is_err(), "there is nothing to go back to");
-    }
-
-    #[test]
-    fn versions_are_compared_by_their_numbers() {
-        let cases = [
-            ("1.0.0", "1.0.0", Ordering::Equal),
-            ("1.10.0", "1.9.0", Ordering::Greater),
-            ("1.0.1", "1.0", Ordering::Greater),
-            ("1.0~rc1", "1.0", Ordering::Less),
-            ("1.0-2", "1.0-10", Ordering::Less),
-        ];
-        for (a, b, expected) in cases {
-            assert_eq!(compare_versions(a, b), expected, "{a} {b}");
-            assert_eq!(compare_versions(b, a), expected.reverse(), "{b} {a}");
-        }
     }
 }

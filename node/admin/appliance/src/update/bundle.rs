@@ -12,17 +12,15 @@
 use std::{
     fs,
     io::{Read, Write},
-    os::unix::fs::OpenOptionsExt,
     path::Path,
 };
 
 use anyhow::{Context, Result, bail, ensure};
-use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_datadir::{format, write_file};
-use ring::{
-    digest,
-    signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey},
+use posthouse_releases::{
+    KeyRotation, PublicKey, SigningKey, is_signed, is_valid_version, sha256_of,
 };
+use ring::digest;
 use serde::{Deserialize, Serialize};
 
 const MAGIC: &[u8] = b"posthouse-update 1\n";
@@ -54,6 +52,9 @@ pub(super) struct Manifest {
     pub(super) readable_since: u32,
     /// The parts in bundle order.
     pub(super) parts: Vec<BundlePart>,
+    /// The rotations that lead to the signing key.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    rotations: Vec<KeyRotation>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,32 +74,9 @@ impl BundlePart {
     }
 }
 
-/// A public key that is trusted to sign updates.
-#[derive(Clone, Debug)]
-pub(super) struct TrustedKey(Vec<u8>);
-
-impl TrustedKey {
-    /// Reads a file that contains a base64-encoded key.
-    pub(super) fn read(path: &Path) -> Result<Self> {
-        let text = fs::read_to_string(path)?;
-        let line = text.lines().rfind(|line| !line.starts_with('#')).unwrap_or_default();
-        let key = STANDARD.decode(line.trim()).context("the key is not valid base64")?;
-        ensure!(key.len() == 32, "an Ed25519 key must be 32 bytes long");
-        Ok(Self(key))
-    }
-
-    /// Loads all `*.pub` keys in a directory.
-    pub(super) fn load_all(folder: &Path) -> Vec<Self> {
-        let entries =
-            fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
-        let keys = entries.filter(|path| path.extension().is_some_and(|end| end == "pub"));
-        keys.filter_map(|path| Self::read(&path).ok()).collect()
-    }
-}
-
 /// Reads and verifies the manifest of an update. The error explains why the update cannot be
 /// trusted.
-pub(super) fn read_manifest(input: &mut impl Read, trusted: &[TrustedKey]) -> Result<Manifest> {
+pub(super) fn read_manifest(input: &mut impl Read, trusted: &[PublicKey]) -> Result<Manifest> {
     let mut magic = [0; MAGIC.len()];
     input.read_exact(&mut magic).context("the file is too short to be an update")?;
     ensure!(magic == MAGIC, "the file is not a Posthouse update");
@@ -110,11 +88,10 @@ pub(super) fn read_manifest(input: &mut impl Read, trusted: &[TrustedKey]) -> Re
     input.read_exact(&mut manifest).context("the file is truncated")?;
     let mut signature = [0; SIGNATURE_LEN];
     input.read_exact(&mut signature).context("the file is truncated")?;
-    let signed = [SIGNATURE_CONTEXT, &manifest].concat();
-    let good = |key: &TrustedKey| {
-        UnparsedPublicKey::new(&ED25519, &key.0).verify(&signed, &signature).is_ok()
-    };
-    ensure!(trusted.iter().any(good), "the update is not signed by a key that this node trusts");
+    ensure!(
+        is_signed(trusted, SIGNATURE_CONTEXT, &manifest, &signature),
+        "the update is not signed by a key that this node trusts"
+    );
     let manifest: Manifest =
         serde_json::from_slice(&manifest).context("the update manifest is damaged")?;
     validate(&manifest)?;
@@ -122,14 +99,7 @@ pub(super) fn read_manifest(input: &mut impl Read, trusted: &[TrustedKey]) -> Re
 }
 
 fn validate(manifest: &Manifest) -> Result<()> {
-    let word = |c: char| c.is_ascii_alphanumeric() || ".-~".contains(c);
-    let version = &manifest.version;
-    ensure!(
-        version.starts_with(|c: char| c.is_ascii_digit())
-            && version.len() <= 64
-            && version.chars().all(word),
-        "the update has an invalid version name"
-    );
+    ensure!(is_valid_version(&manifest.version), "the update has an invalid version name");
     let known: Vec<_> = manifest
         .parts
         .iter()
@@ -173,19 +143,8 @@ pub(super) fn copy_part(
 
 /// Computes the hash and size of at most `limit` bytes of input.
 pub(super) fn hash_part(name: &str, input: &mut impl Read, limit: u64) -> Result<BundlePart> {
-    let mut hash = digest::Context::new(&digest::SHA256);
-    let mut buffer = vec![0; BUFFER_SIZE];
-    let mut input = input.take(limit);
-    let mut size = 0;
-    loop {
-        let count = input.read(&mut buffer)?;
-        if count == 0 {
-            break;
-        }
-        size += count as u64;
-        hash.update(&buffer[..count]);
-    }
-    Ok(BundlePart { name: name.to_owned(), size, sha256: hex(hash.finish().as_ref()) })
+    let (size, sha256) = sha256_of(input.take(limit))?;
+    Ok(BundlePart { name: name.to_owned(), size, sha256 })
 }
 
 /// Builds an update from a directory that contains the parts.
@@ -207,20 +166,22 @@ fn pack_parts(
     key: &Path,
     output: &mut impl Write,
 ) -> Result<()> {
-    let key = read_key(key)?;
+    let key = SigningKey::read(key)?;
     let mut parts = Vec::new();
     for name in names {
         let mut file = fs::File::open(folder.join(name)).with_context(|| (*name).to_owned())?;
         parts.push(hash_part(name, &mut file, MAX_PART)?);
     }
     let readable_since = format::READABLE_SINCE;
-    let manifest = Manifest { version: version.to_owned(), built, readable_since, parts };
+    let rotations = key.rotations().to_vec();
+    let manifest =
+        Manifest { version: version.to_owned(), built, readable_since, parts, rotations };
     validate(&manifest)?;
     let manifest = serde_json::to_vec(&manifest)?;
     output.write_all(MAGIC)?;
     output.write_all(&u32::try_from(manifest.len())?.to_be_bytes())?;
     output.write_all(&manifest)?;
-    output.write_all(key.sign(&[SIGNATURE_CONTEXT, &manifest].concat()).as_ref())?;
+    output.write_all(&key.sign(SIGNATURE_CONTEXT, &manifest))?;
     for name in names {
         std::io::copy(&mut fs::File::open(folder.join(name))?, output)?;
     }
@@ -228,35 +189,10 @@ fn pack_parts(
     Ok(())
 }
 
-fn read_key(path: &Path) -> Result<Ed25519KeyPair> {
-    Ed25519KeyPair::from_pkcs8(&fs::read(path).context("the key cannot be read")?)
-        .map_err(|_| anyhow::anyhow!("the key is damaged"))
-}
-
 /// Writes a raw 64-byte Ed25519 signature of a file to `FILE.sig`.
 pub(super) fn sign(path: &Path, key: &Path) -> Result<()> {
-    let mut sibling = path.as_os_str().to_owned();
-    sibling.push(".sig");
-    let signature = read_key(key)?.sign(&fs::read(path)?);
-    write_file(Path::new(&sibling), signature.as_ref(), false)
-}
-
-/// Generates a signing key. The private key is written to `path`, and the public key next to it.
-pub(super) fn generate_key(path: &Path) -> Result<()> {
-    let secret = Ed25519KeyPair::generate_pkcs8(&ring::rand::SystemRandom::new())
-        .map_err(|_| anyhow::anyhow!("cannot generate a key"))?;
-    let pair = Ed25519KeyPair::from_pkcs8(secret.as_ref())
-        .map_err(|_| anyhow::anyhow!("cannot generate a key"))?;
-    let public = format!("{}\n", STANDARD.encode(pair.public_key().as_ref()));
-    // An existing key is never overwritten, because installations that trust it could not be
-    // updated any more.
-    let file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
-    let mut file = file.with_context(|| format!("{} cannot be created", path.display()))?;
-    file.write_all(secret.as_ref())?;
-    file.sync_all()?;
-    let mut sibling = path.as_os_str().to_owned();
-    sibling.push(".pub");
-    write_file(Path::new(&sibling), public.as_bytes(), false)
+    let signature = SigningKey::read(key)?.sign(b"", &fs::read(path)?);
+    write_file(&path.with_added_extension("sig"), &signature, false)
 }
 
 pub(super) fn hex(bytes: &[u8]) -> String {
@@ -267,17 +203,17 @@ pub(super) fn hex(bytes: &[u8]) -> String {
 mod tests {
     use super::*;
 
-    fn packed(folder: &Path) -> (Vec<u8>, Vec<TrustedKey>) {
+    fn packed(folder: &Path) -> (Vec<u8>, Vec<PublicKey>) {
         for name in PARTS {
             fs::write(folder.join(name), format!("content of {name}")).unwrap();
         }
-        generate_key(&folder.join("key")).unwrap();
+        SigningKey::generate(&folder.join("key"), None).unwrap();
         let mut bundle = Vec::new();
         pack(folder, "1.2.3", 5, &folder.join("key"), &mut bundle).unwrap();
-        (bundle, TrustedKey::load_all(folder))
+        (bundle, PublicKey::load_all(folder))
     }
 
-    fn read(bundle: &[u8], trusted: &[TrustedKey]) -> Result<Vec<String>> {
+    fn read(bundle: &[u8], trusted: &[PublicKey]) -> Result<Vec<String>> {
         let mut input = bundle;
         let manifest = read_manifest(&mut input, trusted)?;
         let mut parts = Vec::new();
@@ -334,8 +270,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (bundle, _) = packed(folder.path());
         let other = tempfile::tempdir().unwrap();
-        generate_key(&other.path().join("key")).unwrap();
-        for trusted in [TrustedKey::load_all(other.path()), Vec::new()] {
+        SigningKey::generate(&other.path().join("key"), None).unwrap();
+        for trusted in [PublicKey::load_all(other.path()), Vec::new()] {
             let error = read(&bundle, &trusted).unwrap_err();
             assert!(error.to_string().contains("not signed by a key"), "{error:#}");
         }
@@ -345,9 +281,9 @@ mod tests {
     fn generate_key_never_overwrites_a_key() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("key");
-        generate_key(&path).unwrap();
+        SigningKey::generate(&path, None).unwrap();
         let first = fs::read(&path).unwrap();
-        assert!(generate_key(&path).is_err());
+        assert!(SigningKey::generate(&path, None).is_err());
         assert_eq!(fs::read(&path).unwrap(), first);
     }
 

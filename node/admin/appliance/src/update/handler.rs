@@ -10,14 +10,9 @@ use std::{
 use anyhow::{Context, Result};
 use posthouse_api_types::MANUAL_UPDATE_NOTE;
 use posthouse_datadir::update_protocol::{ReleaseStatus, UpdateRequest, UpdateResponse};
+use posthouse_releases::PublicKey;
 
-use super::{
-    TRUSTED_KEYS_DIR,
-    boot::BootPartition,
-    bundle::{self, TrustedKey},
-    install, revert,
-    trial::UpdateState,
-};
+use super::{TRUSTED_KEYS_DIR, boot::BootPartition, bundle, install, revert, trial::UpdateState};
 use crate::{
     data_disk::{self, Overwrite},
     system,
@@ -57,7 +52,7 @@ pub(super) fn handle_request(data: &Path, input: impl Read, mut output: impl Wri
         }
         UpdateRequest::Check => {
             let manifest =
-                bundle::read_manifest(&mut input, &TrustedKey::load_all(TRUSTED_KEYS_DIR.as_ref()));
+                bundle::read_manifest(&mut input, &PublicKey::load_all(TRUSTED_KEYS_DIR.as_ref()));
             manifest.map(|manifest| UpdateResponse::Version(manifest.version))
         }
         UpdateRequest::Install => {

@@ -9,11 +9,12 @@ use std::{
 use anyhow::{Context, Result, bail, ensure};
 use posthouse_api_types::MANUAL_UPDATE_NOTE;
 use posthouse_datadir::format;
+use posthouse_releases::{PublicKey, compare_versions};
 
 use super::{
     TRUSTED_KEYS_DIR,
-    boot::{BootPartition, compare_versions},
-    bundle::{self, Manifest, TrustedKey},
+    boot::BootPartition,
+    bundle::{self, Manifest},
     trial::{NetworkBaseline, PendingUpdate, UpdateState},
 };
 use crate::{RUNTIME_DIR, lock, system};
@@ -32,8 +33,7 @@ pub(super) fn install(input: &mut impl Read, on_progress: &mut dyn FnMut(&str)) 
         Some(true) => bail!("{running} is still on trial: wait until it is confirmed"),
         None => bail!("the boot partition cannot be read"),
     }
-    let manifest =
-        bundle::read_manifest(input, &TrustedKey::load_all(Path::new(TRUSTED_KEYS_DIR)))?;
+    let manifest = bundle::read_manifest(input, &PublicKey::load_all(Path::new(TRUSTED_KEYS_DIR)))?;
     let version = manifest.version.clone();
     // Downgrades are refused because an old release may have known vulnerabilities.
     // `posthouse update revert` returns to the previous release.

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use posthouse_api::{ClusterError, ClusterResult, UpdateControl};
 use posthouse_api_types::{
     InstalledRelease, MANUAL_UPDATE_NOTE, NodeDisks, NodeUpdate, OfferedUpdate, RoundState,
-    UpdateRound, UpdateStatus,
+    UpdateCheck, UpdateRound, UpdateStatus,
 };
 use posthouse_datadir::{
     fetch,
@@ -15,6 +15,7 @@ use posthouse_datadir::{
     web_client::AddressPolicy,
 };
 use posthouse_directory::{Actor, NodeInfo};
+use posthouse_releases::{Release, sha256_of};
 use tokio::sync::mpsc;
 
 use super::{
@@ -37,7 +38,7 @@ impl UpdateManager {
         Arc::new(UpdateApi(self.clone()))
     }
 
-    async fn node_states(&self) -> Vec<(NodeInfo, Result<NodeUpdateState, String>)> {
+    pub(super) async fn node_states(&self) -> Vec<(NodeInfo, Result<NodeUpdateState, String>)> {
         let nodes = self.cluster.parts.directory.nodes().into_iter().filter(NodeInfo::is_member);
         let ask = |node: NodeInfo| async {
             let node_state = self.call_node(node.id, &UpdateRequest::State).await;
@@ -56,6 +57,7 @@ impl UpdateManager {
         // node's.
         let round =
             rounds.max_by_key(|round| (round.state == RoundState::Running, round.leader == own));
+        let check = self.last_check();
         UpdateStatus {
             this_node: own,
             offered: self.state.lock().staged.status.clone(),
@@ -64,6 +66,7 @@ impl UpdateManager {
                 .map(|(node, node_states)| node_view(&node, node_states))
                 .collect(),
             round,
+            check,
         }
     }
 
@@ -178,12 +181,52 @@ impl UpdateManager {
             .await
     }
 
-    /// Downloads an update from a web server. This runs in a background task.
-    async fn download(&self, url: &str) -> Result<(), ClusterError> {
+    /// Claims the staged update for a download, which [`Self::end_download`] must end.
+    pub(super) fn begin_download(&self) -> Result<(), ClusterError> {
+        self.begin_receiving()?;
+        // A client that polls the status must not see the result of the previous download.
+        self.state.lock().staged.status = Some(OfferedUpdate::default());
+        Ok(())
+    }
+
+    /// Releases the staged update. After a failure, it is replaced with the reason.
+    pub(super) async fn end_download(&self, result: &Result<(), ClusterError>) {
+        // An administrator may have started a rollout as soon as the file was complete.
+        if let Err(error) = result
+            && self.running_rollout().is_none()
+        {
+            let failed = OfferedUpdate { problem: error.to_string(), ..OfferedUpdate::default() };
+            let record_failure = |staged: &mut super::StagedUpdate, _| {
+                staged.discard();
+                staged.status = Some(failed);
+                Ok(())
+            };
+            // This fails only while the node is shutting down.
+            let _ = self.modify_staged(record_failure).await;
+        }
+        self.state.lock().receiving = false;
+    }
+
+    /// Checks that the staged update is the file that the index lists. The installer would detect
+    /// damage too, but only after it has overwritten the release that is kept for a rollback.
+    async fn compare_with_index(&self, release: &Release) -> anyhow::Result<()> {
+        let path = self.state.lock().staged.file();
+        let (_, sha256) = run_blocking(move || Ok(sha256_of(std::fs::File::open(path)?)?)).await?;
+        anyhow::ensure!(sha256 == release.sha256, "the update does not match the release index");
+        Ok(())
+    }
+
+    /// Downloads an update from a web server. `listed` is its entry in the index, if it has one.
+    pub(super) async fn download(
+        &self,
+        url: &str,
+        listed: Option<&Release>,
+    ) -> Result<(), ClusterError> {
         let (mut reader, transfer) = fetch::open(url, AddressPolicy::RemoteOnly)
             .await
             .map_err(|error| ClusterError::Refused(format!("{error:#}")))?;
-        self.modify_staged(|staged, free| staged.begin(None, free)).await?;
+        let size = listed.map(|release| release.size);
+        self.modify_staged(move |staged, free| staged.begin(size, free)).await?;
         loop {
             let read = run_blocking(move || {
                 let mut chunk = Vec::new();
@@ -199,23 +242,27 @@ impl UpdateManager {
         }
         let ended = transfer.await.map_err(anyhow::Error::from).flatten();
         ended.map_err(|error| ClusterError::Refused(format!("{error:#}")))?;
+        if let Some(release) = listed {
+            let compared = self.compare_with_index(release).await;
+            compared.map_err(|error| ClusterError::Refused(format!("{error:#}")))?;
+        }
         if let Some(shown) = &mut self.state.lock().staged.status {
             shown.size = Some(shown.received);
         }
         self.verify_if_complete().await.map(drop)
     }
 
-    async fn start_rollout(&self, nodes: Vec<u64>) -> Result<UpdateRound, ClusterError> {
+    pub(super) async fn start_rollout(&self, nodes: Vec<u64>) -> Result<UpdateRound, ClusterError> {
         let refuse = |text: &str| Err(ClusterError::Refused(text.to_owned()));
         let offered = self.state.lock().staged.status.clone().unwrap_or_default();
         if offered.version.is_empty() {
             return refuse("there is no update on this node: upload one first");
         }
         let states = self.node_states().await;
-        let is_running = |states: &NodeUpdateState| {
-            states.round.as_ref().is_some_and(|round| round.state == RoundState::Running)
-        };
-        if states.iter().any(|(_, states)| states.as_ref().is_ok_and(is_running)) {
+        if states
+            .iter()
+            .any(|(_, states)| states.as_ref().is_ok_and(NodeUpdateState::is_coordinating))
+        {
             return refuse("a rolling update is already in progress");
         }
         let own = self.cluster.parts.node;
@@ -310,6 +357,23 @@ impl UpdateControl for UpdateApi {
         Box::pin(async move { Ok(updates.view().await) })
     }
 
+    fn last_check(&self) -> UpdateCheck {
+        self.0.last_check()
+    }
+
+    fn check(&self) -> ClusterResult<UpdateCheck> {
+        let updates = self.0.clone();
+        Box::pin(async move { updates.check_now().await })
+    }
+
+    fn install(&self, version: String) -> ClusterResult<()> {
+        let updates = self.0.clone();
+        Box::pin(async move {
+            updates.require_appliance()?;
+            updates.install_release(&version).await
+        })
+    }
+
     fn put_chunk(&self, offset: u64, size: u64, part: Bytes) -> ClusterResult<OfferedUpdate> {
         let updates = self.0.clone();
         Box::pin(async move {
@@ -327,20 +391,10 @@ impl UpdateControl for UpdateApi {
         let updates = self.0.clone();
         Box::pin(async move {
             updates.require_appliance()?;
-            updates.begin_receiving()?;
+            updates.begin_download()?;
             tokio::spawn(async move {
-                if let Err(error) = updates.download(&url).await {
-                    let problem = error.to_string();
-                    let failed = OfferedUpdate { problem, ..OfferedUpdate::default() };
-                    let record_failure = |staged: &mut super::StagedUpdate, _| {
-                        staged.discard();
-                        staged.status = Some(failed);
-                        Ok(())
-                    };
-                    // This fails only while the node is shutting down.
-                    let _ = updates.modify_staged(record_failure).await;
-                }
-                updates.state.lock().receiving = false;
+                let result = updates.download(&url, None).await;
+                updates.end_download(&result).await;
             });
             Ok(())
         })

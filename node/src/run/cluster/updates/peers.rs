@@ -4,7 +4,7 @@ use std::{sync::Weak, time::Duration};
 
 use bytes::Bytes;
 use posthouse_alerts::announce_restart;
-use posthouse_api_types::UpdateRound;
+use posthouse_api_types::{RoundState, UpdateRound};
 use posthouse_cluster::{
     NodeId,
     env::BoxFuture,
@@ -63,6 +63,13 @@ pub(super) struct NodeUpdateState {
     pub(super) work: Option<InstallProgress>,
     /// The rollout that the node coordinates or last coordinated.
     pub(super) round: Option<UpdateRound>,
+}
+
+impl NodeUpdateState {
+    /// Returns whether the node coordinates a rollout that is in progress.
+    pub(super) fn is_coordinating(&self) -> bool {
+        self.round.as_ref().is_some_and(|round| round.state == RoundState::Running)
+    }
 }
 
 /// The progress of installing an update.
