@@ -112,6 +112,20 @@ scenario("a node that is not an appliance shows its version and how to update it
   await assertAccessible(page);
 });
 
+scenario("the update settings are saved, and a failed check is shown", async () => {
+  ({ page } = await openConsole(browser));
+  defer(() => api("PUT", "/updates/settings", { index_url: "" }));
+  await go(page, "Updates");
+  await page.getByRole("button", { name: "Update settings" }).click();
+  const editor = page.getByRole("dialog");
+  await editor.getByLabel("URL of the release index").fill(`${BASE}/releases.index`);
+  await editor.getByLabel("Maintenance window").fill("Sun 02:00-04:00");
+  await editor.getByRole("button", { name: "Save", exact: true }).click();
+  await page.getByText("at these times: Sun 02:00-04:00").waitFor();
+  await page.getByRole("button", { name: "Check for updates" }).click();
+  await page.getByText("The check for updates failed").waitFor();
+});
+
 scenario("a support bundle is downloaded and audited, and only by full administrators", async () => {
   ({ page } = await openConsole(browser));
   await go(page, "Support bundle");

@@ -3,11 +3,12 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 
 import { api, request, type Schemas, sentence } from "../../shared/api/client";
-import { t } from "../../shared/language";
+import { said, t } from "../../shared/language";
 import { Confirm, fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
+import { UpdateCheckSection } from "./update-check";
 
 type Status = Schemas["UpdateStatus"];
 type Round = Schemas["UpdateRound"];
@@ -24,6 +25,7 @@ export function UpdatesPage() {
         {(found) => (
           <Stack gap="lg">
             {found.round && <RoundPanel round={found.round} own={found.this_node} full={rights.full} />}
+            <UpdateCheckSection status={found} />
             <Nodes status={found} />
             {rights.full && found.nodes.some((node) => node.appliance && node.node === found.this_node) && <Offer status={found} />}
             {rights.full && <WayBack status={found} />}
@@ -134,7 +136,7 @@ function Offer({ status }: { status: Status }) {
         </Group>
         {send.isPending && <Progress value={percent} aria-label={t("Upload progress")} />}
         {coming && !send.isPending && <Text size="sm" role="status">{t("{n} MB received.", { n: Math.round((offered?.received ?? 0) / PART) })}</Text>}
-        {offered?.problem && <Alert color="red" variant="light" role="alert" title={sentence(offered.problem)} />}
+        {offered?.problem && <Alert color="red" variant="light" role="alert" title={said(sentence(offered.problem))} />}
         <ProblemAlert error={send.error ?? fetch.error} />
         {offered?.version && (
           <Group>

@@ -59,7 +59,7 @@ export const KEYWORDS: Record<string, string> = {
   "/services": "services, ports, listeners, protocols, SMTP, IMAP, POP3, firewall, Dienste, Protokolle",
   "/alerts": "notification, webhook, Teams, Slack, heartbeat, silence, monitoring, Alarm, Benachrichtigung, Überwachung",
   "/disks": "data disk, second disk, storage, volume, space, Datenträger, Festplatte",
-  "/updates": "upgrade, version, patch, rollback, Aktualisierung",
+  "/updates": "upgrade, version, patch, rollback, maintenance window, Aktualisierung, Wartungsfenster",
   "/backup": "backup, restore, disaster recovery, S3, NFS, NAS, Datensicherung, Wiederherstellung",
   "/certificate": "SSL, TLS, HTTPS, certificate, PFX, PKCS#12, P12, PEM, CSR, certificate signing request, Let’s Encrypt, ACME, Zertifikat, Zertifikatsanforderung",
   "/networks": "IP address groups, subnets, time ranges, business hours, HTTP proxy, IP-Adressgruppen, Subnetze, Zeitpläne, Geschäftszeiten",
