@@ -4,7 +4,7 @@
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{SourceKind, SourceSpec, key};
 use posthouse_sources::{
-    SourceOptions, Watermark,
+    BindMethod, SourceOptions, Watermark,
     join::{self, AES_ONLY, AccountState, DomainProbe, JoinTarget, MAX_SKEW, Machine},
 };
 
@@ -244,13 +244,14 @@ impl Membership {
         let state = match queried {
             Ok(state) => state,
             Err(error) => {
-                let remedy =
-                    "If the machine account was reset or deleted, join again with --replace.";
+                let remedy = "If the machine account was reset or deleted, join again with \
+                     --replace. Otherwise, check the clocks and port 88 on the domain controllers.";
                 findings.add("account", CheckStatus::Failed, error.to_string(), remedy);
                 return;
             }
         };
         findings.ok("account", format!("{} can authenticate ({})", machine.account, state.dn));
+        findings.ok("bind", describe_bind(&state));
         check_key_version(&machine, &state, findings);
         check_spns(&machine, &state, &wanted, findings);
         check_encryption_types(&state, findings);
@@ -328,6 +329,19 @@ fn check_clock(probe: &DomainProbe, findings: &mut Findings) {
         }
         _ => findings.ok("clock", detail),
     }
+}
+
+/// Names the LDAP bind method. The fallback is not a fault, because TLS protects it too and older
+/// Samba versions accept no other method over TLS by default.
+fn describe_bind(state: &AccountState) -> String {
+    let method = match &state.bind {
+        BindMethod::Kerberos => "a Kerberos bind".to_owned(),
+        BindMethod::Simple => "a simple bind".to_owned(),
+        BindMethod::SimpleFallback(error) => {
+            format!("a simple bind because Kerberos failed: {error}")
+        }
+    };
+    format!("the LDAP connection to {} uses {method}", state.controller)
 }
 
 fn check_key_version(machine: &Machine, state: &AccountState, findings: &mut Findings) {

@@ -18,8 +18,8 @@ pub enum CheckStatus {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DoctorFinding {
     /// The name of the check: `controllers`, `clock`, `certificate`, `account`, `key version`,
-    /// `names`, `encryption`, `password`, `sign-on`, `reading`, `conflicts`, `keytab`, `keys` or
-    /// `ntlm`.
+    /// `names`, `encryption`, `password`, `sign-on`, `reading`, `conflicts`, `keytab`, `keys`,
+    /// `bind` or `ntlm`.
     pub check: &'static str,
     /// The directory that was checked. It is empty for checks of the node itself.
     pub directory: String,

@@ -136,7 +136,14 @@ impl Membership {
         let made =
             join::create_account(target, administrator, &wanted, &password, self.now()).await;
         let made = made.map_err(|error| wrap_takeover_error(error.into()))?;
-        match self.complete_join(actor, &request, &wanted, &made, mail_domain, &password).await {
+        // The test login and the first binds use the KDC that created the account. Others may not
+        // have replicated it yet, and DNS need not list any controller.
+        let kdcs = vec![join::controller_host(&made.controller)];
+        self.set_joining_realm(Some((made.domain.to_uppercase(), kdcs))).await;
+        let joined =
+            self.complete_join(actor, &request, &wanted, &made, mail_domain, &password).await;
+        self.set_joining_realm(None).await;
+        match joined {
             Ok(report) => Ok(report),
             Err(error) if made.created => {
                 let controller_target = target_at_controller(target, &made.controller);
@@ -209,16 +216,7 @@ impl Membership {
             joined: now.0,
         };
         let keytab = self.build_keytab(&machine).await?;
-        // The test login uses the controller that created the account. Others may not have
-        // replicated it yet, and DNS need not list any controller.
-        self.set_joining_realm(Some((
-            machine.realm(),
-            vec![join::controller_host(&made.controller)],
-        )))
-        .await;
-        let test_principal = self.test_login(&machine, password, &keytab).await;
-        self.set_joining_realm(None).await;
-        let test_principal = test_principal?;
+        let test_principal = self.test_login(&machine, password, &keytab).await?;
         let controller_target = target_at_controller(&request.target, &made.controller);
         let (ca, pin_warning) =
             self.discover_cas(&controller_target, &machine.bind_name(), password).await;

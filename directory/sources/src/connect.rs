@@ -11,6 +11,7 @@ use crate::{
     SourceError,
     cert_error::ServerCertError,
     error::sanitize_message,
+    kerberos_bind::{BindMethod, KerberosBindError, try_kerberos_bind},
     locate::{Controller, resolve},
     trust,
 };
@@ -36,18 +37,50 @@ pub(crate) fn tls_config(spec: &SourceSpec) -> Result<Option<Arc<ClientConfig>>,
     trust::client_config(&spec.ca).map_err(|_| SourceError::InvalidCa)
 }
 
-/// Connects to one server and performs a simple bind.
+/// Connects to one server and binds.
 pub(crate) async fn connect(
     spec: &SourceSpec,
     controller: &Controller,
     config: &Option<Arc<ClientConfig>>,
     password: &str,
-) -> Result<Ldap, SourceError> {
+) -> Result<(Ldap, BindMethod), SourceError> {
     // A bind with an empty password would succeed without authenticating (RFC 4513 §5.1.2).
     if password.is_empty() || spec.bind_name.trim().is_empty() {
         return Err(SourceError::WrongPassword);
     }
     let mut ldap = connect_tls(spec, controller, config).await?;
+    let method = try_kerberos_bind(&mut ldap, spec, password, HANDSHAKE_TIMEOUT).await;
+    if method != BindMethod::Kerberos {
+        let bound = simple_bind(&mut ldap, spec, controller, password).await;
+        bound.map_err(|error| combine_errors(error, &method, controller))?;
+    }
+    Ok((ldap, method))
+}
+
+/// Returns the error to report for a failed simple bind, which may have followed a Kerberos bind.
+fn combine_errors(
+    simple: SourceError,
+    method: &BindMethod,
+    controller: &Controller,
+) -> SourceError {
+    let BindMethod::SimpleFallback(kerberos) = method else { return simple };
+    let host = controller.to_string();
+    // The KDC has accepted the password, so it is not wrong and another controller may be tried.
+    if simple == SourceError::WrongPassword && matches!(kerberos, KerberosBindError::Rejected(_)) {
+        let text = format!("the simple bind failed, and {kerberos}");
+        return SourceError::Refused { host, code: code::INVALID_CREDENTIALS, text };
+    }
+    // This is not a warning, because each key rotation first tries a password that is not yet set.
+    tracing::info!(target: "security", host, %kerberos, %simple, "both LDAP bind methods failed");
+    simple
+}
+
+async fn simple_bind(
+    ldap: &mut Ldap,
+    spec: &SourceSpec,
+    controller: &Controller,
+    password: &str,
+) -> Result<(), SourceError> {
     let unreachable =
         |cause: String| SourceError::Unreachable { host: controller.to_string(), cause };
     let response = timeout(HANDSHAKE_TIMEOUT, ldap.simple_bind(spec.bind_name.trim(), password))
@@ -55,7 +88,7 @@ pub(crate) async fn connect(
         .map_err(|_| unreachable("the LDAP bind timed out".into()))?
         .map_err(|e| unreachable(sanitize_message(&e.to_string())))?;
     match response.rc {
-        code::SUCCESS => Ok(ldap),
+        code::SUCCESS => Ok(()),
         code::INVALID_CREDENTIALS => Err(bind_error(&response.text)),
         other => Err(SourceError::Refused {
             host: controller.to_string(),
@@ -164,6 +197,21 @@ fn inner_tls_error(error: &io::Error) -> Option<&rustls::Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn password_that_the_kdc_accepted_is_not_reported_as_wrong() {
+        let controller = Controller::parse("dc1.ad.test", SourceTls::Ldaps);
+        let after = |kerberos| {
+            let method = BindMethod::SimpleFallback(kerberos);
+            combine_errors(SourceError::WrongPassword, &method, &controller)
+        };
+        let error = after(KerberosBindError::Rejected("data 80090346".to_owned()));
+        assert!(error.should_fail_over() && error.to_string().contains("80090346"), "{error}");
+        // Key rotation relies on this error to learn which password the directory has.
+        for kerberos in [KerberosBindError::NoTicket(String::new()), KerberosBindError::Timeout] {
+            assert_eq!(after(kerberos), SourceError::WrongPassword);
+        }
+    }
 
     #[test]
     fn bind_failure_reasons_are_distinguished() {

@@ -21,6 +21,7 @@ mod error;
 pub mod fuzz;
 pub mod join;
 mod kdc;
+mod kerberos_bind;
 mod ldap;
 mod locate;
 mod mail_attributes;
@@ -42,6 +43,7 @@ pub use cert_error::ServerCertError;
 pub use connect::tls_error;
 pub use error::SourceError;
 pub use kdc::send_to_kdc;
+pub use kerberos_bind::{BindMethod, KerberosBindError, try_kerberos_bind};
 pub use locate::locate_controllers;
 pub use options::{OptionsError, PasswordChange, SelectionMode, SourceOptions};
 pub use preview::{

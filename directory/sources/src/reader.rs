@@ -71,7 +71,7 @@ impl SourceReader {
         let mut first_error = None;
         for controller in controllers {
             let opened = async {
-                let ldap = connect::connect(spec, &controller, &config, password).await?;
+                let (ldap, _) = connect::connect(spec, &controller, &config, password).await?;
                 Self::from_connection(LdapConnection::new(ldap, controller.clone()), spec, options)
                     .await
             };

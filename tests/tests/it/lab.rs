@@ -14,6 +14,7 @@ mod harness;
 mod http_negotiate;
 mod kdc_proxy;
 mod kerberos;
+mod kerberos_bind;
 mod leavers;
 mod mechanisms;
 mod ntlm;

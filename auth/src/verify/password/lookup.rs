@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ldap3::{Ldap, Scope, SearchEntry, ldap_escape};
 use posthouse_directory::{Account, SourceKind, SourceSpec};
-use posthouse_sources::{dn, options::format_key};
+use posthouse_sources::{BindMethod, dn, options::format_key, try_kerberos_bind};
 use tokio::{
     sync::SemaphorePermit,
     time::{Instant, timeout_at},
@@ -28,6 +28,8 @@ use crate::AuthError;
 const CONFIRMATION_TTL: Duration = Duration::from_secs(3_600);
 /// How long a rejected password of a source's bind account is not retried.
 const BIND_FAILURE_BACKOFF: Duration = Duration::from_secs(300);
+/// The time limit of a Kerberos bind. It leaves half of a login's time for the simple bind.
+const KERBEROS_BIND_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the account's entry with its most recently known bind name.
 pub(super) fn user_entry(
@@ -202,6 +204,10 @@ pub(super) async fn bind_as_source(
         return Err(VerifyError::misconfigured(
             "the directory rejected the password of the bind account",
         ));
+    }
+    if try_kerberos_bind(ldap, source, &secret, KERBEROS_BIND_TIMEOUT).await == BindMethod::Kerberos
+    {
+        return Ok(true);
     }
     let result = ldap.simple_bind(&source.bind_name, &secret).await;
     let result = result.map_err(|error| VerifyError::Unreachable(error.to_string()))?;

@@ -36,7 +36,7 @@ impl ChangeListener {
         for controller in controllers {
             let host = controller.host.clone();
             let opened = async {
-                let ldap = connect::connect(spec, &controller, &config, password).await?;
+                let (ldap, _) = connect::connect(spec, &controller, &config, password).await?;
                 Self::start(LdapConnection::new(ldap, controller.clone())).await
             };
             match catch_panic(&host, opened).await {

@@ -12,7 +12,7 @@ use super::{
     session::{JoinSession, is_attribute_rejection},
     string_to_key::AES_ONLY,
 };
-use crate::referrals::dn_to_domain;
+use crate::{BindMethod, referrals::dn_to_domain};
 
 /// UF_WORKSTATION_TRUST_ACCOUNT (MS-SAMR §2.2.1.13).
 const WORKSTATION_TRUST: i64 = 0x1000;
@@ -90,6 +90,8 @@ pub struct AccountState {
     pub skew: Option<i64>,
     /// The domain controller that was queried.
     pub controller: String,
+    /// The method by which the query authenticated.
+    pub bind: BindMethod,
     /// The required SPNs that other accounts hold.
     pub conflicts: Vec<SpnConflict>,
 }
@@ -502,6 +504,7 @@ async fn read_account(
         password_set: number("pwdlastset").map(|ticks| ticks / 10_000_000 - 11_644_473_600),
         skew: None,
         controller: session.controller.to_string(),
+        bind: session.bind.clone(),
         conflicts: Vec::new(),
     };
     Ok((state, entry.bytes("objectguid").unwrap_or_default().to_vec()))

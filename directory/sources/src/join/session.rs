@@ -7,7 +7,7 @@ use posthouse_directory::{DomainId, SourceId, SourceKind, SourceSpec, SourceTls,
 
 use super::{JoinError, names};
 use crate::{
-    SourceError,
+    BindMethod, SourceError,
     ad::LdapEntry,
     connect::{self, code},
     error::{catch_panic, sanitize_message},
@@ -102,6 +102,7 @@ pub(crate) struct JoinSession {
     target: JoinTarget,
     pub(crate) user: String,
     pub(crate) root: RootDse,
+    pub(crate) bind: BindMethod,
 }
 
 impl JoinSession {
@@ -117,10 +118,10 @@ impl JoinSession {
         for controller in locate::controllers(&spec).await? {
             let connected = connect::connect(&spec, &controller, &config, password);
             match catch_panic(&controller.host, connected).await {
-                Ok(ldap) => {
+                Ok((ldap, bind)) => {
                     let root = RootDse::default();
                     let (user, target) = (user.to_owned(), target.clone());
-                    let mut session = Self { ldap, controller, target, user, root };
+                    let mut session = Self { ldap, controller, target, user, root, bind };
                     session.root = session.read_root_dse().await?;
                     return Ok(session);
                 }

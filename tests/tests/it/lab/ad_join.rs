@@ -65,7 +65,11 @@ pub(super) fn administrator(lab: &AdLab) -> (&str, &str) {
     ("Administrator", &lab.admin_password)
 }
 
-fn join_as_administrator(node: &TestNode, lab: &AdLab, extra_args: &[&str]) -> Result<()> {
+pub(super) fn join_as_administrator(
+    node: &TestNode,
+    lab: &AdLab,
+    extra_args: &[&str],
+) -> Result<()> {
     let output = join(node, lab, administrator(lab), extra_args)?;
     ensure!(output.status.success(), "{}\n{}", output_to_string(&output), node.log());
     Ok(())
@@ -189,7 +193,7 @@ fn keytab_from_printed_samba_commands_accepts_tickets() {
 
 /// Returns the findings of `auth doctor`, and checks that it exits with an error exactly if a check
 /// failed.
-fn doctor(node: &TestNode) -> Result<Value> {
+pub(super) fn doctor(node: &TestNode) -> Result<Value> {
     let output = node.command(["auth", "doctor", "--json"])?;
     let findings: Value =
         serde_json::from_slice(&output.stdout).with_context(|| output_to_string(&output))?;
