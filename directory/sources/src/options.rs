@@ -70,9 +70,8 @@ impl Document for SourceOptions {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PasswordChange {
-    /// The method depends on the kind of directory. Active Directory uses LDAP, or Kerberos if
-    /// passwords are verified through Kerberos. Open Directory uses Kerberos, and other directories
-    /// use the LDAP extended operation.
+    /// The method depends on the kind of directory. Active Directory prefers LDAP, Open Directory
+    /// uses Kerberos, and other directories use the LDAP extended operation.
     #[default]
     Auto,
     Ldap,

@@ -36,6 +36,8 @@ const PASSWORD_RESTRICTION: &str = "0000052D";
 pub(crate) enum ChangeMethod {
     /// A modification of Active Directory's `unicodePwd` attribute (MS-ADTS §3.1.1.3.1.5).
     UnicodePwd,
+    /// [`Self::UnicodePwd`], or Kerberos if the user cannot bind, like a member of Protected Users.
+    UnicodePwdOrKerberos,
     /// The Password Modify extended operation (RFC 3062).
     Modify,
     /// The Kerberos change password protocol (RFC 3244).
@@ -50,23 +52,28 @@ pub(crate) fn change_method(
 ) -> Option<ChangeMethod> {
     let source = account_source(&directories.ctx, account)?;
     let wanted = source_options(&directories.ctx, &source).ok()?.password_change;
-    let by_ldap = match source.kind {
-        SourceKind::ActiveDirectory => ChangeMethod::UnicodePwd,
-        SourceKind::OpenDirectory | SourceKind::Ldap => ChangeMethod::Modify,
-        SourceKind::Scim => return None,
-    };
-    let has_kdc = match source.kind {
-        SourceKind::ActiveDirectory => directories.ctx.directory.flag(key::PASSWORD_BY_KERBEROS),
-        SourceKind::OpenDirectory => true,
-        SourceKind::Ldap | SourceKind::Scim => false,
-    };
-    let has_principal = primary_principal(account).is_some();
-    match wanted {
-        PasswordChange::Never => None,
-        PasswordChange::Ldap => Some(by_ldap),
-        PasswordChange::Kerberos => has_principal.then_some(ChangeMethod::Kerberos),
-        PasswordChange::Auto if has_kdc && has_principal => Some(ChangeMethod::Kerberos),
-        PasswordChange::Auto => Some(by_ldap),
+    let is_verified_by_kdc = directories.ctx.directory.flag(key::PASSWORD_BY_KERBEROS);
+    select_method(source.kind, wanted, primary_principal(account).is_some(), is_verified_by_kdc)
+}
+
+fn select_method(
+    kind: SourceKind,
+    wanted: PasswordChange,
+    has_principal: bool,
+    is_verified_by_kdc: bool,
+) -> Option<ChangeMethod> {
+    let may_use_kdc = wanted == PasswordChange::Auto && has_principal;
+    match (kind, wanted) {
+        (SourceKind::Scim, _) | (_, PasswordChange::Never) => None,
+        (_, PasswordChange::Kerberos) => has_principal.then_some(ChangeMethod::Kerberos),
+        // LDAP is preferred, because the Kerberos call reports a failure with some builds of
+        // Windows Server 2025 although the password has changed.
+        (SourceKind::ActiveDirectory, _) if may_use_kdc && is_verified_by_kdc => {
+            Some(ChangeMethod::UnicodePwdOrKerberos)
+        }
+        (SourceKind::ActiveDirectory, _) => Some(ChangeMethod::UnicodePwd),
+        (SourceKind::OpenDirectory, _) if may_use_kdc => Some(ChangeMethod::Kerberos),
+        (SourceKind::OpenDirectory | SourceKind::Ldap, _) => Some(ChangeMethod::Modify),
     }
 }
 
@@ -87,8 +94,12 @@ pub(crate) async fn change(
     let changed = async {
         match way {
             ChangeMethod::Kerberos => change_by_kerberos(directories, account, old, new).await,
-            ChangeMethod::UnicodePwd => {
-                change_by_unicode_pwd(directories, &source, account, old, new, deadline).await
+            ChangeMethod::UnicodePwd | ChangeMethod::UnicodePwdOrKerberos => {
+                let bind = bind_as_user(directories, &source, account, old, deadline).await;
+                if bind.is_err() && way == ChangeMethod::UnicodePwdOrKerberos {
+                    return change_by_kerberos(directories, account, old, new).await;
+                }
+                change_by_unicode_pwd(directories, &source, account, old, new, bind?).await
             }
             ChangeMethod::Modify => {
                 change_by_password_modify(directories, &source, account, old, new, deadline).await
@@ -155,10 +166,9 @@ async fn change_by_unicode_pwd(
     account: &Account,
     old: &Password,
     new: &Password,
-    deadline: Instant,
+    bind: UserBind<'_>,
 ) -> Result<(), VerifyError> {
-    let UserBind { entry, permit: _permit, mut ldap, expired } =
-        bind_as_user(directories, source, account, old, deadline).await?;
+    let UserBind { entry, permit: _permit, mut ldap, expired } = bind;
     if expired && !lookup::bind_as_source(directories, source, &mut ldap).await? {
         return change_by_kerberos(directories, account, old, new).await;
     }
@@ -307,6 +317,29 @@ mod tests {
     fn result(rc: u32, text: &str) -> LdapResult {
         let (matched, text) = (String::new(), text.to_owned());
         LdapResult { rc, matched, text, refs: Vec::new(), ctrls: Vec::new() }
+    }
+
+    #[test]
+    fn active_directory_prefers_ldap_unless_kerberos_is_selected() {
+        use ChangeMethod::{Kerberos, Modify, UnicodePwd, UnicodePwdOrKerberos};
+        use PasswordChange::{Auto, Never};
+        use SourceKind::{ActiveDirectory, OpenDirectory};
+        for (kind, wanted, has_principal, is_verified_by_kdc, expected) in [
+            (ActiveDirectory, Auto, true, true, Some(UnicodePwdOrKerberos)),
+            (ActiveDirectory, Auto, true, false, Some(UnicodePwd)),
+            (ActiveDirectory, Auto, false, true, Some(UnicodePwd)),
+            (ActiveDirectory, PasswordChange::Ldap, true, true, Some(UnicodePwd)),
+            (ActiveDirectory, PasswordChange::Kerberos, true, false, Some(Kerberos)),
+            (ActiveDirectory, PasswordChange::Kerberos, false, true, None),
+            (ActiveDirectory, Never, true, true, None),
+            (OpenDirectory, Auto, true, false, Some(Kerberos)),
+            (OpenDirectory, Auto, false, false, Some(Modify)),
+            (SourceKind::Ldap, Auto, true, true, Some(Modify)),
+            (SourceKind::Scim, Auto, true, true, None),
+        ] {
+            let method = select_method(kind, wanted, has_principal, is_verified_by_kdc);
+            assert_eq!(method, expected, "{kind:?}, {wanted:?}");
+        }
     }
 
     #[test]
