@@ -122,6 +122,9 @@ scenario("an administrator configures the provider, sees the claims of a trial a
   const { page } = admin;
   await page.goto(`${URL}/admin/oidc`);
   await click(page, "Set up a provider");
+  // The ID tokens of AD FS have no custom claims by default.
+  await page.getByLabel("Product").selectOption("AD FS");
+  await expect(page.getByLabel("Claim that identifies a user permanently")).toHaveValue("sub");
   await page.getByLabel("Product").selectOption("Microsoft Entra ID");
   const fields = { "Issuer URL": `${provider.issuer}/`, "Client ID": CLIENT.id, "Client secret": CLIENT.secret, "Trusted CAs": provider.ca, "Audience of": MAIL.audience, "Scope of": MAIL.scope };
   for (const [label, value] of Object.entries(fields)) await page.getByLabel(label).fill(value);

@@ -164,7 +164,10 @@ impl Claims {
     pub(crate) fn login_name(&self, claim: &str) -> Result<&str, AuthError> {
         let name = self.text(claim).ok_or_else(|| rejected(format!("it has no claim {claim}")))?;
         if claim == "email" && self.0.get("email_verified") != Some(&Value::Bool(true)) {
-            return Err(rejected("the provider has not verified the email address"));
+            return Err(rejected(
+                "the provider has not verified the email address; see Trust Email in Keycloak, or \
+                 email_verified in the scope mapping of authentik",
+            ));
         }
         Ok(name)
     }

@@ -15,7 +15,7 @@ type TextField = Exclude<keyof Settings, "enabled" | "enforces_mfa">;
 const PRESETS: Record<string, { subject_claim: string; login_claim: string; example: string }> = {
   "Microsoft Entra ID": { subject_claim: "oid", login_claim: "upn", example: "https://login.microsoftonline.com/TENANT-ID/v2.0" },
   "Keycloak": { subject_claim: "sub", login_claim: "email", example: "https://id.example.com/realms/REALM" },
-  "AD FS": { subject_claim: "objectGUID", login_claim: "upn", example: "https://fs.example.com/adfs" },
+  "AD FS": { subject_claim: "sub", login_claim: "upn", example: "https://fs.example.com/adfs" },
   "authentik": { subject_claim: "sub", login_claim: "email", example: "https://id.example.com/application/o/SLUG/" },
 };
 
