@@ -159,6 +159,15 @@ pub fn split(address: &str) -> Option<(String, String)> {
     Some((valid.then_some(local)?, domain(host)?))
 }
 
+/// Returns the mail address in a value that may have a type prefix, as in `proxyAddresses`. Returns
+/// `None` for other types of address, such as `sip:` and `X500:`.
+pub fn smtp_address(value: &str) -> Option<&str> {
+    match value.split_once(':') {
+        Some((kind, address)) => kind.eq_ignore_ascii_case("smtp").then_some(address),
+        None => Some(value),
+    }
+}
+
 /// Normalises a Kerberos principal for comparison, with the name in lower case and the realm in
 /// upper case.
 pub fn principal(text: &str) -> Option<String> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use posthouse_directory::{Person, ResourceInfo, ResourceKind};
+use posthouse_directory::{Person, ResourceInfo, ResourceKind, name::smtp_address};
 
 use crate::{
     ad::LdapEntry,
@@ -122,10 +122,7 @@ pub(crate) fn field_text<'a>(
 pub(crate) fn addresses(entry: &LdapEntry, options: &EffectiveOptions) -> Vec<String> {
     let values = field_values(entry, options, Field::Addresses);
     let primary = values.iter().filter_map(|value| value.strip_prefix("SMTP:"));
-    let others = values.iter().filter_map(|value| match value.split_once(':') {
-        None => Some(*value),
-        Some((kind, address)) => kind.eq_ignore_ascii_case("smtp").then_some(address),
-    });
+    let others = values.iter().copied().filter_map(smtp_address);
     let mut found: Vec<String> = Vec::new();
     for address in primary.chain(others) {
         let address = address.trim().to_lowercase();

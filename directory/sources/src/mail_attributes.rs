@@ -1,6 +1,7 @@
 //! The mail attributes of an entry other than its addresses. Most of them come from the Exchange
 //! schema.
 
+use posthouse_directory::name::smtp_address;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -221,11 +222,7 @@ fn forward_target(entry: &LdapEntry) -> Option<ForwardTarget> {
         }
         address => address,
     };
-    let address = match address.split_once(':') {
-        Some((kind, address)) if kind.eq_ignore_ascii_case("smtp") => address,
-        Some(_) => return None,
-        None => address,
-    };
+    let address = smtp_address(address)?;
     address.contains('@').then(|| ForwardTarget::Address(address.trim().to_owned()))
 }
 

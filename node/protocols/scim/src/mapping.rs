@@ -30,6 +30,11 @@ fn of_type<'a>(list: &'a Value, wanted: &str) -> &'a Value {
     found.unwrap_or(&Value::Null)
 }
 
+/// Returns the mail address in an attribute. Entra ID sends `proxyAddresses` with their prefixes.
+fn mail_address(value: &Value) -> Option<&str> {
+    name::smtp_address(value.as_str()?.trim())
+}
+
 impl Tenant<'_> {
     /// Returns the account for a resource. The directory preserves what administrators have set,
     /// such as rights and quotas, and reports names that are invalid or taken as conflicts.
@@ -42,12 +47,13 @@ impl Tenant<'_> {
         let now = self.directory.environment().clock.now();
         let display_name = text(&attributes["displayName"]);
         let key = id.0.as_bytes().to_vec();
+        let mail = mail_address(&attributes[MAIL_GROUP]["mail"]);
         let group = Account {
             id,
             domain: self.source.domain,
             name: display_name.replace(['@', '~', '\\', '"'], ""),
             display_name,
-            addresses: self.hosted_address(&attributes[MAIL_GROUP]["mail"]).into_iter().collect(),
+            addresses: mail.and_then(|mail| self.hosted_address(mail)).into_iter().collect(),
             origin: AccountOrigin::Mapped { source: self.source.id, key, dn: String::new() },
             state: AccountState::Enabled,
             published: true,
@@ -73,9 +79,9 @@ impl Tenant<'_> {
         // The user name is also an address, because a login is resolved by address first.
         let listed =
             emails.into_iter().map(|email| &email["value"]).chain([&attributes["userName"]]);
-        let own = Value::from(login.as_str());
         let addresses: Vec<_> = listed
-            .map(|value| if name::fold(&text(value)) == user_name { &own } else { value })
+            .filter_map(mail_address)
+            .map(|value| if name::fold(value) == user_name { login.as_str() } else { value })
             .filter_map(|value| self.hosted_address(value))
             .collect();
         let from_address = || addresses.iter().find_map(|one| name::local(one.split_once('@')?.0));
@@ -114,8 +120,8 @@ impl Tenant<'_> {
     }
 
     /// Returns an address with the main name of its domain, or `None` if the domain is not hosted.
-    fn hosted_address(&self, value: &Value) -> Option<String> {
-        let (local, host) = name::split(value.as_str()?)?;
+    fn hosted_address(&self, address: &str) -> Option<String> {
+        let (local, host) = name::split(address)?;
         Some(format!("{local}@{}", self.directory.domain_by_name(&host)?.name))
     }
 
@@ -136,14 +142,16 @@ fn person(attributes: &Value) -> Person {
     let address = of_type(&attributes["addresses"], "work");
     let parts = ["streetAddress", "postalCode", "locality", "region", "country"];
     let lines = parts.into_iter().map(|part| text(&address[part])).filter(|line| !line.is_empty());
+    // Entra ID sends the office as a work address by default, but its documentation uses `other`.
+    let offices =
+        [address, of_type(&attributes["addresses"], "other")].map(|one| text(&one["formatted"]));
     Person {
         given_name: text(&attributes["name"]["givenName"]),
         surname: text(&attributes["name"]["familyName"]),
         title: text(&attributes["title"]),
         department: text(&attributes[ENTERPRISE_USER]["department"]),
         company: text(&attributes[ENTERPRISE_USER]["organization"]),
-        // The default mapping of Entra ID sends the office in this attribute.
-        office: text(&address["formatted"]),
+        office: offices.into_iter().find(|office| !office.is_empty()).unwrap_or_default(),
         phone: phone("work"),
         mobile: phone("mobile"),
         fax: phone("fax"),

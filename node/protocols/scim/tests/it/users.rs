@@ -3,7 +3,7 @@
 use posthouse_directory::{AccountState, Change, DomainId, new_id};
 use serde_json::{Value, json};
 
-use crate::support::{ENTERPRISE, Fixture, account_id};
+use crate::support::{ENTERPRISE, Fixture, MAIL_GROUP, account_id};
 
 fn anna() -> Value {
     json!({
@@ -119,4 +119,62 @@ async fn deleted_user_keeps_the_mailbox_and_a_namesake_does_not_inherit_it() {
     fixture.change(Change::RemoveAccount(account_id(&id))).await;
     let account = fixture.directory.user_by_login("anna@example.test").unwrap();
     assert_eq!((account.id, &account.state), (account_id(&namesake), &AccountState::Enabled));
+}
+
+/// The paths are spelled as in Microsoft's tutorial for SCIM endpoints.
+#[tokio::test]
+async fn every_attribute_that_entra_id_documents_is_applied() {
+    let (fixture, client) = Fixture::start().await;
+    let id = client.add_user("anna").await;
+    let [department, number, manager] =
+        ["department", "employeeNumber", "manager"].map(|name| format!("{ENTERPRISE}:{name}"));
+    let rows = [
+        ("active", "False"),
+        (department.as_str(), "Sales"),
+        ("displayName", "Anna Klein"),
+        (number.as_str(), "17"),
+        (r#"phoneNumbers[type eq "fax"].value"#, "031"),
+        ("name.givenName", "Anna"),
+        ("title", "Buyer"),
+        (r#"emails[type eq "work"].value"#, "anna@example.test"),
+        ("externalId", "aklein"),
+        (manager.as_str(), "7"),
+        (r#"phoneNumbers[type eq "mobile"].value"#, "0170"),
+        (r#"addresses[type eq "work"].postalCode"#, "10115"),
+        (r#"emails[type eq "other"].Value"#, "smtp:second@example.test"),
+        (r#"addresses[type eq "other"].Formatted"#, "Room 4"),
+        (r#"addresses[type eq "work"].streetAddress"#, "Ring 1"),
+        ("name.familyName", "Klein"),
+        (r#"phoneNumbers[type eq "work"].value"#, "030"),
+        ("userName", "anna@example.test"),
+    ];
+    let operations = rows.map(|(path, value)| json!({"op": "Add", "path": path, "value": value}));
+    assert_eq!(client.patch("Users", &id, json!(operations)).await, 200);
+
+    let returned = client.get(&format!("Users/{id}")).await.to_string();
+    for (path, value) in rows.into_iter().filter(|(path, _)| *path != "active") {
+        assert!(returned.contains(&format!("\"{value}\"")), "{path}: {returned}");
+    }
+    let account = fixture.account(&id);
+    assert_ne!(account.state, AccountState::Enabled);
+    assert_eq!(account.display_name, "Anna Klein");
+    assert_eq!(account.addresses, ["anna@example.test", "second@example.test"]);
+    let person = &account.user().unwrap().person;
+    assert_eq!([&person.given_name, &person.surname], ["Anna", "Klein"]);
+    assert_eq!([&person.title, &person.department], ["Buyer", "Sales"]);
+    assert_eq!([&person.phone, &person.mobile, &person.fax], ["030", "0170", "031"]);
+    assert_eq!([&person.office, &person.postal_address], ["Room 4", "Ring 1, 10115"]);
+}
+
+#[tokio::test]
+async fn only_smtp_proxy_addresses_become_addresses() {
+    let (fixture, client) = Fixture::start().await;
+    let emails = ["SMTP:a", "smtp:b", "SIP:c", "X500:/o=Corp/cn=d"]
+        .map(|start| json!({"type": "other", "value": format!("{start}@example.test")}));
+    let user = json!({"userName": "anna@remote.example", "emails": emails});
+    let user = client.create("Users", user).await;
+    assert_eq!(fixture.account(&user).addresses, ["a@example.test", "b@example.test"]);
+    let group = json!({"displayName": "Sales", MAIL_GROUP: {"mail": "SMTP:orders@example.test"}});
+    let group = client.create("Groups", group).await;
+    assert_eq!(fixture.account(&group).addresses, ["orders@example.test"]);
 }
