@@ -3,6 +3,8 @@
 //! Every name passes through this module before it is compared, so that different spellings of a
 //! name are equal.
 
+use std::net::IpAddr;
+
 use unicode_normalization::{UnicodeNormalization, char::canonical_combining_class};
 
 /// The maximum length of a local part, in bytes (RFC 5321 §4.5.3.1.1).
@@ -166,6 +168,30 @@ pub fn smtp_address(value: &str) -> Option<&str> {
         Some((kind, address)) => kind.eq_ignore_ascii_case("smtp").then_some(address),
         None => Some(value),
     }
+}
+
+/// Returns whether a name can exist in the public DNS (RFC 2606, RFC 6761, RFC 6762 appendix G,
+/// RFC 8375).
+pub fn is_public(name: &str) -> bool {
+    const INTERNAL: &[&str] = &[
+        "arpa",
+        "corp",
+        "example",
+        "home",
+        "internal",
+        "intranet",
+        "invalid",
+        "lan",
+        "local",
+        "localdomain",
+        "localhost",
+        "onion",
+        "private",
+        "test",
+    ];
+    let name = name.trim_end_matches('.').to_ascii_lowercase();
+    let last = name.rsplit_once('.').map(|(_, last)| last);
+    name.parse::<IpAddr>().is_err() && last.is_some_and(|last| !INTERNAL.contains(&last))
 }
 
 /// Normalises a Kerberos principal for comparison, with the name in lower case and the realm in

@@ -96,6 +96,7 @@ pub struct PushService {
     auth: Authenticator,
     client: Arc<dyn PushClient>,
     vapid_key: OnceLock<vapid::VapidKey>,
+    vapid_tokens: vapid::TokenCache,
     permits: Semaphore,
 }
 
@@ -112,6 +113,7 @@ impl PushService {
             auth,
             client,
             vapid_key: OnceLock::new(),
+            vapid_tokens: vapid::TokenCache::default(),
             permits: Semaphore::new(MAX_CONCURRENT),
         }
     }

@@ -216,10 +216,13 @@ async fn state_changes_are_pushed_until_the_login_or_the_endpoint_ends() {
         .unwrap();
     let claims: Value = serde_json::from_slice(&decode(signed.split_once('.').unwrap().1)).unwrap();
     assert_eq!(claims["aud"], "https://both.example");
+    assert_eq!(claims["sub"], "mailto:postmaster@example.test");
 
     verify(anna, &serde_json::from_slice(request.body()).unwrap()).await;
     server.deliver_to_anna("Subject: One\r\n\r\nText").await;
-    let change: Value = serde_json::from_slice(next_request(&server).await.1.body()).unwrap();
+    let (_, second) = next_request(&server).await;
+    assert_eq!(second.headers()["authorization"], request.headers()["authorization"]);
+    let change: Value = serde_json::from_slice(second.body()).unwrap();
     let state = anna.call("Email/get", json!({ "ids": [] })).await["state"].take();
     let changed = json!({ anna.account_id(): { "Email": state } });
     assert_eq!(change, json!({ "@type": "StateChange", "changed": changed }));

@@ -1,8 +1,6 @@
 //! Selects the names for an ACME order.
 
-use std::net::IpAddr;
-
-use posthouse_directory::{Directory, NodeInfo, key, parse_hosts};
+use posthouse_directory::{Directory, NodeInfo, key, name::is_public, parse_hosts};
 
 /// Names to order a certificate for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -48,30 +46,6 @@ fn unique(names: Vec<String>) -> Vec<String> {
 fn has_public_host(url: &str) -> bool {
     let url = url.parse::<axum::http::Uri>().ok();
     url.and_then(|url| url.host().map(is_public)).unwrap_or_default()
-}
-
-/// Returns whether a name can exist in the public DNS, so that public CAs certify it (RFC 2606,
-/// RFC 6761, RFC 6762 appendix G, RFC 8375).
-fn is_public(name: &str) -> bool {
-    const INTERNAL: &[&str] = &[
-        "arpa",
-        "corp",
-        "example",
-        "home",
-        "internal",
-        "intranet",
-        "invalid",
-        "lan",
-        "local",
-        "localdomain",
-        "localhost",
-        "onion",
-        "private",
-        "test",
-    ];
-    let name = name.trim_end_matches('.').to_ascii_lowercase();
-    let last = name.rsplit_once('.').map(|(_, last)| last);
-    name.parse::<IpAddr>().is_err() && last.is_some_and(|last| !INTERNAL.contains(&last))
 }
 
 #[cfg(test)]
