@@ -43,8 +43,10 @@ pub enum DnsblKind {
 pub struct Listing {
     pub kind: DnsblKind,
     pub zone: String,
-    /// The client's address, or the first listed link domain.
+    /// The client's address, or the first of the link domains with the strongest listing.
     pub entry: String,
+    /// Whether the list reports a domain that also occurs in legitimate mail.
+    pub is_weak: bool,
 }
 
 /// Returns the name of a list without the access key, which is a label in front of a name such as
@@ -83,9 +85,22 @@ impl DnsblKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum DnsblResponse {
     Listed,
+    /// See [`Listing::is_weak`].
+    WeaklyListed,
     NotListed,
     /// An error code, an unexpected address, or no response.
     Inconclusive,
+}
+
+impl DnsblResponse {
+    fn into_listing(self, kind: DnsblKind, zone: &str, entry: &str) -> Option<Listing> {
+        let is_weak = match self {
+            Self::Listed => false,
+            Self::WeaklyListed => true,
+            Self::NotListed | Self::Inconclusive => return None,
+        };
+        Some(Listing { kind, zone: zone.to_owned(), entry: entry.to_owned(), is_weak })
+    }
 }
 
 /// The reason why a list is currently ignored, or `None` if it is healthy.
@@ -105,14 +120,14 @@ impl DnsblClient {
         deadline: Instant,
     ) -> Vec<Listing> {
         let name = reverse_address(client);
-        let queries = zones
-            .iter()
-            .map(|zone| self.is_listed(dns, DnsblKind::Addresses, zone, &name, deadline));
+        let queries =
+            zones.iter().map(|zone| self.query(dns, DnsblKind::Addresses, zone, &name, deadline));
         let answers = join_all(queries).await;
-        let listed = zones.iter().zip(answers).filter(|(_, listed)| *listed);
-        let kind = DnsblKind::Addresses;
-        listed
-            .map(|(zone, _)| Listing { kind, zone: zone.clone(), entry: client.to_string() })
+        let entry = client.to_string();
+        zones
+            .iter()
+            .zip(answers)
+            .filter_map(|(zone, answer)| answer.into_listing(DnsblKind::Addresses, zone, &entry))
             .collect()
     }
 
@@ -130,34 +145,37 @@ impl DnsblClient {
             .collect();
         let queries = pairs
             .iter()
-            .map(|(zone, host)| self.is_listed(dns, DnsblKind::Domains, zone, host, deadline));
+            .map(|(zone, host)| self.query(dns, DnsblKind::Domains, zone, host, deadline));
         let answers = join_all(queries).await;
-        let listed = pairs.into_iter().zip(answers).filter(|(_, listed)| *listed);
-        let listing = |((zone, host), _): ((&String, &String), bool)| Listing {
-            kind: DnsblKind::Domains,
-            zone: zone.clone(),
-            entry: host.clone(),
-        };
-        let mut found: Vec<Listing> = listed.map(listing).collect();
-        found.dedup_by(|a, b| a.zone == b.zone);
-        found
+        let listings: Vec<_> = pairs
+            .into_iter()
+            .zip(answers)
+            .filter_map(|((zone, host), answer)| {
+                answer.into_listing(DnsblKind::Domains, zone, host)
+            })
+            .collect();
+        strongest_per_zone(&listings)
     }
 
-    async fn is_listed(
+    async fn query(
         &self,
         dns: &TokioResolver,
         kind: DnsblKind,
         zone: &str,
         name: &str,
         deadline: Instant,
-    ) -> bool {
+    ) -> DnsblResponse {
         let cached = self.0.lock().get(zone).cloned();
         let is_healthy = match cached {
             Some((at, None)) if at.elapsed() < HEALTH_CHECK_INTERVAL => true,
             Some((at, Some(_))) if at.elapsed() < HEALTH_RETRY_INTERVAL => false,
             _ => self.check_health(dns, kind, zone, deadline).await,
         };
-        is_healthy && lookup(dns, name, zone, deadline).await == DnsblResponse::Listed
+        if is_healthy {
+            lookup(dns, name, zone, deadline).await
+        } else {
+            DnsblResponse::Inconclusive
+        }
     }
 
     async fn check_health(
@@ -169,7 +187,7 @@ impl DnsblClient {
     ) -> bool {
         let (must_be_listed, must_not_be_listed) = kind.test_entries();
         let problem = match lookup(dns, must_not_be_listed, zone, deadline).await {
-            DnsblResponse::Listed => Some(
+            DnsblResponse::Listed | DnsblResponse::WeaklyListed => Some(
                 "it lists the test entry that must never be listed, so it may have been shut \
                      down",
             ),
@@ -220,7 +238,7 @@ async fn lookup(dns: &TokioResolver, name: &str, zone: &str, deadline: Instant) 
                 RData::A(address) => Some(address.0),
                 _ => None,
             });
-            classify_codes(codes)
+            classify_codes(zone, codes)
         }
         Ok(Err(error)) if error.is_no_records_found() => DnsblResponse::NotListed,
         _ => DnsblResponse::Inconclusive,
@@ -229,12 +247,40 @@ async fn lookup(dns: &TokioResolver, name: &str, zone: &str, deadline: Instant) 
 
 /// Interprets the return codes of a lookup. Only the codes that lists use for listings count as
 /// hits.
-fn classify_codes(codes: impl Iterator<Item = Ipv4Addr>) -> DnsblResponse {
+fn classify_codes(zone: &str, codes: impl Iterator<Item = Ipv4Addr>) -> DnsblResponse {
     let is_hit = |code: Ipv4Addr| {
         let [a, b, _, d] = code.octets();
         a == 127 && b == 0 && d != 255 && code != Ipv4Addr::LOCALHOST
     };
-    if codes.into_iter().any(is_hit) { DnsblResponse::Listed } else { DnsblResponse::Inconclusive }
+    let hits: Vec<_> = codes.filter(|code| is_hit(*code)).collect();
+    if hits.is_empty() {
+        DnsblResponse::Inconclusive
+    } else if hits.iter().all(|code| is_weak_code(zone, *code)) {
+        DnsblResponse::WeaklyListed
+    } else {
+        DnsblResponse::Listed
+    }
+}
+
+/// Returns whether a code denotes a domain that also occurs in legitimate mail.
+fn is_weak_code(zone: &str, code: Ipv4Addr) -> bool {
+    /// SURBL's bits for disposable mail domains, click trackers and cracked sites.
+    const SURBL_WEAK: u8 = 4 | 32 | 128;
+    /// URIBL's bits for its grey and red lists.
+    const URIBL_WEAK: u8 = 4 | 8;
+    match code.octets() {
+        // The "abused legit" codes of the Spamhaus DBL, which is served under several names.
+        [127, 0, 1, 102..=106] => true,
+        [127, 0, 0, bits] if zone.ends_with(".surbl.org") => bits & !SURBL_WEAK == 0,
+        [127, 0, 0, bits] if zone.ends_with(".uribl.com") => bits & !URIBL_WEAK == 0,
+        _ => false,
+    }
+}
+
+/// Keeps one of each zone's consecutive listings. A weak listing must not hide a stronger one.
+fn strongest_per_zone(listings: &[Listing]) -> Vec<Listing> {
+    let zones = listings.chunk_by(|a, b| a.zone == b.zone);
+    zones.filter_map(|zone| zone.iter().min_by_key(|one| one.is_weak)).cloned().collect()
 }
 
 /// Returns the address in the reversed form that DNSBL queries use.
@@ -266,9 +312,41 @@ mod tests {
             ([127, 255, 255, 254], false),
             ([192, 0, 2, 1], false),
         ] {
-            let answer = classify_codes([Ipv4Addr::from(code)].into_iter());
+            let answer = classify_codes("bl.test", [Ipv4Addr::from(code)].into_iter());
             assert_eq!(answer == DnsblResponse::Listed, hit, "{code:?}");
         }
+    }
+
+    #[test]
+    fn codes_for_abused_legitimate_domains_are_weak() {
+        use DnsblResponse::{Listed, WeaklyListed};
+        for (zone, codes, expected) in [
+            ("dbl.spamhaus.org", "127.0.1.102", WeaklyListed),
+            ("key.dbl.dq.spamhaus.net", "127.0.1.103 127.0.1.106", WeaklyListed),
+            ("dbl.spamhaus.org", "127.0.1.103 127.0.1.2", Listed),
+            ("multi.surbl.org", "127.0.0.4", WeaklyListed),
+            ("multi.surbl.org", "127.0.0.160", WeaklyListed),
+            ("multi.surbl.org", "127.0.0.136", Listed),
+            ("multi.uribl.com", "127.0.0.12", WeaklyListed),
+            ("multi.uribl.com", "127.0.0.6", Listed),
+            ("zen.spamhaus.org", "127.0.0.4", Listed),
+        ] {
+            let parsed = codes.split(' ').map(|code| code.parse::<Ipv4Addr>().unwrap());
+            assert_eq!(classify_codes(zone, parsed), expected, "{zone}: {codes}");
+        }
+    }
+
+    #[test]
+    fn weak_listing_does_not_hide_a_later_link() {
+        let listings = [
+            (DnsblResponse::WeaklyListed, "a.test", "redirector.test"),
+            (DnsblResponse::Listed, "a.test", "spam.test"),
+            (DnsblResponse::WeaklyListed, "b.test", "redirector.test"),
+        ]
+        .map(|(response, zone, host)| {
+            response.into_listing(DnsblKind::Domains, zone, host).unwrap()
+        });
+        assert_eq!(strongest_per_zone(&listings), &listings[1..]);
     }
 
     #[test]

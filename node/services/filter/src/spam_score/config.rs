@@ -6,8 +6,13 @@ use posthouse_directory::{Directory, Document, DocumentSpace, UnreadableDocument
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::{Points, RuleHit};
+use super::{Points, RULES, RuleHit};
 use crate::dnsbl::{DnsblKind, Listing, public_name};
+
+/// The built-in rule that scores listed links.
+const LINK_RULE: &str = "link-listed";
+/// A weak listing scores this fraction of a full one.
+const WEAK_LISTING_DIVISOR: Points = 4;
 
 /// The deviations from the default scores.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,7 +62,18 @@ impl ScoringConfig {
     /// Returns the number of listings of one kind that count towards the built-in rules.
     pub fn default_scored(&self, listings: &[Listing], kind: DnsblKind) -> usize {
         let counts = |one: &&Listing| one.kind == kind && self.options(&one.zone).score.is_none();
-        listings.iter().filter(counts).count()
+        listings.iter().filter(|one| !one.is_weak).filter(counts).count()
+    }
+
+    /// Returns the points that a listing adds apart from the built-in rules.
+    fn listing_score(&self, listing: &Listing) -> Points {
+        let own = self.options(&listing.zone).score;
+        if !listing.is_weak {
+            return own.unwrap_or(0);
+        }
+        let default = RULES.iter().find(|rule| rule.name == LINK_RULE).map(|rule| rule.points);
+        let full = own.or(self.rules.get(LINK_RULE).copied()).or(default);
+        full.unwrap_or(0) / WEAK_LISTING_DIVISOR
     }
 
     /// Applies the configured scores to the built-in rules that matched, and adds a hit that names
@@ -67,14 +83,16 @@ impl ScoringConfig {
             hit.points = self.rules.get(hit.name.as_ref()).copied().unwrap_or(hit.points);
             hit.points != 0
         });
-        hits.extend(listings.iter().map(|Listing { kind, zone, entry }| {
-            let (name, score) = (public_name(zone), self.options(zone).score.unwrap_or(0));
+        hits.extend(listings.iter().map(|listing| {
+            let Listing { kind, zone, entry, is_weak } = listing;
+            let name = public_name(zone);
             let (prefix, subject) = match kind {
                 DnsblKind::Addresses => ("dnsbl", "The sending IP address"),
                 DnsblKind::Domains => ("uribl", "The link domain"),
             };
-            let text = format!("{subject} {entry} is listed in {name}.");
-            RuleHit::custom(format!("{prefix}-{name}"), score, text)
+            let note = if *is_weak { ", but also occurs in legitimate mail" } else { "" };
+            let text = format!("{subject} {entry} is listed in {name}{note}.");
+            RuleHit::custom(format!("{prefix}-{name}"), self.listing_score(listing), text)
         }));
         hits
     }
@@ -83,6 +101,27 @@ impl ScoringConfig {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn weak_listing_scores_a_quarter() {
+        let listings = [Listing {
+            kind: DnsblKind::Domains,
+            zone: "dbl.test".to_owned(),
+            entry: "redirector.test".to_owned(),
+            is_weak: true,
+        }];
+        for (rule, score, expected) in
+            [(None, None, 10), (Some(0), None, 0), (Some(0), Some(80), 20)]
+        {
+            let config = ScoringConfig {
+                rules: rule.into_iter().map(|points| (LINK_RULE.to_owned(), points)).collect(),
+                lists: [("dbl.test".to_owned(), ListOptions { disabled: false, score })].into(),
+                ..ScoringConfig::default()
+            };
+            assert_eq!(config.default_scored(&listings, DnsblKind::Domains), 0);
+            assert_eq!(config.apply(Vec::new(), &listings)[0].points, expected);
+        }
+    }
 
     #[test]
     fn configured_scores_replace_defaults_and_lists_are_named_without_their_key() {
@@ -96,6 +135,7 @@ mod tests {
             kind: DnsblKind::Addresses,
             zone: zone.to_owned(),
             entry: "192.0.2.1".to_owned(),
+            is_weak: false,
         });
         assert_eq!(config.default_scored(&listings, DnsblKind::Addresses), 1);
         let hits = ["no-date", "no-id", "listed"].map(|name| RuleHit::custom(name, 5, ""));
