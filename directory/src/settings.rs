@@ -649,8 +649,11 @@ settings! {
     TLS_NAMES = "tls.names", SettingType::Hosts { max: 4096 }, "\"\"", since 5;
     /// Obtain and renew the TLS certificate for clients from Let's Encrypt or another CA with ACME
     /// (RFC 8555). Setting this to `true` accepts the CA's terms of service. The CA connects to
-    /// port 443 of the nodes to validate each name.
+    /// the nodes to validate each name.
     ACME = "tls.acme.agreed", SettingType::Bool, "false", since 7;
+    /// Challenge with which the CA validates each name: `tls-alpn-01` on port 443, or `http-01` on
+    /// port 80.
+    ACME_CHALLENGE = "tls.acme.challenge", SettingType::Choice { of: &["tls-alpn-01", "http-01"] }, "\"tls-alpn-01\"", since 39;
     /// ACME directory URL of the CA. The default is Let's Encrypt.
     ACME_DIRECTORY = "tls.acme.directory", SettingType::Text { max: 512 }, "\"https://acme-v02.api.letsencrypt.org/directory\"", since 7;
     /// Host names for which the certificate is ordered. If empty, `clients.host_name`, `tls.names`

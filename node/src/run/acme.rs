@@ -14,6 +14,7 @@ mod tests;
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
+use instant_acme::ChallengeType;
 use posthouse_api::{ACME_STATE_SECRET, AcmeNames, AcmeState, KeyPair, SERVER_CERTIFICATE_SECRET};
 use posthouse_auth::{CertificateInfo, ServerTls};
 use posthouse_cluster::{Backoff, Timestamp};
@@ -93,7 +94,7 @@ impl AcmeManager {
         if failure.is_none() && order::contact_changed(&config, &state) {
             failure = order::update_contact(&config, &mut state).await.err();
         }
-        state.challenges.clear();
+        state.clear_challenges();
         if let Some(pair) = pair
             && let Err(error) = self.install(&pair, sealed.as_ref()).await
         {
@@ -224,6 +225,10 @@ impl AcmeManager {
             names: AcmeNames::from_settings(directory).names,
             contact: directory.text(key::ACME_CONTACT),
             ca_pem: directory.text(key::ACME_CAS),
+            challenge: match directory.text(key::ACME_CHALLENGE).as_str() {
+                "http-01" => ChallengeType::Http01,
+                _ => ChallengeType::TlsAlpn01,
+            },
         }
     }
 }

@@ -7,6 +7,7 @@
 //! configuration profiles ([`profile`]) and Outlook's set-up files ([`outlook`]) are implemented here.
 #![forbid(unsafe_code)]
 
+mod acme_challenge;
 mod assets;
 mod autodiscover;
 mod dav;
@@ -32,6 +33,7 @@ mod trace;
 mod ui_routing;
 mod unread_body;
 
+pub use acme_challenge::acme_challenge_router;
 pub use assets::{StaticFile, WebUi};
 pub use autodiscover::{ClientSettings, autodiscover_router};
 pub use dav::with_dav;

@@ -203,7 +203,8 @@ async fn validation_that_fails_at_once_names_the_host() {
             vec![new_order, authorization(&pending), response, authorization(afterwards)];
         let ca = ScriptedCa::new(false, responses);
         let mut placed = order::new_order(&ca.account().await, &names(), None).await.unwrap();
-        let error = order::validate(&mut placed).await.unwrap_err().to_string();
+        let error =
+            order::validate(&mut placed, &ChallengeType::TlsAlpn01).await.unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

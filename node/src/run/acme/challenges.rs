@@ -1,11 +1,11 @@
-//! Responds to tls-alpn-01 challenges. The CA may connect to any node, so every node holds the
-//! responses.
+//! Responds to tls-alpn-01 and http-01 challenges. The CA may connect to any node, so every node
+//! holds the responses.
 
 use std::{sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use posthouse_api::{ACME_STATE_SECRET, AcmeState};
-use posthouse_auth::ServerTls;
+use posthouse_auth::{Authenticator, ServerTls};
 use posthouse_jobs::Job;
 use posthouse_provisioning::NodeState;
 use rcgen::{CertificateParams, CustomExtension, KeyPair};
@@ -33,6 +33,15 @@ pub(in crate::run) async fn run(parts: NodeState, tls: ServerTls) {
             }
         }
     }
+}
+
+/// Builds the route for http-01, which reads the responses from this node's copy of the directory.
+pub(in crate::run) fn http_router(auth: Authenticator) -> axum::Router {
+    posthouse_http::acme_challenge_router(move |token| {
+        let state = AcmeState::from_bytes(&auth.secret(ACME_STATE_SECRET)?);
+        let found = state.http_challenges.into_iter().find(|(pending, _)| pending == token);
+        found.map(|(_, response)| response)
+    })
 }
 
 fn install_challenges(tls: &ServerTls, challenges: &[(String, String)]) -> Result<()> {

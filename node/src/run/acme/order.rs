@@ -28,14 +28,17 @@ pub(super) struct AcmeConfig {
     pub(super) names: Vec<String>,
     pub(super) contact: String,
     pub(super) ca_pem: String,
+    pub(super) challenge: ChallengeType,
 }
 
 impl AcmeConfig {
     /// Returns a string that changes whenever the configuration changes.
     pub(super) fn fingerprint(&self) -> String {
-        let Self { directory, names, contact, ca_pem } = self;
+        let Self { directory, names, contact, ca_pem, challenge } = self;
         let ca_pem = digest::digest(&digest::SHA256, ca_pem.as_bytes());
-        format!("{directory} {} {contact} {}", names.join(","), to_hex(ca_pem.as_ref()))
+        // The default adds nothing, so that nodes of earlier releases compute the same string.
+        let suffix = if *challenge == ChallengeType::Http01 { " http-01" } else { "" };
+        format!("{directory} {} {contact} {}{suffix}", names.join(","), to_hex(ca_pem.as_ref()))
     }
 
     /// Returns the contact address as the `mailto:` URL that ACME requires.
@@ -82,8 +85,7 @@ impl fmt::Display for ValidationErrors {
 
 /// Distributes challenge responses to all nodes.
 pub(super) trait ChallengePublisher {
-    /// Publishes each name in `state` with its key authorization digest, and returns when all nodes
-    /// can respond to the challenges.
+    /// Publishes the challenges in `state`, and returns when all nodes can respond to them.
     async fn publish(&self, state: &AcmeState) -> Result<()>;
 }
 
@@ -148,7 +150,7 @@ async fn attempt(
         }
     }
     let mut order = order?;
-    complete_challenges(&mut order, state, publish).await?;
+    complete_challenges(&mut order, &config.challenge, state, publish).await?;
     // The key of an uploaded certificate is not reused, because other servers may have it too.
     let previous = current.filter(|pair| pair.ordered.is_some());
     let key = finalize(&mut order, &config.names, previous).await?;
@@ -248,13 +250,14 @@ async fn account(
     Ok(account)
 }
 
-/// Proves control of each name with the tls-alpn-01 challenge.
+/// Proves control of each name with a challenge of this kind.
 async fn complete_challenges(
     order: &mut Order,
+    kind: &ChallengeType,
     state: &mut AcmeState,
     publish: &impl ChallengePublisher,
 ) -> Result<()> {
-    state.challenges.clear();
+    state.clear_challenges();
     let mut authorizations = order.authorizations();
     while let Some(authorization) = authorizations.next().await {
         let mut authorization = authorization?;
@@ -264,31 +267,35 @@ async fn complete_challenges(
             continue;
         }
         let name = authorization.identifier().to_string();
-        let challenge = authorization.challenge(ChallengeType::TlsAlpn01);
+        let challenge = authorization.challenge(kind.clone());
         let challenge = challenge.ok_or_else(|| {
             anyhow!(
-                "this CA does not offer the tls-alpn-01 challenge (port 443) for {name}: choose \
-                 another CA"
+                "this CA does not offer the selected challenge for {name}: change \
+                 tls.acme.challenge, or choose another CA"
             )
         })?;
-        let hash = to_hex(challenge.key_authorization().digest().as_ref());
-        state.challenges.push((name, hash));
+        let response = challenge.key_authorization();
+        if *kind == ChallengeType::Http01 {
+            state.http_challenges.push((challenge.token.clone(), response.as_str().to_owned()));
+        } else {
+            state.challenges.push((name, to_hex(response.digest().as_ref())));
+        }
     }
-    if state.challenges.is_empty() {
+    if state.challenges.is_empty() && state.http_challenges.is_empty() {
         return Ok(());
     }
     publish.publish(state).await?;
-    validate(order).await
+    validate(order, kind).await
 }
 
 /// Asks the CA to validate the pending challenges, and waits for the result.
-pub(super) async fn validate(order: &mut Order) -> Result<()> {
+pub(super) async fn validate(order: &mut Order, kind: &ChallengeType) -> Result<()> {
     let status = async {
         let mut authorizations = order.authorizations();
         while let Some(authorization) = authorizations.next().await {
             let mut authorization = authorization?;
             if authorization.status == AuthorizationStatus::Pending
-                && let Some(mut challenge) = authorization.challenge(ChallengeType::TlsAlpn01)
+                && let Some(mut challenge) = authorization.challenge(kind.clone())
             {
                 // This call already fails if the CA completes the validation before it responds.
                 challenge.set_ready().await?;
@@ -344,7 +351,8 @@ fn explain_problem(problem: &Problem) -> String {
     let todo = match problem_type(problem) {
         "connection" | "unauthorized" | "incorrectResponse" | "tls" => {
             "Every public DNS address of the name must reach port 443 of the nodes from the \
-             Internet, and any proxy or load balancer must pass TLS through unchanged"
+             Internet, and any proxy or load balancer must pass TLS through unchanged. If \
+             tls.acme.challenge is http-01, the addresses must reach port 80 instead"
         }
         "dns" => "The name needs an A or AAAA record in public DNS",
         "caa" => "The CAA record of the domain does not allow this CA",

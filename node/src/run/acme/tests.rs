@@ -13,6 +13,7 @@ fn acme_config(directory: &str, names: &[&str]) -> AcmeConfig {
         names: names.iter().map(ToString::to_string).collect(),
         contact: String::new(),
         ca_pem: String::new(),
+        challenge: ChallengeType::TlsAlpn01,
     }
 }
 
@@ -148,6 +149,13 @@ fn fingerprint_changes_with_trusted_cas() {
             .fingerprint()
     };
     assert_ne!(with("one"), with("two"));
+}
+
+#[test]
+fn fingerprint_changes_with_the_challenge() {
+    let config = acme_config("https://a/", &[]);
+    let changed = AcmeConfig { challenge: ChallengeType::Http01, ..config.clone() };
+    assert_ne!(config.fingerprint(), changed.fingerprint());
 }
 
 fn now() -> Timestamp {

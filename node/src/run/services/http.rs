@@ -27,7 +27,7 @@ use super::{
 };
 use crate::{
     run::{
-        VERSION, alerts, backups::BackupService, push_client::HttpsPushClient,
+        VERSION, acme, alerts, backups::BackupService, push_client::HttpsPushClient,
         remote_images::RemoteImageFetcher,
     },
     web_ui::WEB_UI,
@@ -75,6 +75,9 @@ pub(super) fn router(
     });
     let router = posthouse_api::router(api.clone(), &WEB_UI).merge(scim_router(api.clone()));
     let router = router.merge(free_busy);
+    // The CA follows the redirect of a proxy that sends all requests on port 80 to HTTPS.
+    let challenges = acme::challenges::http_router(auth.clone());
+    let router = router.merge(posthouse_http::with_response_layers(challenges));
     let router = posthouse_api::with_jmap(router, posthouse_jmap::router(jmap.clone()), api);
     let dav = posthouse_dav::router(Arc::new(dav));
     let router = posthouse_http::with_dav(router, dav, auth.clone(), directory.clone());
@@ -94,7 +97,7 @@ fn scim_router(api: Arc<HttpContext>) -> axum::Router {
     posthouse_http::with_response_layers(router)
 }
 
-/// Builds the router of port 80: client autoconfiguration, and a redirect to HTTPS.
+/// Builds the router of port 80: client autoconfiguration, ACME challenges and a redirect to HTTPS.
 pub(super) fn plain_router(node: &NodeResources<'_>, https_port: u16) -> axum::Router {
     let NodeState { directory, auth, .. } = node.open.parts.clone();
     let host = node.config.host.clone();
@@ -102,9 +105,10 @@ pub(super) fn plain_router(node: &NodeResources<'_>, https_port: u16) -> axum::R
         let (directory, host) = (directory.clone(), host.clone());
         move || directory.public_origin(https_port).unwrap_or_else(|| (host.clone(), https_port))
     });
+    let challenges = acme::challenges::http_router(auth.clone());
     let settings =
         move || posthouse_http::ClientSettings::load(&directory, &auth, &host, https_port);
-    posthouse_http::autodiscover_router(settings).merge(redirect)
+    posthouse_http::autodiscover_router(settings).merge(challenges).merge(redirect)
 }
 
 fn calendar_service(node: &NodeResources<'_>, mta: Arc<Mta>) -> CalendarService {

@@ -42,12 +42,12 @@ fn start_dns(address: SocketAddr, lost: &[&str]) -> Result<Daemon> {
     Ok(dnsmasq)
 }
 
-/// Starts a CA that validates challenges on `tls_port` and issues certificates that are valid for
-/// `lifetime`. Returns its process and its directory URL.
+/// Starts a CA that validates challenges of either kind on `port` and issues certificates that are
+/// valid for `lifetime`. Returns its process and its directory URL.
 fn start_pebble(
     folder: &Path,
     dns: SocketAddr,
-    tls_port: u16,
+    port: u16,
     lifetime: Duration,
 ) -> Result<(Daemon, String)> {
     let path = |name: &str| folder.join(name).display().to_string();
@@ -82,8 +82,8 @@ fn start_pebble(
         "managementListenAddress": format!("127.0.0.1:{management}"),
         "certificate": certificate,
         "privateKey": key,
-        "httpPort": 1,
-        "tlsPort": tls_port,
+        "httpPort": port,
+        "tlsPort": port,
         "certificateValidityPeriod": lifetime.as_secs(),
         "ocspResponderURL": "",
         "externalAccountBindingRequired": false,
@@ -158,6 +158,43 @@ fn one_acme_order_serves_all_nodes_and_failures_are_explained() -> Result<()> {
     cluster.node(1).json(["certificate", "reset"])?;
     for number in 1..=2 {
         ensure!(!cluster.node(number).log().contains("PRIVATE KEY"), "a key is in the log");
+    }
+    Ok(())
+}
+
+#[test]
+fn http_challenge_is_answered_by_a_node_that_did_not_order() -> Result<()> {
+    let cluster = TestCluster::start(2)?;
+    let folder = tempfile::tempdir()?;
+    let dns = free_dns_address()?;
+    let _dnsmasq = start_dns(dns, &[])?;
+    // Node 1 leads the domain group and places the order.
+    let responder = cluster.node(2);
+    let lifetime = Duration::from_secs(90 * 86_400);
+    let (_pebble, directory) =
+        start_pebble(folder.path(), dns, responder.port("http").port(), lifetime)?;
+    let trusted = serde_json::Value::from(fs::read_to_string(folder.path().join("ca.pem"))?);
+    for (name, value) in [
+        ("tls.acme.trusted_cas", trusted.to_string().as_str()),
+        ("tls.acme.directory", directory.as_str()),
+        ("tls.acme.names", "mail.example.test, n2.example.test"),
+        ("tls.acme.challenge", "http-01"),
+        ("tls.acme.agreed", "true"),
+    ] {
+        cluster.node(1).json(["setting", "set", name, value])?;
+    }
+    wait(TIMEOUT, || {
+        let seen = responder.json(["certificate", "show"])?;
+        ensure!(seen["ordered"] == true && seen["orders"]["problem"] == "", "{seen}");
+        Ok(())
+    })
+    .with_context(|| cluster.logs())?;
+
+    // An unknown token gets an empty response, not a redirect or a page of the web UI.
+    for scheme in ["http", "https"] {
+        let url = format!("{scheme}://{}/.well-known/acme-challenge/other", responder.port(scheme));
+        let shown = run("curl", &["-sk", "--noproxy", "*", "-w", "%{http_code}", &url])?;
+        ensure!(shown == "404", "{url}: {shown}");
     }
     Ok(())
 }

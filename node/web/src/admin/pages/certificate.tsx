@@ -174,7 +174,7 @@ function Orders({ tls }: { tls: Tls }) {
         ) : (
           <>
             <Text maw={640}>
-              {t("An ACME CA such as Let’s Encrypt issues a certificate for the nodes’ host names, which is then renewed automatically. The nodes must be reachable from the Internet on port 443.")}
+              {t("An ACME CA such as Let’s Encrypt issues a certificate for the nodes’ host names, which is then renewed automatically. The nodes must be reachable from the Internet on port 443, or on port 80 for HTTP-01.")}
             </Text>
             <TextInput id="tls.acme.directory" label={t("ACME directory URL")} value={directory} onChange={(e) => setDirectory(e.currentTarget.value)} maw={640} />
             <Checkbox id="tls.acme.agreed" label={t("I agree to the terms of service of this CA")} checked={agreed} onChange={(e) => setAgreed(e.currentTarget.checked)} />

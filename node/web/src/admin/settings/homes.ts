@@ -225,12 +225,13 @@ export const SECTIONS: Section[] = [
     "cluster.confirm_joins": [t("Require administrator approval"), t("A node that joins with an invitation waits until an administrator approves it.")],
   } },
   { at: "/certificate", title: t("Let’s Encrypt (ACME)"), own: true, settings: {
-    "tls.acme.agreed": [t("Obtain certificates with ACME"), t("By turning this on, you accept the CA’s terms of service. The CA connects to port 443 of the nodes to validate each name.")],
+    "tls.acme.agreed": [t("Obtain certificates with ACME"), t("By turning this on, you accept the CA’s terms of service. The CA connects to the nodes to validate each name.")],
     "tls.acme.directory": [t("ACME directory URL"), ""],
   } },
   { at: "/certificate", title: t("Host names and ACME options"), settings: {
     "tls.names": [t("Additional host names"), t("Enter other names by which clients reach the nodes. They are included in the certificates that the nodes generate.")],
     "tls.acme.names": [t("Host names for ACME"), t("If the list is empty, the client host name, the additional host names and those of all nodes are used, except names that public CAs do not certify.")],
+    "tls.acme.challenge": [t("ACME challenge"), t("Select HTTP-01 if port 443 is not reachable from the Internet, or if a proxy terminates TLS.")],
     "tls.acme.contact": [t("ACME contact address"), ""],
     "tls.acme.authorities": [t("Trusted CAs for the ACME server"), t("Paste certificates in PEM format. If empty, the system’s trust store is used.")],
   } },

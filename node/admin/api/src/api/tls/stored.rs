@@ -74,9 +74,18 @@ pub struct AcmeState {
     /// hexadecimal.
     #[serde(rename = "questions")]
     pub challenges: Vec<(String, String)>,
+    /// The pending HTTP-01 challenges (RFC 8555 §8.3): each token with its key authorization.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub http_challenges: Vec<(String, String)>,
 }
 
 impl AcmeState {
+    /// Withdraws the responses to all challenges.
+    pub fn clear_challenges(&mut self) {
+        self.challenges.clear();
+        self.http_challenges.clear();
+    }
+
     /// Encodes the state for storage as an encrypted secret.
     pub fn to_bytes(&self) -> Zeroizing<Vec<u8>> {
         Zeroizing::new(serde_json::to_vec(self).unwrap_or_default())
