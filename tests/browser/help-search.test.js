@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { runnerImport } from "../../node/web/node_modules/vite/dist/node/index.js";
+import { importSource } from "./web-source.js";
 
 const root = join(import.meta.dirname, "../../node/web");
-const load = async (name) => (await runnerImport(join(root, `src/admin/${name}.ts`), { root, logLevel: "error" })).module;
+const load = (name) => importSource(`admin/${name}`);
 const { CHAPTERS } = await load("help/contents");
 const { buildIndex, findSections } = await load("help/search");
 const { sectionPath, splitSections } = await load("help/sections");

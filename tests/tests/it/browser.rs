@@ -111,6 +111,11 @@ fn manual_is_searched_by_text_and_synonyms() -> Result<()> {
 }
 
 #[test]
+fn automatic_single_sign_on_is_limited_and_resumes() -> Result<()> {
+    run(&mut scenarios("single-sign-on.test.js"), "automatic single sign-on")
+}
+
+#[test]
 fn web_ui_manages_inbound_and_outbound_mail() -> Result<()> {
     run_console_scenarios("mail.test.js")
 }

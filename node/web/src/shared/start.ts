@@ -22,6 +22,8 @@ export interface Start {
   preferences: Record<string, unknown> | null;
   /** A sign-on by the desktop's ticket can work here. */
   tickets?: boolean;
+  /** Whether webmail should try single sign-on automatically from this client's network. */
+  automatic_sign_on?: boolean;
   /** The name of the identity provider, if users can sign in with OpenID Connect. */
   identity_provider?: string | null;
   /** The host name at which passkeys work. */

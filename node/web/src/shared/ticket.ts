@@ -1,11 +1,16 @@
-// Sign-on by the desktop's ticket. A browser that has none may ask its user for a password of its own accord, so it is tried unasked only
-// until it has failed once; and not after somebody has signed off, who would be back at once.
+// Single sign-on with Kerberos. A browser without a ticket may open its own password dialog, so automatic attempts are limited to the
+// configured networks and pause after a failure. They also stop after signing out, which they would undo.
 import { api, Problem } from "./api/client";
+import { start } from "./start";
 
 const FAILED = "posthouse-no-ticket";
 const LEFT = "posthouse-signed-off";
+/** The pause after a failure, which ends before the next working day. */
+const RETRY_DELAY_MS = 12 * 60 * 60 * 1000;
 
-export const mayTryTicket = () => !localStorage.getItem(FAILED) && !sessionStorage.getItem(LEFT);
+const hasFailedRecently = (): boolean => Math.abs(Date.now() - Number(localStorage.getItem(FAILED))) < RETRY_DELAY_MS;
+
+export const mayTryTicket = () => start.automatic_sign_on === true && !hasFailedRecently() && !sessionStorage.getItem(LEFT);
 
 /** Somebody signs off in this tab. */
 export const stayOff = () => sessionStorage.setItem(LEFT, "1");
@@ -20,7 +25,8 @@ export async function byTicket() {
     sessionStorage.removeItem(LEFT);
     return who;
   } catch (error) {
-    if (navigator.onLine && !needsSecondStep(error)) localStorage.setItem(FAILED, "1");
+    // A failure in another network does not predict the result in the office.
+    if (start.automatic_sign_on && navigator.onLine && !needsSecondStep(error)) localStorage.setItem(FAILED, String(Date.now()));
     throw error;
   }
 }

@@ -35,6 +35,8 @@ pub(crate) struct BootstrapData {
     preferences: Value,
     /// Whether single sign-on is available to this client.
     tickets: bool,
+    /// Whether webmail should try single sign-on automatically from this client's network.
+    automatic_sign_on: bool,
     /// The name of the identity provider, if users can sign in with OpenID Connect.
     identity_provider: Option<String>,
     /// The host name at which passkeys work.
@@ -65,6 +67,7 @@ impl BootstrapData {
             session: caller.map(|caller| session::view(context, caller)),
             preferences: stored.map(|stored| stored.0.into()).unwrap_or_default(),
             tickets: negotiate::is_offered(context, peer),
+            automatic_sign_on: negotiate::is_automatic(context, peer),
             identity_provider: context
                 .auth
                 .oidc_provider()

@@ -12,6 +12,7 @@ use axum::{
 };
 use posthouse_api_macros::operation;
 use posthouse_auth::{AuthError, Service};
+use posthouse_directory::{key, parse_networks};
 use posthouse_http::{
     Peer,
     negotiate::{Negotiator, Outcome},
@@ -23,6 +24,15 @@ use crate::{HttpContext, Problem};
 /// Returns whether any scheme is offered to this client.
 pub(super) fn is_offered(context: &HttpContext, peer: &Peer) -> bool {
     !Negotiator::new(&context.auth, peer, Service::Http).challenges().is_empty()
+}
+
+/// Returns whether webmail should try single sign-on without being asked. Outside the office, a
+/// browser on Windows has no ticket and answers the challenge with its own password dialog.
+pub(super) fn is_automatic(context: &HttpContext, peer: &Peer) -> bool {
+    let address = peer.address().to_canonical();
+    let networks = parse_networks(&context.directory.text(key::KERBEROS_AUTOMATIC_NETWORKS));
+    networks.is_ok_and(|all| all.iter().any(|network| network.contains(&address)))
+        && is_offered(context, peer)
 }
 
 /// Signs in with a Kerberos ticket (RFC 4559), or with NTLM if it is enabled. A request without a

@@ -6,9 +6,9 @@ use axum::{
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_auth::TlsSessionInfo;
-use posthouse_directory::Rights;
+use posthouse_directory::{Change, Rights, SettingChange, key};
 use posthouse_http::Peer;
-use serde_json::json;
+use serde_json::{Value, json};
 use tower::ServiceExt;
 
 use crate::support::{PASSWORD, TestNode};
@@ -242,6 +242,40 @@ async fn negotiate_is_not_offered_without_a_keytab() {
     assert_eq!(response.status, StatusCode::UNAUTHORIZED);
     assert_eq!(response.json()["code"], "not_available");
     assert_eq!(response.header("www-authenticate"), "");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn single_sign_on_is_automatic_only_in_the_configured_networks() {
+    let node = TestNode::start().await;
+    let set = async |name: &str, value: Value| {
+        let change = SettingChange { name: name.to_owned(), value: Some(value.to_string()) };
+        node.change(Change::Set(change)).await;
+    };
+    let expect = async |address: &str, is_offered: bool, is_automatic: bool| {
+        let mut client = node.client();
+        client.address.set_ip(address.parse().unwrap());
+        let start = client.get("/api/v1/start").await.json();
+        assert_eq!(start["tickets"], is_offered, "{address}");
+        assert_eq!(start["automatic_sign_on"], is_automatic, "{address}");
+    };
+    expect("10.1.2.3", false, false).await;
+    // NTLM makes single sign-on available without a keytab.
+    set(key::NTLM_NETWORKS, json!("0.0.0.0/0, ::/0")).await;
+    set(key::NTLM_LOCAL_HASHES, json!(true)).await;
+    for (address, is_automatic) in [
+        ("10.1.2.3", true),
+        ("::ffff:192.168.1.2", true),
+        ("fd00::7", true),
+        ("192.0.2.7", false),
+        ("2001:db8::7", false),
+    ] {
+        expect(address, true, is_automatic).await;
+    }
+    set(key::KERBEROS_AUTOMATIC_NETWORKS, json!("192.0.2.0/24")).await;
+    expect("192.0.2.7", true, true).await;
+    expect("10.1.2.3", true, false).await;
+    set(key::KERBEROS_AUTOMATIC_NETWORKS, json!("")).await;
+    expect("192.0.2.7", true, false).await;
 }
 
 /// NTLM authenticates a connection, but an HTTP/2 connection is shared between requests.

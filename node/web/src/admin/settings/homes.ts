@@ -169,6 +169,7 @@ export const SECTIONS: Section[] = [
   } },
   { at: "/kerberos", title: t("Tickets"), settings: {
     "auth.kerberos.require_tls": [t("Require TLS"), t("Without TLS, an attacker who can modify the traffic can take over a session that was authenticated with a ticket.")],
+    "auth.kerberos.automatic_networks": [t("Networks with automatic single sign-on"), t("Webmail tries single sign-on automatically only from these networks. Users elsewhere can start it with a button.")],
     "auth.kerberos.rc4": [t("Allow RC4 encryption"), t("RC4 is weak. Allow it only for a directory that does not yet support stronger encryption.")],
     "clients.autoconfig_kerberos": [t("Kerberos in autoconfig"), t("Thunderbird uses the first method and does not fall back to the next. Put the password first if most computers are outside the domain.")],
     "http.kdc_proxy": [t("KDC proxy"), t("Computers on external networks can obtain Kerberos tickets over HTTPS (MS-KKDCP, path /KdcProxy).")],
