@@ -224,6 +224,14 @@ scenario("a passkey that is added during the grace period is the only way in aft
   await signOn(page, URL, "chen", PASSWORD);
   await page.getByRole("status").getByText("your account requires an authenticator app or a passkey").waitFor();
   await page.goto(`${URL}/settings/account`);
+  // Like the extensions of some password managers, return a plain object without methods.
+  await page.evaluate(() => {
+    const create = navigator.credentials.create.bind(navigator.credentials);
+    navigator.credentials.create = async (options) => {
+      const { type, rawId, response } = await create(options);
+      return { type, rawId, response: { clientDataJSON: response.clientDataJSON, attestationObject: response.attestationObject } };
+    };
+  });
   await click(page, "Add a passkey");
   await page.getByLabel("Device or app").fill("laptop");
   await page.getByLabel("Your password").fill(PASSWORD);

@@ -1,5 +1,5 @@
-//! Passkeys (Web Authentication Level 2, §7). Attestation is not requested, so the browser supplies
-//! the public key directly and no CBOR is parsed.
+//! Passkeys (Web Authentication Level 2, §7). Attestation is not requested, so the web UI extracts
+//! the public key and the server parses no CBOR.
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Document, DocumentSpace};

@@ -116,6 +116,11 @@ fn automatic_single_sign_on_is_limited_and_resumes() -> Result<()> {
 }
 
 #[test]
+fn passkey_is_read_from_its_attestation_object() -> Result<()> {
+    run(&mut scenarios("attestation.test.js"), "the attestation reader")
+}
+
+#[test]
 fn web_ui_manages_inbound_and_outbound_mail() -> Result<()> {
     run_console_scenarios("mail.test.js")
 }

@@ -1,12 +1,13 @@
 // The WebAuthn ceremonies. The API transfers binary values in Base64url.
 
 import { api, Problem, type Schemas } from "./api/client";
+import { readAttestation } from "./attestation";
 import { t } from "./language";
 import type { Proof } from "./parts/proof";
 
 const decode = (text: string): Uint8Array<ArrayBuffer> => Uint8Array.from(atob(text.replaceAll("-", "+").replaceAll("_", "/")), (char) => char.charCodeAt(0));
 
-const encode = (bytes: ArrayBuffer | null): string =>
+const encode = (bytes: ArrayBuffer | Uint8Array | null): string =>
   btoa(String.fromCharCode(...new Uint8Array(bytes ?? new ArrayBuffer(0)))).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 
 /** Returns whether this browser can use passkeys that were made for `host`. */
@@ -14,11 +15,12 @@ export const canUsePasskeys = (host: string | undefined): boolean => "PublicKeyC
 
 async function perform(ceremony: Promise<Credential | null>): Promise<PublicKeyCredential> {
   const credential = await ceremony.catch(() => null);
-  if (credential instanceof PublicKeyCredential) return credential;
+  // A password manager's extension may return a plain object, for which `instanceof` is false.
+  if (credential?.type === "public-key") return credential as PublicKeyCredential;
   throw new Problem(0, "cancelled", t("The browser did not provide a passkey."), t("Try again. Passkeys need a server certificate that the browser trusts, and a device can hold only one for your account."));
 }
 
-function common(credential: PublicKeyCredential, authenticatorData: ArrayBuffer): Schemas["AuthenticatorInput"] {
+function common(credential: PublicKeyCredential, authenticatorData: ArrayBuffer | Uint8Array): Schemas["AuthenticatorInput"] {
   return { credential_id: encode(credential.rawId), client_data: encode(credential.response.clientDataJSON), authenticator_data: encode(authenticatorData) };
 }
 
@@ -42,6 +44,7 @@ export async function registerPasskey(name: string, user: Schemas["WhoAmI"], pro
     },
   }));
   const created = credential.response as AuthenticatorAttestationResponse;
-  const response = common(credential, created.getAuthenticatorData());
-  await api("post", "/session/passkeys", { body: { name, response, algorithm: created.getPublicKeyAlgorithm(), public_key: encode(created.getPublicKey()) } });
+  const { authenticatorData, algorithm, publicKey } = readAttestation(created.attestationObject);
+  const response = common(credential, authenticatorData);
+  await api("post", "/session/passkeys", { body: { name, response, algorithm, public_key: encode(publicKey) } });
 }
