@@ -443,6 +443,9 @@ class Browser:
         """What can be tried again is an OSError."""
         kind = "application/octet-stream" if isinstance(body, bytes) else "application/json"
         data = body if isinstance(body, bytes) else json.dumps(body).encode()
+        if method == "GET":
+            # The server closes the connection if it responds before an unused body has arrived.
+            data = None
         try:
             self.connection.request(method, f"/api/v1/{path}", data, {**self.headers, "Content-Type": kind})
             answer = self.connection.getresponse()
