@@ -30,12 +30,12 @@ UNWANTED_FILES+=(
     usr/lib/x86_64-linux-gnu/lib{gd,heif,avif,x265,de265,SvtAv1Enc,aom,rav1e,dav1d,gav1,yuv}.so*
     usr/lib/x86_64-linux-gnu/lib{tiff,Lerc,jbig,jpeg,png16,webp,freetype,fontconfig,X11,Xpm,xcb}.so*
 )
-# Unbound links to libpython for a module that is not enabled, so Python's standard library is unused.
-UNWANTED_FILES+=(usr/lib/python3* etc/python3*)
+# These are the remains of apt and of the image renderer, and tools that need a shell.
+UNWANTED_FILES+=(usr/bin/sqv usr/sbin/unbound-* usr/lib/x86_64-linux-gnu/{libheif,lib{imagequant,sharpyuv}.so*})
 # The appliance has no SSH server.
 UNWANTED_FILES+=(usr/lib/systemd/system-generators/systemd-ssh-generator usr/lib/tmpfiles.d/20-systemd-ssh-generator.conf)
 # The folders with the firmware of wired network adapters. The rest of the firmware packages is removed.
-FIRMWARE=(bnx2 bnx2x cxgb3 cxgb4 intel/ice qed rtl_nic tigon)
+FIRMWARE=(bnx2 bnx2x cxgb3 cxgb4 intel/ice/ddp qed rtl_nic tigon)
 # What shall not run.
 MASKED=(
     getty.target getty@.service serial-getty@.service console-getty.service container-getty@.service
@@ -69,6 +69,7 @@ tree() {
     cp "$IMAGE"/posthouse{.service,-address.service,-address.socket} "$TREE/usr/lib/systemd/system/"
     "$IMAGE/clamav/install" "$TREE" "$TREE/usr/lib/systemd/system"
     settle
+    "$IMAGE/resolver/install" "$TREE"
     clamp
 }
 
@@ -122,7 +123,6 @@ settle() {
         posthouse posthouse-address posthouse-trial posthouse-update.socket posthouse-console@tty1 posthouse-console@ttyS0 \
         posthouse-clamd.socket posthouse-freshclam.socket
     systemctl --root="$TREE" --quiet set-default multi-user.target
-    ln -sf /run/systemd/resolve/stub-resolv.conf "$TREE/etc/resolv.conf"
     : >"$TREE/etc/fstab"
     : >"$TREE/etc/machine-id"
     echo posthouse >"$TREE/etc/hostname"
