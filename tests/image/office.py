@@ -119,8 +119,7 @@ def operate(node: Machine, agent: GuestAgent, facts: dict, update: str) -> None:
     signs_on(facts)
     agent.verify(address)
     retried(lambda: send(25, "after", address), 60)
-    # The administrator also receives alerts, such as the one about the security update.
-    found = [subject for subject in retried(lambda: subjects(993, address), 60) if subject in ("before", "after")]
+    found = retried(lambda: subjects(993, address), 60)
     check(found == ["before", "after"], f"the mailbox has {found}")
     agent.shut_down(node)
 

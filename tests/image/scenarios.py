@@ -79,8 +79,9 @@ def subjects(port, host="127.0.0.1"):
     with imaplib.IMAP4_SSL(host, port, ssl_context=context, timeout=60 * SLOW) as client:
         client.login("admin", PASSWORD)
         client.select("INBOX", readonly=True)
-        _, found = client.fetch("1:*", "(BODY.PEEK[HEADER.FIELDS (SUBJECT)])")
-        text = b"".join(part[1] for part in found if isinstance(part, tuple)).decode()
+        _, found = client.fetch("1:*", "(BODY.PEEK[HEADER.FIELDS (FROM SUBJECT)])")
+        # Only the test's messages count. The node also sends alerts, because it has no Internet access.
+        text = b"".join(part[1] for part in found if isinstance(part, tuple) and b"From: a@example.org" in part[1]).decode()
     return re.findall(r"Subject: (\S+)", text)
 
 
