@@ -97,32 +97,32 @@ impl Group {
         let samples = history.samples_up_to(committed.index);
         let Some(last) = samples.last() else {
             tracing::warn!(target: "warning", group = self.inner.spec.name,
-                "this replica is too old to be compared with the snapshot that replaces it");
+                "the snapshot that replaces this replica has no history to compare it with");
             return Ok(());
         };
         if committed.index <= request.index && last.log_id().leader_id != committed.leader_id {
             return Err(self.mark_diverged(committed.index));
         }
-        match self.find_conflict(samples).await {
+        match self.find_conflict(samples).await.map_err(|error| error.to_string())? {
             Some(index) => Err(self.mark_diverged(index)),
             None => Ok(()),
         }
     }
 
     /// Returns the index of a sample that conflicts with the local log or its history.
-    async fn find_conflict(&self, samples: &[EntrySample]) -> Option<u64> {
+    async fn find_conflict(&self, samples: &[EntrySample]) -> std::io::Result<Option<u64>> {
         let history = self.inner.raft_machine.lock().history();
         for sample in samples {
             let index = sample.log_id().index;
             // The entry is missing if it has been purged.
-            let stored = self.inner.log.clone().try_get_log_entries(index..index + 1).await;
-            let own = stored.unwrap_or_default().first().map(EntrySample::of);
+            let stored = self.inner.log.clone().try_get_log_entries(index..index + 1).await?;
+            let own = stored.first().map(EntrySample::of);
             let own = own.as_ref().or(history.samples_up_to(index).last());
             if own.is_some_and(|own| own.conflicts_with(sample)) {
-                return Some(index);
+                return Ok(Some(index));
             }
         }
-        None
+        Ok(None)
     }
 
     /// Returns the index of an entry that has the same id in the request and in the local log, but

@@ -67,9 +67,11 @@ impl LogHistory {
         }
     }
 
-    /// Returns the samples up to and including `index`.
+    /// Returns the samples up to and including `index`. Their number is limited even if the history
+    /// comes from another node.
     pub(crate) fn samples_up_to(&self, index: u64) -> &[EntrySample] {
-        &self.samples[..self.samples.partition_point(|sample| sample.log_id().index <= index)]
+        let end = self.samples.partition_point(|sample| sample.log_id().index <= index);
+        &self.samples[end.saturating_sub(MAX_SAMPLES)..end]
     }
 }
 
@@ -89,7 +91,7 @@ mod tests {
             history
                 .record(&Entry { log_id: load_log_id((index / 10, 1, index)), payload }, log_end);
         }
-        history.samples_up_to(u64::MAX).iter().map(|sample| sample.log_id().index).collect()
+        history.samples.iter().map(|sample| sample.log_id().index).collect()
     }
 
     #[test]
@@ -101,5 +103,13 @@ mod tests {
     fn oldest_samples_are_dropped() {
         let indexes = sampled(1500, 0);
         assert_eq!((indexes.len(), indexes[0]), (MAX_SAMPLES, 500));
+    }
+
+    #[test]
+    fn oversized_history_yields_only_its_latest_samples() {
+        let samples = (0..1000).map(|index| EntrySample { log_id: (1, 1, index), checksum: None });
+        let history = LogHistory { samples: samples.collect() };
+        let samples = history.samples_up_to(899);
+        assert_eq!((samples.len(), samples[0].log_id().index), (MAX_SAMPLES, 700));
     }
 }

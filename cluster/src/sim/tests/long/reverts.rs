@@ -174,8 +174,8 @@ fn replica_without_its_bodies_leads_only_if_no_other_can() {
     }
 }
 
-#[test]
-fn learner_notices_that_a_reverted_sole_voter_reuses_entry_ids() {
+/// Returns a cluster with five writes, and the voter's disk before those writes.
+fn sole_voter_with_a_learner() -> (SimCluster, SimDisk) {
     let mut cluster = SimCluster::new(1, 2);
     cluster.wanted.voters = [FIRST].into();
     cluster.wanted.learners = [SECOND].into();
@@ -184,6 +184,12 @@ fn learner_notices_that_a_reverted_sole_voter_reuses_entry_ids() {
     // Both starts from this disk choose the same term.
     cluster.revert(FIRST, &disk);
     write(&mut cluster, 0..5);
+    (cluster, disk)
+}
+
+#[test]
+fn learner_notices_that_a_reverted_sole_voter_reuses_entry_ids() {
+    let (mut cluster, disk) = sole_voter_with_a_learner();
     let learner = group(&cluster, SECOND);
     cluster.revert(FIRST, &disk);
     write(&mut cluster, 5..6);
@@ -238,6 +244,21 @@ fn snapshot_replaces_only_a_replica_whose_entries_it_includes() {
         let expected = if is_reverted { (true, 8) } else { (false, 30) };
         assert_eq!((third.group.has_diverged(), writes()), expected, "same term: {reuses_term}");
     }
+}
+
+#[test]
+fn learner_refuses_the_snapshot_of_a_reverted_sole_voter() {
+    let (mut cluster, disk) = sole_voter_with_a_learner();
+    let (_, learner) = cluster.running(SECOND).unwrap();
+    set_link(&cluster, FIRST, SECOND, false);
+    cluster.revert(FIRST, &disk);
+    write(&mut cluster, 5..30);
+    purge_log(&mut cluster, FIRST);
+
+    cluster.world.fabric().heal();
+    let writes = || learner.view.lock().effects.len();
+    run_until(&mut cluster, "the snapshot", |_| learner.group.has_diverged() || writes() > 5);
+    assert_eq!((learner.group.has_diverged(), writes()), (true, 5));
 }
 
 #[test]
