@@ -170,28 +170,18 @@ pub fn smtp_address(value: &str) -> Option<&str> {
     }
 }
 
-/// Returns whether a name can exist in the public DNS (RFC 2606, RFC 6761, RFC 6762 appendix G,
-/// RFC 8375).
+/// Zones that exist only in private networks (RFC 6762 appendix G, RFC 8375).
+pub const PRIVATE_ZONES: [&str; 8] =
+    ["local", "internal", "intranet", "private", "corp", "home", "lan", "home.arpa"];
+
+/// Returns whether a name can exist in the public DNS (RFC 2606, RFC 6761).
 pub fn is_public(name: &str) -> bool {
-    const INTERNAL: &[&str] = &[
-        "arpa",
-        "corp",
-        "example",
-        "home",
-        "internal",
-        "intranet",
-        "invalid",
-        "lan",
-        "local",
-        "localdomain",
-        "localhost",
-        "onion",
-        "private",
-        "test",
-    ];
+    const RESERVED: &[&str] =
+        &["arpa", "example", "invalid", "localdomain", "localhost", "onion", "test"];
     let name = name.trim_end_matches('.').to_ascii_lowercase();
     let last = name.rsplit_once('.').map(|(_, last)| last);
-    name.parse::<IpAddr>().is_err() && last.is_some_and(|last| !INTERNAL.contains(&last))
+    name.parse::<IpAddr>().is_err()
+        && last.is_some_and(|last| !RESERVED.contains(&last) && !PRIVATE_ZONES.contains(&last))
 }
 
 /// Normalises a Kerberos principal for comparison, with the name in lower case and the realm in

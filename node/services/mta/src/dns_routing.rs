@@ -6,15 +6,12 @@
 use std::{net::IpAddr, time::Duration};
 
 use posthouse_cluster::Environment;
-use posthouse_directory::{Directory, key, parse_hosts};
+use posthouse_directory::{Directory, key, name::PRIVATE_ZONES, parse_hosts};
 use posthouse_filter::addresses::is_public;
 use posthouse_jobs::Job;
 use posthouse_net::dns::{BuiltinResolver, Resolver};
 
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(15);
-/// Zones that exist only in private networks.
-const PRIVATE_ZONES: [&str; 8] =
-    ["local", "internal", "intranet", "private", "corp", "home", "lan", "home.arpa"];
 
 /// The consequence of a failure of the built-in resolver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
