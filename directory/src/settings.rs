@@ -623,8 +623,8 @@ settings! {
     /// an unencrypted connection can take over a session that was authenticated with a ticket.
     KERBEROS_TLS = "auth.kerberos.require_tls", SettingType::Bool, "false", since 6;
     /// Comma-separated networks from which webmail tries single sign-on automatically. Users
-    /// elsewhere can start it with a button.
-    KERBEROS_AUTOMATIC_NETWORKS = "auth.kerberos.automatic_networks", SettingType::Networks { max: 4096 }, "\"10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 127.0.0.0/8, fc00::/7, ::1\"", since 37;
+    /// elsewhere can start it with a button. The setup wizard enters the private networks.
+    KERBEROS_AUTOMATIC_NETWORKS = "auth.kerberos.automatic_networks", SettingType::Networks { max: 4096 }, "\"0.0.0.0/0, ::/0\"", since 37;
     /// Comma-separated networks whose clients may sign in with NTLM. If empty, NTLM is disabled.
     NTLM_NETWORKS = "auth.ntlm.networks", SettingType::Networks { max: 4096 }, "\"\"", since 5;
     /// Reject NTLM authentication that is not bound to the TLS connection (channel binding).

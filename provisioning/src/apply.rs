@@ -218,8 +218,12 @@ impl<'a> DomainBuilder<'a> {
             self.set(key::FILTER_DNSBLS, "zen.spamhaus.org");
             self.set(key::FILTER_URIBLS, "dbl.spamhaus.org");
         }
-        // This is not the setting's default, because an existing installation may depend on
-        // internal zones that it has never had to list.
+        // These are not the settings' defaults, because an existing installation may depend on
+        // public office networks or internal zones that it has never had to list.
+        self.set(
+            key::KERBEROS_AUTOMATIC_NETWORKS,
+            "10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 127.0.0.0/8, fc00::/7, ::1",
+        );
         if BuiltinResolver::installed().is_some() {
             self.set(key::DNS_RESOLVER, "auto");
         }
@@ -245,9 +249,13 @@ impl<'a> DomainBuilder<'a> {
         }
     }
 
+    /// Skips a setting that the node's `max_level` excludes.
     fn set(&mut self, name: &str, text: &str) {
         let value = Some(serde_json::Value::from(text).to_string());
-        self.changes.push(Change::Set(SettingChange { name: name.to_owned(), value }));
+        let change = Change::Set(SettingChange { name: name.to_owned(), value });
+        if self.parts.directory.supports_level(change.level()) {
+            self.changes.push(change);
+        }
     }
 
     async fn add_user(&mut self, answers: &UserAnswers, rights: Rights, domain: &str) {

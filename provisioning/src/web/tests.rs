@@ -340,7 +340,7 @@ async fn successful_join_closes_api_and_refused_join_can_be_retried() {
 }
 
 #[tokio::test]
-async fn block_lists_are_used_only_if_requested() {
+async fn setup_enters_private_networks_and_only_requested_block_lists() {
     use posthouse_directory::key;
 
     for (chosen, expected) in [(true, ["zen.spamhaus.org", "dbl.spamhaus.org"]), (false, ["", ""])]
@@ -354,5 +354,7 @@ async fn block_lists_are_used_only_if_requested() {
         crate::apply(&request.into_answers(), &node.parts).await.unwrap();
         let lists = [key::FILTER_DNSBLS, key::FILTER_URIBLS];
         assert_eq!(lists.map(|name| node.parts.directory.text(name)), expected);
+        let networks = node.parts.directory.text(key::KERBEROS_AUTOMATIC_NETWORKS);
+        assert!(networks.starts_with("10.0.0.0/8") && !networks.contains("/0"), "{networks}");
     }
 }
