@@ -1,9 +1,10 @@
 // Reads a new passkey from its attestation object (WebAuthn Level 2, §6.5). The response also has methods that return these values,
 // but the browser extensions of some password managers omit them or return wrong results.
 
-type Bytes = Uint8Array<ArrayBuffer>;
-type CborValue = number | string | Bytes | CborValue[] | CborMap;
-type CborMap = Map<CborValue, CborValue>;
+import { decodeFirst } from "cborg";
+
+type Bytes = Uint8Array;
+type CborMap = Map<unknown, unknown>;
 
 export interface AttestedKey {
   authenticatorData: Bytes;
@@ -15,9 +16,7 @@ export interface AttestedKey {
 
 /** The bytes of the authenticator data before the length of the credential ID: the host's hash, flags, counter and AAGUID. */
 const HEADER_LENGTH = 32 + 1 + 4 + 16;
-const MAX_DEPTH = 8;
 
-const MAJOR_TYPE = { unsigned: 0, negative: 1, bytes: 2, text: 3, array: 4, map: 5 };
 const ALGORITHM = { es256: -7, eddsa: -8, rs256: -257 };
 /** The labels of COSE key parameters (RFC 9053 §7, RFC 8230 §4). */
 const LABEL = { algorithm: 3, x: -2, y: -3, modulus: -1, exponent: -2 };
@@ -36,52 +35,16 @@ export class AttestationError extends Error {
   }
 }
 
-/** Reads binary fields, and the subset of CBOR (RFC 8949) that attestation objects use. */
-class Reader {
-  private rest: Bytes;
-
-  constructor(bytes: Bytes) {
-    this.rest = bytes;
+/** Decodes the CBOR map at the start of `bytes`. */
+function decodeMap(bytes: Bytes): CborMap {
+  let value: unknown;
+  try {
+    [value] = decodeFirst(bytes, { useMaps: true });
+  } catch {
+    throw new AttestationError("the encoding is invalid");
   }
-
-  take(length: number): Bytes {
-    if (length > this.rest.length) throw new AttestationError("the data is truncated");
-    const taken = this.rest.subarray(0, length);
-    this.rest = this.rest.subarray(length);
-    return taken;
-  }
-
-  unsigned(length: number): number {
-    return this.take(length).reduce((sum, byte) => sum * 256 + byte, 0);
-  }
-
-  map(): CborMap {
-    const value = this.value(0);
-    if (value instanceof Map) return value;
-    throw new AttestationError("a map is missing");
-  }
-
-  private value(depth: number): CborValue {
-    const initial = this.unsigned(1);
-    const info = initial & 0x1f;
-    if (info > 27 || depth > MAX_DEPTH) throw new AttestationError("the encoding is not supported");
-    const argument = info < 24 ? info : this.unsigned(2 ** (info - 24));
-    const next = (): CborValue => this.value(depth + 1);
-    switch (initial >> 5) {
-      case MAJOR_TYPE.unsigned: return argument;
-      case MAJOR_TYPE.negative: return -1 - argument;
-      case MAJOR_TYPE.bytes: return this.take(argument);
-      case MAJOR_TYPE.text: return new TextDecoder().decode(this.take(argument));
-      case MAJOR_TYPE.array: return this.repeat(argument, next);
-      case MAJOR_TYPE.map: return new Map(this.repeat(argument, () => [next(), next()] as const));
-      default: throw new AttestationError("the type of a value is not supported");
-    }
-  }
-
-  private repeat<T>(length: number, read: () => T): T[] {
-    if (length > this.rest.length) throw new AttestationError("the data is truncated");
-    return Array.from({ length }, read);
-  }
+  if (value instanceof Map) return value;
+  throw new AttestationError("a map is missing");
 }
 
 function bytesAt(map: CborMap, key: number | string): Bytes {
@@ -128,12 +91,10 @@ function coordinate(key: CborMap, label: number): Bytes {
 
 /** Throws an `AttestationError` if the object is malformed or its type of key is not supported. */
 export function readAttestation(attestationObject: ArrayBuffer): AttestedKey {
-  const authenticatorData = bytesAt(new Reader(new Uint8Array(attestationObject)).map(), "authData");
-  const reader = new Reader(authenticatorData);
-  reader.take(HEADER_LENGTH);
-  const credentialIdLength = reader.unsigned(2);
-  reader.take(credentialIdLength);
-  const key = reader.map();
+  const authenticatorData = bytesAt(decodeMap(new Uint8Array(attestationObject)), "authData");
+  const [high = 0, low = 0] = authenticatorData.subarray(HEADER_LENGTH);
+  const credentialIdLength = high * 256 + low;
+  const key = decodeMap(authenticatorData.subarray(HEADER_LENGTH + 2 + credentialIdLength));
   const algorithm = Number(key.get(LABEL.algorithm));
   return { authenticatorData, algorithm, publicKey: subjectPublicKeyInfo(key, algorithm) };
 }

@@ -1,7 +1,6 @@
 // The WebAuthn ceremonies. The API transfers binary values in Base64url.
 
 import { api, Problem, type Schemas } from "./api/client";
-import { readAttestation } from "./attestation";
 import { t } from "./language";
 import type { Proof } from "./parts/proof";
 
@@ -44,6 +43,8 @@ export async function registerPasskey(name: string, user: Schemas["WhoAmI"], pro
     },
   }));
   const created = credential.response as AuthenticatorAttestationResponse;
+  // The sign-in page shares this module and does not need the decoder.
+  const { readAttestation } = await import("./attestation");
   const { authenticatorData, algorithm, publicKey } = readAttestation(created.attestationObject);
   const response = common(credential, authenticatorData);
   await api("post", "/session/passkeys", { body: { name, response, algorithm, public_key: encode(publicKey) } });
