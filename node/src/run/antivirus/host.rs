@@ -41,7 +41,8 @@ fn check_requirements(
         (
             "ClamAV is not installed".to_owned(),
             "On the node, run `systemctl mask --now clamav-daemon.socket clamav-daemon \
-             clamav-freshclam` and then `apt install clamav-daemon clamav-freshclam`.",
+             clamav-freshclam` and then `apt install clamav-daemon clamav-freshclam`. With the \
+             container image, use an external virus scanner.",
         )
     } else if !has_sockets {
         (
