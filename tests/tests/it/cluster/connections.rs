@@ -1,8 +1,8 @@
-//! Tests that administrators see and disconnect real clients on any node.
+//! Tests that administrators see, trace and disconnect real clients on any node.
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
-    cluster::{TIMEOUT, TestCluster},
+    cluster::{TIMEOUT, TestCluster, wait},
     load::{NodeEndpoint, message},
     node::{PASSWORD, TestNode},
     wire::{Imap, LineStream, Smtp},
@@ -23,8 +23,25 @@ fn disconnect(node: &TestNode, connection: &Value) -> Result<()> {
     Ok(())
 }
 
+/// Checks that node 1 starts and collects the trace of Anna, who is connected to node 2.
+fn check_remote_trace(cluster: &TestCluster, anna: &mut Imap) -> Result<()> {
+    let node = cluster.node(1);
+    let file = node.scratch().join("trace.txt").display().to_string();
+    node.json(["device", "trace", "start", "anna"])?;
+    // Node 2 records nothing until it has applied the change.
+    wait(TIMEOUT, || {
+        anna.ok("NAMESPACE")?;
+        node.json(["device", "trace", "save", "anna", &file])?;
+        let trace = std::fs::read_to_string(&file)?;
+        std::fs::remove_file(&file)?;
+        let mut remote = trace.lines().filter(|line| line.contains(" node 2: IMAP "));
+        ensure!(remote.any(|line| line.ends_with("> NAMESPACE")), "{trace}");
+        Ok(())
+    })
+}
+
 #[test]
-fn imap_client_is_disconnected_through_another_node() -> Result<()> {
+fn imap_client_is_traced_and_disconnected_through_another_node() -> Result<()> {
     let mut cluster = TestCluster::start(3)?;
     let endpoint = NodeEndpoint::for_node(&cluster, 2)?;
     let (mut anna, mut bob) = (endpoint.imap("anna", TIMEOUT)?, endpoint.imap("bob", TIMEOUT)?);
@@ -32,6 +49,7 @@ fn imap_client_is_disconnected_through_another_node() -> Result<()> {
     assert_eq!(connection["protocol"], "IMAP");
     assert_eq!(connection["tls"], true);
     assert_eq!(connection["node"], TestCluster::host(2));
+    check_remote_trace(&cluster, &mut anna)?;
 
     disconnect(cluster.node(1), &connection)?;
     assert_eq!(anna.0.line()?, "* BYE disconnected by an administrator");
