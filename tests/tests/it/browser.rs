@@ -136,6 +136,21 @@ fn web_ui_shows_logs_and_services_and_creates_a_support_bundle() -> Result<()> {
 }
 
 #[test]
+fn console_installs_a_published_security_update() -> Result<()> {
+    use crate::cluster::updates::releases::{publish, serve, start_appliance};
+    let releases = tempfile::tempdir()?;
+    let (node, machine) = start_appliance(releases.path())?;
+    publish(releases.path(), "1.0.0-1", "--security");
+    let mut command = scenarios("updates.test.js");
+    command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
+    command.env("POSTHOUSE_INDEX_URL", serve(releases.path().to_owned()));
+    run(&mut command, "the Updates page")?;
+    machine.wait_for_restart(posthouse_tests::cluster::TIMEOUT)?;
+    assert_eq!(machine.state().written, "1.0.0-1");
+    Ok(())
+}
+
+#[test]
 fn web_ui_tracks_messages_and_manages_the_queue() -> Result<()> {
     let node = TestNode::start()?;
     let mut command = scenarios("flow.test.js");

@@ -30,6 +30,6 @@ pub(crate) mod reverted;
 mod rules_without_quorum;
 pub(crate) mod scim;
 mod sender_retries;
-mod updates;
+pub(crate) mod updates;
 mod upgrade;
 pub(crate) mod user_data;

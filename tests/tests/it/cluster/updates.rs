@@ -1,7 +1,7 @@
 //! Tests rolling updates and the disk operations of a cluster with fake appliances.
 //! `make image-test` uses real ones.
 
-mod releases;
+pub(crate) mod releases;
 
 use std::{fs, path::Path, process::Command, time::Duration};
 

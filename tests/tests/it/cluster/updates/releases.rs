@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Result, ensure};
 use posthouse_tests::{
-    cluster::wait,
+    cluster::{ClusterOptions, TestCluster, wait},
     fake_appliance::FakeAppliance,
     node::{NodeOptions, TestNode, server_binary},
 };
@@ -28,7 +28,7 @@ fn own_address() -> Ipv4Addr {
 }
 
 /// Serves the files of `folder`, and returns the URL of the index.
-fn serve(folder: PathBuf) -> String {
+pub(crate) fn serve(folder: PathBuf) -> String {
     let listener = TcpListener::bind((own_address(), 0)).unwrap();
     let url = format!("http://{}/releases.index", listener.local_addr().unwrap());
     std::thread::spawn(move || {
@@ -52,7 +52,7 @@ fn run_publisher(folder: &Path, arguments: &str) {
     assert!(output.status.success(), "{arguments}: {output:?}");
 }
 
-fn publish(folder: &Path, version: &str, options: &str) {
+pub(crate) fn publish(folder: &Path, version: &str, options: &str) {
     for part in ["posthouse.efi", "vmlinuz", "initrd", "release.cfg", "root.img"] {
         fs::write(folder.join(part), version).unwrap();
     }
@@ -62,6 +62,26 @@ fn publish(folder: &Path, version: &str, options: &str) {
         folder,
         &format!("index --key key --output releases.index --add {update} {options}"),
     );
+}
+
+/// Creates the publisher's keys, and returns the environment of a node that trusts the first one.
+fn prepare_installation(folder: &Path) -> Result<Vec<(String, String)>> {
+    fs::create_dir(folder.join("update-keys"))?;
+    run_publisher(folder, "new-key update-keys/release");
+    run_publisher(folder, "new-key key --replaces update-keys/release");
+    fs::write(folder.join("release.json"), r#"{"version":"1.0.0","built":0,"kind":"appliance"}"#)?;
+    Ok(vec![("POSTHOUSE_RELEASE_DIR".to_owned(), folder.display().to_string())])
+}
+
+/// Starts a node on a fake appliance that runs 1.0.0 and trusts the releases in `folder`.
+pub(crate) fn start_appliance(folder: &Path) -> Result<(TestNode, FakeAppliance)> {
+    let machine = FakeAppliance::start(folder, "machine", "1.0.0")?;
+    let node = TestNode::with(NodeOptions {
+        wrapper: machine.wrapper(),
+        environment: prepare_installation(folder)?,
+        ..NodeOptions::default()
+    })?;
+    Ok((node, machine))
 }
 
 fn update(node: &TestNode, arguments: &str) -> Result<Value> {
@@ -88,16 +108,7 @@ fn reboot(node: &mut TestNode, machine: &FakeAppliance) -> Result<()> {
 fn published_release_is_installed_in_the_window_once_or_on_request() -> Result<()> {
     let temporary = tempfile::tempdir()?;
     let folder = temporary.path();
-    fs::create_dir(folder.join("update-keys"))?;
-    run_publisher(folder, "new-key update-keys/release");
-    run_publisher(folder, "new-key key --replaces update-keys/release");
-    fs::write(folder.join("release.json"), r#"{"version":"1.0.0","built":0,"kind":"appliance"}"#)?;
-    let machine = FakeAppliance::start(folder, "machine", "1.0.0")?;
-    let mut node = TestNode::with(NodeOptions {
-        wrapper: machine.wrapper(),
-        environment: vec![("POSTHOUSE_RELEASE_DIR".to_owned(), folder.display().to_string())],
-        ..NodeOptions::default()
-    })?;
+    let (mut node, machine) = start_appliance(folder)?;
     assert!(node.json(["status"])?.to_string().contains("the system image of"));
 
     // Saving the URL starts a check.
@@ -135,5 +146,38 @@ fn published_release_is_installed_in_the_window_once_or_on_request() -> Result<(
     wait_for_status(&node, "/round/state", "done")?;
     assert_eq!(machine.state().content, content);
     assert_eq!(update(&node, "check")?["available"], Value::Null);
+    Ok(())
+}
+
+#[test]
+fn maintenance_window_updates_one_node_at_a_time() -> Result<()> {
+    let temporary = tempfile::tempdir()?;
+    let folder = temporary.path();
+    let machines = (1..=3)
+        .map(|number| FakeAppliance::start(folder, &format!("m{number}"), "1.0.0"))
+        .collect::<Result<Vec<_>>>()?;
+    let mut cluster = TestCluster::with(ClusterOptions {
+        wrappers: machines.iter().map(FakeAppliance::wrapper).collect(),
+        environment: prepare_installation(folder)?,
+        ..ClusterOptions::nodes(3)
+    })?;
+    publish(folder, "1.1.0", "");
+    update(cluster.node(3), &format!("settings --index-url {}", serve(folder.to_owned())))?;
+    for number in 1..=3 {
+        wait_for_status(cluster.node(number), "/check/available/version", "1.1.0")?;
+    }
+
+    // The window opens on all nodes at once. Only node 1 starts a rollout, and is updated last.
+    update(cluster.node(3), "settings --window daily")?;
+    for (done, number) in [2, 3, 1].into_iter().enumerate() {
+        machines[number - 1].wait_for_restart(TIMEOUT)?;
+        cluster.stop(number)?;
+        let written = machines.iter().filter(|machine| !machine.state().content.is_empty());
+        assert_eq!(written.count(), done + 1, "while node {number} restarts");
+        machines[number - 1].boot();
+        cluster.restart(number)?;
+    }
+    wait_for_status(cluster.node(2), "/round/state", "done")?;
+    assert!(machines.iter().all(|machine| machine.state().running == "1.1.0"));
     Ok(())
 }
