@@ -5359,9 +5359,9 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Returns a ZIP file with the version, status, cluster state, services, settings and recent log
-         *     lines. It contains no secrets and no mail. The download is recorded in the audit log or, without
-         *     a quorum, in the node's log.
+         * Returns a ZIP file with the version, status, cluster state, services, settings, recent log lines
+         *     and protocol traces. It contains no secrets and no mail. The download is recorded in the audit
+         *     log or, without a quorum, in the node's log.
          */
         get: operations["download_support_bundle"];
         put?: never;
@@ -5624,6 +5624,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/updates/check": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Makes this node check for a new release now. If the check fails, `problem` gives the reason. */
+        post: operations["check_for_update"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/updates/fetch": {
         parameters: {
             query?: never;
@@ -5652,6 +5669,26 @@ export interface paths {
         /** Uploads a chunk of an update, of at most 1 MiB. The signature is verified after the last chunk. */
         put: operations["put_update_part"];
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/updates/install": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Downloads the available release and starts a rolling update of the appliances that run an older
+         *     one. The update status shows the progress.
+         */
+        post: operations["install_release"];
         delete?: never;
         options?: never;
         head?: never;
@@ -5694,6 +5731,24 @@ export interface paths {
          *     left unchanged.
          */
         delete: operations["stop_round"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/updates/settings": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the URL of the release index and the maintenance window. */
+        get: operations["get_update_settings"];
+        /** Sets the URL of the release index and the maintenance window. */
+        put: operations["put_update_settings"];
+        post?: never;
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -5849,11 +5904,11 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Returns the ActiveSync and EWS trace of a user from all nodes as a text file, oldest first.
+         * Returns the protocol trace of a user from all nodes as a text file, oldest first.
          * @description The trace contains neither the content of items nor credentials.
          */
         get: operations["download_device_trace"];
-        /** Starts or stops the ActiveSync and EWS trace of a user on all nodes. */
+        /** Starts or stops the protocol trace of a user on all nodes. */
         put: operations["set_device_trace"];
         post?: never;
         delete?: never;
@@ -7381,6 +7436,15 @@ export interface components {
             next_fingerprint: string;
             /** @description The nodes that do not yet have a certificate from the new CA. */
             waiting_for: number[];
+        };
+        /** @description A release that is newer than the running one. */
+        AvailableRelease: {
+            /** @description The URL of the release notes. */
+            notes_url?: string | null;
+            /** @description Whether any release after the running one fixes a vulnerability. */
+            security: boolean;
+            /** @description The version of the release. */
+            version: string;
         };
         /** @description An out-of-office reply. */
         Away: {
@@ -9889,6 +9953,11 @@ export interface components {
             problem: string;
             /** @description The import status. */
             state: components["schemas"]["RowState"];
+        };
+        /** @description The release to install. */
+        InstallReleaseInput: {
+            /** @description The version that the last check offered. The request fails if the index now offers another. */
+            version: string;
         };
         /** @description A release on a node. */
         InstalledRelease: {
@@ -13713,6 +13782,8 @@ export interface components {
              *     sign-in page shows.
              */
             appearance: unknown;
+            /** @description Whether webmail should try single sign-on automatically from this client's network. */
+            automatic_sign_on: boolean;
             /** @description The name of the identity provider, if users can sign in with OpenID Connect. */
             identity_provider?: string | null;
             /** @description The host name at which passkeys work. */
@@ -14174,6 +14245,28 @@ export interface components {
              */
             size_bytes: number;
         };
+        /** @description What a node knows about newer releases. */
+        UpdateCheck: {
+            available?: components["schemas"]["AvailableRelease"] | null;
+            /**
+             * Format: int64
+             * @description The time of the last check, in milliseconds since the Unix epoch; null if there was none
+             *     since the node started, or if checks are off.
+             */
+            checked?: number | null;
+            /**
+             * Format: int64
+             * @description The age of the appliance or container image in days; null for other installations.
+             */
+            image_age_days?: number | null;
+            /** @description The reason why the last check failed; empty if it succeeded. */
+            problem: string;
+            /**
+             * @description The reason why that release was not installed in the maintenance window; empty if there is
+             *     none.
+             */
+            window_problem: string;
+        };
         /** @description A rolling update. Nodes are updated one at a time, and the first failure stops it. */
         UpdateRound: {
             /** @description The nodes that run the new release and have confirmed it. */
@@ -14192,8 +14285,20 @@ export interface components {
             /** @description The remaining nodes. The first one is being updated. */
             waiting: number[];
         };
+        /** @description Where the nodes check for releases, and when appliances install them. */
+        UpdateSettings: {
+            /** @description The URL of the signed release index; empty turns checks off. */
+            index_url: string;
+            /**
+             * @description The times at which updates start automatically, such as `Sun 02:00-04:00`, in the nodes'
+             *     time zone; null or empty for none.
+             */
+            window?: string | null;
+        };
         /** @description The update status of the cluster. */
         UpdateStatus: {
+            /** @description The result of this node's last check for a release. */
+            check?: components["schemas"]["UpdateCheck"];
             /** @description All nodes. */
             nodes: components["schemas"]["NodeUpdate"][];
             offered?: components["schemas"]["OfferedUpdate"] | null;
@@ -27433,6 +27538,34 @@ export interface operations {
             };
         };
     };
+    check_for_update: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UpdateCheck"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     fetch_update: {
         parameters: {
             query?: never;
@@ -27489,6 +27622,37 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["OfferedUpdate"];
                 };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    install_release: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["InstallReleaseInput"];
+            };
+        };
+        responses: {
+            /** @description Started */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
@@ -27576,6 +27740,66 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_update_settings: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UpdateSettings"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_update_settings: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UpdateSettings"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UpdateSettings"];
+                };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
