@@ -29,7 +29,8 @@ from scenarios import Page, check, judged, retried, send, subjects, version_of
 from vm import Machine
 
 DOMAIN = "corp.local"
-DISK_WITH_LARGE_SECTORS = "virtio-blk-pci,drive=disk,logical_block_size=4096,physical_block_size=4096"
+# Without a boot index, the firmware would rank the disk after its own shell once it has booted the installer.
+DISK_WITH_LARGE_SECTORS = "virtio-blk-pci,drive=disk,bootindex=1,logical_block_size=4096,physical_block_size=4096"
 # The seconds from 1900 to 1970.
 NTP_EPOCH_OFFSET = 2_208_988_800
 
