@@ -115,6 +115,8 @@ package: packages web ## A Debian package, in the cache folder (PACKAGE_OUT name
 	$(if $(PACKAGE_DEBUG),cargo build --locked,tests/tools/cargo-release) -p posthouse
 	@image/package/build
 
+require-signing-key = $(if $(IMAGE_SIGNING_KEY),,$(error Set IMAGE_SIGNING_KEY to the key file; see docs/releasing.md))
+
 release-program: packages web image-packages
 	$(if $(IMAGE_DEBUG),cargo build --locked,tests/tools/cargo-release) -p posthouse
 
@@ -127,10 +129,14 @@ release: ## Add a signed release to the folder RELEASE_DIR (IMAGE_SIGNING_KEY=fi
 	@$(MAKE) --no-print-directory release-program
 	@image/release/build $(FORMATS)
 
-release-key: release-program ## Create the signing key IMAGE_SIGNING_KEY (REPLACES=file rotates a key)
+release-key: ## Create the signing key IMAGE_SIGNING_KEY (REPLACES=file rotates a key)
+	$(require-signing-key)
+	@$(MAKE) --no-print-directory release-program
 	@image/release/new-key "$(IMAGE_SIGNING_KEY)" "$(REPLACES)"
 
-release-renew: release-program ## Sign the indexes in RELEASE_DIR again before they expire
+release-renew: ## Sign the indexes in RELEASE_DIR again before they expire
+	$(require-signing-key)
+	@$(MAKE) --no-print-directory release-program
 	@image/release/renew
 
 # The program that all tests use; IMAGE_DEBUG= on the command line takes that of a release.
