@@ -99,7 +99,7 @@ program() {
     objcopy --strip-all "$built" "$TREE/usr/bin/posthouse" 2>/dev/null || cp "$built" "$TREE/usr/bin/posthouse"
     chmod 755 "$TREE/usr/bin/posthouse"
     mkdir -p "$TREE/usr/share/posthouse/update-keys" "$TREE/efi"
-    cp "$SIGNING_PUBLIC" "$TREE/usr/share/posthouse/update-keys/release.pub"
+    install -m 644 "$SIGNING_PUBLIC" "$TREE/usr/share/posthouse/update-keys/release.pub"
     printf '{"version":"%s","built":%s,"kind":"appliance"}\n' "$VERSION" "$EPOCH" >"$TREE/usr/share/posthouse/release.json"
     printf 'ID=posthouse\nID_LIKE=debian\nNAME="Posthouse"\nPRETTY_NAME="Posthouse %s"\nVERSION_ID=%s\nIMAGE_ID=posthouse\nIMAGE_VERSION=%s\n' \
         "$VERSION" "$VERSION" "$VERSION" >"$TREE/usr/lib/os-release"
