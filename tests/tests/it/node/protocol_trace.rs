@@ -129,7 +129,7 @@ fn trace_covers_all_protocols_without_credentials_or_content() -> Result<()> {
         (Via::Smtp, &format!("AUTH PLAIN {}", sasl_plain()), &["SMTP ", "> AUTH\n", "< 503 "]),
         (Via::Smtp, &sasl_plain(), &["> ? (invalid)"]),
         (Via::Smtp, "MAIL FROM:<anna@example.test> canary=1", &["> MAIL (invalid)"]),
-        (Via::Smtp, "MAIL FROM:<anna@example.test> ENVID=canary", &["> MAIL size", "< 250 "]),
+        (Via::Smtp, "MAIL FROM:<anna@example.test> SIZE=9 ENVID=canary", &["> MAIL SIZE=9", "< 250 "]),
         (Via::Smtp, "RCPT TO:<bob+canary@example.test>", &["> RCPT\n", "< 250 "]),
         (Via::Smtp, "DATA", &["> DATA\n", "< 354 "]),
         (Via::Smtp, &format!("{MESSAGE}."), &[" bytes)", "message accepted"]),
