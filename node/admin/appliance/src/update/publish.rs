@@ -62,7 +62,14 @@ pub(super) fn write_index(arguments: &IndexArguments, now: u64) -> Result<()> {
 }
 
 fn previous_index(arguments: &IndexArguments, key: &SigningKey) -> Result<ReleaseIndex> {
-    let Some(path) = &arguments.previous else { return Ok(ReleaseIndex::default()) };
+    let Some(path) = &arguments.previous else {
+        ensure!(
+            !arguments.output.exists(),
+            "{} already exists: pass it as --previous to keep its releases",
+            arguments.output.display()
+        );
+        return Ok(ReleaseIndex::default());
+    };
     let file = fs::read(path).with_context(|| format!("{} cannot be read", path.display()))?;
     let index = ReleaseIndex::verify(&file, &key.public_key_history())?;
     ensure!(
@@ -173,5 +180,7 @@ mod tests {
             let error = publish(folder, key, version, false).unwrap_err();
             assert!(error.to_string().contains(reason), "{key} {version}: {error:#}");
         }
+        let replacement = IndexArguments { previous: None, ..renewal(folder, "new") };
+        assert!(write_index(&replacement, NOW).unwrap_err().to_string().contains("--previous"));
     }
 }
