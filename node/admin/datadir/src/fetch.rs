@@ -176,6 +176,13 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn https_url_of_a_plain_server_names_the_cause() {
+        let url = server(vec!["HTTP/1.1 400 Bad Request\r\n\r\n"]).await.replace("http:", "https:");
+        let error = open(&url, AddressPolicy::Any).await.err().unwrap();
+        assert!(error.to_string().contains("does not use TLS"), "{error:#}");
+    }
+
+    #[tokio::test]
     async fn truncated_download_is_an_error() {
         let url = server(vec!["HTTP/1.1 200 OK\r\nContent-Length: 50\r\n\r\nhello"]).await;
         let (mut chunks, transfer) = open(&url, AddressPolicy::Any).await.unwrap();
@@ -190,7 +197,10 @@ mod tests {
         for host in ["127.0.0.1", "localhost", "[::ffff:127.0.0.1]"] {
             let url = url.replace("127.0.0.1", host);
             let error = open(&url, AddressPolicy::RemoteOnly).await.err().unwrap();
-            assert!(format!("{error:#}").contains("cannot be reached"), "{host}: {error:#}");
+            assert!(
+                format!("{error:#}").contains("cannot be reached: loopback"),
+                "{host}: {error:#}"
+            );
         }
         // The server is reachable, so the policy caused these errors.
         assert!(open(&url, AddressPolicy::Any).await.is_ok());

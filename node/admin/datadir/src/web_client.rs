@@ -52,6 +52,10 @@ where
     let unreachable = || format!("{host} cannot be reached");
     let found = tokio::net::lookup_host((bare, port)).await.with_context(unreachable)?;
     let allowed: Vec<_> = found.filter(|address| policy.allows(address.ip())).collect();
+    if allowed.is_empty() {
+        let reason = anyhow!("loopback and link-local addresses are not allowed");
+        return Err(reason.context(unreachable()));
+    }
     let authority = url.authority().map_or(host, |authority| authority.as_str());
     http::set_origin_form(&mut request, authority.parse()?);
     let endpoint = HttpEndpoint {
@@ -62,7 +66,15 @@ where
     };
     endpoint.send(request).await.map_err(|error| match error {
         HttpError::Connect(error) => anyhow!(error).context(unreachable()),
-        HttpError::Tls(error) => anyhow!(error).context("the server's certificate is not trusted"),
+        HttpError::Tls(error) => {
+            let reason = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+                Some(rustls::Error::InvalidMessage(_)) => {
+                    "the server does not use TLS on this port"
+                }
+                _ => "the server's certificate is not trusted",
+            };
+            anyhow!(error).context(reason)
+        }
         other => other.into(),
     })
 }

@@ -26,17 +26,19 @@ const HASH_BUFFER_BYTES: usize = 1 << 20;
 /// The reason why an index is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IndexError {
-    #[error("the file is not a release index")]
+    #[error("the file is not a release index: check the URL, and copy the file in binary mode")]
     Malformed,
-    #[error("the release index is not signed by a trusted key")]
+    #[error("the release index is damaged or not signed by a trusted key")]
     Untrusted,
     #[error("the release index has an invalid version or file name")]
     InvalidName,
-    #[error("the release index has expired")]
+    #[error("the release index has expired: check the clock, or have the index renewed")]
     Expired,
-    #[error("the release index is dated in the future")]
+    #[error("the release index is dated in the future: check the clock")]
     FromFuture,
-    #[error("the release index is older than one that this node has already accepted")]
+    #[error(
+        "the release index is older than one that this node has already accepted: update the mirror"
+    )]
     Superseded,
 }
 

@@ -130,7 +130,8 @@ impl SigningKey {
     }
 
     fn from_pkcs8(secret: &[u8]) -> Result<Self> {
-        let pair = Ed25519KeyPair::from_pkcs8(secret).map_err(|_| anyhow!("the key is damaged"))?;
+        let pair = Ed25519KeyPair::from_pkcs8(secret)
+            .map_err(|_| anyhow!("the file is not a private signing key, or is damaged"))?;
         Ok(Self { pair, rotations: Vec::new() })
     }
 
