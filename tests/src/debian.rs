@@ -40,7 +40,8 @@ impl DebianContainer {
     /// Starts a container with Debian 12, the oldest release that the package supports.
     pub fn start_debian_12() -> Result<Self> {
         let output = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../image/debian-root"))
-            .args(["bookworm", "systemd", "dbus", "adduser", "iproute2", "libgssapi-krb5-2"])
+            .args(["bookworm", "systemd", "dbus"])
+            .args(["adduser", "ca-certificates", "iproute2", "libgssapi-krb5-2"])
             .output()?;
         Self::boot(&archive_path(&output)?)
     }
