@@ -54,7 +54,8 @@
 /// 37. The networks from which web pages try Kerberos automatically.
 /// 38. The built-in DNS resolver.
 /// 39. The ACME challenge http-01.
-pub const LEVEL: u32 = 39;
+/// 40. Stored addresses that follow their accounts.
+pub const LEVEL: u32 = 40;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
