@@ -9,9 +9,9 @@ use std::{path::PathBuf, time::Instant};
 
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timestamp};
 use posthouse_store::{
-    EmailComparator, EmailEdit, EmailError, EmailFilter, EmailQuery, EmailRights,
-    EmailSortProperty, FlagChange, Flags, FolderScope, FolderUse, Keyword, MailboxId, Message,
-    NewItem, QueryStart, Quota, Request, Response, Store, StoreOptions, Stores,
+    CallError, EmailComparator, EmailEdit, EmailFilter, EmailQuery, EmailRights, EmailSortProperty,
+    FlagChange, Flags, FolderScope, FolderUse, Keyword, MailboxId, Message, NewItem, QueryStart,
+    Quota, Request, Response, Store, StoreOptions, Stores,
 };
 use uuid::Uuid;
 
@@ -125,7 +125,7 @@ fn elapsed_ms(started: Instant) -> f64 {
 }
 
 async fn median_ms<T>(
-    mut operation: impl AsyncFnMut() -> Result<T, EmailError>,
+    mut operation: impl AsyncFnMut() -> Result<T, CallError>,
 ) -> Result<f64, BoxError> {
     let mut times = Vec::new();
     for _ in 0..ROUNDS {

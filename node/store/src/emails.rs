@@ -10,7 +10,7 @@ mod export;
 mod query;
 mod query_changes;
 
-pub use client::{EmailError, Emails};
+pub use client::Emails;
 pub use export::*;
 pub use query::*;
 pub use query_changes::EmailQueryChanges;

@@ -3,7 +3,7 @@
 use futures_util::future::{BoxFuture, LocalBoxFuture};
 use posthouse_mta::queue::SendingGate;
 use posthouse_store::{
-    EmailError, EmailFilter, EmailQuery, FolderScope, MailboxId, QueryStart, Refusal, Request,
+    CallError, EmailFilter, EmailQuery, FolderScope, MailboxId, QueryStart, Refusal, Request,
     Response, SubmissionQuery, TextField,
 };
 
@@ -89,7 +89,7 @@ impl TestNode {
             match emails.query(query.clone()).await {
                 Ok(result) if result.complete => {}
                 Ok(_) => pending.push(format!("the mail of {} is being indexed", user.name)),
-                Err(EmailError::Refused(Refusal::NoSuchMailbox(_))) => {}
+                Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => {}
                 Err(error) => pending.push(format!("the mailbox of {}: {error}", user.name)),
             }
         }

@@ -5,7 +5,7 @@ use posthouse_directory::ChangeError;
 use posthouse_exchange::{appointment::AppointmentError, merge::MergeError};
 use posthouse_groupware::itip::SchedulingError;
 use posthouse_mailbox::MailboxError;
-use posthouse_store::{EmailError, Refusal, StoreError, SubmissionError};
+use posthouse_store::{CallError, Refusal, StoreError, SubmissionError};
 
 pub type Result<T, E = ItemError> = std::result::Result<T, E>;
 
@@ -145,11 +145,11 @@ impl From<MergeError> for ItemError {
     }
 }
 
-impl From<EmailError> for ItemError {
-    fn from(error: EmailError) -> Self {
+impl From<CallError> for ItemError {
+    fn from(error: CallError) -> Self {
         match error {
-            EmailError::Refused(refusal) => refusal.into(),
-            EmailError::Failed(error) => error.into(),
+            CallError::Refused(refusal) => refusal.into(),
+            CallError::Failed(error) => error.into(),
         }
     }
 }

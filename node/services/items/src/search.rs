@@ -2,7 +2,7 @@
 
 pub mod keywords;
 
-use posthouse_store::{Email, EmailError, EmailQuery, FolderScope, Item};
+use posthouse_store::{CallError, Email, EmailQuery, FolderScope, Item};
 
 use crate::{ItemSession, MailFolder, Result};
 
@@ -23,7 +23,7 @@ pub async fn run_query(
     let found = loop {
         round += 1;
         match emails.query(query.clone()).await {
-            Err(EmailError::Refused(refusal)) if refusal.is_unfinished() && round < MAX_ROUNDS => {}
+            Err(CallError::Refused(refusal)) if refusal.is_unfinished() && round < MAX_ROUNDS => {}
             result => break result?.value,
         }
     };

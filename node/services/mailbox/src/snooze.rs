@@ -8,7 +8,7 @@ mod schedule;
 
 use posthouse_cluster::Timestamp;
 use posthouse_store::{
-    Email, EmailEdit, EmailError, EmailFilter, EmailId, EmailQuery, EmailRights, FlagChange, Flags,
+    CallError, Email, EmailEdit, EmailFilter, EmailId, EmailQuery, EmailRights, FlagChange, Flags,
     Folder, FolderId, FolderScope, MailboxId, QueryStart, Refusal, Request, Response, Stores,
 };
 
@@ -38,7 +38,7 @@ pub fn set_until(current: &Flags, until: Option<Timestamp>) -> Vec<(FlagChange, 
 }
 
 /// Returns the folder [`FOLDER`] of a mailbox, if it exists.
-pub async fn folder(stores: &Stores, mailbox: MailboxId) -> Result<Option<Folder>, EmailError> {
+pub async fn folder(stores: &Stores, mailbox: MailboxId) -> Result<Option<Folder>, CallError> {
     find_folder(stores, mailbox, FOLDER).await
 }
 
@@ -46,7 +46,7 @@ async fn find_folder(
     stores: &Stores,
     mailbox: MailboxId,
     name: &str,
-) -> Result<Option<Folder>, EmailError> {
+) -> Result<Option<Folder>, CallError> {
     match stores.request(Request::Folder { mailbox, name: name.to_owned() }).await? {
         Response::Folder(folder) => Ok(Some(folder)),
         Response::Refused(Refusal::NoSuchFolder | Refusal::NoSuchMailbox(_)) => Ok(None),
@@ -62,7 +62,7 @@ async fn return_due(
     mailbox: MailboxId,
     folder: &Folder,
     now: Timestamp,
-) -> Result<Option<Timestamp>, EmailError> {
+) -> Result<Option<Timestamp>, CallError> {
     let emails = stores.emails(mailbox, FolderScope::Only(vec![folder.id]));
     let mut next: Option<Timestamp> = None;
     // The last page comes first, so that moving its messages does not shift the other pages.

@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use posthouse_cluster::Timestamp;
-use posthouse_store::{
-    ChangeCursor, Email, EmailError, EmailId, Emails, Flags, FolderUse, Refusal,
-};
+use posthouse_store::{CallError, ChangeCursor, Email, EmailId, Emails, Flags, FolderUse, Refusal};
 
 /// The maximum number of emails that one notification describes.
 const MAX_LISTED: usize = 3;
@@ -26,12 +24,12 @@ pub(crate) async fn since(
     emails: &Emails,
     mut cursor: ChangeCursor,
     now: Timestamp,
-) -> Result<(NewMail, ChangeCursor), EmailError> {
+) -> Result<(NewMail, ChangeCursor), CallError> {
     let (mut found, mut has_more) = (Vec::<Email>::new(), true);
     while has_more {
         let changes = match emails.changes(cursor, Email::MAX_PER_REQUEST as u32).await {
             Ok(changes) => changes.value,
-            Err(EmailError::Refused(Refusal::StateTooOld)) => {
+            Err(CallError::Refused(Refusal::StateTooOld)) => {
                 return Ok((NewMail::default(), emails.state().await?.state.into()));
             }
             Err(error) => return Err(error),

@@ -3,18 +3,9 @@
 use bytes::Bytes;
 
 use super::*;
-use crate::{MailboxId, Refusal, Request, Response, StoreError, Stores};
+use crate::{CallError, MailboxId, Refusal, Request, Response, StoreError, Stores};
 
-/// An error from an operation on emails.
-#[derive(Clone, Debug, thiserror::Error)]
-pub enum EmailError {
-    #[error(transparent)]
-    Refused(#[from] Refusal),
-    #[error(transparent)]
-    Failed(#[from] StoreError),
-}
-
-type EmailResult<T> = Result<WithState<T>, EmailError>;
+type EmailResult<T> = Result<WithState<T>, CallError>;
 
 /// A client for the emails of one mailbox, restricted to the folders that a user may see.
 #[derive(Clone)]
@@ -37,13 +28,9 @@ macro_rules! expect {
         let WithState { value, state, folders_state, complete } = $answer.await?;
         match value {
             $kind => Ok(WithState { value: $value, state, folders_state, complete }),
-            _ => Err(unexpected_response()),
+            _ => Err(CallError::unexpected_response()),
         }
     }};
-}
-
-fn unexpected_response() -> EmailError {
-    StoreError::Unavailable("unexpected response from the store".into()).into()
 }
 
 impl Emails {
@@ -149,10 +136,10 @@ impl Emails {
     }
 
     /// Sends [`EmailChange::Upload`].
-    pub async fn upload(&self, bytes: Bytes) -> Result<BodyHash, EmailError> {
+    pub async fn upload(&self, bytes: Bytes) -> Result<BodyHash, CallError> {
         match self.change(EmailChange::Upload(Message(bytes))).await?.value {
             EmailResponse::Uploaded(hash) => Ok(hash),
-            _ => Err(unexpected_response()),
+            _ => Err(CallError::unexpected_response()),
         }
     }
 
@@ -174,7 +161,7 @@ impl Emails {
         match self.stores.request(request).await? {
             Response::Emails(response) => Ok(*response),
             Response::Refused(refusal) => Err(refusal.into()),
-            _ => Err(unexpected_response()),
+            _ => Err(CallError::unexpected_response()),
         }
     }
 }

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::body::Bytes;
-use posthouse_store::{BodyHash, EmailError, EmailId, FolderScope};
+use posthouse_store::{BodyHash, CallError, EmailId, FolderScope};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -38,7 +38,7 @@ pub(crate) async fn store(
     context: &JmapContext,
     viewer: &Viewer,
     bytes: Bytes,
-) -> Result<String, EmailError> {
+) -> Result<String, CallError> {
     let own = context.stores.emails(context.own_account(viewer).mailbox(), FolderScope::All);
     Ok(format!("u{}", blake3::Hash::from(own.upload(bytes).await?.0).to_hex()))
 }

@@ -6,7 +6,7 @@ use axum::body::Bytes;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::ShareAccess;
 use posthouse_mime::{Date, Header};
-use posthouse_store::{EmailError, FolderId, Message, ModSeq, NewEmail, Refusal};
+use posthouse_store::{CallError, FolderId, Message, ModSeq, NewEmail, Refusal};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -136,7 +136,7 @@ impl EmailSetOperation {
             .create(NewEmail { message: Message(bytes), ..new }, self.required_state)
             .await
         {
-            Err(EmailError::Refused(Refusal::NoSuchFolder)) => return Err(no_such_folder()),
+            Err(CallError::Refused(Refusal::NoSuchFolder)) => return Err(no_such_folder()),
             created => created?,
         };
         self.record_change(created.state);

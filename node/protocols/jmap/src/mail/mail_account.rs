@@ -6,7 +6,7 @@ use axum::body::Bytes;
 use posthouse_directory::{Share, ShareAccess, key};
 use posthouse_mailbox::{FolderRights, MailboxError, activity_log};
 use posthouse_store::{
-    BodyHash, ChangeCursor, Email, EmailError, EmailId, Emails, FolderId, FolderScope, MailboxId,
+    BodyHash, CallError, ChangeCursor, Email, EmailId, Emails, FolderId, FolderScope, MailboxId,
     ModSeq, Refusal, Request, Response, SharedMailboxAuditEntry,
 };
 
@@ -37,20 +37,20 @@ impl From<MailboxError> for MethodError {
     }
 }
 
-impl From<EmailError> for MethodError {
-    fn from(error: EmailError) -> Self {
+impl From<CallError> for MethodError {
+    fn from(error: CallError) -> Self {
         match error {
-            EmailError::Refused(refusal) => refusal.into(),
-            EmailError::Failed(error) => error.into(),
+            CallError::Refused(refusal) => refusal.into(),
+            CallError::Failed(error) => error.into(),
         }
     }
 }
 
-impl From<EmailError> for SetError {
-    fn from(error: EmailError) -> Self {
+impl From<CallError> for SetError {
+    fn from(error: CallError) -> Self {
         match error {
-            EmailError::Refused(refusal) => refusal.into(),
-            EmailError::Failed(error) => error.into(),
+            CallError::Refused(refusal) => refusal.into(),
+            CallError::Failed(error) => error.into(),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `Email/query` (RFC 8621 §4.4).
 
-use posthouse_store::{EmailError, EmailQuery, QueryStart, Refusal};
+use posthouse_store::{CallError, EmailQuery, QueryStart, Refusal};
 use serde_json::{Value, json};
 
 use super::{MailAccount, filter, ids, mailbox};
@@ -66,9 +66,9 @@ pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodRes
     let found = loop {
         round += 1;
         match mail.emails.query(query.clone()).await {
-            Err(EmailError::Refused(refusal))
+            Err(CallError::Refused(refusal))
                 if refusal.is_unfinished() && round < MAX_QUERY_ROUNDS => {}
-            Err(EmailError::Refused(Refusal::NotFound)) => return Err(no_anchor()),
+            Err(CallError::Refused(Refusal::NotFound)) => return Err(no_anchor()),
             found => break found?,
         }
     };

@@ -179,7 +179,7 @@ async fn restore_recovers_user_and_room_calendars() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restore_keeps_email_and_thread_ids_and_forces_resync() {
-    use posthouse_store::{EmailError, FolderScope, Refusal};
+    use posthouse_store::{CallError, FolderScope, Refusal};
     let [before, after] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let (_node, parts) = open_node(before.path(), 1, 1).await;
     let [_, anna] = create_domain(&parts).await;
@@ -199,7 +199,7 @@ async fn restore_keeps_email_and_thread_ids_and_forces_resync() {
     assert_eq!(emails.get(vec![kept.value[0].id, lost.id], false).await.unwrap().value, kept.value);
     assert!(later.thread == kept.value[0].thread && later.id > lost.id);
     let changes = emails.changes(kept.state.into(), 9).await;
-    assert!(matches!(changes, Err(EmailError::Refused(Refusal::StateTooOld))), "{changes:?}");
+    assert!(matches!(changes, Err(CallError::Refused(Refusal::StateTooOld))), "{changes:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::Directory;
-use posthouse_store::{EmailError, Event, FolderId, MailboxId, Stores};
+use posthouse_store::{CallError, Event, FolderId, MailboxId, Stores};
 
 /// An index in one node's memory. It is built by reading each mailbox once, and change events keep
 /// it current. A mailbox that is known to have no Snoozed folder has no entry.
@@ -79,7 +79,7 @@ impl SnoozeSchedule {
         stores: &Stores,
         mailbox: MailboxId,
         now: Timestamp,
-    ) -> Result<(), EmailError> {
+    ) -> Result<(), CallError> {
         let Some(folder) = super::folder(stores, mailbox).await? else {
             self.entries.remove(&mailbox);
             return Ok(());

@@ -3,7 +3,7 @@
 use posthouse_cluster::{Node, NodeId, NodeOptions};
 
 use super::*;
-use crate::{EmailError, FeedbackAction, NewEmail, Store, StoreOptions, Stores};
+use crate::{CallError, FeedbackAction, NewEmail, Store, StoreOptions, Stores};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn large_mailbox_responds_at_once_and_gets_ids_in_background() {
@@ -14,7 +14,7 @@ async fn large_mailbox_responds_at_once_and_gets_ids_in_background() {
     let options = StoreOptions { group, folder, bootstrap: true, readers: 2 };
     let stores = Stores::single(Store::open(&node, options).await.unwrap());
     let emails = stores.emails(ADA, FolderScope::All);
-    assert!(matches!(emails.state().await, Err(EmailError::Refused(Refusal::NoSuchMailbox(_)))));
+    assert!(matches!(emails.state().await, Err(CallError::Refused(Refusal::NoSuchMailbox(_)))));
     stores.request(Request::CreateMailbox { mailbox: ADA, quota: Quota::default() }).await.unwrap();
     for _ in 0..2 {
         let messages = vec![new_item(b"Subject: old\r\n\r\n", 0, &[]); 900];

@@ -1,0 +1,128 @@
+//! The typed client of the store. Each method sends one kind of [`Request`] and returns the content
+//! of its [`Response`]. A refusal is an error, so a caller cannot mistake it for success.
+
+mod mail;
+mod objects;
+mod results;
+mod store_wide;
+
+use futures_util::future::BoxFuture;
+use posthouse_cluster::{GroupId, Timestamp};
+
+use crate::{Call, MailboxId, Refusal, Request, RequestId, Response, StoreError, Stores};
+pub use objects::{ObjectMove, ObjectPut};
+pub use results::*;
+
+/// The reason why a call to a store did not succeed.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum CallError {
+    /// The store refused the request and changed nothing.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// There is no response. A write may have taken effect.
+    #[error(transparent)]
+    Failed(#[from] StoreError),
+}
+
+impl CallError {
+    pub(crate) fn unexpected_response() -> Self {
+        StoreError::Unavailable("unexpected response from the store".into()).into()
+    }
+}
+
+pub type CallResult<T> = Result<T, CallError>;
+
+/// Carries the requests of a client to something other than [`Stores`], such as a detached replica
+/// or the backend of a protocol session.
+pub trait StoreTransport: Sync {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, StoreError>>;
+}
+
+/// The way in which a client sends its requests.
+#[derive(Clone, Copy)]
+enum Route<'a> {
+    ByMailbox(&'a Stores),
+    ToStore(&'a Stores, GroupId),
+    WithRequestId(&'a Stores, RequestId, Timestamp),
+    Transport(&'a dyn StoreTransport),
+}
+
+impl<'a> Route<'a> {
+    fn send(self, request: Request) -> BoxFuture<'a, Result<Response, StoreError>> {
+        match self {
+            Self::ByMailbox(stores) => stores.call(stores.new_call(request)),
+            Self::ToStore(stores, store) => stores.call_in(store, stores.new_call(request)),
+            Self::WithRequestId(stores, id, at) => stores.call(Call { id, at, request }),
+            Self::Transport(transport) => transport.send(request),
+        }
+    }
+}
+
+/// Sends a request, and extracts the value of the expected response.
+macro_rules! call {
+    ($client:expr, $request:expr, $expected:pat => $value:expr) => {
+        match $client.route.send($request).await? {
+            $expected => Ok($value),
+            $crate::Response::Refused(refusal) => Err($crate::CallError::Refused(refusal)),
+            _ => Err($crate::CallError::unexpected_response()),
+        }
+    };
+}
+use call;
+
+/// A client for one mailbox. It checks no rights.
+#[derive(Clone, Copy)]
+pub struct MailboxClient<'a> {
+    route: Route<'a>,
+    mailbox: MailboxId,
+}
+
+impl<'a> MailboxClient<'a> {
+    pub fn new(transport: &'a dyn StoreTransport, mailbox: MailboxId) -> Self {
+        Self { route: Route::Transport(transport), mailbox }
+    }
+
+    pub fn id(self) -> MailboxId {
+        self.mailbox
+    }
+}
+
+/// A client for the data of a store that belongs to no single mailbox, such as the spool.
+#[derive(Clone, Copy)]
+pub struct StoreClient<'a> {
+    route: Route<'a>,
+}
+
+impl<'a> StoreClient<'a> {
+    pub fn new(transport: &'a dyn StoreTransport) -> Self {
+        Self { route: Route::Transport(transport) }
+    }
+
+    /// Returns a client for a mailbox in this store, regardless of where the directory places it.
+    pub fn mailbox(self, mailbox: MailboxId) -> MailboxClient<'a> {
+        MailboxClient { route: self.route, mailbox }
+    }
+}
+
+impl Stores {
+    /// Returns a client for a mailbox, which follows the mailbox if it moves to another store.
+    pub fn mailbox(&self, mailbox: MailboxId) -> MailboxClient<'_> {
+        MailboxClient { route: Route::ByMailbox(self), mailbox }
+    }
+
+    /// Returns a client for a single write, which takes effect once however often it is repeated
+    /// with the same `id`. See [`Call`].
+    pub fn mailbox_once(
+        &self,
+        mailbox: MailboxId,
+        id: RequestId,
+        at: Timestamp,
+    ) -> MailboxClient<'_> {
+        MailboxClient { route: Route::WithRequestId(self, id, at), mailbox }
+    }
+
+    /// Returns a client for a specific store.
+    pub fn in_store(&self, store: GroupId) -> StoreClient<'_> {
+        StoreClient { route: Route::ToStore(self, store) }
+    }
+}

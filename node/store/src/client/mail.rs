@@ -1,0 +1,208 @@
+//! Calls for a mailbox as a whole, its mail folders and its messages.
+
+use bytes::Bytes;
+
+use super::{
+    Appended, CallResult, Copied, Expunged, Flagged, FolderUids, ItemChanges, ItemPage,
+    MailboxClient, QuotaUsage, SearchMatches, call,
+};
+use crate::{
+    BodyHash, FlagChange, Flags, Folder, FolderId, FolderUse, Item, ItemParts, ModSeq, NewItem,
+    Query, Quota, Request, Response, SortKey, Uid, UidSet,
+};
+
+impl MailboxClient<'_> {
+    /// Creates the mailbox. If it exists, only its quota is set.
+    pub async fn create(self, quota: Quota) -> CallResult<()> {
+        let request = Request::CreateMailbox { mailbox: self.mailbox, quota };
+        call!(self, request, Response::Done => ())
+    }
+
+    /// Sends [`Request::RemoveMailbox`].
+    pub async fn remove_mailbox(self) -> CallResult<()> {
+        let request = Request::RemoveMailbox { mailbox: self.mailbox };
+        call!(self, request, Response::Done => ())
+    }
+
+    /// Sends [`Request::Quota`].
+    pub async fn quota(self) -> CallResult<QuotaUsage> {
+        let request = Request::Quota { mailbox: self.mailbox };
+        call!(self, request, Response::Quota { usage, quota } => QuotaUsage { usage, quota })
+    }
+
+    /// Lists the mail folders, including placeholders. See [`Folder::is_present`].
+    pub async fn folders(self) -> CallResult<Vec<Folder>> {
+        let request = Request::Folders { mailbox: self.mailbox };
+        call!(self, request, Response::Folders(folders) => folders)
+    }
+
+    /// Sends [`Request::Folder`].
+    pub async fn folder(self, name: &str) -> CallResult<Folder> {
+        let request = Request::Folder { mailbox: self.mailbox, name: name.to_owned() };
+        call!(self, request, Response::Folder(folder) => folder)
+    }
+
+    /// Sends [`Request::CreateFolder`].
+    pub async fn create_folder(self, name: &str, purpose: FolderUse) -> CallResult<Folder> {
+        let request =
+            Request::CreateFolder { mailbox: self.mailbox, name: name.to_owned(), purpose };
+        call!(self, request, Response::Folder(folder) => folder)
+    }
+
+    /// Sends [`Request::RenameFolder`].
+    pub async fn rename_folder(self, from: &str, to: &str) -> CallResult<()> {
+        let request = Request::RenameFolder {
+            mailbox: self.mailbox,
+            from: from.to_owned(),
+            to: to.to_owned(),
+        };
+        call!(self, request, Response::Done => ())
+    }
+
+    /// Sends [`Request::RemoveFolder`].
+    pub async fn remove_folder(self, name: &str) -> CallResult<()> {
+        let request = Request::RemoveFolder { mailbox: self.mailbox, name: name.to_owned() };
+        call!(self, request, Response::Done => ())
+    }
+
+    /// Sends [`Request::Subscribe`].
+    pub async fn subscribe(self, name: &str, subscribed: bool) -> CallResult<()> {
+        let request =
+            Request::Subscribe { mailbox: self.mailbox, name: name.to_owned(), subscribed };
+        call!(self, request, Response::Done => ())
+    }
+
+    /// Sends [`Request::Uids`].
+    pub async fn uids(self, folder: FolderId) -> CallResult<FolderUids> {
+        let request = Request::Uids { mailbox: self.mailbox, folder };
+        call!(self, request, Response::Uids { uids, modseq } => FolderUids { uids, modseq })
+    }
+
+    /// Sends [`Request::Items`].
+    pub async fn items_page(
+        self,
+        folder: FolderId,
+        uids: UidSet,
+        parts: ItemParts,
+        changed_since: ModSeq,
+    ) -> CallResult<ItemPage> {
+        let request = Request::Items { mailbox: self.mailbox, folder, uids, parts, changed_since };
+        call!(self, request, Response::Items { items, more } => ItemPage { items, more })
+    }
+
+    /// Returns all items with these UIDs, reading as many pages as necessary.
+    pub async fn items(
+        self,
+        folder: FolderId,
+        uids: UidSet,
+        parts: ItemParts,
+    ) -> CallResult<Vec<Item>> {
+        let mut all = Vec::new();
+        for ranges in uids.0.chunks(Request::MAX_ITEMS) {
+            let mut remaining = UidSet(ranges.to_vec());
+            while !remaining.is_empty() {
+                let page = self.items_page(folder, remaining.clone(), parts, 0).await?;
+                let last = page.continues_after().unwrap_or(Uid::MAX);
+                remaining = remaining.minus(&UidSet(vec![(1, last)]));
+                all.extend(page.items);
+            }
+        }
+        Ok(all)
+    }
+
+    /// Sends [`Request::Changes`].
+    pub async fn changes(self, folder: FolderId, since: ModSeq) -> CallResult<ItemChanges> {
+        let request = Request::Changes { mailbox: self.mailbox, folder, since };
+        call!(self, request, Response::Changes { changed, vanished, modseq } => {
+            ItemChanges { changed, vanished, modseq }
+        })
+    }
+
+    /// Sends [`Request::Body`].
+    pub async fn body(self, body: BodyHash) -> CallResult<Bytes> {
+        let request = Request::Body { mailbox: self.mailbox, body };
+        call!(self, request, Response::Body(bytes) => bytes)
+    }
+
+    /// Sends [`Request::Search`].
+    pub async fn search(self, folder: FolderId, query: Query) -> CallResult<SearchMatches> {
+        let request = Request::Search { mailbox: self.mailbox, folder, query };
+        call!(self, request, Response::Found { uids, modseq } => SearchMatches { uids, modseq })
+    }
+
+    /// Sends [`Request::Sort`].
+    pub async fn sort(
+        self,
+        folder: FolderId,
+        uids: UidSet,
+        keys: Vec<SortKey>,
+    ) -> CallResult<Vec<Uid>> {
+        let request = Request::Sort { mailbox: self.mailbox, folder, uids, keys };
+        call!(self, request, Response::Sorted(sorted) => sorted)
+    }
+
+    /// Sends [`Request::Keywords`].
+    pub async fn keywords(self, folder: FolderId) -> CallResult<Vec<String>> {
+        let request = Request::Keywords { mailbox: self.mailbox, folder };
+        call!(self, request, Response::Keywords(keywords) => keywords)
+    }
+
+    /// Sends [`Request::Append`].
+    pub async fn append(self, folder: &str, messages: Vec<NewItem>) -> CallResult<Appended> {
+        let request =
+            Request::Append { mailbox: self.mailbox, folder: folder.to_owned(), messages };
+        call!(self, request, Response::Appended { folder, uid_validity, uids } => {
+            Appended { folder, uid_validity, uids }
+        })
+    }
+
+    /// Sends [`Request::SetFlags`].
+    pub async fn set_flags(
+        self,
+        folder: FolderId,
+        uids: UidSet,
+        change: FlagChange,
+        flags: Flags,
+        unchanged_since: Option<ModSeq>,
+    ) -> CallResult<Flagged> {
+        let request = Request::SetFlags {
+            mailbox: self.mailbox,
+            folder,
+            uids,
+            change,
+            flags,
+            unchanged_since,
+        };
+        call!(self, request, Response::Flagged { changed, conflicting } => {
+            Flagged { changed, conflicting }
+        })
+    }
+
+    /// Sends [`Request::Copy`].
+    pub async fn copy_items(self, folder: FolderId, uids: UidSet, to: &str) -> CallResult<Copied> {
+        let request = Request::Copy { mailbox: self.mailbox, folder, uids, to: to.to_owned() };
+        call!(self, request, Response::Copied { uid_validity, uids } => {
+            Copied { uid_validity, uids }
+        })
+    }
+
+    /// Sends [`Request::Move`].
+    pub async fn move_items(self, folder: FolderId, uids: UidSet, to: &str) -> CallResult<Copied> {
+        let request = Request::Move { mailbox: self.mailbox, folder, uids, to: to.to_owned() };
+        call!(self, request, Response::Copied { uid_validity, uids } => {
+            Copied { uid_validity, uids }
+        })
+    }
+
+    /// Sends [`Request::Expunge`].
+    pub async fn expunge(self, folder: FolderId, uids: Option<UidSet>) -> CallResult<Expunged> {
+        let request = Request::Expunge { mailbox: self.mailbox, folder, uids };
+        call!(self, request, Response::Expunged { uids, modseq } => Expunged { uids, modseq })
+    }
+
+    /// Sends [`Request::Remove`].
+    pub async fn remove_items(self, folder: FolderId, uids: UidSet) -> CallResult<Expunged> {
+        let request = Request::Remove { mailbox: self.mailbox, folder, uids };
+        call!(self, request, Response::Expunged { uids, modseq } => Expunged { uids, modseq })
+    }
+}
