@@ -2,31 +2,42 @@
 
 use posthouse_directory::ChangeError;
 use posthouse_groupware::{InvalidObjectError, itip};
-use posthouse_store::{Refusal, StoreError};
+use posthouse_store::{CallError, Refusal, StoreError};
 
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum CalendarError {
     /// The store refused the request.
+    #[error("{0}")]
     Refused(Refusal),
     /// The data is not a valid calendar object or card.
+    #[error("{0}")]
     Invalid(InvalidObjectError),
     /// The change to a meeting is not allowed.
+    #[error("{0}")]
     Scheduling(itip::SchedulingError),
     /// The folder does not accept this kind of object.
+    #[error("the folder cannot store this type of item")]
     UnsupportedKind,
     /// The named object is a private object of another user.
+    #[error("only the owner can change a private item")]
     Private(String),
     /// The viewer may not send on behalf of the owner.
+    #[error("the user may not send on behalf of the owner")]
     NotDelegate,
     /// The viewer may not send to these recipients, for the given reason.
+    #[error("{0}")]
     SendDenied(String),
     /// The viewer tried to organise a meeting in another user's calendar.
+    #[error("the organiser is not the owner of the calendar")]
     OrganizerNotOwner,
     /// The resource cannot be booked, for the given reason.
+    #[error("{0}")]
     BookingConflict(String),
     /// The request or its response exceeds a limit.
+    #[error("the request exceeds a limit")]
     LimitExceeded,
     /// A retry may succeed. The reason is intended for the log.
+    #[error("{0}")]
     Transient(String),
 }
 
@@ -64,6 +75,15 @@ impl From<itip::SchedulingError> for CalendarError {
 impl From<StoreError> for CalendarError {
     fn from(error: StoreError) -> Self {
         Self::Transient(error.to_string())
+    }
+}
+
+impl From<CallError> for CalendarError {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Refused(refusal) => refusal.into(),
+            CallError::Failed(error) => error.into(),
+        }
     }
 }
 

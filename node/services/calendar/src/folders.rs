@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Actor, Change, MailboxAccess, Share, ShareAccess,
+    Account, AccountId, AccountKind, Actor, Change, Directory, MailboxAccess, Share, ShareAccess,
 };
 use posthouse_store::{
-    FolderUse, MailboxId, ObjectChange, ObjectFolder, Property, Quota, Refusal, Request, Response,
+    CallError, FolderUse, MailboxId, ObjectChange, ObjectFolder, Property, Quota, Refusal, Request,
+    Stores,
 };
 
 use crate::{CalendarError, CalendarService, CollectionView, NotifyScope, SHARED_PREFIX};
@@ -21,6 +22,17 @@ fn has_no_login(account: &Account) -> bool {
     account.is_shared_mailbox() || is_resource(account)
 }
 
+/// Creates the mailbox of an account that has never received mail or a booking.
+pub(crate) async fn create_mailbox(
+    stores: &Stores,
+    directory: &Directory,
+    mailbox: MailboxId,
+) -> Result<(), CalendarError> {
+    let limits = directory.account(AccountId(mailbox.0)).map(|owner| directory.quota(&owner));
+    let (bytes, items) = limits.unwrap_or_default();
+    Ok(stores.mailbox(mailbox).create(Quota { bytes, items }).await?)
+}
+
 impl CalendarService {
     /// Returns all folders of another account, whether or not the viewer has access to them.
     pub async fn shared_folders(
@@ -28,25 +40,21 @@ impl CalendarService {
         owner: &Account,
         viewer: &Arc<Account>,
     ) -> Result<Vec<ObjectFolder>, CalendarError> {
-        let (mailbox, by) = (MailboxId(owner.id.0), Some(MailboxId(viewer.id.0)));
-        let folders = if has_no_login(owner) {
-            match self.stores.object_folders(mailbox, by).await? {
-                Err(Refusal::NoSuchMailbox(_)) => {
-                    let (bytes, items) = self.directory.quota(owner);
-                    let quota = Quota { bytes, items };
-                    self.request(Request::CreateMailbox { mailbox, quota }).await?;
-                    self.stores.object_folders(mailbox, by).await??
-                }
-                found => found?,
+        let store = self.stores.mailbox(MailboxId(owner.id.0));
+        let by = Some(MailboxId(viewer.id.0));
+        if !has_no_login(owner) {
+            return match store.object_folders(by).await {
+                Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Ok(Vec::new()),
+                found => Ok(found?),
+            };
+        }
+        match store.object_folders_with_defaults(by).await {
+            Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => {
+                create_mailbox(&self.stores, &self.directory, store.id()).await?;
+                Ok(store.object_folders_with_defaults(by).await?)
             }
-        } else {
-            match self.stores.request(Request::ObjectFolders { mailbox, viewer: by }).await? {
-                Response::ObjectFolders(folders) => folders,
-                Response::Refused(Refusal::NoSuchMailbox(_)) => Vec::new(),
-                other => return Err(CalendarError::Transient(format!("{other:?}"))),
-            }
-        };
-        Ok(folders)
+            found => Ok(found?),
+        }
     }
 
     /// Returns the viewer's view of another account's folder, or `None` if the viewer has no

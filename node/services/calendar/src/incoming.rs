@@ -1,4 +1,4 @@
-//! Processes iMIP messages at delivery: invitations and replies update the recipient's calendar
+//! Processes iTIP messages at delivery: invitations and replies update the recipient's calendar
 //! automatically, and rooms reply to requests.
 //!
 //! The message stays in the spool until processing is complete, and all stored ids derive from the
@@ -11,25 +11,24 @@ mod room_booking;
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use posthouse_cluster::Environment;
 use posthouse_directory::{AccountId, AccountKind, AccountState, Delegate, Directory};
-use posthouse_filter::bayes_training::is_known_correspondent;
 use posthouse_groupware::{
     Calendar, TimeZones, extract_metadata,
     itip::{self, IgnoreReason, ReceiveResult},
 };
 use posthouse_store::{
-    FolderUse, MailboxId, Message, Object, ObjectChange, ObjectFolder, ObjectMetadata,
-    ObjectSelector, OutgoingMessage, Precondition, Refusal, Request, Response,
+    CallError, DeliveryId, FolderUse, MailboxId, Message, Object, ObjectFolder, ObjectMetadata,
+    ObjectPut, ObjectSelector, OutgoingMessage, Precondition, Refusal, Request, Stores,
 };
 
-use super::QueueContext;
-use crate::mailboxes::create_mailboxes;
+use crate::{CalendarError, folders::create_mailbox, workers::WorkerPermits};
 
-pub(super) use invitation::{Invitation, ItipContent};
-pub(super) use room_booking::BookingResult;
+pub use invitation::{Invitation, MessageOrigin};
+pub use room_booking::BookingResult;
 
 /// The number of threads that process calendars concurrently.
-pub(super) const CALENDAR_WORKERS: usize = 2;
+const CALENDAR_WORKERS: usize = 2;
 /// Maximum number of attempts at an update that conflicts with concurrent changes.
 const MAX_CONFLICT_RETRIES: usize = 8;
 /// Maximum length of a UID that is used as the object name. Longer UIDs are hashed.
@@ -47,8 +46,31 @@ fn object_name(uid: &str, is_taken: bool) -> String {
 }
 
 /// Returns the tracking note for a message that leaves the calendar unchanged.
-fn unchanged_note(reason: impl std::fmt::Display) -> String {
+pub fn unchanged_note(reason: impl std::fmt::Display) -> String {
     format!("The calendar was not updated. {reason}")
+}
+
+/// The functions that scheduling needs from the MTA, which depends on this crate.
+#[derive(Clone, Copy)]
+pub struct MtaHooks {
+    /// Returns whether a local user has sent mail to an address.
+    pub is_known_correspondent: fn(&Directory, &str) -> bool,
+    /// Returns whether `list` is the address of a mailing list to which `member` is subscribed.
+    pub is_list_member: fn(directory: &Directory, list: &str, member: &str) -> bool,
+    /// Derives a delivery id from a text. The result is the same on every node.
+    pub derive_id: fn(&str) -> DeliveryId,
+}
+
+/// Applies delivered iTIP messages to calendars. It has its own worker threads, so that clients
+/// cannot delay mail. Every error of its methods means that the delivery must be retried.
+pub struct ItipReceiver {
+    directory: Directory,
+    stores: Stores,
+    env: Environment,
+    host: String,
+    zones: TimeZones,
+    mta: MtaHooks,
+    workers: WorkerPermits,
 }
 
 /// The calendar update that results from a message.
@@ -65,6 +87,7 @@ struct ItipProcessor {
     zones: TimeZones,
     host: String,
     now: i64,
+    mta: MtaHooks,
 }
 
 impl ItipProcessor {
@@ -138,49 +161,53 @@ impl ItipProcessor {
     }
 }
 
-impl QueueContext {
+impl ItipReceiver {
+    /// Creates the receiver. `host` is the name of this node.
+    pub fn new(
+        directory: Directory,
+        stores: Stores,
+        env: Environment,
+        host: String,
+        mta: MtaHooks,
+    ) -> Self {
+        let workers = WorkerPermits::new(CALENDAR_WORKERS);
+        Self { directory, stores, env, host, zones: TimeZones::default(), mta, workers }
+    }
+
+    /// Sets the time zones, with the default for events that specify none.
+    pub fn with_zones(self, zones: TimeZones) -> Self {
+        Self { zones, ..self }
+    }
+
     /// Runs calendar work on a blocking thread, so that it does not delay other mail.
+    pub async fn compute<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, CalendarError> {
+        self.workers.run(&self.env, work).await
+    }
+
     async fn run_calendar_task<T: Send + 'static>(
         &self,
         work: impl FnOnce(&ItipProcessor) -> T + Send + 'static,
-    ) -> Result<T, String> {
-        let permit = self
-            .calendar_workers
-            .clone()
-            .acquire_owned()
-            .await
-            .map_err(|error| error.to_string())?;
+    ) -> Result<T, CalendarError> {
         let processor = ItipProcessor {
             directory: self.directory.clone(),
             zones: self.zones.clone(),
             host: self.host.clone(),
             now: i64::try_from(self.env.clock.now().0 / 1000).unwrap_or(0),
+            mta: self.mta,
         };
-        let work = move || {
-            let _permit = permit;
-            work(&processor)
-        };
-        self.env.blocking(work).await
-    }
-
-    /// Extracts the iTIP content of a message.
-    pub(super) async fn parse_invitation(&self, message: &Message) -> ItipContent {
-        if !ItipContent::may_be_present(&message.0) {
-            return ItipContent::Absent;
-        }
-        let message = message.0.clone();
-        self.run_calendar_task(move |_| ItipContent::parse(&message))
-            .await
-            .unwrap_or(ItipContent::Absent)
+        self.compute(move || work(&processor)).await
     }
 
     /// Returns the delegates who receive a copy of a user's scheduling message. Members of a shared
-    /// mailbox get no copy, because they read it there. An error is temporary.
-    pub(super) async fn delegates(
+    /// mailbox get no copy, because they read it there.
+    pub async fn delegates(
         &self,
         mailbox: MailboxId,
         invitation: &Invitation,
-    ) -> Result<Vec<MailboxId>, String> {
+    ) -> Result<Vec<MailboxId>, CalendarError> {
         let is_trusted = invitation.is_internal || invitation.is_authenticated;
         if !is_trusted || !invitation.is_scheduling || invitation.is_private {
             return Ok(Vec::new());
@@ -224,14 +251,13 @@ impl QueueContext {
         found
     }
 
-    /// Applies a scheduling message to the recipient's calendar and returns a tracking note. An
-    /// error means that delivery must be retried.
-    pub(super) async fn apply_to_calendar(
+    /// Applies a scheduling message to the recipient's calendar and returns a tracking note.
+    pub async fn apply_to_calendar(
         &self,
         mailbox: MailboxId,
         invitation: &Arc<Invitation>,
         is_junk: bool,
-    ) -> Result<Option<String>, String> {
+    ) -> Result<Option<String>, CalendarError> {
         if self.stores.level() < Request::OBJECTS_LEVEL {
             return Ok(None);
         }
@@ -245,12 +271,12 @@ impl QueueContext {
         let uid = &invitation.uid;
         for attempt in 0..MAX_CONFLICT_RETRIES {
             let Some((folder, existing)) = self.find_event(mailbox, uid).await? else {
-                self.create_mailbox(mailbox).await?;
+                create_mailbox(&self.stores, &self.directory, mailbox).await?;
                 continue;
             };
             if !invitation.is_internal
                 && existing.is_none()
-                && !is_known_correspondent(&self.directory, &invitation.address)
+                && !(self.mta.is_known_correspondent)(&self.directory, &invitation.address)
             {
                 return skip("No local user has sent mail to this sender.");
             }
@@ -279,59 +305,27 @@ impl QueueContext {
         skip("The update repeatedly conflicted with other changes to the event.")
     }
 
-    async fn create_mailbox(&self, mailbox: MailboxId) -> Result<(), String> {
-        let created = create_mailboxes(&self.stores, &self.directory, [mailbox].into_iter());
-        created.await.map_err(|error| error.to_string())
-    }
-
     /// Returns the event with this UID and its calendar, or the default calendar if there is no
     /// such event. Returns `None` if the mailbox does not exist.
     async fn find_event(
         &self,
         mailbox: MailboxId,
         uid: &str,
-    ) -> Result<Option<(ObjectFolder, Option<Object>)>, String> {
-        let found = self.stores.object_folders(mailbox, None).await;
-        let folders = match found.map_err(|error| error.to_string())? {
-            Ok(folders) => folders,
-            Err(Refusal::NoSuchMailbox(_)) => return Ok(None),
-            Err(refusal) => return Err(refusal.to_string()),
+    ) -> Result<Option<(ObjectFolder, Option<Object>)>, CalendarError> {
+        let store = self.stores.mailbox(mailbox);
+        let folders = match store.object_folders_with_defaults(None).await {
+            Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => return Ok(None),
+            found => found?,
         };
         let calendars = || folders.iter().filter(|folder| folder.purpose == FolderUse::Calendar);
         for folder in calendars() {
             let which = ObjectSelector::Uid(uid.to_owned());
-            if let Some(object) = self.objects(mailbox, folder, which).await?.into_iter().next() {
+            if let Some(object) = store.objects(folder.id, which, true).await?.pop() {
                 return Ok(Some((folder.clone(), Some(object))));
             }
         }
         let default_calendar = calendars().find(|folder| folder.slug == "calendar");
         Ok(default_calendar.or_else(|| calendars().next()).map(|folder| (folder.clone(), None)))
-    }
-
-    async fn objects(
-        &self,
-        mailbox: MailboxId,
-        folder: &ObjectFolder,
-        selector: ObjectSelector,
-    ) -> Result<Vec<Object>, String> {
-        let (folder, mut after, mut all) = (folder.id, String::new(), Vec::new());
-        loop {
-            let (selector, from) = (selector.clone(), after.clone());
-            let request =
-                Request::Objects { mailbox, folder, selector, after: from, content: true };
-            match self.stores.request(request).await {
-                Ok(Response::Objects { objects, more }) => {
-                    after = objects.last().map(|last| last.row.name.clone()).unwrap_or_default();
-                    let is_end = !more || objects.is_empty();
-                    all.extend(objects);
-                    if is_end {
-                        return Ok(all);
-                    }
-                }
-                Ok(other) => return Err(format!("cannot read the calendar: {other:?}")),
-                Err(error) => return Err(error.to_string()),
-            }
-        }
     }
 
     async fn store_update(
@@ -340,9 +334,9 @@ impl QueueContext {
         folder: &ObjectFolder,
         (name, precondition): (String, Precondition),
         CalendarUpdate { object, facts, quiet: keep_schedule_tag, mail }: CalendarUpdate,
-    ) -> Result<UpdateResult, String> {
+    ) -> Result<UpdateResult, CalendarError> {
         let (folder, object) = (folder.id, Message(object.into()));
-        let change = ObjectChange::Put {
+        let put = ObjectPut {
             folder,
             name,
             object,
@@ -352,17 +346,15 @@ impl QueueContext {
             precondition,
             mail,
         };
-        match self.stores.request(Request::ChangeObjects { mailbox, change }).await {
-            Ok(Response::Stored { .. }) => Ok(UpdateResult::Stored),
-            Ok(Response::Refused(Refusal::PreconditionFailed | Refusal::UidConflict(_))) => {
+        match self.stores.mailbox(mailbox).put_object(put).await {
+            Ok(_) => Ok(UpdateResult::Stored),
+            Err(CallError::Refused(Refusal::PreconditionFailed | Refusal::UidConflict(_))) => {
                 Ok(UpdateResult::Conflict)
             }
-            Ok(Response::Refused(refusal)) if refusal.is_transient() => Err(refusal.to_string()),
-            Ok(Response::Refused(refusal)) => {
+            Err(CallError::Refused(refusal)) if !refusal.is_transient() => {
                 Ok(UpdateResult::Rejected(format!("The update was rejected: {refusal}.")))
             }
-            Ok(other) => Ok(UpdateResult::Rejected(format!("{other:?}"))),
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(error.into()),
         }
     }
 }

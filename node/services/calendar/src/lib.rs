@@ -10,6 +10,7 @@ mod error;
 mod folders;
 mod free_busy;
 mod global_address_list;
+mod incoming;
 pub mod property;
 mod proposals;
 mod read;
@@ -33,6 +34,9 @@ pub use card_index::CardIndex;
 pub use error::CalendarError;
 pub use free_busy::MAX_FREE_BUSY_RANGE;
 pub use global_address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressList};
+pub use incoming::{
+    BookingResult, Invitation, ItipReceiver, MessageOrigin, MtaHooks, unchanged_note,
+};
 pub use proposals::ProposalRequest;
 pub use room_booking::is_orphaned_booking;
 pub use scheduling::SchedulingAgent;

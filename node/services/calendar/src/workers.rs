@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use posthouse_cluster::Environment;
 use posthouse_store::{Object, ObjectMetadata};
 use tokio::sync::Semaphore;
 
@@ -15,11 +16,33 @@ pub const MAX_INLINE_BYTES: usize = 16 << 10;
 /// The permits that limit concurrent work on blocking threads.
 pub(crate) struct WorkerPermits(Arc<Semaphore>);
 
+impl WorkerPermits {
+    pub(crate) fn new(count: usize) -> Self {
+        Self(Arc::new(Semaphore::new(count)))
+    }
+
+    /// Runs `work` on a blocking thread as soon as a permit is available.
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        env: &Environment,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, CalendarError> {
+        let permit = self.0.clone().acquire_owned().await;
+        let permit = permit.map_err(|error| CalendarError::Transient(error.to_string()))?;
+        // The permit is held until the work ends, even if the client has disconnected.
+        let work = move || {
+            let _permit = permit;
+            work()
+        };
+        env.blocking(work).await.map_err(CalendarError::Transient)
+    }
+}
+
 impl Default for WorkerPermits {
     fn default() -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         // There are at least two permits, so that one slow request cannot block all calendars.
-        Self(Arc::new(Semaphore::new((cores / 2).max(2))))
+        Self::new((cores / 2).max(2))
     }
 }
 
@@ -51,14 +74,7 @@ impl CalendarService {
         if is_cheap {
             return work(self);
         }
-        let permit = self.state.workers.0.clone().acquire_owned().await;
-        let (permit, service) =
-            (permit.map_err(|error| CalendarError::Transient(error.to_string()))?, self.clone());
-        // The permit is held until the work ends, even if the client has disconnected.
-        let work = move || {
-            let _permit = permit;
-            work(&service)
-        };
-        self.env.blocking(work).await.map_err(CalendarError::Transient)?
+        let service = self.clone();
+        self.state.workers.run(&self.env, move || work(&service)).await?
     }
 }

@@ -54,6 +54,7 @@ use std::{
 use hickory_resolver::proto::dnssec::TrustAnchors;
 use parking_lot::Mutex;
 use posthouse_auth::Authenticator;
+use posthouse_calendar::ItipReceiver;
 use posthouse_cluster::{Environment, GroupId};
 use posthouse_directory::Directory;
 use posthouse_groupware::TimeZones;
@@ -117,8 +118,7 @@ pub struct QueueContext {
     lists: list_delivery::ListDelivery,
     handshakes: HandshakeFailures,
     local_memory: Semaphore,
-    /// Limits the number of threads that process calendars.
-    calendar_workers: Arc<Semaphore>,
+    itip: ItipReceiver,
     in_flight: Mutex<InFlight>,
     clock_skew: Mutex<ClockSkewTracker>,
     finished: Notify,
@@ -132,8 +132,6 @@ pub struct QueueContext {
     sts: StsCache,
     dnssec: DnssecResolvers,
     relay_tokens: TokenCache,
-    /// The time zones, including the default for events that specify none.
-    zones: TimeZones,
     /// Cancelled when no further deliveries may start.
     stop: CancellationToken,
     /// Cancelled when the shutdown grace period has ended.
@@ -158,6 +156,13 @@ impl QueueContext {
                 env.clone(),
             ),
             duplicate_records: Arc::new(sieve::DuplicateRecords::new(directory.clone())),
+            itip: ItipReceiver::new(
+                directory.clone(),
+                stores.clone(),
+                env.clone(),
+                host.clone(),
+                imip::HOOKS,
+            ),
             destinations: Destinations::new(directory.clone()),
             stores,
             directory,
@@ -168,7 +173,6 @@ impl QueueContext {
             lists: list_delivery::ListDelivery::default(),
             handshakes: HandshakeFailures::default(),
             local_memory: Semaphore::new(LOCAL_DELIVERY_KIB as usize),
-            calendar_workers: Arc::new(Semaphore::new(imip::CALENDAR_WORKERS)),
             in_flight: Mutex::default(),
             clock_skew: Mutex::default(),
             finished: Notify::new(),
@@ -178,7 +182,6 @@ impl QueueContext {
             sts: StsCache::default(),
             dnssec: DnssecResolvers::default(),
             relay_tokens: TokenCache::default(),
-            zones: TimeZones::default(),
             stop: CancellationToken::new(),
             abort: CancellationToken::new(),
         })
@@ -196,7 +199,7 @@ impl QueueContext {
 
     /// Sets the time zones, with this machine's zone as the default.
     pub fn with_zones(self, zones: TimeZones) -> Self {
-        Self { zones, ..self }
+        Self { itip: self.itip.with_zones(zones), ..self }
     }
 
     /// Enables message tracking.

@@ -1,14 +1,13 @@
 //! Matches the addresses in a scheduling message with the directory: aliases, groups and external
 //! organizers.
 
-use posthouse_directory::{AccountId, AccountKind, DeliveryTarget, MemberStatus};
+use posthouse_directory::{AccountId, AccountKind, DeliveryTarget};
 use posthouse_groupware::{
     Calendar, email_address,
     itip::{self, IgnoreReason},
 };
 
 use super::{ItipProcessor, invitation::account_at};
-use crate::List;
 
 /// The maximum number of invited groups and aliases that are expanded to find a member.
 const MAX_GROUP_LOOKUPS: usize = 50;
@@ -96,11 +95,7 @@ impl ItipProcessor {
         let groups = itip::attendees(meeting).into_iter().filter(may_be_group);
         let mut groups = groups.take(MAX_GROUP_LOOKUPS);
         let member = invited.iter().cloned().chain(directory.addresses_of(account)).next()?;
-        let is_subscribed = |address: &str| {
-            let list =
-                directory.list_address(address).and_then(|to| List::load(directory, to.group).ok());
-            list.is_some_and(|list| list.status(&member) == Some(MemberStatus::Subscribed))
-        };
+        let is_subscribed = |list: &str| (self.mta.is_list_member)(directory, list, &member);
         let group = groups.find(|group| {
             directory.resolve(group).targets.contains(&mailbox) || is_subscribed(group)
         })?;

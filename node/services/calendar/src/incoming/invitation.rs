@@ -1,35 +1,26 @@
-//! Extracts the iTIP content of a message and determines how well its author is authenticated.
-
-#[cfg(test)]
-mod encoding_tests;
-
-use std::sync::Arc;
+//! A received iTIP message, and the accounts on whose behalf it acts.
 
 use posthouse_directory::{AccountId, AccountKind, DeliveryTarget, Directory};
-use posthouse_filter::auth_results::AUTHENTICATED_DOMAIN_FIELD;
 use posthouse_groupware::{
     Calendar,
     itip::{self, IgnoreReason},
     sharing,
 };
-use posthouse_mime::{
-    Header, is_winmail_meeting, may_have_calendar, may_have_winmail, parse_addresses,
-};
 
-use super::unchanged_note;
-use crate::queue::dkim::is_locally_submitted;
-
-/// The calendar content of a message.
-pub(crate) enum ItipContent {
-    /// The message has no calendar content.
-    Absent,
-    /// The content cannot be applied to a calendar. The string is the tracking note.
-    Unusable(String),
-    Invitation(Arc<Invitation>),
+/// What the MTA has established about the mail that carried an iTIP message.
+pub struct MessageOrigin {
+    /// The address in the From field, in lower case.
+    pub from: String,
+    /// The address in the Sender field, in lower case.
+    pub sender: Option<String>,
+    /// A local user submitted the mail, and was allowed to use these addresses.
+    pub is_internal: bool,
+    /// The mail is external, and the domain in its From field is authenticated.
+    pub is_authenticated: bool,
 }
 
 /// An iTIP request, reply or cancellation.
-pub(crate) struct Invitation {
+pub struct Invitation {
     text: String,
     pub(super) uid: String,
     /// The address in the From field.
@@ -50,48 +41,9 @@ pub(crate) struct Invitation {
     pub(super) is_authenticated: bool,
 }
 
-impl ItipContent {
-    /// Returns whether the message may have calendar content and is worth parsing.
-    pub(super) fn may_be_present(message: &[u8]) -> bool {
-        may_have_calendar(message) || may_have_winmail(message)
-    }
-
-    /// Parses the whole message.
-    pub(super) fn parse(message: &[u8]) -> Self {
-        let found = match posthouse_groupware::calendar_text(message) {
-            Some(text) => Invitation::parse(&Header::parse(message), text),
-            None if may_have_winmail(message) && is_winmail_meeting(message) => {
-                Err("The meeting request is inside winmail.dat, which only Outlook can read. The \
-                     sender must turn off Rich Text format."
-                    .to_owned())
-            }
-            None => return Self::Absent,
-        };
-        match found {
-            Ok(invitation) => Self::Invitation(Arc::new(invitation)),
-            Err(reason) => Self::Unusable(format!("into the mailbox. {}", unchanged_note(reason))),
-        }
-    }
-}
-
 impl Invitation {
-    fn parse(header: &Header<'_>, text: String) -> Result<Self, String> {
-        let first = |name: &str| header.all(name).next().map(|field| header.text(&field));
-        let named = |name: &str| {
-            let one = parse_addresses(&first(name)?, 1).into_iter().next()?;
-            Some(format!("{}@{}", one.mailbox?, one.host?).to_lowercase())
-        };
-        let address = named("From").ok_or("The message has no From address.")?;
-        let host = address.rsplit_once('@').map_or("", |(_, host)| host);
-        let authenticated_domain = first(AUTHENTICATED_DOMAIN_FIELD)
-            .map(|domain| domain.trim().trim_matches('"').to_lowercase());
-        let is_authenticated = authenticated_domain.is_some_and(|domain| {
-            host == domain || host.strip_suffix(&domain).is_some_and(|rest| rest.ends_with('.'))
-        });
-        // The From field of a resent message is not trusted, because submission verifies only its
-        // Resent fields.
-        let is_resent = first("Resent-From").is_some() || first("Resent-Sender").is_some();
-        let by_user = is_locally_submitted(header);
+    /// Parses an iTIP message. The error explains why it cannot be applied to a calendar.
+    pub fn parse(text: String, origin: MessageOrigin) -> Result<Self, String> {
         let calendar = Calendar::parse(text.as_bytes()).map_err(|error| error.to_string())?;
         let is_method = |method: &str| calendar.root().has_value("METHOD", method);
         // Tasks and journal entries from others are not applied to the calendar.
@@ -104,12 +56,17 @@ impl Invitation {
             invites_one: is_method("REQUEST") && itip::attendees(&calendar).len() < 2,
             is_scheduling: ["REQUEST", "ADD", "REPLY", "CANCEL"].into_iter().any(is_method),
             is_private: sharing::is_private(&calendar),
-            sender: named("Sender"),
-            is_internal: by_user && !is_resent,
-            is_authenticated: is_authenticated && !by_user,
-            address,
+            sender: origin.sender,
+            is_internal: origin.is_internal,
+            is_authenticated: origin.is_authenticated,
+            address: origin.from,
             text,
         })
+    }
+
+    /// Returns the iCalendar text.
+    pub fn text(&self) -> &str {
+        &self.text
     }
 
     pub(super) fn event(&self) -> Result<Calendar<'_>, String> {
@@ -132,11 +89,7 @@ impl Invitation {
 
     /// Returns the local organizer who sent this message, if `recipient` is a group or an alias.
     /// That account needs no copy of its own invitations and cancellations.
-    pub(crate) fn excluded_member(
-        &self,
-        directory: &Directory,
-        recipient: &str,
-    ) -> Option<AccountId> {
+    pub fn excluded_member(&self, directory: &Directory, recipient: &str) -> Option<AccountId> {
         if !self.is_internal || !self.is_scheduling || self.is_reply {
             return None;
         }

@@ -8,10 +8,10 @@ use posthouse_groupware::{Calendar, itip};
 use posthouse_store::{MailboxId, Precondition, Request};
 
 use super::{
-    CalendarUpdate, Invitation, ItipProcessor, MAX_CONFLICT_RETRIES, UpdateResult,
+    CalendarUpdate, Invitation, ItipProcessor, ItipReceiver, MAX_CONFLICT_RETRIES, UpdateResult,
     invitation::account_at,
 };
-use crate::queue::QueueContext;
+use crate::CalendarError;
 
 /// The maximum number of local attendees whose copies are refreshed. Each reply rewrites every
 /// copy, so the cost of a meeting grows with the square of this number.
@@ -62,12 +62,12 @@ impl ItipProcessor {
     }
 }
 
-impl QueueContext {
+impl ItipReceiver {
     /// Refreshes the attendees' copies after a message has been delivered to `recipients`.
     ///
     /// The data comes from the organizer's calendar and not from the message. A failure does not
     /// defer the message, because the next one about the meeting repeats the refresh.
-    pub(in crate::queue) async fn refresh_attendees(
+    pub async fn refresh_attendees(
         &self,
         invitation: &Invitation,
         recipients: &BTreeSet<MailboxId>,
@@ -90,7 +90,7 @@ impl QueueContext {
         }
     }
 
-    async fn refresh_copies(&self, organizer: AccountId, uid: &str) -> Result<(), String> {
+    async fn refresh_copies(&self, organizer: AccountId, uid: &str) -> Result<(), CalendarError> {
         let found = self.find_event(MailboxId(organizer.0), uid).await?;
         let Some(text) = found.and_then(|(_, object)| object?.content) else { return Ok(()) };
         let attendees =
@@ -107,7 +107,7 @@ impl QueueContext {
         organizer: AccountId,
         attendee: AccountId,
         uid: &str,
-    ) -> Result<(), String> {
+    ) -> Result<(), CalendarError> {
         let mailbox = MailboxId(attendee.0);
         for _ in 0..MAX_CONFLICT_RETRIES {
             let Some((folder, Some(copy))) = self.find_event(mailbox, uid).await? else { break };
@@ -124,7 +124,7 @@ impl QueueContext {
             match self.store_update(mailbox, &folder, target, update).await? {
                 UpdateResult::Stored => break,
                 UpdateResult::Conflict => {}
-                UpdateResult::Rejected(reason) => return Err(reason),
+                UpdateResult::Rejected(reason) => return Err(CalendarError::Transient(reason)),
             }
         }
         Ok(())

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, AccountKind};
 use posthouse_groupware::{
     Calendar,
@@ -12,35 +11,36 @@ use posthouse_groupware::{
     itip::{self, IgnoreReason, ParticipationStatus},
 };
 use posthouse_store::{
-    MailboxId, Object, ObjectSelector, OutgoingMessage, Precondition, Request, Response, SpoolEntry,
+    DeliveryId, MailboxId, Object, ObjectSelector, OutgoingMessage, Precondition, Request,
 };
 
 use super::{
-    CalendarUpdate, Invitation, ItipProcessor, MAX_CONFLICT_RETRIES, UpdateResult, object_name,
+    CalendarUpdate, Invitation, ItipProcessor, ItipReceiver, MAX_CONFLICT_RETRIES, UpdateResult,
+    object_name,
 };
-use crate::queue::{
-    QueueContext,
-    delivery_id::derive_id,
-    retry::{DeliveryFailure, DeliveryOutcome},
-};
+use crate::{CalendarError, folders::create_mailbox, is_orphaned_booking, modified};
 
 const TENTATIVE_NOTE: &str = "The booking is tentative until a manager of the room approves it.";
 const NOT_ALLOWED_NOTE: &str = "Booking is restricted, and the organiser does not have permission.";
 
 /// The result of a room's processing of a message.
-pub(crate) enum BookingResult {
-    Done(DeliveryOutcome),
-    /// The message is delivered to the room's managers. The string is the tracking note.
-    ForManagers(String),
+pub struct BookingResult {
+    /// Whether the message must be delivered to the room's managers.
+    pub is_for_managers: bool,
+    /// The tracking note.
+    pub note: String,
+    /// The replies that accompany no change of the calendar. The caller must queue them.
+    pub replies: Vec<OutgoingMessage>,
 }
 
 impl BookingResult {
     fn handled(note: &str) -> Self {
-        Self::Done(DeliveryOutcome::Delivered(Some(format!("to the room. {note}"))))
+        Self { is_for_managers: false, note: format!("to the room. {note}"), replies: Vec::new() }
     }
 
     fn for_managers(reason: impl std::fmt::Display) -> Self {
-        Self::ForManagers(format!("to the managers of the room. {reason}"))
+        let note = format!("to the managers of the room. {reason}");
+        Self { is_for_managers: true, note, replies: Vec::new() }
     }
 }
 
@@ -68,12 +68,10 @@ struct ParsedBooking<'a> {
 
 /// The next step in processing a booking.
 enum BookingStep {
-    /// No further action is needed.
+    /// The calendar does not change.
     Done(BookingResult),
     /// The room's bookings in this time span must be loaded first.
     FetchBookings(TimeRange),
-    /// The room replies without changing its calendar.
-    Reply(Vec<OutgoingMessage>, BookingResult),
     Store(CalendarUpdate, BookingResult),
 }
 
@@ -153,7 +151,7 @@ impl ItipProcessor {
         others: Option<&[Object]>,
     ) -> Result<BookingStep, String> {
         let ParsedBooking { request, sender, own, incoming, stored, .. } = parsed;
-        let previous_stamp = request.existing.as_ref().map(posthouse_calendar::modified);
+        let previous_stamp = request.existing.as_ref().map(modified);
         let owner = itip::CalendarOwner {
             addresses: own,
             zones: &self.zones,
@@ -195,7 +193,7 @@ impl ItipProcessor {
             let cancellation = booking::to_cancel(incoming);
             match self.merge(request.room, &parse(&cancellation)?, stored, sender) {
                 Ok(cancellation) => cancellation,
-                Err(_) => return Ok(BookingStep::Reply(mail, result)),
+                Err(_) => return Ok(BookingStep::Done(BookingResult { replies: mail, ..result })),
             }
         } else {
             (booking::mark_busy(&response), false)
@@ -228,8 +226,7 @@ impl ItipProcessor {
         }
         let others = others.iter().filter(|other| other.row.facts.ident != request.invitation.uid);
         let others = others.filter_map(|other| Calendar::parse(other.content.as_deref()?).ok());
-        let others =
-            others.filter(|other| !posthouse_calendar::is_orphaned_booking(&self.directory, other));
+        let others = others.filter(|other| !is_orphaned_booking(&self.directory, other));
         let days = policy.window_days.map_or(booking::DEFAULT_WINDOW_DAYS, i64::from);
         match room.decide(requested, others, days) {
             booking::BookingDecision::Accepted if is_allowed => {
@@ -251,7 +248,7 @@ impl ItipProcessor {
     /// of the change.
     fn build_replies(&self, messages: &[itip::ItipMessage], id: u128) -> Vec<OutgoingMessage> {
         let build = |(number, one): (usize, &itip::ItipMessage)| {
-            let id = derive_id(&format!("{id:032x} {number}")).0;
+            let id = (self.mta.derive_id)(&format!("{id:032x} {number}")).0;
             let named = format!("<{id:032x}@{}>", self.host);
             OutgoingMessage::new(
                 id,
@@ -264,40 +261,35 @@ impl ItipProcessor {
     }
 }
 
-impl QueueContext {
+impl ItipReceiver {
     /// Returns the room or equipment account with this address.
-    pub(in crate::queue) fn room_for_address(&self, address: &str) -> Option<AccountId> {
+    pub fn room_for_address(&self, address: &str) -> Option<AccountId> {
         let found = self.directory.address_owner(address)?;
         matches!(found.kind, AccountKind::Resource(_)).then_some(found.id)
     }
 
-    /// Processes a scheduling message addressed to a room.
-    pub(in crate::queue) async fn book(
+    /// Processes a scheduling message addressed to a room. The ids of the replies derive from `id`,
+    /// which must be the same for each attempt at a delivery.
+    pub async fn book(
         &self,
         room: AccountId,
-        (store, entry): (GroupId, &SpoolEntry),
         invitation: &Arc<Invitation>,
-    ) -> BookingResult {
+        id: DeliveryId,
+    ) -> Result<BookingResult, CalendarError> {
         if self.stores.level() < Request::OBJECTS_LEVEL || !invitation.is_internal {
-            return BookingResult::for_managers(
+            return Ok(BookingResult::for_managers(
                 "The room does not respond to this message automatically.",
-            );
+            ));
         }
-        let id = derive_id(&format!("{} {} {} room", store.0, entry.id.0, room.0)).0;
-        let request = BookingRequest { room, invitation: invitation.clone(), existing: None, id };
-        let result = self.try_to_book(request, store).await;
-        result.unwrap_or_else(|error| {
-            BookingResult::Done(DeliveryOutcome::StoreUnavailable(DeliveryFailure::local(
-                "4.3.0", error,
-            )))
-        })
+        let invitation = invitation.clone();
+        self.try_to_book(BookingRequest { room, invitation, existing: None, id: id.0 }).await
     }
 
     async fn step(
         &self,
         request: &BookingRequest,
         others: Option<Vec<Object>>,
-    ) -> Result<BookingStep, String> {
+    ) -> Result<BookingStep, CalendarError> {
         let request = request.clone();
         let step = self
             .run_calendar_task(move |planner| planner.book(&request, others.as_deref()))
@@ -308,12 +300,11 @@ impl QueueContext {
     async fn try_to_book(
         &self,
         mut request: BookingRequest,
-        store: GroupId,
-    ) -> Result<BookingResult, String> {
+    ) -> Result<BookingResult, CalendarError> {
         let (mailbox, uid) = (MailboxId(request.room.0), request.invitation.uid.clone());
         for attempt in 0..MAX_CONFLICT_RETRIES {
             let Some((folder, existing)) = self.find_event(mailbox, &uid).await? else {
-                self.create_mailbox(mailbox).await?;
+                create_mailbox(&self.stores, &self.directory, mailbox).await?;
                 continue;
             };
             request.existing = existing;
@@ -322,12 +313,10 @@ impl QueueContext {
                 match self.step(&request, others.take()).await? {
                     BookingStep::FetchBookings(TimeRange { from, to }) => {
                         let which = ObjectSelector::TimeRange { from, to };
-                        others = Some(self.objects(mailbox, &folder, which).await?);
+                        let store = self.stores.mailbox(mailbox);
+                        others = Some(store.objects(folder.id, which, true).await?);
                     }
                     BookingStep::Done(result) => return Ok(result),
-                    BookingStep::Reply(mail, result) => {
-                        return self.queue_replies(store, mail).await.map(|()| result);
-                    }
                     BookingStep::Store(change, result) => break (change, result),
                 }
             };
@@ -342,26 +331,8 @@ impl QueueContext {
                 UpdateResult::Rejected(reason) => return Ok(BookingResult::for_managers(reason)),
             }
         }
-        Err("the booking repeatedly conflicted with other changes to the room's calendar"
-            .to_owned())
-    }
-
-    /// Queues the replies in the store of the incoming message, which deduplicates them.
-    async fn queue_replies(
-        &self,
-        store: GroupId,
-        mail: Vec<OutgoingMessage>,
-    ) -> Result<(), String> {
-        for OutgoingMessage { delivery, envelope, recipients: relay, message } in mail {
-            let local = Vec::new();
-            let request = Request::DeliverOnce { delivery, envelope, local, relay, message };
-            match self.stores.request_in(store, request).await {
-                Ok(Response::Accepted { .. }) => {}
-                Ok(other) => return Err(format!("cannot send the booking response: {other:?}")),
-                Err(error) => return Err(error.to_string()),
-            }
-        }
-        Ok(())
+        let reason = "the booking repeatedly conflicted with other changes to the room's calendar";
+        Err(CalendarError::Transient(reason.to_owned()))
     }
 }
 

@@ -12,6 +12,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
+use posthouse_calendar::Invitation;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{DeliveryTarget, QueuedRecipientFlags, Resolution};
 use posthouse_smtp_proto::Reply;
@@ -24,7 +25,7 @@ use super::{
     QueueContext,
     active::RecipientOutcomes,
     delivery_id::{delivery, derive_id},
-    imip::{BookingResult, Invitation, ItipContent},
+    imip::ItipContent,
     retry::{DeliveryFailure, DeliveryOutcome},
 };
 use crate::{
@@ -118,7 +119,7 @@ impl QueueContext {
         let for_mailboxes = SpooledMessage { unpacked: unpacked.as_ref(), ..spooled };
         let outcomes = self.deliver_copies(for_mailboxes, by_store, targets).await;
         if let Some(invitation) = invitation {
-            self.refresh_attendees(invitation, &attendees).await;
+            self.itip.refresh_attendees(invitation, &attendees).await;
         }
         for route in routes {
             let (state, note) = (route.state, note.filter(|_| !route.mailboxes.is_empty()));
@@ -146,11 +147,8 @@ impl QueueContext {
         }
         let note = match itip {
             ItipContent::Invitation(invitation) => {
-                match self.room_for_address(&state.recipient.address) {
-                    Some(room) => match self.book(room, (store, entry), invitation).await {
-                        BookingResult::Done(outcome) => return Err(outcome),
-                        BookingResult::ForManagers(reason) => Some(reason),
-                    },
+                match self.itip.room_for_address(&state.recipient.address) {
+                    Some(room) => Some(self.deliver_to_room(room, store, entry, invitation).await?),
                     None => None,
                 }
             }
@@ -180,9 +178,11 @@ impl QueueContext {
             if let Some(invitation) = invitation.filter(|_| route.note.is_none()) {
                 let mut all = Vec::new();
                 for own in &route.mailboxes {
-                    match self.delegates(*own, invitation).await {
+                    match self.itip.delegates(*own, invitation).await {
                         Ok(delegates) => all.extend(delegates),
-                        Err(error) => route.delegate_error = Some(store_unavailable(error)),
+                        Err(error) => {
+                            route.delegate_error = Some(store_unavailable(error.to_string()))
+                        }
                     }
                 }
                 route.delegates =

@@ -8,5 +8,5 @@ fn line_that_is_folded_inside_a_character_is_decoded() {
     let ItipContent::Invitation(invitation) = ItipContent::parse(message) else {
         panic!("the message contains no invitation");
     };
-    assert!(invitation.text.contains("SUMMARY:Köln\r\n"), "{}", invitation.text);
+    assert!(invitation.text().contains("SUMMARY:Köln\r\n"), "{}", invitation.text());
 }

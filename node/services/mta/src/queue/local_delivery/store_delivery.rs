@@ -126,14 +126,14 @@ impl StoreDelivery<'_> {
         let wanted: Vec<MailboxId> = wanted.collect();
         let schedule = async |mailbox| {
             let is_junk = placements.get(&mailbox).is_some_and(|all| all.iter().all(is_junk));
-            (mailbox, context.apply_to_calendar(mailbox, invitation, is_junk).await)
+            (mailbox, context.itip.apply_to_calendar(mailbox, invitation, is_junk).await)
         };
         let mut scheduled = stream::iter(wanted.into_iter().map(schedule))
             .buffer_unordered(MAX_CONCURRENT_CALENDARS);
         while let Some((mailbox, outcome)) = scheduled.next().await {
             let outcome = outcome.map(DeliveryOutcome::Delivered).unwrap_or_else(|error| {
                 self.pending.remove(&mailbox);
-                store_unavailable(error)
+                store_unavailable(error.to_string())
             });
             self.outcomes.insert(mailbox, outcome);
         }
