@@ -61,6 +61,7 @@ mod tls;
 mod token;
 mod updates;
 mod users;
+pub mod validate;
 
 pub use accounts::{AccountInput, AccountView, PersonView, RightsName};
 pub use aliases::{AliasInput, AliasPage, AliasView, DeadTarget};
@@ -191,6 +192,7 @@ pub use users::{
     MailboxPurpose, MailboxTransferView, MustChange, NewPassword, NewState, RemovalView, UserInput,
     UserPage, UserView,
 };
+pub use validate::InvalidField;
 
 /// The path prefix of the API.
 pub const API_PREFIX: &str = "/api/v1";

@@ -1,30 +1,50 @@
 //! Validates the length and characters of text that administrators enter.
 
-use crate::Problem;
+/// An unacceptable value in a request.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct InvalidField {
+    pub field: String,
+    pub message: String,
+    /// The suggested remedy; may be empty.
+    pub remedy: String,
+}
+
+impl InvalidField {
+    /// Creates an error without a remedy.
+    pub fn new(field: &str, message: impl Into<String>) -> Self {
+        Self { field: field.to_owned(), message: message.into(), remedy: String::new() }
+    }
+
+    /// Sets the remedy.
+    pub fn remedy(self, remedy: impl Into<String>) -> Self {
+        Self { remedy: remedy.into(), ..self }
+    }
+}
 
 /// The maximum size of a single-line value.
-pub(crate) const MAX_LINE_BYTES: usize = 256;
+pub const MAX_LINE_BYTES: usize = 256;
 
 /// The maximum size of a multi-line value.
-pub(crate) const MAX_TEXT_BYTES: usize = 4096;
+pub const MAX_TEXT_BYTES: usize = 4096;
 
 /// The maximum number of addresses of an account, targets of an alias or controllers of a source.
-pub(crate) const MAX_LIST_LEN: usize = 1000;
+pub const MAX_LIST_LEN: usize = 1000;
 
 /// Validates a single line of at most [`MAX_LINE_BYTES`] bytes without control characters.
-pub(crate) fn line(field: &str, value: &str) -> Result<String, Problem> {
+pub fn line(field: &str, value: &str) -> Result<String, InvalidField> {
     bounded(field, value, MAX_LINE_BYTES, false)
 }
 
 /// Validates text of at most [`MAX_TEXT_BYTES`] bytes. Line breaks are allowed.
-pub(crate) fn text(field: &str, value: &str) -> Result<String, Problem> {
+pub fn text(field: &str, value: &str) -> Result<String, InvalidField> {
     bounded(field, value, MAX_TEXT_BYTES, true)
 }
 
 /// Validates a list of at most [`MAX_LIST_LEN`] lines and drops the empty ones.
-pub(crate) fn lines(field: &str, values: &[String]) -> Result<Vec<String>, Problem> {
+pub fn lines(field: &str, values: &[String]) -> Result<Vec<String>, InvalidField> {
     if values.len() > MAX_LIST_LEN {
-        return Err(Problem::invalid(
+        return Err(InvalidField::new(
             field,
             format!("the list has more than {MAX_LIST_LEN} entries"),
         ));
@@ -38,20 +58,20 @@ pub(crate) fn lines(field: &str, values: &[String]) -> Result<Vec<String>, Probl
 
 /// Trims and validates text of at most `max` bytes. Control characters are rejected, except for
 /// line breaks and tabs if `allow_line_breaks` is set.
-pub(crate) fn bounded(
+pub fn bounded(
     field: &str,
     value: &str,
     max: usize,
     allow_line_breaks: bool,
-) -> Result<String, Problem> {
+) -> Result<String, InvalidField> {
     let value = value.trim();
     if value.len() > max {
-        return Err(Problem::invalid(field, format!("the value is longer than {max} bytes")));
+        return Err(InvalidField::new(field, format!("the value is longer than {max} bytes")));
     }
     let control =
         |c: char| c.is_control() && !(allow_line_breaks && matches!(c, '\n' | '\r' | '\t'));
     if value.chars().any(control) {
-        return Err(Problem::invalid(field, "control characters are not allowed"));
+        return Err(InvalidField::new(field, "control characters are not allowed"));
     }
     Ok(value.to_owned())
 }

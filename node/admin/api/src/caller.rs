@@ -6,9 +6,10 @@ use axum::{
     extract::FromRequestParts,
     http::{HeaderMap, request::Parts},
 };
+use posthouse_accounts::Administrator;
 use posthouse_archive::SearchRight;
 use posthouse_auth::{DeviceKind, Identity};
-use posthouse_directory::{Account, AccountKind, Actor, DomainId, Rights};
+use posthouse_directory::{Account, Actor, DomainId, Rights};
 use posthouse_http::Peer;
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -168,30 +169,13 @@ impl Caller {
         self.domain_scope().is_none_or(|own| own == domain)
     }
 
-    /// Prevents a domain administrator from modifying an account that has higher rights, directly
-    /// or through its groups. `effective` holds the account's effective rights.
-    pub(crate) fn check_can_modify(
-        &self,
-        account: &Account,
-        effective: Rights,
-    ) -> Result<(), Problem> {
-        let own = match &account.kind {
-            AccountKind::User(user) => user.rights,
-            AccountKind::Group(group) => group.rights,
-            _ => Rights::None,
-        };
-        self.check_can_grant(own.max(effective))
-    }
-
-    /// Fails if `rights` exceed the caller's own.
-    pub(crate) fn check_can_grant(&self, rights: Rights) -> Result<(), Problem> {
-        if rights > self.rights {
-            return Err(Problem::forbidden(
-                "domain administrators cannot modify or create administrators with more rights \
-                 than their own",
-            ));
+    /// Returns the caller as the account service sees it.
+    pub(crate) fn administrator(&self) -> Administrator {
+        Administrator {
+            actor: self.actor.clone(),
+            rights: self.rights,
+            domain_scope: self.domain_scope(),
         }
-        Ok(())
     }
 }
 

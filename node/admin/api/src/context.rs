@@ -9,6 +9,7 @@ mod usage;
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
+use posthouse_accounts::AdminContext;
 use posthouse_alerts::Alerts;
 use posthouse_api_types::{LocalToken, SourceEntryPreview, SourcePreview, SourceReport};
 use posthouse_auth::{Authenticator, ServerTls};
@@ -73,6 +74,19 @@ pub struct HttpContext {
     pub services: Arc<dyn Fn() -> Vec<posthouse_api_types::ServiceStatus> + Send + Sync>,
     /// Returns the ports that the node has failed to bind.
     pub unbound_ports: Arc<dyn Fn() -> Vec<UnboundPort> + Send + Sync>,
+}
+
+impl HttpContext {
+    /// Returns the context in which `caller` administers accounts.
+    pub(crate) fn admin(&self, caller: &crate::Caller) -> AdminContext {
+        AdminContext {
+            directory: self.directory.clone(),
+            auth: self.auth.clone(),
+            stores: self.stores.clone(),
+            env: self.env.clone(),
+            caller: caller.administrator(),
+        }
+    }
 }
 
 /// A port that the node has failed to bind. The node keeps retrying.

@@ -19,7 +19,6 @@ mod jmap;
 mod openapi;
 mod operation;
 mod problem;
-mod validate;
 mod web_ui;
 
 pub use api::NodeConnections;
@@ -51,6 +50,7 @@ pub mod stored {
 use std::sync::Arc;
 
 use axum::Router;
+use posthouse_api_types::validate;
 use posthouse_auth::Service;
 use posthouse_http::{
     WebUi, autodiscover_router, kdc_proxy_router, mta_sts_router, negotiate::with_negotiate,

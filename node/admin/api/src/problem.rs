@@ -11,7 +11,8 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
-use posthouse_api_types::API_PREFIX;
+use posthouse_accounts::{AccountError, Conflict};
+use posthouse_api_types::{API_PREFIX, InvalidField};
 use posthouse_directory::{ChangeError, ChangeRefusedError, UnreadableDocument};
 use posthouse_store::{Refusal, StoreError};
 use serde::Serialize;
@@ -100,6 +101,39 @@ impl IntoResponse for Problem {
         let kind = HeaderValue::from_static("application/problem+json");
         response.headers_mut().insert(header::CONTENT_TYPE, kind);
         response
+    }
+}
+
+impl From<InvalidField> for Problem {
+    fn from(error: InvalidField) -> Self {
+        Self::invalid(&error.field, error.message).remedy(error.remedy)
+    }
+}
+
+impl From<AccountError> for Problem {
+    fn from(error: AccountError) -> Self {
+        match error {
+            AccountError::NotFound { what, field } => {
+                Self { field: field.map(str::to_owned), ..Self::not_found(&what) }
+            }
+            AccountError::Forbidden(message) => Self::forbidden(&message),
+            AccountError::Conflict { kind, message, remedy } => {
+                let conflict = |code| Self::new(StatusCode::CONFLICT, code, message).remedy(remedy);
+                match kind {
+                    Conflict::Mapped => conflict("mapped"),
+                    Conflict::BeingRemoved => conflict("being_removed"),
+                    Conflict::TransferTarget => conflict("is_successor"),
+                    Conflict::OverQuota => conflict("over_quota").field("mail_to"),
+                    Conflict::HasAccessRule => conflict("has_access_rule"),
+                }
+            }
+            AccountError::Invalid(error) => error.into(),
+            AccountError::Unreadable(error) => error.into(),
+            AccountError::Directory(error) => error.into(),
+            AccountError::Store(error) => error.into(),
+            AccountError::Refused(refusal) => refusal.into(),
+            AccountError::Retention(error) => error.into(),
+        }
     }
 }
 

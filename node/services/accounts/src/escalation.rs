@@ -6,18 +6,16 @@ use std::collections::HashSet;
 
 use posthouse_directory::{Account, AccountId, AccountKind, DomainId, MailLimits, Rights, SendAs};
 
-use super::rights::{ancestor_groups, effective_rights};
-use crate::{Caller, HttpContext, Problem};
+use crate::{AccountError, AdminContext, account, rights::ancestor_groups};
 
 /// Fails if the account's name or one of its addresses already belongs to an administrator with
 /// higher rights than the caller. The account could otherwise intercept that administrator's mail:
 /// an alias takes precedence over a user with the same address, and a group receives a copy.
-pub(super) fn check_no_mail_interception(
-    context: &HttpContext,
-    caller: &Caller,
+pub(crate) fn check_no_mail_interception(
+    context: &AdminContext,
     account: &Account,
-) -> Result<(), Problem> {
-    if caller.domain_scope().is_none() {
+) -> Result<(), AccountError> {
+    if context.caller.domain_scope.is_none() {
         return Ok(());
     }
     let domains = context.directory.domains();
@@ -31,11 +29,10 @@ pub(super) fn check_no_mail_interception(
             false => format!("{address}@{host}"),
         };
         for owner in context.directory.accounts_by_address(&address) {
-            let rights = || effective_rights(context, &owner);
-            if owner.id != account.id && caller.check_can_modify(&owner, rights()).is_err() {
+            if owner.id != account.id && account::check_can_modify(context, &owner).is_err() {
                 let text =
                     format!("{address} belongs to an administrator with more rights than you");
-                return Err(Problem::forbidden(&text));
+                return Err(AccountError::forbidden(&text));
             }
         }
     }
@@ -44,14 +41,13 @@ pub(super) fn check_no_mail_interception(
 
 /// Rejects a group change that would give rights or limits to an account of another domain, either
 /// from the group itself or from a group that contains it.
-pub(super) fn check_no_cross_domain_grant(
-    context: &HttpContext,
-    caller: &Caller,
+pub(crate) fn check_no_cross_domain_grant(
+    context: &AdminContext,
     before: Option<&Account>,
     after: &Account,
-) -> Result<(), Problem> {
-    let Some(own) = caller.domain_scope() else { return Ok(()) };
-    let (ancestors, _) = ancestor_groups(context, after.id);
+) -> Result<(), AccountError> {
+    let Some(own) = context.caller.domain_scope else { return Ok(()) };
+    let (ancestors, _) = ancestor_groups(&context.directory, after.id);
     let ancestor_confers = ancestors
         .into_iter()
         .filter(|group| *group != after.id)
@@ -70,27 +66,26 @@ pub(super) fn check_no_cross_domain_grant(
 
 /// Fails if the group has members in another domain. This check precedes a change to the rights or
 /// limits that the group confers on its members.
-pub(super) fn check_no_cross_domain_members(
-    context: &HttpContext,
-    caller: &Caller,
+pub(crate) fn check_no_cross_domain_members(
+    context: &AdminContext,
     group: &Account,
-) -> Result<(), Problem> {
-    let Some(own) = caller.domain_scope() else { return Ok(()) };
+) -> Result<(), AccountError> {
+    let Some(own) = context.caller.domain_scope else { return Ok(()) };
     match cross_domain_members(context, own, group).is_empty() {
         true => Ok(()),
         false => Err(cross_domain_members_error()),
     }
 }
 
-fn cross_domain_members_error() -> Problem {
-    Problem::forbidden(
+fn cross_domain_members_error() -> AccountError {
+    AccountError::forbidden(
         "this group has members in another domain: domain administrators cannot assign rights or \
          restrictions to them",
     )
 }
 
 /// Returns whether the group confers rights, mail limits or send-as permission on its members.
-fn confers_privileges(context: &HttpContext, group: &Account) -> bool {
+fn confers_privileges(context: &AdminContext, group: &Account) -> bool {
     let rights = match &group.kind {
         AccountKind::Group(info) => info.rights,
         _ => Rights::None,
@@ -102,7 +97,7 @@ fn confers_privileges(context: &HttpContext, group: &Account) -> bool {
 
 /// Returns the direct and nested members that belong to other domains.
 fn cross_domain_members(
-    context: &HttpContext,
+    context: &AdminContext,
     own: DomainId,
     group: &Account,
 ) -> HashSet<AccountId> {

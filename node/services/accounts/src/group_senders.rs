@@ -1,15 +1,14 @@
 //! Sender restrictions of groups.
 
 use posthouse_api_types::Senders;
-use posthouse_directory::{Account, Change, SenderRestrictions};
+use posthouse_directory::{Account, Change, Directory, SenderRestrictions};
 
-use super::accounts::qualified_name;
-use crate::{HttpContext, Problem};
+use crate::{AccountError, AdminContext, account::qualified_name};
 
 /// Returns who may send mail to a group. A stored restriction that cannot be decoded is reported as
 /// [`Senders::Some`], so that it is replaced only if the administrator selects another value.
-pub(crate) fn for_group(context: &HttpContext, group: &Account) -> Senders {
-    let restrictions = context.directory.sender_restrictions(group.id);
+pub fn for_group(directory: &Directory, group: &Account) -> Senders {
+    let restrictions = directory.sender_restrictions(group.id);
     restrictions.map_or(Senders::Some, |restrictions| from_restrictions(group, &restrictions))
 }
 
@@ -26,13 +25,13 @@ fn from_restrictions(group: &Account, writers: &SenderRestrictions) -> Senders {
 /// the restriction is unchanged.
 pub(crate) fn set(
     senders: Senders,
-    context: &HttpContext,
+    context: &AdminContext,
     group: &Account,
-) -> Result<Vec<Change>, Problem> {
+) -> Result<Vec<Change>, AccountError> {
     let local_setting = context.directory.local_sender_restrictions(group.id);
     let (writers, text) = match senders {
         Senders::Directory if local_setting == Ok(None) => return Ok(Vec::new()),
-        now if now == for_group(context, group) => return Ok(Vec::new()),
+        now if now == for_group(&context.directory, group) => return Ok(Vec::new()),
         Senders::Directory => (None, "as defined in the directory"),
         Senders::Anyone => (Some(SenderRestrictions::default()), "everybody"),
         Senders::Inside => (
@@ -49,10 +48,12 @@ pub(crate) fn set(
         Senders::Some => {
             let text = "only a directory can define individual senders: use anyone, inside, \
                 members or directory";
-            return Err(Problem::invalid("senders", text));
+            return Err(AccountError::invalid("senders", text));
         }
     };
-    let text =
-        format!("set the allowed senders of the group {}: {text}", qualified_name(context, group));
+    let text = format!(
+        "set the allowed senders of the group {}: {text}",
+        qualified_name(&context.directory, group)
+    );
     Ok(vec![SenderRestrictions::set(group.id, writers.as_ref()), Change::Audit(text)])
 }

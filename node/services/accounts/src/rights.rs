@@ -2,9 +2,9 @@
 
 use std::collections::HashSet;
 
-use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, Rights};
+use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, Directory, Rights};
 
-use crate::HttpContext;
+use crate::AdminContext;
 
 /// The number of groups that are read from the directory at a time.
 const GROUPS_PER_PAGE: usize = 1000;
@@ -12,13 +12,14 @@ const GROUPS_PER_PAGE: usize = 1000;
 /// Returns the rights that someone would gain by controlling this account. Whoever controls a
 /// group's membership gains the rights of all groups that contain it. Proxy authorisation and
 /// archive search count as full rights, because they expose the mail of all domains.
-pub(super) fn effective_rights(context: &HttpContext, account: &Account) -> Rights {
+pub(crate) fn effective_rights(context: &AdminContext, account: &Account) -> Rights {
     let (ancestors, rights) = match account.kind {
-        AccountKind::Group(_) => ancestor_groups(context, account.id),
+        AccountKind::Group(_) => ancestor_groups(&context.directory, account.id),
         // Disabled groups count, because they can be enabled again.
-        AccountKind::User(_) => {
-            (ancestor_groups(context, account.id).0, context.directory.rights(account.id))
-        }
+        AccountKind::User(_) => (
+            ancestor_groups(&context.directory, account.id).0,
+            context.directory.rights(account.id),
+        ),
         _ => return Rights::None,
     };
     let can_impersonate =
@@ -30,8 +31,8 @@ pub(super) fn effective_rights(context: &HttpContext, account: &Account) -> Righ
 
 /// Returns the account together with all groups that contain it, including nested and disabled
 /// ones, and the highest rights that these groups confer.
-pub(super) fn ancestor_groups(
-    context: &HttpContext,
+pub(crate) fn ancestor_groups(
+    directory: &Directory,
     account: AccountId,
 ) -> (HashSet<AccountId>, Rights) {
     let mut groups = Vec::new();
@@ -42,7 +43,7 @@ pub(super) fn ancestor_groups(
             limit: GROUPS_PER_PAGE,
             ..AccountFilter::default()
         };
-        let (page, _) = context.directory.list(&listing);
+        let (page, _) = directory.list(&listing);
         if page.is_empty() {
             break;
         }

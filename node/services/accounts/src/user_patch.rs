@@ -2,21 +2,14 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use axum::{Json, extract::State};
-use posthouse_api_macros::operation;
-use posthouse_api_types::{PersonView, RightsName, UserView};
+use posthouse_api_types::{PersonView, RightsName, validate};
 use posthouse_directory::{Account, AccountKind, Change, ChangeError, ChangeRefusedError, User};
 use serde::Deserialize;
 use serde_json::Value;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{
-    accounts, groups,
-    user_state::{self, external_password_error},
-    users,
-};
-use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
+use crate::{AccountError, AdminContext, account, groups, removal, user_state, users};
 
 /// The number of attempts when an update conflicts with a concurrent one.
 const MAX_ATTEMPTS: usize = 4;
@@ -24,7 +17,7 @@ const MAX_ATTEMPTS: usize = 4;
 /// A partial update of a user. Omitted fields are left unchanged.
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct UserChange {
+pub struct UserChange {
     /// Whether the user may sign in.
     enabled: Option<bool>,
     /// The reason for disabling the user.
@@ -51,7 +44,7 @@ pub(crate) struct UserChange {
 
 impl UserChange {
     /// Returns a copy of the account with this update applied.
-    fn apply(&self, context: &HttpContext, before: &Account) -> Result<Account, Problem> {
+    fn apply(&self, context: &AdminContext, before: &Account) -> Result<Account, AccountError> {
         let mut account = before.clone();
         if let Some(enabled) = self.enabled {
             account.state = user_state::state(before, enabled, &self.because)?;
@@ -63,17 +56,17 @@ impl UserChange {
         if let AccountKind::User(user) = &mut account.kind {
             self.apply_to(context, user)?;
         }
-        accounts::check_mapped_fields_unchanged(before, &account)?;
+        account::check_mapped_fields_unchanged(before, &account)?;
         Ok(account)
     }
 
-    fn apply_to(&self, context: &HttpContext, user: &mut User) -> Result<(), Problem> {
+    fn apply_to(&self, context: &AdminContext, user: &mut User) -> Result<(), AccountError> {
         if !self.person.is_empty() {
             let person = with_fields(&PersonView::from(&user.person), &self.person)?;
-            user.person = accounts::validate_person(&person)?;
+            user.person = account::validate_person(&person)?;
         }
         if let Some(bytes) = self.quota_bytes {
-            user.quota_bytes = accounts::quota_bytes(context, bytes);
+            user.quota_bytes = account::quota_bytes(context, bytes);
         }
         if let Some(items) = self.quota_items {
             user.quota_items = (items > 0).then_some(items);
@@ -85,24 +78,23 @@ impl UserChange {
     /// Returns the changes that apply this update atomically to the current version of the account.
     fn changes(
         &self,
-        context: &HttpContext,
-        caller: &Caller,
+        context: &AdminContext,
         before: &Account,
-    ) -> Result<Vec<Change>, Problem> {
+    ) -> Result<Vec<Change>, AccountError> {
         if self.enabled == Some(true) {
-            super::removal::check_not_being_removed(context, before.id)?;
+            removal::check_not_being_removed(context, before.id)?;
         }
-        let mut changes = accounts::guarded_changes(context, before, self.apply(context, before)?);
+        let mut changes = account::guarded_changes(context, before, self.apply(context, before)?);
         if let Some(must_change) = self.must_change_password {
             let change = context.auth.must_change_password_change(before, must_change);
-            changes.push(change.ok_or_else(external_password_error)?);
+            changes.push(change.ok_or_else(user_state::external_password_error)?);
         }
         for (ids, joins) in [(&self.join, true), (&self.leave, false)] {
             for id in ids {
                 let (one, none) = ([before.id], []);
                 let (add, remove) =
                     if joins { (&one[..], &none[..]) } else { (&none[..], &one[..]) };
-                changes.push(groups::member_change(context, caller, *id, add, remove)?);
+                changes.push(groups::member_change(context, *id, add, remove)?);
             }
         }
         Ok(changes)
@@ -113,8 +105,8 @@ impl UserChange {
 fn with_fields(
     person: &PersonView,
     fields: &BTreeMap<String, String>,
-) -> Result<PersonView, Problem> {
-    let bad = |text: String| Problem::invalid("person", text);
+) -> Result<PersonView, AccountError> {
+    let bad = |text: String| AccountError::invalid("person", text);
     let mut person = serde_json::to_value(person).map_err(|error| bad(error.to_string()))?;
     for (name, text) in fields {
         match person.get_mut(name) {
@@ -125,21 +117,19 @@ fn with_fields(
     serde_json::from_value(person).map_err(|error| bad(error.to_string()))
 }
 
-/// Updates some fields of a user atomically. Omitted fields are left unchanged.
-#[operation(PATCH "/users/{id}", ChangeAccounts, tag = "users")]
-async fn change_user(
-    State(context): State<Arc<HttpContext>>,
-    caller: Caller,
-    PathParams(id): PathParams<Uuid>,
-    Input(input): Input<UserChange>,
-) -> Result<Json<UserView>, Problem> {
+/// Applies a partial update atomically, and retries it after a concurrent update.
+pub async fn apply(
+    context: &AdminContext,
+    id: Uuid,
+    input: &UserChange,
+) -> Result<Arc<Account>, AccountError> {
     if let Some(rights) = input.rights {
-        caller.check_can_grant(rights.into())?;
+        context.caller.check_can_grant(rights.into())?;
     }
     for attempts_left in (0..MAX_ATTEMPTS).rev() {
-        let before = accounts::find_modifiable(&context, &caller, "user", id)?;
-        let changes = Change::All(input.changes(&context, &caller, &before)?);
-        match context.directory.change(caller.actor.clone(), changes).await {
+        let before = account::find_modifiable(context, "user", id)?;
+        let changes = Change::All(input.changes(context, &before)?);
+        match context.directory.change(context.caller.actor.clone(), changes).await {
             Err(ChangeError::Refused(ChangeRefusedError::ConcurrentModification))
                 if attempts_left > 0 => {}
             done => {
@@ -148,10 +138,10 @@ async fn change_user(
             }
         }
     }
-    let account = accounts::find(&context, &caller, "user", id)?;
+    let account = account::find(context, "user", id)?;
     if input.quota_bytes.or(input.quota_items).is_some() {
         // If the mailbox is unreachable, the node applies the quota later.
-        let _ = users::create_mailbox(&context, &account).await;
+        let _ = users::create_mailbox(context, &account).await;
     }
-    Ok(Json(users::user_view(&context, &account)))
+    Ok(account)
 }

@@ -4,7 +4,7 @@ use posthouse_directory::{ChangeError, UnreadableDocument};
 use posthouse_store::{RecoverableItemsError, Refusal, Response, StoreError};
 
 /// The reason why a retention operation failed.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum RetentionError {
     /// A stored document that the operation depends on is unreadable.
     #[error(transparent)]

@@ -17,6 +17,14 @@ const LAYERS: &[&[&str]] = &[
     &["cluster"],
 ];
 
+/// The admin crates that define what a node shares with its clients and its host. They depend on no
+/// service.
+const INTERFACES: &[&str] = &["node/admin/api-types", "node/admin/datadir", "node/admin/releases"];
+
+/// The services that implement administration. Only these may use [`INTERFACES`], and only the
+/// admin layer and the binary may use them, so that an edit to an API type rebuilds no protocol.
+const ADMIN_SERVICES: &[&str] = &["node/services/accounts"];
+
 fn layer(folder: &str) -> Option<usize> {
     let covers =
         |entry: &&str| *entry == folder || (entry.ends_with('/') && folder.starts_with(entry));
@@ -24,6 +32,13 @@ fn layer(folder: &str) -> Option<usize> {
 }
 
 fn is_allowed(dependent: &str, dependency: &str) -> bool {
+    if ADMIN_SERVICES.contains(&dependent) {
+        if INTERFACES.contains(&dependency) {
+            return true;
+        }
+    } else if ADMIN_SERVICES.contains(&dependency) && layer(dependent) >= layer(PROTOCOLS) {
+        return false;
+    }
     // Logic that two protocols share belongs in a service.
     let between_protocols = dependent.starts_with(PROTOCOLS) && dependency.starts_with(PROTOCOLS);
     // The store and the directory are separate Raft groups, and neither may read the other's state.
@@ -80,12 +95,24 @@ fn upward_dependency_is_detected() {
     assert!(!is_allowed("node/store", "directory"));
 }
 
+#[test]
+fn only_admin_services_use_the_interface_crates() {
+    assert!(is_allowed("node/services/accounts", "node/admin/api-types"));
+    assert!(is_allowed("node/admin/api", "node/services/accounts"));
+    assert!(!is_allowed("node/services/accounts", "node/admin/api"));
+    assert!(!is_allowed("node/services/mta", "node/admin/api-types"));
+    assert!(!is_allowed("node/services/mta", "node/services/accounts"));
+    assert!(!is_allowed("node/protocols/imap", "node/services/accounts"));
+}
+
 /// Each of these dependencies would make a small edit rebuild much of the workspace.
 #[test]
 fn widely_used_crates_avoid_the_layers_that_change_most() {
     let crates = workspace();
     for (folder, avoided) in [
         ("node/admin/api-types", "node/services/"),
+        ("node/admin/datadir", "node/services/"),
+        ("node/admin/releases", "node/services/"),
         ("tests/kit", PROTOCOLS),
         ("tests/kit", "node/admin/"),
     ] {

@@ -25,17 +25,19 @@ fn validate_form(form: AppearanceForm, logo: Option<String>) -> Result<Appearanc
     let AppearanceForm { rules, forward_outside, remote_pictures, offline, .. } = form;
     let bytes = form.max_attachment_bytes;
     Ok(Appearance {
-        name: validate_optional(form.name, |text| validate::line("name", text))?,
+        name: validate_optional(form.name, |text| Ok(validate::line("name", text)?))?,
         colour: validate_optional(form.colour, colour)?,
         logo,
         links: form.links.as_deref().map(links).transpose()?,
-        notice: validate_optional(form.notice, |text| validate::text("notice", text))?,
+        notice: validate_optional(form.notice, |text| Ok(validate::text("notice", text)?))?,
         hosts: hosts(&form.hosts)?,
         language: validate_optional(form.language, language)?,
         conversations: form.conversations,
         allow: UserPermissions { rules, forward_outside, remote_pictures, offline },
         max_attachment_bytes: check_range("max_attachment_bytes", bytes, 1 << 10..=1 << 31)?,
-        signature: validate_optional(form.signature, |text| validate::text("signature", text))?,
+        signature: validate_optional(form.signature, |text| {
+            Ok(validate::text("signature", text)?)
+        })?,
         session_seconds: check_range(
             "session_seconds",
             form.session_seconds,

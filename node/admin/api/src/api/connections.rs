@@ -8,6 +8,7 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode},
 };
+use posthouse_accounts::account;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     ConnectionKind, ConnectionList, ConnectionSearch, ConnectionView, DisconnectOutcome,
@@ -18,7 +19,6 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::rights::effective_rights;
 use crate::{
     Caller, HttpContext, Problem,
     caller::session_token,
@@ -257,7 +257,7 @@ async fn find_modifiable(
         None => return Err(no_response(&found.silent.join(", "))),
     };
     if let Some(account) = view.user.and_then(|user| context.directory.account(AccountId(user))) {
-        caller.check_can_modify(&account, effective_rights(context, &account))?;
+        account::check_can_modify(&context.admin(caller), &account)?;
     }
     Ok(view)
 }

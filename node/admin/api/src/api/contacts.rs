@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_accounts::account;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ContactInput, ContactPage, ContactView, PersonView};
 use posthouse_directory::{Account, AccountKind, Person};
@@ -27,7 +28,7 @@ fn contact_view(context: &HttpContext, account: &Account) -> ContactView {
 }
 
 fn kind(input: &ContactInput) -> Result<AccountKind, Problem> {
-    Ok(AccountKind::Contact(accounts::validate_person(&input.person)?))
+    Ok(AccountKind::Contact(account::validate_person(&input.person)?))
 }
 
 /// Lists contacts.
@@ -62,8 +63,8 @@ async fn create_contact(
     Input(input): Input<ContactInput>,
 ) -> Result<(StatusCode, Json<ContactView>), Problem> {
     let kind = kind(&input)?;
-    let account = accounts::build(&context, &caller, None, &input.account, kind)?;
-    let account = accounts::put(&context, &caller, account).await?;
+    let account = account::build(&context.admin(&caller), None, &input.account, kind)?;
+    let account = account::put(&context.admin(&caller), account).await?;
     Ok((StatusCode::CREATED, Json(contact_view(&context, &account))))
 }
 
@@ -77,8 +78,8 @@ async fn update_contact(
 ) -> Result<Json<ContactView>, Problem> {
     let before = accounts::find_modifiable(&context, &caller, "contact", id)?;
     let kind = kind(&input)?;
-    let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
-    let account = accounts::replace(&context, &caller, &before, account).await?;
+    let account = account::build(&context.admin(&caller), Some(&before), &input.account, kind)?;
+    let account = account::replace(&context.admin(&caller), &before, account).await?;
     Ok(Json(contact_view(&context, &account)))
 }
 
@@ -91,6 +92,6 @@ async fn remove_contact(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
     let account = accounts::find_modifiable(&context, &caller, "contact", id)?;
-    accounts::remove(&context, &caller, &account).await?;
+    account::remove(&context.admin(&caller), &account).await?;
     Ok(StatusCode::NO_CONTENT)
 }

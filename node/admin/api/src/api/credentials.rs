@@ -410,13 +410,6 @@ fn access_rule_view(context: &HttpContext, id: Uuid, rule: AccessRule) -> Access
     AccessRuleView { id, name, services, group, group_name, networks, disabled }
 }
 
-/// Returns the access rules that are restricted to a group, each with the id of that group. Rules
-/// that cannot be parsed are skipped.
-pub(super) fn group_access_rules(context: &HttpContext) -> Vec<(AccessRule, AccountId)> {
-    let rules = context.directory.get_all::<AccessRule>().into_iter();
-    rules.filter_map(|(_, rule)| Some((rule.clone(), AccountId(rule.group?)))).collect()
-}
-
 /// Lists access rules.
 #[operation(GET "/access-rules", Read, tag = "credentials")]
 async fn list_access_rules(State(context): State<Arc<HttpContext>>) -> Json<Vec<AccessRuleView>> {

@@ -9,6 +9,7 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
+use posthouse_accounts::users;
 use posthouse_api_macros::operation;
 use posthouse_auth::NewPassword;
 use posthouse_cluster::{GroupId, Timestamp};
@@ -25,7 +26,6 @@ use uuid::Uuid;
 use super::{
     demo_names::{DEPARTMENTS, MESSAGES, names, pick},
     demo_objects::ObjectTemplates,
-    users,
 };
 use crate::{Caller, HttpContext, Input, Problem};
 
@@ -111,7 +111,7 @@ async fn make_demo_users(
         templates: templates.map_err(|error| Problem::internal(&error.to_string()))??,
         batch: (MAX_DEMO_OBJECTS / (events + contacts).max(1)).clamp(1, MAX_BATCH_SIZE),
         new_password: context.auth.new_password(&password).await,
-        store: users::new_store(&context),
+        store: users::new_store(&context.admin(&caller)),
         total: input.count,
         first: u32::try_from(
             context.directory.list(&AccountFilter { limit: 1, ..AccountFilter::default() }).1,
@@ -173,7 +173,7 @@ impl DemoGenerator {
         for number in from..to {
             let mut account = self.account(self.free_number(number), now);
             let password_changes = self.new_password.apply_to(&mut account);
-            users::create_mailbox(&self.context, &account).await?;
+            users::create_mailbox(&self.context.admin(&self.caller), &account).await?;
             self.add_messages(&account, now).await?;
             mailboxes.push(MailboxId(account.id.0));
             changes.push(Change::PutAccount(Box::new(account)));

@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use parking_lot::Mutex;
+use posthouse_accounts::{account, users};
 use posthouse_api_macros::operation;
 use posthouse_directory::{Account, AccountId, Change, DomainId};
 use posthouse_migration::export::{ExportFormat, ExportPacking, MailboxExport};
@@ -17,7 +18,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::{accounts, retained_mailboxes, rights::effective_rights, users};
+use super::{accounts, retained_mailboxes};
 use crate::{
     Caller, HttpContext, Problem,
     problem::{Params, PathParams},
@@ -120,7 +121,7 @@ fn authorize_export(
     if !caller.can_see(account.domain) || context.directory.store_of(account.id).is_none() {
         return Err(Problem::not_found("mailbox"));
     }
-    caller.check_can_modify(account, effective_rights(context, account))?;
+    account::check_can_modify(&context.admin(caller), account)?;
     Ok(accounts::qualified_name(context, account))
 }
 
@@ -189,7 +190,7 @@ async fn export_domain(
     Params(params): Params<ExportParams>,
 ) -> Result<Response, Problem> {
     let (directory, domain): (_, DomainId) =
-        (&context.directory, users::domain_of(&context, &caller, Some(id))?);
+        (&context.directory, users::domain_of(&context.admin(&caller), Some(id))?);
     let rooms = directory
         .rooms()
         .into_iter()

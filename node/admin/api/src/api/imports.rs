@@ -15,12 +15,12 @@ mod user_rows;
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_accounts::users;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ImportInput, ImportReport, ImportRow, MAX_BODY, RowKind, RowState};
 use posthouse_import::csv;
 
 use self::{lists::ListImporter, table::ImportTable, user_rows::UserImporter};
-use super::users;
 use crate::{Caller, HttpContext, Input, Problem};
 
 /// The maximum number of users that one request creates. Password hashing is slow.
@@ -47,14 +47,14 @@ async fn import_users(
         ));
     }
     let mut table = read_table(&input.text).map_err(|reason| Problem::invalid("text", reason))?;
-    let domain = users::domain_of(&context, &caller, input.domain)?;
+    let domain = users::domain_of(&context.admin(&caller), input.domain)?;
     let (pending, declared) = Default::default();
     let mut lists = ListImporter { context: &context, caller: &caller, domain, pending, declared };
     lists.declare(&table);
     if input.make_groups == Some(true) {
         let found = |name: &str| {
             let (domain, name) = lists.split_name(name, domain)?;
-            users::group_named(&context, domain, &name)
+            users::group_named(&context.directory, domain, &name)
         };
         lists::add_missing_groups(&mut table, |name| found(name).is_some());
     }

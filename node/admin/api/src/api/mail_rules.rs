@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_accounts::account;
 use posthouse_api_macros::operation;
 use posthouse_directory::{Account, Actor, Change};
 use posthouse_filter::{
@@ -16,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{accounts, domains, networks, rights::effective_rights};
+use super::{accounts, domains, networks};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// The administrator's rules for inbound external mail.
@@ -272,7 +273,7 @@ async fn put_user_rules(
     Input(rules): Input<UserRules>,
 ) -> Result<Json<UserRulesView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
-    caller.check_can_modify(&account, effective_rights(&context, &account))?;
+    account::check_can_modify(&context.admin(&caller), &account)?;
     set_user_rules(&context, caller.actor.clone(), &account, rules).await
 }
 

@@ -7,6 +7,7 @@ mod members;
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_accounts::{account, aliases, users};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     HeldMessageList, HeldMessagePreview, MailingListInput, MailingListPage, MailingListView,
@@ -20,7 +21,7 @@ use posthouse_mta::{List, ListError, MailingLists, Requester};
 use posthouse_store::HeldMessage;
 use uuid::Uuid;
 
-use super::{accounts, aliases, quarantine::views, users};
+use super::{accounts, quarantine::views};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 /// The maximum length of a name, which leaves room for a suffix and a token in 64 bytes.
@@ -81,7 +82,7 @@ fn recipient(
     let text = validate::line(field, text)?;
     let address = List::parse_address(&text)
         .ok_or_else(|| Problem::invalid(field, format!("{text:?} is not a valid address")))?;
-    if aliases::is_restricted_list_in_other_domain(context, caller, &address) {
+    if aliases::is_restricted_list_in_other_domain(&context.admin(caller), &address) {
         return Err(Problem::forbidden(&format!(
             "{address} does not accept mail from all senders"
         )));
@@ -174,13 +175,13 @@ async fn create_mailing_list(
     caller: Caller,
     Input(mut input): Input<MailingListInput>,
 ) -> Result<(StatusCode, Json<MailingListView>), Problem> {
-    input.account.domain = Some(users::domain_of(&context, &caller, input.account.domain)?.0);
+    input.account.domain = Some(users::domain_of(&context.admin(&caller), input.account.domain)?.0);
     input.account.addresses.insert(0, input.account.name.to_lowercase());
     let kind = AccountKind::Group(GroupInfo::default());
-    let group = accounts::build(&context, &caller, None, &input.account, kind)?;
+    let group = account::build(&context.admin(&caller), None, &input.account, kind)?;
     check_name(&context, &group)?;
     let options = Change::put(group.id, &validate_options(&context, &caller, input.options)?);
-    let group = accounts::put_with(&context, &caller, group, vec![options]).await?;
+    let group = account::put_with(&context.admin(&caller), group, vec![options]).await?;
     Ok((StatusCode::CREATED, Json(view(&context, &group)?)))
 }
 
@@ -201,9 +202,10 @@ async fn update_mailing_list(
     }
     input.account.addresses.clone_from(&before.addresses);
     let kind = before.kind.clone();
-    let group = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
+    let group = account::build(&context.admin(&caller), Some(&before), &input.account, kind)?;
     let options = Change::put(group.id, &validate_options(&context, &caller, input.options)?);
-    let group = accounts::replace_with(&context, &caller, &before, group, vec![options]).await?;
+    let group =
+        account::replace_with(&context.admin(&caller), &before, group, vec![options]).await?;
     view(&context, &group).map(Json)
 }
 

@@ -8,6 +8,7 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
+use posthouse_accounts::account;
 use posthouse_api_macros::operation;
 use posthouse_directory::{AccountKind, AccountOrigin, Change, Person};
 use uuid::Uuid;
@@ -75,7 +76,7 @@ async fn put(
 ) -> Result<StatusCode, Problem> {
     let before = accounts::find_modifiable(context, caller, "user", id)?;
     if before.origin != AccountOrigin::Local {
-        return Err(accounts::mapped_error("the photo"));
+        return Err(account::mapped_error("the photo").into());
     }
     let (mut account, removes) = (before.as_ref().clone(), photo.is_empty());
     if let AccountKind::User(user) = &mut account.kind {
@@ -87,6 +88,6 @@ async fn put(
     // Photos are stored separately from accounts, so the account change alone would not record the
     // photo in the audit log.
     let audit = vec![Change::Audit(format!("{what} the photo of {whom}"))];
-    accounts::replace_with(context, caller, &before, account, audit).await?;
+    account::replace_with(&context.admin(caller), &before, account, audit).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_accounts::account;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ProxyInput, ProxyView};
 use posthouse_auth::ProxyGrant;
@@ -22,7 +23,7 @@ async fn list_proxies(State(context): State<Arc<HttpContext>>) -> Json<Vec<Proxy
         Some(ProxyView {
             id: id.0,
             name: account.name.clone(),
-            kind: accounts::kind_name(&account.kind).to_owned(),
+            kind: account::kind_name(&account.kind).to_owned(),
             networks,
             services,
             account_names: accounts.iter().map(|id| named(id).unwrap_or_default()).collect(),

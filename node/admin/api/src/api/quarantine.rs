@@ -7,6 +7,7 @@ pub(super) mod views;
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_accounts::account;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{DigestResult, HeldMessageList, HeldMessagePreview, ReleaseInput};
 use posthouse_directory::{AccountId, Change, Rights};
@@ -24,7 +25,7 @@ use crate::{
 fn may_manage(context: &HttpContext, caller: &Caller, mailbox: MailboxId) -> bool {
     caller.rights == Rights::Full
         || context.directory.account(AccountId(mailbox.0)).is_some_and(|owner| {
-            let kind = accounts::kind_name(&owner.kind);
+            let kind = account::kind_name(&owner.kind);
             accounts::find_modifiable(context, caller, kind, mailbox.0).is_ok()
         })
 }

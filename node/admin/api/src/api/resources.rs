@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_accounts::{account, removal};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ManagersInput, ResourceInput, ResourcePage, ResourceView};
 use posthouse_directory::{
@@ -132,14 +133,14 @@ async fn create_resource(
     Input(input): Input<ResourceInput>,
 ) -> Result<(StatusCode, Json<ResourceView>), Problem> {
     let kind = account_kind(&input, &context, &caller, &[])?;
-    let mut account = accounts::build(&context, &caller, None, &input.account, kind)?;
+    let mut account = account::build(&context.admin(&caller), None, &input.account, kind)?;
     // Names are stored in lower case, so the display name preserves the spelling that was entered.
     let entered = validate::line("name", &input.account.name)?;
     if account.display_name.is_empty() && entered != account.name {
         account.display_name = entered;
     }
     let terms = booking_changes(&input, &context, &caller, account.id)?;
-    let account = accounts::put_with(&context, &caller, account, terms).await?;
+    let account = account::put_with(&context.admin(&caller), account, terms).await?;
     Ok((StatusCode::CREATED, Json(resource_view(&context, &caller, &account))))
 }
 
@@ -154,9 +155,9 @@ async fn update_resource(
 ) -> Result<Json<ResourceView>, Problem> {
     let before = accounts::find_modifiable(&context, &caller, "resource", id)?;
     let kind = account_kind(&input, &context, &caller, managers_of(&before))?;
-    let account = accounts::build(&context, &caller, Some(&before), &input.account, kind)?;
+    let account = account::build(&context.admin(&caller), Some(&before), &input.account, kind)?;
     let terms = booking_changes(&input, &context, &caller, account.id)?;
-    let account = accounts::replace_with(&context, &caller, &before, account, terms).await?;
+    let account = account::replace_with(&context.admin(&caller), &before, account, terms).await?;
     Ok(Json(resource_view(&context, &caller, &account)))
 }
 
@@ -173,9 +174,9 @@ async fn remove_resource(
     // not respond, the search for orphaned mailboxes finds the mailbox later.
     match posthouse_retention::retained::usage(&context.stores, account.id).await {
         Ok(usage) if usage.items > 0 => {
-            super::removal::remove_and_retain(&context, &caller, &account).await?
+            removal::remove_and_retain(&context.admin(&caller), &account).await?
         }
-        _ => accounts::remove(&context, &caller, &account).await?,
+        _ => account::remove(&context.admin(&caller), &account).await?,
     }
     Ok(StatusCode::NO_CONTENT)
 }
@@ -189,7 +190,7 @@ async fn set_managers(
     Input(input): Input<ManagersInput>,
 ) -> Result<Json<ResourceView>, Problem> {
     let before = accounts::find_modifiable(&context, &caller, "resource", id)?;
-    accounts::check_unchanged_since(&before, input.changed)?;
+    account::check_unchanged_since(&before, input.changed)?;
     let mut account = before.as_ref().clone();
     if let AccountKind::Resource(info) = &mut account.kind {
         info.managers = validate_principals(
@@ -201,7 +202,7 @@ async fn set_managers(
         )?;
     }
     account.changed = context.env.clock.now();
-    let account = accounts::replace(&context, &caller, &before, account).await?;
+    let account = account::replace(&context.admin(&caller), &before, account).await?;
     Ok(Json(resource_view(&context, &caller, &account)))
 }
 

@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::{StreamExt, stream};
+use posthouse_accounts::{removal, users};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     MailboxTransferView, RetainedMailboxPage, RetainedMailboxView, TransferTargetInput, UserInput,
@@ -25,7 +26,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::{accounts, removal, users};
+use super::{accounts, users::user_view};
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
@@ -73,7 +74,7 @@ pub(super) fn authorize_access(
     id: Uuid,
 ) -> Result<String, Problem> {
     let retained = find(context, caller, id)?;
-    caller.check_can_grant(if retained.domain.is_some() {
+    caller.administrator().check_can_grant(if retained.domain.is_some() {
         retained.rights
     } else {
         Rights::Full
@@ -97,7 +98,7 @@ async fn view(
         messages: usage.map(|usage| usage.items),
         bytes: usage.map(|usage| usage.bytes),
         held: MailboxHolds::for_account(&context.directory, id).any(),
-        successor: removal::ongoing_transfer(context, id),
+        successor: removal::ongoing_transfer(&context.directory, id),
     }
 }
 
@@ -183,15 +184,16 @@ async fn transfer_retained_mailbox(
     let target = accounts::find(&context, &caller, "user", input.mail_to)
         .map_err(|problem| problem.field("mail_to"))?;
     let used = retained::usage(&context.stores, id).await?;
-    let transfer = removal::plan_transfer(&context, (id, &name), &target, used).await?;
-    let to = removal::address_or_name(&context, &target);
+    let transfer =
+        removal::plan_transfer(&context.admin(&caller), (id, &name), &target, used).await?;
+    let to = removal::address_or_name(&context.directory, &target);
     let text = format!(
         "started transferring the retained mailbox of {name} to {to} as \"{}\"",
         transfer.folder
     );
     let changes = vec![transfer.set(id), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
-    Ok(Json(removal::transfer_view(&context, transfer)))
+    Ok(Json(removal::transfer_view(&context.directory, transfer)))
 }
 
 /// Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
@@ -211,8 +213,8 @@ async fn reconnect_retained_mailbox(
     let (name, id) = (authorize_access(&context, &caller, id)?, AccountId(id));
     retained::check_no_transfer(&context.directory, id, &name)?;
     let changes = retained::reattach_changes(&context.directory, id, &name);
-    let account = users::recreate(&context, &caller, input, id, changes).await?;
-    Ok((StatusCode::CREATED, Json(users::user_view(&context, &account))))
+    let account = users::recreate(&context.admin(&caller), input, id, changes).await?;
+    Ok((StatusCode::CREATED, Json(user_view(&context, &account))))
 }
 
 /// Lists the mail folders of a retained mailbox. The access is recorded in the audit log.

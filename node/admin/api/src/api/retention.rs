@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_accounts::removal::address_or_name;
 use posthouse_api_macros::operation;
 use posthouse_directory::{Change, RetentionPolicy, RetentionScope};
 use posthouse_retention::{
@@ -14,7 +15,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::{accounts, domains, removal::address_or_name};
+use super::{accounts, domains};
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
@@ -83,7 +84,7 @@ impl RetentionTarget {
         }
         Ok(Self {
             scope: RetentionScope::User(account.id),
-            name: address_or_name(context, account),
+            name: address_or_name(&context.directory, account),
             inherited,
         })
     }

@@ -8,9 +8,9 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
+use posthouse_accounts::user_state;
 use posthouse_api_macros::operation;
-use posthouse_api_types::FailureView;
-use posthouse_api_types::RightsName;
+use posthouse_api_types::{FailureView, RightsName};
 use posthouse_auth::{
     AuthError, DeviceKind, Identity, PasswordChangeError, PendingLogin, SecondStep, SessionClient,
     WebSessionId,
@@ -426,7 +426,7 @@ async fn change_own_password(
 ) -> Result<Response, Problem> {
     let account = caller.account.as_deref().ok_or_else(|| Problem::not_found("account"))?;
     if !context.auth.can_change_password(account) {
-        return Err(super::user_state::external_password_error());
+        return Err(user_state::external_password_error().into());
     }
     let name = context.directory.address_of(account).unwrap_or_else(|| account.name.clone());
     // Several users can share an address, so verify that this one resolves to the caller before

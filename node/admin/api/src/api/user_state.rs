@@ -3,23 +3,12 @@
 use std::sync::Arc;
 
 use axum::{extract::State, http::StatusCode};
+use posthouse_accounts::user_state;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{MustChange, NewPassword, NewState};
-use posthouse_directory::{Account, AccountOrigin, AccountState, Change};
-use posthouse_filter::rules::sending_lock;
 use uuid::Uuid;
 
-use super::accounts;
-use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
-
-pub(crate) fn external_password_error() -> Problem {
-    Problem::new(
-        StatusCode::CONFLICT,
-        "mapped",
-        "the password of this account is managed in the external directory",
-    )
-    .remedy("Change it in the directory.")
-}
+use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 /// Sets the password of a local user.
 #[operation(PUT "/users/{id}/password", ChangeAccounts, tag = "users",
@@ -30,18 +19,7 @@ async fn set_password(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<NewPassword>,
 ) -> Result<StatusCode, Problem> {
-    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
-    if account.origin != AccountOrigin::Local {
-        return Err(external_password_error());
-    }
-    let NewPassword { password, must_change } = &input;
-    let auth = &context.auth;
-    let problem = auth.new_password_problem(Some(&account), &[&account.name], password).await;
-    if let Some(problem) = problem {
-        return Err(Problem::invalid("password", problem));
-    }
-    let password = auth.new_password(password).await.must_change(*must_change);
-    auth.put_password(caller.actor.clone(), &account, &password).await?;
+    user_state::set_password(&context.admin(&caller), id, &input).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -55,37 +33,8 @@ async fn set_must_change(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<MustChange>,
 ) -> Result<StatusCode, Problem> {
-    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
-    let result =
-        context.auth.set_must_change_password(caller.actor.clone(), &account, input.must_change);
-    if result.await? { Ok(StatusCode::NO_CONTENT) } else { Err(external_password_error()) }
-}
-
-/// Validates an administrator's request to enable or disable an account and returns the new state.
-pub(super) fn state(
-    account: &Account,
-    enabled: bool,
-    because: &str,
-) -> Result<AccountState, Problem> {
-    if account.is_public() {
-        return Err(Problem::invalid(
-            "enabled",
-            "this account holds the public folders of its domain and cannot be used to sign in",
-        ));
-    }
-    if account.is_shared_mailbox() && account.origin == AccountOrigin::Local {
-        return Err(Problem::invalid(
-            "enabled",
-            "this account is a shared mailbox and cannot be used to sign in",
-        )
-        .remedy("To block access, remove its members or delete the shared mailbox."));
-    }
-    let because = validate::line("because", because)?;
-    Ok(match (enabled, because.is_empty()) {
-        (true, _) => AccountState::Enabled,
-        (false, true) => AccountState::Disabled("disabled by an administrator".to_owned()),
-        (false, false) => AccountState::Disabled(because),
-    })
+    user_state::set_must_change(&context.admin(&caller), id, &input).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// Enables or disables a user. A disabled user cannot sign in; see `leaver-mail` for how the user's
@@ -98,13 +47,7 @@ async fn set_state(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<NewState>,
 ) -> Result<StatusCode, Problem> {
-    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
-    if input.enabled {
-        super::removal::check_not_being_removed(&context, account.id)?;
-    }
-    let state = state(&account, input.enabled, &input.because)?;
-    let change = Change::SetState { account: account.id, state };
-    context.directory.change(caller.actor.clone(), change).await?;
+    user_state::set_state(&context.admin(&caller), id, &input).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -117,13 +60,6 @@ async fn unlock_user(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<StatusCode, Problem> {
-    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
-    let name = context.directory.address_of(&account).unwrap_or_else(|| account.name.clone());
-    context.auth.unlock(&name).await;
-    let mut changes = vec![Change::Audit(format!("unlocked {name}"))];
-    if sending_lock::is_locked(&context.directory, account.id) {
-        changes.push(sending_lock::set_locked(account.id, false, context.env.clock.now()));
-    }
-    context.directory.change(caller.actor.clone(), Change::All(changes)).await?;
+    user_state::unlock_user(&context.admin(&caller), id).await?;
     Ok(StatusCode::NO_CONTENT)
 }

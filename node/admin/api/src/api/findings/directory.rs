@@ -1,13 +1,11 @@
 //! The findings about directory connections, domain membership, access rules and the keytab.
 
+use posthouse_accounts::groups;
 use posthouse_alerts::{Finding, kind};
 use posthouse_auth::membership::HealthProblem;
 use posthouse_directory::SourceSpec;
 
-use crate::{
-    HttpContext,
-    api::{credentials, domain_join},
-};
+use crate::{HttpContext, api::domain_join};
 
 /// The maximum number of sync conflicts that are reported individually for one source.
 const MAX_CONFLICTS: usize = 5;
@@ -31,7 +29,7 @@ pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
         let finding = Finding::new(kind::DOMAIN_MEMBERSHIP, &subject, message, &remedy);
         all.push(finding.critical_if(critical));
     }
-    for (rule, group) in credentials::group_access_rules(context) {
+    for (rule, group) in groups::access_rules(&context.directory) {
         if !rule.disabled && context.directory.account(group).is_none() {
             let message = format!(
                 "the access rule {:?} refers to a deleted group and has no effect",

@@ -3,15 +3,13 @@
 
 use std::collections::{HashMap, HashSet};
 
+use posthouse_accounts::{account, aliases};
 use posthouse_api_types::{AccountInput, RowKind, RowState};
 use posthouse_directory::{Account, AccountId, AccountKind, AliasInfo, DomainId, GroupInfo, name};
 use posthouse_import::accounts::ImportedList;
 
 use super::table::ImportTable;
-use crate::{
-    Caller, HttpContext, Problem,
-    api::{accounts, aliases},
-};
+use crate::{Caller, HttpContext, Problem, api::accounts};
 
 /// The maximum depth of group nesting that [`sort_by_dependency`] takes into account.
 const MAX_DEPTH: usize = 20;
@@ -96,7 +94,8 @@ fn group_of(members: &[ResolvedMember]) -> AccountKind {
 }
 
 /// Formats a problem and its remedy for the report.
-fn describe(problem: Problem) -> String {
+fn describe(error: impl Into<Problem>) -> String {
+    let problem: Problem = error.into();
     format!("{}. {}", problem.message, problem.remedy).trim_end_matches([' ', '.']).to_owned()
 }
 
@@ -229,16 +228,18 @@ impl ListImporter<'_> {
                 );
             }
             AccountKind::Alias(AliasInfo {
-                targets: aliases::validate_targets(context, caller, domain, &list.members, None)
-                    .map_err(describe)?,
+                targets: aliases::validate_targets(
+                    &context.admin(caller),
+                    domain,
+                    &list.members,
+                    None,
+                )
+                .map_err(describe)?,
             })
         };
         let account =
-            accounts::build(context, caller, None, &input, account_kind).map_err(describe)?;
-        context
-            .directory
-            .validate_new_account(&account)
-            .map_err(|refusal| describe(refusal.into()))?;
+            account::build(&context.admin(caller), None, &input, account_kind).map_err(describe)?;
+        context.directory.validate_new_account(&account).map_err(describe)?;
         Ok(Some(account))
     }
 
@@ -254,9 +255,9 @@ impl ListImporter<'_> {
             Err(problem) => (RowState::Bad, problem),
             Ok(None) => (RowState::Exists, String::new()),
             Ok(Some(account)) if create => {
-                match accounts::put(self.context, self.caller, account).await {
+                match account::put(&self.context.admin(self.caller), account).await {
                     Ok(_) => (RowState::Made, String::new()),
-                    Err(problem) => (RowState::Bad, problem.message),
+                    Err(error) => (RowState::Bad, Problem::from(error).message),
                 }
             }
             Ok(Some(_)) => {

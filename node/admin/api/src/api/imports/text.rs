@@ -8,6 +8,7 @@ use axum::{
     extract::{State, rejection::BytesRejection},
     http::StatusCode,
 };
+use posthouse_accounts::users;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{TABLE_TOO_LARGE, TableReading, TableText};
 use posthouse_import::charset;
@@ -15,7 +16,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
 
-use crate::{Caller, HttpContext, Problem, api::users, problem::Params};
+use crate::{Caller, HttpContext, Problem, problem::Params};
 
 /// Hints for decoding a table.
 #[derive(Deserialize, IntoParams)]
@@ -44,7 +45,7 @@ async fn table_text(
         }
         status => Problem::new(status, "bad_request", rejection.body_text()),
     })?;
-    let domain = users::domain_of(&context, &caller, params.domain)?;
+    let domain = users::domain_of(&context.admin(&caller), params.domain)?;
     let domain = context.directory.domains().into_iter().find(|one| one.id == domain);
     let name = domain.map(|domain| domain.name.clone()).unwrap_or_default();
     let tld = name.rsplit('.').next().unwrap_or_default();

@@ -3,15 +3,13 @@
 
 use std::collections::{HashMap, HashSet};
 
+use posthouse_accounts::users::{self, GroupCache};
 use posthouse_api_types::{ImportInput, RowState, UserInput};
 use posthouse_directory::{DomainId, name};
 use serde_json::json;
 
 use super::table::{ImportTable, UserRow};
-use crate::{
-    Caller, HttpContext, Problem,
-    api::users::{self, GroupCache},
-};
+use crate::{Caller, HttpContext, Problem};
 
 /// Processes the user rows of a table in order.
 pub(super) struct UserImporter<'a> {
@@ -70,8 +68,10 @@ impl<'a> UserImporter<'a> {
         }
         let planned = match self.body(user, &resolved, None) {
             Ok(body) => {
-                let (context, caller) = (self.context, self.caller);
-                users::plan(context, caller, body, &user.groups, &mut self.group_cache).await
+                let admin = self.context.admin(self.caller);
+                users::plan(&admin, body, &user.groups, &mut self.group_cache)
+                    .await
+                    .map_err(Problem::from)
             }
             Err(problem) => Err(problem),
         };
@@ -109,7 +109,9 @@ impl<'a> UserImporter<'a> {
             self.input.generate_passwords && user.password.is_none() && !user.is_disabled;
         let password = generate.then(posthouse_auth::generate_password);
         let created = match self.body(user, &resolved, password.as_ref()) {
-            Ok(body) => users::create(self.context, self.caller, body, &user.groups).await,
+            Ok(body) => users::create(&self.context.admin(self.caller), body, &user.groups)
+                .await
+                .map_err(Problem::from),
             Err(problem) => Err(problem),
         };
         match created {
@@ -157,7 +159,7 @@ impl<'a> UserImporter<'a> {
             self.check_address(address)?;
         }
         for group in &user.groups {
-            if self.group_cache.named(self.context, resolved.domain, group).is_none() {
+            if self.group_cache.named(&self.context.directory, resolved.domain, group).is_none() {
                 let column = self.title("groups");
                 return Err(format!(
                     "{column}: there is no local group {group}: create it first, or remove it \

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{Json, extract::State};
+use posthouse_accounts::groups;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     ListMemberChange, ListMemberPage, ListMemberTable, ListMemberView, MailingListView,
@@ -19,7 +20,7 @@ use uuid::Uuid;
 use super::{find, find_modifiable, import, recipient, service, view};
 use crate::{
     Caller, HttpContext, Input, Problem,
-    api::{accounts, groups, imports::MAX_TABLE_BYTES},
+    api::{accounts, imports::MAX_TABLE_BYTES},
     problem::{Params, PathParams},
     validate,
 };
@@ -162,7 +163,7 @@ async fn change_mailing_list_members(
         }
     }
     if !add.is_empty() || !remove.is_empty() {
-        changes.push(groups::member_change(&context, &caller, id, &add, &remove)?);
+        changes.push(groups::member_change(&context.admin(&caller), id, &add, &remove)?);
     }
     let named: Vec<&str> = wanted.keys().map(String::as_str).take(10).collect();
     let (count, named) = (wanted.len(), named.join(", "));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use futures_util::{StreamExt, stream};
+use posthouse_accounts::account;
 use posthouse_api_types::{
     ItemSelectionInput, MailboxAuditList, RecoverableFolderList, RecoverableItemList,
     RecoverableItemView, RecoveryResultView,
@@ -102,7 +103,7 @@ impl<'a> RecoverableItems<'a> {
             (account, _) => {
                 let room =
                     account.filter(|account| matches!(account.kind, AccountKind::Resource(_)));
-                let kind = room.map_or("user", |room| accounts::kind_name(&room.kind));
+                let kind = room.map_or("user", |room| account::kind_name(&room.kind));
                 accounts::qualified_name(
                     context,
                     &*accounts::find_modifiable(context, caller, kind, id)?,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_accounts::account;
 use posthouse_api_macros::operation;
 use posthouse_api_types::GroupFolderForm;
 use posthouse_directory::{Account, AccountId, Change, GroupFolder};
@@ -58,7 +59,7 @@ async fn set_group_folder(
 ) -> Result<Json<GroupFolderForm>, Problem> {
     let group = accounts::find_modifiable(&context, &caller, "group", id)?;
     // The folder receives the group's mail, as a new member would.
-    accounts::check_can_add_member(&context, &caller, &group)?;
+    account::check_can_add_member(&context.admin(&caller), &group)?;
     let folder = validate::line("folder", &input.folder)?;
     let mut target = None;
     if !folder.is_empty() {

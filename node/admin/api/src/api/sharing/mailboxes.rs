@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_accounts::{account, users};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     AccountInput, PublicFoldersView, SharedMailboxInput, SharedMailboxPage, SharedMailboxView,
@@ -21,10 +22,7 @@ use super::{
 };
 use crate::{
     Caller, HttpContext, Input, Problem,
-    api::{
-        accounts::{self, Page},
-        users,
-    },
+    api::accounts::{self, Page},
     problem::{Params, PathParams},
 };
 
@@ -47,8 +45,8 @@ fn plan_account(
     input: &AccountInput,
     cause: &str,
 ) -> Result<MailboxAccess, Problem> {
-    let user = User { store: Some(users::new_store(context)), ..User::default() };
-    let mut account = accounts::build(context, caller, None, input, AccountKind::User(user))?;
+    let user = User { store: Some(users::new_store(&context.admin(caller))), ..User::default() };
+    let mut account = account::build(&context.admin(caller), None, input, AccountKind::User(user))?;
     account.state = AccountState::Disabled(cause.to_owned());
     context.directory.validate_new_account(&account)?;
     MailboxAccess::for_administrator(context, caller, Arc::new(account))
@@ -88,7 +86,8 @@ async fn create_shared_mailbox(
             find_delegate(&context, &home, delegate).map_err(|problem| problem.field("members"))?;
         members.push(Delegate { owner: home.owner.id, delegate }.set(true));
     }
-    let created = users::put_new(&context, &caller, Account::clone(&home.owner), members).await?;
+    let created =
+        users::put_new(&context.admin(&caller), Account::clone(&home.owner), members).await?;
     Ok((StatusCode::CREATED, Json(view(&context, &created))))
 }
 
@@ -110,7 +109,7 @@ async fn get_public_folders(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<PublicFoldersView>, Problem> {
-    Ok(Json(public_folders_view(&context, users::domain_of(&context, &caller, Some(id))?)))
+    Ok(Json(public_folders_view(&context, users::domain_of(&context.admin(&caller), Some(id))?)))
 }
 
 /// Creates the mailbox for a domain's public folders, unless it exists. It accepts no mail and does
@@ -121,7 +120,7 @@ async fn begin_public_folders(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<PublicFoldersView>, Problem> {
-    let domain = users::domain_of(&context, &caller, Some(id))?;
+    let domain = users::domain_of(&context.admin(&caller), Some(id))?;
     if public_folders_view(&context, domain).mailbox.is_none() {
         let input = AccountInput {
             domain: Some(id),
@@ -140,7 +139,7 @@ async fn begin_public_folders(
             never: Vec::new(),
         };
         let closed = vec![SenderRestrictions::set(account.id, Some(&nobody))];
-        users::put_new(&context, &caller, account, closed).await?;
+        users::put_new(&context.admin(&caller), account, closed).await?;
     }
     Ok(Json(public_folders_view(&context, domain)))
 }

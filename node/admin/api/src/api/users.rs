@@ -1,0 +1,211 @@
+//! User endpoints.
+
+use std::sync::Arc;
+
+use axum::{
+    Json,
+    extract::State,
+    http::StatusCode,
+    response::{IntoResponse, Response},
+};
+use posthouse_accounts::{
+    removal::{self, RemovalParams},
+    user_patch::{self, UserChange},
+    users,
+};
+use posthouse_api_macros::operation;
+use posthouse_api_types::{MailboxPurpose, PersonView, RemovalView, UserInput, UserPage, UserView};
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{Account, AccountFilter, AccountId, MailLimits, User};
+use posthouse_store::{MailboxId, Request, Response as StoreResponse};
+use serde::Deserialize;
+use utoipa::IntoParams;
+use uuid::Uuid;
+
+use super::accounts::{self, Page};
+use crate::{
+    Caller, HttpContext, Input, Problem,
+    context::UsageByAccount,
+    problem::{Params, PathParams},
+};
+
+/// Selects inactive users.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct IdleParams {
+    /// Matches users who have existed, and have not signed in, for at least this many days.
+    idle_days: Option<u32>,
+}
+
+pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
+    let none = User::default();
+    let user = account.user().unwrap_or(&none);
+    let password = context.auth.password_state(account);
+    let last = context.auth.last_login(account.id);
+    let limits =
+        context.directory.own_mail_limits(account.id).unwrap_or(MailLimits::OWN_DOMAIN_ONLY);
+    let effective =
+        context.directory.mail_limits(account.id).unwrap_or(MailLimits::OWN_DOMAIN_ONLY);
+    UserView {
+        account: accounts::account_view(context, account),
+        purpose: match account {
+            one if one.is_shared_mailbox() => MailboxPurpose::Shared,
+            one if one.is_public() => MailboxPurpose::Public,
+            _ => MailboxPurpose::Person,
+        },
+        person: PersonView::from(&user.person),
+        principals: user.principals.clone(),
+        login_names: user.login_names.clone(),
+        conflicts: context.directory.conflicts_of(account.id).into_iter().map(Into::into).collect(),
+        has_password: user.password.is_some(),
+        must_change_password: password.must_change,
+        password_changed: password.set_at.map(|at| at.0),
+        expires: user.expires.map(|time| time.0),
+        last_login: last.map(|last| last.at.0),
+        last_service: last
+            .and_then(|last| last.service)
+            .map(|service| service.keyword().to_owned()),
+        rights: user.rights.into(),
+        effective_rights: context.directory.rights(account.id).into(),
+        quota_bytes: user.quota_bytes.map(|bytes| if bytes < User::UNLIMITED { bytes } else { 0 }),
+        effective_quota_bytes: context.directory.quota(account).0,
+        quota_items: user.quota_items.filter(|items| *items > 0),
+        own_domain_only: limits.own_domain_only,
+        effective_own_domain_only: effective.own_domain_only,
+        max_message_bytes: limits.message_bytes,
+        store: user.store.map(|store| store.0),
+        used_bytes: None,
+        used_items: None,
+        has_photo: None,
+        removable: !removal::exists_in_source(&context.directory, account),
+        successor: removal::ongoing_transfer(&context.directory, account.id),
+    }
+}
+
+async fn user_view_with_usage(context: &HttpContext, account: &Account) -> UserView {
+    let mut view = user_view(context, account);
+    let request = Request::Quota { mailbox: MailboxId(account.id.0) };
+    if let Ok(StoreResponse::Quota { usage, .. }) = context.stores.request(request).await {
+        view.used_bytes = Some(usage.bytes);
+        view.used_items = Some(usage.items);
+    }
+    view.has_photo = context.directory.photo(account.id).await.ok().map(|photo| photo.is_some());
+    view
+}
+
+/// Returns the mailbox usage of all users who are visible to the caller.
+async fn usage_of_visible_users(context: &HttpContext, caller: &Caller) -> UsageByAccount {
+    let ids: Vec<AccountId> = context
+        .directory
+        .users()
+        .filter(|user| caller.can_see(user.domain))
+        .map(|user| user.id)
+        .collect();
+    context.mailbox_usage(&ids).await
+}
+
+/// Lists users with their mailbox usage. If more than 1,000 users are sorted by usage, the usage
+/// can be up to a minute old.
+#[operation(GET "/users", SeeAccounts, tag = "users", params(Page, IdleParams))]
+async fn list_users(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Params(page): Params<Page>,
+    Params(IdleParams { idle_days }): Params<IdleParams>,
+) -> Json<UserPage> {
+    let filter = idle_days.map(|days| {
+        let ago = u64::from(days) * 86_400_000;
+        let since = Timestamp(context.env.clock.now().0.saturating_sub(ago));
+        let excluded = context.auth.logged_in_since(since);
+        AccountFilter { created_before: Some(since), excluded, ..AccountFilter::default() }
+    });
+    let filter = filter.unwrap_or_default();
+    let mut usage = UsageByAccount::new();
+    if page.is_sorted_by_usage() {
+        usage = usage_of_visible_users(&context, &caller).await;
+    }
+    let (found, total) =
+        accounts::list_with_usage(&context, &caller, "user", &page, filter, &usage);
+    if !page.is_sorted_by_usage() {
+        let ids: Vec<AccountId> = found.iter().map(|account| account.id).collect();
+        usage = context.mailbox_usage(&ids).await;
+    }
+    let items = found.iter().map(|account| {
+        let used = usage.get(&account.id);
+        UserView {
+            used_bytes: used.map(|used| used.bytes),
+            used_items: used.map(|used| used.items),
+            ..user_view(&context, account)
+        }
+    });
+    Json(UserPage { items: items.collect(), total })
+}
+
+/// Returns a user with the mailbox usage.
+#[operation(GET "/users/{id}", SeeAccounts, tag = "users")]
+async fn get_user(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<UserView>, Problem> {
+    let account = accounts::find(&context, &caller, "user", id)?;
+    Ok(Json(user_view_with_usage(&context, &account).await))
+}
+
+/// Creates a local user with a mailbox.
+#[operation(POST "/users", ChangeAccounts, tag = "users",
+    responses((status = 201, body = UserView)))]
+async fn create_user(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(input): Input<UserInput>,
+) -> Result<(StatusCode, Json<UserView>), Problem> {
+    let account = users::create(&context.admin(&caller), input, &[]).await?;
+    Ok((StatusCode::CREATED, Json(user_view(&context, &account))))
+}
+
+/// Updates a user. For a user from an external directory, the quotas, rights, description and
+/// address book visibility are changed here, and everything else is changed in the directory.
+#[operation(PUT "/users/{id}", ChangeAccounts, tag = "users")]
+async fn update_user(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<UserInput>,
+) -> Result<Json<UserView>, Problem> {
+    let account = users::update(&context.admin(&caller), id, &input).await?;
+    Ok(Json(user_view(&context, &account)))
+}
+
+/// Updates some fields of a user atomically. Omitted fields are left unchanged.
+#[operation(PATCH "/users/{id}", ChangeAccounts, tag = "users")]
+async fn change_user(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Input(input): Input<UserChange>,
+) -> Result<Json<UserView>, Problem> {
+    let account = user_patch::apply(&context.admin(&caller), id, &input).await?;
+    Ok(Json(user_view(&context, &account)))
+}
+
+/// Removes a user. A user who still exists in an external directory is only disabled, because the
+/// next sync would recreate the account.
+///
+/// With `mail_to`, the account is disabled immediately and removed once the target user has all
+/// messages. The user's `successor` field shows the progress. If the request is repeated with a
+/// different `mail_to`, that user receives the remainder.
+#[operation(DELETE "/users/{id}", ChangeAccounts, tag = "users",
+    responses((status = 200, body = RemovalView, description = "The result of `dry_run`, or the \
+        account has not been deleted yet"), (status = 204, description = "Removed")))]
+async fn remove_user(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+    Params(removal): Params<RemovalParams>,
+) -> Result<Response, Problem> {
+    Ok(match removal::remove_user(&context.admin(&caller), id, &removal).await? {
+        Some(view) => Json(view).into_response(),
+        None => StatusCode::NO_CONTENT.into_response(),
+    })
+}

@@ -1,0 +1,45 @@
+//! The administrator who makes a change, and the state that the change applies to.
+
+use posthouse_auth::Authenticator;
+use posthouse_cluster::Environment;
+use posthouse_directory::{Actor, Directory, DomainId, Rights};
+use posthouse_store::Stores;
+
+use crate::AccountError;
+
+/// The state of a node, and the administrator who acts on it.
+pub struct AdminContext {
+    pub directory: Directory,
+    pub auth: Authenticator,
+    pub stores: Stores,
+    pub env: Environment,
+    pub caller: Administrator,
+}
+
+/// The originator of an administrative operation.
+#[derive(Clone, Debug)]
+pub struct Administrator {
+    /// The actor that the audit log records.
+    pub actor: Actor,
+    /// The effective rights.
+    pub rights: Rights,
+    /// The only domain that the administrator can see, or `None` for all domains.
+    pub domain_scope: Option<DomainId>,
+}
+
+impl Administrator {
+    pub(crate) fn can_see(&self, domain: DomainId) -> bool {
+        self.domain_scope.is_none_or(|own| own == domain)
+    }
+
+    /// Fails if `rights` exceed the administrator's own.
+    pub fn check_can_grant(&self, rights: Rights) -> Result<(), AccountError> {
+        if rights > self.rights {
+            return Err(AccountError::forbidden(
+                "domain administrators cannot modify or create administrators with more rights \
+                 than their own",
+            ));
+        }
+        Ok(())
+    }
+}

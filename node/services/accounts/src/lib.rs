@@ -1,0 +1,26 @@
+//! Account administration: creating, changing and removing users, groups and aliases.
+//!
+//! Each operation acts for the [`Administrator`] of its [`AdminContext`]. The front end checks that
+//! this administrator may use the operation at all. This crate decides which accounts the
+//! administrator may see and change, validates the input, and writes to the directory and the stores.
+#![forbid(unsafe_code)]
+
+pub mod account;
+pub mod aliases;
+mod context;
+mod error;
+mod escalation;
+pub mod group_senders;
+pub mod groups;
+pub mod leavers;
+pub mod removal;
+mod rights;
+pub mod templates;
+#[cfg(test)]
+mod tests;
+pub mod user_patch;
+pub mod user_state;
+pub mod users;
+
+pub use context::{AdminContext, Administrator};
+pub use error::{AccountError, Conflict};
