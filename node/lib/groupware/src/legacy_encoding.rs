@@ -106,7 +106,10 @@ fn decode_quoted_printable(line: &IcalLine<'_>, charset: Option<&'static Encodin
     let is_separator =
         |byte: &u8| std::mem::replace(&mut previous, *byte) != b'\\' && *byte == b';';
     let component = |encoded: &[u8]| {
-        let text = decode_charset(&posthouse_mime::decode_quoted_printable(encoded), charset);
+        // A component does not end a line. The soft line break keeps its final spaces from being
+        // removed as padding.
+        let bytes = posthouse_mime::decode_quoted_printable(&[encoded, b"=".as_slice()].concat());
+        let text = decode_charset(&bytes, charset);
         escape_text(&text.replace("\\;", ";"))
     };
     let components: Vec<String> = raw.split(is_separator).map(component).collect();

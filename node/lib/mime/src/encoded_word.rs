@@ -3,7 +3,7 @@
 
 use mail_parser::decoders::{base64::base64_decode, charsets::map::charset_decoder};
 
-use crate::quoted_printable::decode_quoted_printable;
+use crate::quoted_printable::decode_q_encoding;
 
 #[derive(Clone, Copy)]
 struct EncodedWord<'a> {
@@ -86,7 +86,7 @@ impl WordRun<'_> {
             return;
         }
         self.flush_base64();
-        self.bytes.extend(decode_quoted_printable(word.data.replace('_', " ").as_bytes()));
+        self.bytes.extend(decode_q_encoding(word.data));
     }
 
     fn flush_base64(&mut self) {
@@ -113,6 +113,7 @@ fn is_utf8(charset: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::decode_quoted_printable;
 
     #[test]
     fn encoded_words_are_decoded() {

@@ -44,6 +44,6 @@ pub use fields::{Field, Fields};
 pub use header::Header;
 pub use object_metadata::{ObjectKind, ObjectMetadata};
 pub use organisational_domain::is_same_organisation;
-pub use quoted_printable::decode_quoted_printable;
+pub use quoted_printable::{decode_q_encoding, decode_quoted_printable};
 pub use tnef::{is_winmail_meeting, may_have_winmail};
 pub use tolerances::{TOLERANCES, Tolerance};

@@ -15,7 +15,7 @@ use crate::{BodyHash, rows::cached};
 
 /// The version must be incremented when the tables, the extracted text or the terms change. All
 /// indexes are then rebuilt.
-const FORMAT_VERSION: i32 = 3;
+const FORMAT_VERSION: i32 = 4;
 
 /// The body is the first column, because FTS5 stores a column number with each occurrence in any
 /// other. `hashsize` lets FTS5 write a whole batch as one segment.

@@ -1,6 +1,6 @@
 //! Maps the read state, follow-up flag and categories of a message to IMAP flags and keywords.
 
-use posthouse_mime::decode_quoted_printable;
+use posthouse_mime::decode_q_encoding;
 
 /// The keywords without a `$` prefix that mail clients use for purposes other than labels.
 const RESERVED_KEYWORDS: [&str; 4] = ["Junk", "NonJunk", "NotJunk", "JunkRecorded"];
@@ -93,7 +93,6 @@ fn category_of(keyword: &str) -> Option<String> {
     if is_reserved(keyword) {
         return None;
     }
-    let words = keyword.split('_').map(|word| decode_quoted_printable(word.as_bytes()));
-    let decoded = String::from_utf8(words.collect::<Vec<_>>().join(&b' '));
+    let decoded = String::from_utf8(decode_q_encoding(keyword));
     Some(decoded.unwrap_or_else(|_| keyword.to_owned()))
 }

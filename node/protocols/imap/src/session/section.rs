@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use bytes::Bytes;
-use posthouse_mime::{Fields, Header, base64};
+use posthouse_mime::{Fields, Header, base64, decode_quoted_printable};
 use posthouse_store::{BodyPart, MessageStructure};
 
 use crate::codec::{PartialRange, Section, SectionText};
@@ -116,40 +116,6 @@ pub(super) fn decode_part(
 /// The content transfer encoding of a part is not supported.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct UnknownCteError;
-
-/// Decodes quoted-printable (RFC 2045 §6.7). Malformed sequences are left unchanged.
-fn decode_quoted_printable(raw: &[u8]) -> Vec<u8> {
-    let mut out = Vec::with_capacity(raw.len());
-    for line in raw.split_inclusive(|byte| *byte == b'\n') {
-        let (text, end) = match line {
-            [text @ .., b'\r', b'\n'] => (text, &b"\r\n"[..]),
-            [text @ .., b'\n'] => (text, &b"\n"[..]),
-            text => (text, &b""[..]),
-        };
-        let mut rest = text.trim_ascii_end();
-        let soft = rest.strip_suffix(b"=");
-        rest = soft.unwrap_or(rest);
-        while let Some(at) = rest.iter().position(|byte| *byte == b'=') {
-            out.extend_from_slice(rest.get(..at).unwrap_or_default());
-            let code = rest.get(at + 1..at + 3).and_then(|code| std::str::from_utf8(code).ok());
-            match code.and_then(|code| u8::from_str_radix(code, 16).ok()) {
-                Some(byte) => {
-                    out.push(byte);
-                    rest = rest.get(at + 3..).unwrap_or_default();
-                }
-                None => {
-                    out.push(b'=');
-                    rest = rest.get(at + 1..).unwrap_or_default();
-                }
-            }
-        }
-        out.extend_from_slice(rest);
-        if soft.is_none() {
-            out.extend_from_slice(end);
-        }
-    }
-    out
-}
 
 #[cfg(test)]
 mod tests {
