@@ -97,7 +97,7 @@ impl Text {
     }
 
     fn push_body(&mut self, body: &str, is_html: bool) {
-        if is_html { self.push(&html::to_text(body)) } else { self.push(body) }
+        if is_html { self.push(&html::to_single_line(body)) } else { self.push(body) }
     }
 
     /// Ends the current word.

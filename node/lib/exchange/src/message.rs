@@ -19,11 +19,12 @@ use std::borrow::Cow;
 
 use posthouse_mime::{BodyPart, Header, MailAddress, MessageStructure, decode_words};
 
-pub use body::{Attachment, BodyFormat, html_to_text};
+pub use body::{Attachment, BodyFormat};
 pub use compose::{Origin, complete_header};
 pub use conversation::{ConversationId, conversation_index};
 pub use draft::{DraftPatch, NewAttachment};
 pub use fingerprint::Fingerprint;
+pub use posthouse_mime::html::to_text as html_to_text;
 pub use response::{Response, ResponseKind};
 pub use state::{MessageState, StateChange, StatePatch};
 

@@ -154,4 +154,15 @@ mod tests {
         let plain = with_body(&formatted, NoteBody::Text("Tea".into()));
         assert_eq!(Note::read(&plain, &zones).unwrap().html, "Tea");
     }
+
+    #[test]
+    fn an_added_link_is_an_edit_but_a_detected_one_is_not() {
+        let html = "<a href=\"https://x.test/42\">Join</a>";
+        assert!(!is_rendering_of(html, "Join"));
+        let content = with_body(STORED.as_bytes(), NoteBody::Html(html.into()));
+        let note = Note::read(&content, &TimeZones::default()).unwrap();
+        assert_eq!(note.text, "Join <https://x.test/42>");
+        let detected = "Join &lt;<a href=\"https://x.test/42\">https://x.test/42</a>&gt;";
+        assert!(is_rendering_of(detected, &note.text));
+    }
 }

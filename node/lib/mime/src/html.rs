@@ -1,4 +1,4 @@
-//! Sanitises untrusted HTML for display.
+//! Sanitises untrusted HTML for display, and converts between HTML and plain text.
 //!
 //! [`HtmlRewriter`] first reduces the HTML to a form that is cheap to parse, and [`HtmlSanitiser`]
 //! then applies the allowlist. The caller supplies the URLs of images through [`ImageResolver`].
@@ -15,7 +15,7 @@ use ammonia::Url;
 
 pub use rewrite::{HtmlFeatures, HtmlRewriter, RewriteOptions};
 pub use sanitiser::HtmlSanitiser;
-pub use text::to_text;
+pub use text::{to_single_line, to_text, to_visible_text};
 pub use tokenizer::escape_html;
 
 /// The origin of an image that a message body refers to.

@@ -11,6 +11,7 @@
 
 mod address;
 mod body_structure;
+mod body_text;
 mod calendar;
 mod case;
 mod charset;
@@ -36,6 +37,7 @@ pub use address::{
     write as write_addresses,
 };
 pub use body_structure::{BodyPart, MailEnvelope, MessageStructure, base64};
+pub use body_text::body_text;
 pub use calendar::{calendar_part, may_have_calendar};
 pub use case::fold_case;
 pub use date::{Date, format_date};

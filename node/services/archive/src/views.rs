@@ -1,7 +1,7 @@
 //! API types for archived messages.
 
 use mail_parser::{MessageParser, MimeHeaders};
-use posthouse_mime::utc;
+use posthouse_mime::{body_text, utc};
 use posthouse_store::{ArchiveParty, ArchiveRecord, Direction, MailboxId, RecordContent, Uid};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -119,7 +119,7 @@ impl OpenedMessage {
     /// Parses the message, which takes time proportional to its size.
     pub fn new(envelope: ArchivedMessage, message: &[u8]) -> Self {
         let parsed = MessageParser::default().parse(message);
-        let text = parsed.as_ref().and_then(|parsed| parsed.body_text(0)).unwrap_or_default();
+        let text = parsed.as_ref().map(body_text).unwrap_or_default();
         let parts = parsed.iter().flat_map(|parsed| parsed.attachments());
         let names = parts.map(|part| part.attachment_name().unwrap_or("(no name)").to_owned());
         Self {

@@ -8,11 +8,10 @@ mod splice;
 mod tests;
 
 use posthouse_directory::{Account, AccountId, Directory, Disclaimer, Person};
-use posthouse_exchange::message::html_to_text;
 use posthouse_mime::{
     Header,
     compose::single_line,
-    html::{escape_html, plain::to_html},
+    html::{escape_html, plain::to_html, to_text},
 };
 
 use crate::template;
@@ -146,7 +145,7 @@ impl RenderedDisclaimer {
         let mut text = fields.fill(&disclaimer.text);
         let mut html = fields.escaped().fill(&disclaimer.html);
         if text.is_empty() {
-            text = html_to_text(&html);
+            text = to_text(&html);
         } else if html.is_empty() {
             html = to_html(&text, None);
         }

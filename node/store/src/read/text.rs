@@ -167,7 +167,7 @@ fn names(part: &BodyPart) -> impl Iterator<Item = String> {
 
 fn decode_part(message: &[u8], part: &BodyPart) -> String {
     let text = part_text(message, part);
-    if part.subtype == "html" { html::to_text(&text) } else { text }
+    if part.subtype == "html" { html::to_single_line(&text) } else { text }
 }
 
 /// Returns the decoded text of a part, including any markup.

@@ -3,21 +3,10 @@
 
 use posthouse_mime::{
     BodyPart, decode_words,
-    html::{
-        plain::to_html,
-        to_text,
-        tokenizer::{HtmlToken, HtmlTokenizer},
-    },
+    html::{plain::to_html, to_text, to_visible_text},
 };
 
 use super::Message;
-
-/// The HTML elements that start and end a line.
-#[rustfmt::skip]
-const BLOCK_ELEMENTS: &[&str] = &[
-    "address", "blockquote", "dd", "div", "dt", "h1", "h2", "h3", "h4", "h5", "h6", "hr", "li", "p",
-    "pre", "table", "tr",
-];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BodyFormat {
@@ -92,7 +81,7 @@ impl Message<'_> {
         let convert = |part: &BodyPart| {
             let text = part.text(self.bytes);
             match (format, is_html(part)) {
-                (BodyFormat::Text, true) => html_to_text(&text),
+                (BodyFormat::Text, true) => to_text(&text),
                 (BodyFormat::Html, false) => {
                     let is = |name, value| {
                         part.param(name).is_some_and(|found| found.eq_ignore_ascii_case(value))
@@ -105,10 +94,15 @@ impl Message<'_> {
         self.body_parts(format).into_iter().map(convert).collect::<Vec<_>>().join("\r\n")
     }
 
-    /// Returns the start of the text as one line, without quoted lines.
+    /// Returns the start of the text as one line, without quoted lines or the targets of HTML links.
     pub fn preview(&self, max_chars: usize) -> String {
-        let text = self.body(BodyFormat::Text);
-        let lines = text.lines().filter(|line| !line.starts_with('>'));
+        let convert = |part: &BodyPart| {
+            let text = part.text(self.bytes);
+            if is_html(part) { to_visible_text(&text) } else { text }
+        };
+        let texts: Vec<_> = self.body_parts(BodyFormat::Text).into_iter().map(convert).collect();
+        let lines =
+            texts.iter().flat_map(|text| text.lines()).filter(|line| !line.starts_with('>'));
         let words = lines.flat_map(str::split_whitespace);
         words
             .flat_map(|word| [' '].into_iter().chain(word.chars()))
@@ -187,55 +181,4 @@ pub(super) fn collect_leaves<'m>(
     for child in &part.children {
         collect_leaves(child, &part.subtype, leaves);
     }
-}
-
-/// Converts HTML to plain text with CRLF line endings. Link targets and images are omitted, because
-/// clients show this text in their message lists.
-pub fn html_to_text(html: &str) -> String {
-    let (lower, mut text) = (html.to_ascii_lowercase(), String::new());
-    let mut is_preformatted = false;
-    for token in HtmlTokenizer::new(html, &lower) {
-        match token {
-            HtmlToken::Text(encoded) if is_preformatted => {
-                for (index, line) in encoded.split('\n').enumerate() {
-                    if index > 0 {
-                        end_line(&mut text);
-                    }
-                    push_words(&mut text, line);
-                }
-            }
-            HtmlToken::Text(encoded) => push_words(&mut text, encoded),
-            HtmlToken::Start("br", _) => end_line(&mut text),
-            HtmlToken::End("td" | "th") => push_words(&mut text, " "),
-            HtmlToken::Start(name, _) | HtmlToken::End(name) if BLOCK_ELEMENTS.contains(&name) => {
-                if name == "pre" {
-                    is_preformatted = matches!(token, HtmlToken::Start(..));
-                }
-                if !text.is_empty() && !text.ends_with('\n') {
-                    end_line(&mut text);
-                }
-            }
-            _ => {}
-        }
-    }
-    text.truncate(text.trim_end().len());
-    text
-}
-
-/// Appends HTML text, in which a run of white space counts as one space.
-fn push_words(text: &mut String, encoded: &str) {
-    for (index, word) in encoded.split(|c: char| c.is_ascii_whitespace()).enumerate() {
-        if index > 0 && !text.is_empty() && !text.ends_with([' ', '\n']) {
-            text.push(' ');
-        }
-        match word.contains('&') {
-            true => text.push_str(&to_text(word)),
-            false => text.push_str(word),
-        }
-    }
-}
-
-fn end_line(text: &mut String) {
-    text.truncate(text.trim_end_matches(' ').len());
-    text.push_str("\r\n");
 }

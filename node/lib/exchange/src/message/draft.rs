@@ -4,8 +4,9 @@ use posthouse_mime::compose::{MimeWriter, TransferEncoding, format_text};
 
 use super::{
     BodyFormat, Importance, Mailbox, Message,
-    body::{html_to_text, is_html},
+    body::is_html,
     compose::{Content, HeaderEdit, copy_entity, multipart, text_entity},
+    html_to_text,
     resent::RESENT_FIELDS,
 };
 

@@ -52,7 +52,8 @@ fn a_missing_format_is_converted_and_text_stays_text() {
     assert!(parse(OWN).body(Html).contains("Agreed &lt;3"));
     let html = "Content-Type: text/html\r\n\r\n<style>p{}</style><p>a &amp;\r\n <a href=\"http://x\">b</a>\
                 </p><div>c<br>d<img src=x></div><pre>e\nf</pre>";
-    assert_eq!(parse(html).body(Text), "a & b\r\nc\r\nd\r\ne\r\nf");
+    assert_eq!(parse(html).body(Text), "a & b <http://x>\r\nc\r\nd\r\ne\r\nf");
+    assert_eq!(parse(html).preview(20), "a & b c d e f");
 }
 
 #[test]

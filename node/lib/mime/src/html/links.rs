@@ -1,10 +1,14 @@
 //! Validates link targets and detects misleading links.
 
 use ammonia::{Url, url::quirks::domain_to_unicode};
+use percent_encoding::{percent_decode_str, percent_encode_byte};
 
 use crate::is_same_organisation;
 
 pub(super) const ALLOWED_SCHEMES: [&str; 4] = ["http", "https", "mailto", "tel"];
+/// The schemes that run code or have no meaning outside their document.
+const DOCUMENT_SCHEMES: [&str; 7] =
+    ["about", "blob", "cid", "data", "javascript", "vbscript", "x-apple-data-detectors"];
 
 pub fn parse_target(href: &str) -> Option<Url> {
     Url::parse(href).ok().filter(|url| ALLOWED_SCHEMES.contains(&url.scheme()))
@@ -17,6 +21,45 @@ pub(super) fn resolve_target(href: &str) -> Option<Url> {
         true => parse_target(&format!("https://{href}")),
         false => parse_target(href),
     }
+}
+
+/// Returns a target in a form that can stand between angle brackets (RFC 3986 appendix C), or `None`
+/// if a reader could not use it. Text is not active, so this accepts more than [`parse_target`]:
+/// file shares, for example, and the schemes of conferencing applications.
+pub(super) fn target_as_text(href: &str) -> Option<String> {
+    let href = href.trim();
+    let is_usable = match Url::parse(href) {
+        Ok(url) => !DOCUMENT_SCHEMES.contains(&url.scheme()),
+        Err(_) => href.starts_with(r"\\") || resolve_target(href).is_some(),
+    };
+    if !is_usable {
+        return None;
+    }
+    let mut text = String::with_capacity(href.len());
+    // Browsers ignore tabs and line breaks in a URL.
+    for c in href.chars().filter(|c| !matches!(c, '\t' | '\r' | '\n')) {
+        if c.is_whitespace() || c.is_control() || matches!(c, '<' | '>') {
+            text.extend(c.encode_utf8(&mut [0; 4]).bytes().map(percent_encode_byte));
+        } else {
+            text.push(c);
+        }
+    }
+    Some(text)
+}
+
+/// Returns whether a label is only another spelling of its target, as it is when a client turns an
+/// address or a telephone number in plain text into a link.
+pub(super) fn shows_target(label: &str, target: &str) -> bool {
+    let label = comparable_form(label);
+    let target = comparable_form(target);
+    let digits = |text: &str| text.replace(|c: char| !c.is_ascii_digit(), "");
+    label == target || (target.starts_with("tel:") && digits(&label) == digits(&target))
+}
+
+fn comparable_form(url: &str) -> String {
+    let url = percent_decode_str(url.trim()).decode_utf8_lossy().to_lowercase();
+    let rest = ["https://", "http://", "mailto:"].into_iter().find_map(|it| url.strip_prefix(it));
+    rest.unwrap_or(&url).trim_end_matches('/').to_owned()
 }
 
 /// Returns whether the link text suggests a host other than the target, or the target's host name

@@ -3,10 +3,10 @@
 use mail_parser::decoders::html::add_html_token;
 
 /// The elements that are skipped together with their content.
-const SKIPPED_ELEMENTS: [&str; 13] = [
-    "script", "style", "title", "textarea", "iframe", "noembed", "noframes", "template", "svg",
-    "math", "select", "xml", "object",
-];
+const SKIPPED_ELEMENTS: [&str; 8] =
+    ["script", "style", "title", "iframe", "noembed", "noframes", "template", "xml"];
+/// The elements that are also skipped by default, although some clients display their text.
+const EMBEDDED_ELEMENTS: [&str; 5] = ["textarea", "svg", "math", "select", "object"];
 /// The maximum number of attributes that are read from one tag.
 const MAX_ATTRIBUTES: usize = 40;
 
@@ -26,11 +26,22 @@ pub struct HtmlTokenizer<'a> {
     at: usize,
     /// The skipped elements for which the rest of the input has no end tag.
     unclosed: Vec<&'a str>,
+    skips_embedded: bool,
 }
 
 impl<'a> HtmlTokenizer<'a> {
     pub fn new(html: &'a str, lower: &'a str) -> Self {
-        Self { html, lower, at: 0, unclosed: Vec::new() }
+        Self { html, lower, at: 0, unclosed: Vec::new(), skips_embedded: true }
+    }
+
+    /// Also reads the [`EMBEDDED_ELEMENTS`], so that they cannot hide text from mail rules.
+    pub(super) fn with_embedded_content(self) -> Self {
+        Self { skips_embedded: false, ..self }
+    }
+
+    fn skips(&self, name: &str) -> bool {
+        SKIPPED_ELEMENTS.contains(&name)
+            || (self.skips_embedded && EMBEDDED_ELEMENTS.contains(&name))
     }
 
     /// Returns the offset of the first byte that has not been read yet.
@@ -124,9 +135,7 @@ impl<'a> Iterator for HtmlTokenizer<'a> {
                     self.at += 1;
                     match self.parse_tag() {
                         ("style", _) => return Some(HtmlToken::Style(self.skip_content("style"))),
-                        (name, _) if SKIPPED_ELEMENTS.contains(&name) => {
-                            _ = self.skip_content(name)
-                        }
+                        (name, _) if self.skips(name) => _ = self.skip_content(name),
                         (name, attributes) => return Some(HtmlToken::Start(name, attributes)),
                     }
                 }

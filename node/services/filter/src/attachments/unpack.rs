@@ -101,7 +101,8 @@ pub fn without_repeated_text(message: &[u8]) -> Option<Vec<u8>> {
     let content = packed.content(message);
     let body = Tnef::parse(&content)?.body().filter(|body| body.format == TnefBodyFormat::Html)?;
     let (before, after) = (message.get(..plain.body as usize)?, message.get(plain.end as usize..)?);
-    let is_repeated = essence(&html::to_text(&body.text)).contains(&essence(&plain.text(message)));
+    let is_repeated =
+        essence(&html::to_single_line(&body.text)).contains(&essence(&plain.text(message)));
     is_repeated.then(|| [before, after].concat())
 }
 

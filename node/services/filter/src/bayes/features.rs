@@ -163,6 +163,7 @@ impl Tokenizer<'_> {
             left -= text.len();
             self.add_urls(text);
             match part.body {
+                // Stored counts depend on this converter, so `posthouse_mime` cannot replace it.
                 PartType::Html(_) => self.add_text(&html_to_text(text)),
                 _ => self.add_text(text),
             }

@@ -90,6 +90,7 @@ pub(super) fn tokenize(message: &[u8], salt: &[u8; 32]) -> Vec<u32> {
         link_hosts(text).for_each(|host| tokens.add('h', host));
         match html {
             None => tokens.add_text('t', text),
+            // The stored counts depend on this converter, so `posthouse_mime` cannot replace it.
             Some(()) => tokens.add_text('t', &mail_parser::decoders::html::html_to_text(text)),
         }
     }

@@ -1,10 +1,10 @@
 //! Rule conditions, as the web UI presents them. Conditions of administrator rules are evaluated
 //! here, and those of user rules are translated to Sieve.
 
-use std::{cell::OnceCell, net::IpAddr};
+use std::{borrow::Cow, cell::OnceCell, net::IpAddr};
 
 use posthouse_directory::{network_group_names, parse_networks};
-use posthouse_mime::{Header, decode_words};
+use posthouse_mime::{Header, decode_words, html::to_visible_text};
 use regex_automata::{meta::Regex, util::syntax};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -86,13 +86,15 @@ impl<'a> RuleInput<'a> {
             let parsed = mail_parser::MessageParser::new().parse(self.message);
             let mut all = String::new();
             for part in parsed.iter().flat_map(|parsed| &parsed.parts) {
-                match &part.body {
-                    mail_parser::PartType::Text(text) => all += text,
-                    mail_parser::PartType::Html(html) => {
-                        all += &mail_parser::decoders::html::html_to_text(html);
-                    }
-                    _ => {}
+                let text = match &part.body {
+                    mail_parser::PartType::Text(text) => Cow::Borrowed(&**text),
+                    mail_parser::PartType::Html(html) => Cow::Owned(to_visible_text(html)),
+                    _ => continue,
+                };
+                if !all.is_empty() && !all.ends_with('\n') {
+                    all.push('\n');
                 }
+                all.push_str(&text);
                 all.truncate(all.floor_char_boundary(MAX_TEXT));
             }
             all.to_lowercase()
@@ -342,5 +344,13 @@ mod tests {
             let condition = Condition { field: field.into(), how, text: text.into() };
             assert!(condition.validation_error().is_some(), "{condition:?}");
         }
+    }
+
+    #[test]
+    fn html_body_is_tested_as_the_reader_sees_it() {
+        let message = b"Content-Type: text/html\r\n\r\n<style type=text/css>p {}</style>\
+            <td>Top</td><td><a href=https://x.test>secret</a> <object>plan</object></td>";
+        let input = RuleInput::new(message, IpAddr::from([192, 0, 2, 1]), "", &[]);
+        assert_eq!(input.text(), "top secret plan");
     }
 }

@@ -2,8 +2,7 @@
 //! generates. All protocols share this one setting.
 
 use posthouse_directory::{AccountId, Change, Directory};
-use posthouse_exchange::message::html_to_text;
-use posthouse_mime::utc;
+use posthouse_mime::{html::to_text, utc};
 
 use super::{
     MAX_SCRIPTS, OutOfOffice, StoredScript, UserRules, WEB_UI_SCRIPT, policy_violation, scripts,
@@ -57,7 +56,7 @@ impl OutOfOffice {
     pub fn reconcile_html(&mut self, stored: &Self) {
         match &self.html {
             Some(html) if self.text.trim().is_empty() => {
-                self.text = html_to_text(html).replace("\r\n", "\n");
+                self.text = to_text(html).replace("\r\n", "\n");
             }
             Some(_) if self.html != stored.html => {}
             _ if self.text == stored.text => self.html.clone_from(&stored.html),

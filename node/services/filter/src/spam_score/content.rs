@@ -1,6 +1,7 @@
 //! Tests of the subject, the text and the header fields that need no training.
 
 use mail_parser::{Message, PartType};
+use posthouse_mime::html::to_visible_text;
 
 /// Maximum number of bytes of text that are examined.
 const MAX_TEXT: usize = 4 << 10;
@@ -113,7 +114,7 @@ impl ContentFeatures {
             features.has_disguised_link |= has_disguised_link(source);
             features.has_password_field |= is_html && has_password_field(source);
             if features.text.is_empty() && is_html {
-                features.read(start(&mail_parser::decoders::html::html_to_text(source), MAX_TEXT));
+                features.read(start(&to_visible_text(source), MAX_TEXT));
             } else if features.text.is_empty() {
                 features.read(source);
             }

@@ -4,7 +4,7 @@
 //! other cases the disclaimer belongs at the end.
 
 use posthouse_mime::html::{
-    to_text,
+    to_single_line,
     tokenizer::{HtmlToken, HtmlTokenizer},
 };
 
@@ -88,7 +88,7 @@ pub(super) fn insertion_point_in_html(html: &str) -> usize {
             HtmlToken::Start(name, attributes) if name == "hr" || has_top_border(&attributes) => {
                 rule = Some(here);
             }
-            HtmlToken::Text(encoded) => match to_text(encoded).trim() {
+            HtmlToken::Text(encoded) => match to_single_line(encoded).trim() {
                 "" => {}
                 text if rule.is_some() && (has_from_label(text) || is_separator(text)) => {
                     quote = quote.or(rule);

@@ -4,11 +4,10 @@
 use std::fmt::Write;
 
 use memchr::memmem;
-use posthouse_exchange::message::html_to_text;
 use posthouse_mime::{
     BodyPart, Fields, Header, MessageStructure,
     compose::{MimeWriter, TransferEncoding},
-    html::to_text,
+    html::{to_single_line, to_text},
 };
 
 use super::{RenderedDisclaimer, SkipReason, quote};
@@ -69,7 +68,7 @@ impl RenderedDisclaimer {
         part: &BodyPart,
     ) -> Result<Option<NewContent>, SkipReason> {
         let is_html = part.subtype == "html";
-        let text = if is_html { to_text(&part.text(message)) } else { part.text(message) };
+        let text = if is_html { to_single_line(&part.text(message)) } else { part.text(message) };
         let is_armoured = match is_html {
             true => text.contains(PGP_ARMOUR),
             false => text.lines().any(|line| line.starts_with(PGP_ARMOUR)),
@@ -92,7 +91,12 @@ impl RenderedDisclaimer {
     fn is_in(&self, text: &str) -> bool {
         let essence = |text: &str| text.replace(|c: char| !c.is_alphanumeric(), "");
         let text = essence(text);
-        let forms = [essence(&self.text), essence(&html_to_text(&self.html))];
+        // A client that quotes the HTML version as text may or may not keep the link targets.
+        let forms = [
+            essence(&self.text),
+            essence(&to_text(&self.html)),
+            essence(&to_single_line(&self.html)),
+        ];
         forms.iter().any(|form| !form.is_empty() && text.contains(form.as_str()))
     }
 

@@ -214,3 +214,18 @@ fn all_other_parts_stay_byte_identical() {
     }
     assert!(changed > 500, "{changed}");
 }
+
+#[test]
+fn derived_text_keeps_links_and_is_recognised_with_or_without_them() {
+    let rendered =
+        render("", "Our <a href=\"https://x.test/t\">terms</a> apply", &Person::default());
+    assert_eq!(rendered.text, "Our terms <https://x.test/t> apply");
+    for (subtype, quote) in [
+        ("html", rendered.html.as_str()),
+        ("plain", rendered.text.as_str()),
+        ("plain", "Our terms apply"),
+    ] {
+        let message = format!("Content-Type: text/{subtype}\r\n\r\nYes\r\n> {quote}\r\n");
+        assert_eq!(rendered.add_to(message.as_bytes()), Err(SkipReason::AlreadyPresent), "{quote}");
+    }
+}

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use mail_parser::{MessageParser, MimeHeaders};
 use posthouse_cluster::GroupId;
-use posthouse_mime::decode_words;
+use posthouse_mime::{body_text, decode_words};
 use posthouse_store::{
     Folder, FolderId, FolderUse, Item, ItemParts, MailAddress, MailEnvelope, MailboxId,
     MessageStructure, Query, Refusal, Request, Response, Stores, UidSet,
@@ -119,8 +119,7 @@ impl RetainedMessage {
     /// async runtime.
     pub fn parse(summary: RetainedMessageSummary, message: &[u8]) -> Self {
         let parsed = MessageParser::new().parse(message).unwrap_or_default();
-        let texts = (0..parsed.text_body_count()).filter_map(|at| parsed.body_text(at));
-        let mut text = texts.collect::<Vec<_>>().join("\n\n");
+        let mut text = body_text(&parsed);
         text.truncate(text.floor_char_boundary(MAX_TEXT_BYTES));
         let names = parsed.attachments().map(|part| part.attachment_name().unwrap_or("(no name)"));
         Self { summary, text, attachments: names.map(str::to_owned).collect() }

@@ -2,8 +2,7 @@
 
 use std::collections::HashSet;
 
-use mail_parser::decoders::html::html_to_text;
-use posthouse_mime::decode_words;
+use posthouse_mime::{decode_words, html::to_visible_text};
 use posthouse_smime::open_opaque;
 
 use crate::{
@@ -26,8 +25,6 @@ const REPLY_PREFIXES: [&str; 13] =
 /// The names in HTML markup with which clients start quoted text.
 const QUOTE_MARKERS: [&str; 5] =
     ["gmail_quote", "divrplyfwdmsg", "appendonsend", "moz-cite-prefix", "yahoo_quoted"];
-/// The HTML elements that start a new line.
-const BLOCK_ELEMENTS: [&str; 10] = ["div", "p", "td", "th", "li", "h1", "h2", "h3", "h4", "hr"];
 
 pub(crate) fn summarise(message: &[u8]) -> EmailSummary {
     let structure = MessageStructure::parse(message);
@@ -48,7 +45,7 @@ fn summarise_parsed(message: &[u8], structure: &MessageStructure) -> EmailSummar
             .filter(move |part| part.subtype == subtype)
             .map(|part| part_text(message, part))
     };
-    let from_html = |html: String| preview(&strip_markup(&html));
+    let from_html = |html: String| preview(&to_visible_text(&mark_quotes(&html)));
     let mut previews =
         of_kind("plain").map(|text| preview(&text)).chain(of_kind("html").map(from_html));
     let preview = previews.find(|preview| !preview.is_empty()).unwrap_or_default();
@@ -131,8 +128,8 @@ fn base_subject(mut subject: &str) -> &str {
     subject
 }
 
-/// Converts HTML to text, in which quoted lines begin with `>`.
-fn strip_markup(html: &str) -> String {
+/// Marks the quotes in HTML with the lines that [`preview`] recognises in plain text.
+fn mark_quotes(html: &str) -> String {
     let html = html.get(..html.floor_char_boundary(MAX_PREVIEW_SOURCE_BYTES)).unwrap_or_default();
     let mut pieces = html.split('<');
     let (mut kept, mut quoted) = (pieces.next().unwrap_or_default().to_owned(), 0_u32);
@@ -150,14 +147,13 @@ fn strip_markup(html: &str) -> String {
             "div" if QUOTE_MARKERS.iter().any(|mark| tag.contains(mark)) => {
                 kept.push_str("<br>_____<br>")
             }
-            _ if BLOCK_ELEMENTS.contains(&name.trim_start_matches('/')) => kept.push_str("<br>"),
             _ => {}
         }
         if quoted == 0 {
             kept.extend(["<", piece]);
         }
     }
-    html_to_text(&kept)
+    kept
 }
 
 /// Returns the start of the sender's own text or, if there is none, of the quoted text.

@@ -100,7 +100,7 @@ fn truncated_text_and_its_preview_have_no_links() {
         body(&[BodyPreference { truncation: Some(7), preview: Some(255), ..whole }], 0, MESSAGE);
     let texts = [base::Data, base::Truncated, base::EstimatedDataSize, base::Preview]
         .map(|tag| body.text_of(tag).unwrap());
-    assert_eq!(texts, ["Hello B", "1", "9", "Hello Ben"]);
+    assert_eq!(texts, ["Hello B", "1", "25", "Hello Ben"]);
 }
 
 #[test]

@@ -253,7 +253,7 @@ pub(crate) fn single_line_text(message: &ParsedMessage) -> String {
             [..text.floor_char_boundary(INITIAL_TEXT_LIMIT.saturating_sub(out.len()))]
             .to_owned();
         if leaf.part.subtype == "html" {
-            text = posthouse_mime::html::to_text(&text);
+            text = posthouse_mime::html::to_single_line(&text);
         }
         out.extend(text.split_whitespace().flat_map(|word| [word, " "]));
     }

@@ -32,7 +32,8 @@ impl HeldPreview {
             None if part.kind == "text" => {
                 if self.text.is_empty() {
                     let text = part.text(message);
-                    let text = if part.subtype == "html" { html::to_text(&text) } else { text };
+                    let text =
+                        if part.subtype == "html" { html::to_single_line(&text) } else { text };
                     self.text = text.trim().chars().take(MAX_TEXT).collect();
                 }
             }
