@@ -18,6 +18,7 @@ pub mod collection;
 mod delegates;
 mod directory;
 mod disclaimer;
+pub mod dn;
 mod document;
 mod domain_limits;
 mod entry;

@@ -1,27 +1,25 @@
 //! Comparison of distinguished names (RFC 4514).
 
+use posthouse_directory::dn::{Rdn, parse};
+
 /// Separates the RDNs in the normalised form.
 const SEPARATOR: char = '\u{1f}';
-const MAX_RDNS: usize = 64;
 
 /// Normalises a DN for comparison only: lower case, no spaces around separators, escapes resolved.
-/// Returns `None` if `dn` is not a valid DN.
+/// Returns `None` if `dn` is empty or invalid.
 pub fn normalize(dn: &str) -> Option<String> {
-    let parts = split_rdns(dn)?;
+    let rdns = parse(dn).filter(|rdns| !rdns.is_empty())?;
     let mut out = String::with_capacity(dn.len());
-    for (at, part) in parts.iter().enumerate() {
-        let (kind, value) = part.split_once('=')?;
-        if at > 0 {
-            out.push(SEPARATOR);
-        }
-        let (kind, value) =
-            (kind.trim().to_lowercase(), unescape(value.trim_start())?.to_lowercase());
-        if kind.contains(SEPARATOR) || value.contains(SEPARATOR) {
+    for Rdn { attribute, value } in rdns {
+        if attribute.contains(SEPARATOR) || value.contains(SEPARATOR) {
             return None;
         }
-        out += &kind;
+        if !out.is_empty() {
+            out.push(SEPARATOR);
+        }
+        out += &attribute;
         out.push('=');
-        out += &value;
+        out += &value.to_lowercase();
     }
     Some(out)
 }
@@ -30,58 +28,6 @@ pub fn normalize(dn: &str) -> Option<String> {
 pub fn is_in_subtree(dn: &str, base: &str) -> bool {
     let (Some(dn), Some(base)) = (normalize(dn), normalize(base)) else { return false };
     dn.strip_suffix(&base).is_some_and(|rest| rest.is_empty() || rest.ends_with(SEPARATOR))
-}
-
-/// Splits a DN into its RDNs as written, leaf first.
-fn split_rdns(dn: &str) -> Option<Vec<&str>> {
-    let (mut parts, mut start, mut escaped) = (Vec::new(), 0, false);
-    for (at, c) in dn.char_indices() {
-        match c {
-            _ if escaped => escaped = false,
-            '\\' => escaped = true,
-            ',' | ';' => {
-                parts.push(dn.get(start..at)?);
-                start = at + 1;
-            }
-            _ => {}
-        }
-        if parts.len() >= MAX_RDNS {
-            return None;
-        }
-    }
-    if escaped {
-        return None;
-    }
-    parts.push(dn.get(start..)?);
-    parts.iter().all(|part| part.contains('=')).then_some(parts)
-}
-
-/// Resolves escapes such as `\,` and `\2C`. Trailing spaces are kept only if they are escaped.
-fn unescape(text: &str) -> Option<String> {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut keep = 0;
-    let mut rest = text.as_bytes().iter().copied().peekable();
-    while let Some(byte) = rest.next() {
-        if byte != b'\\' {
-            bytes.push(byte);
-            if byte != b' ' {
-                keep = bytes.len();
-            }
-            continue;
-        }
-        let next = rest.next()?;
-        let hex = |byte: u8| char::from(byte).to_digit(16);
-        match (hex(next), rest.peek().copied().and_then(hex)) {
-            (Some(high), Some(low)) => {
-                rest.next();
-                bytes.push(u8::try_from(high * 16 + low).ok()?);
-            }
-            _ => bytes.push(next),
-        }
-        keep = bytes.len();
-    }
-    bytes.truncate(keep);
-    String::from_utf8(bytes).ok()
 }
 
 #[cfg(test)]
@@ -135,8 +81,7 @@ mod tests {
             "cn=\\c3,dc=x",
             "cn=a\\c",
         ] {
-            // The last case is valid: it is an escaped letter.
-            assert_eq!(normalize(text).is_some(), text == "cn=a\\c", "{text}");
+            assert_eq!(normalize(text), None, "{text}");
         }
     }
 }

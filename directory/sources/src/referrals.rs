@@ -81,11 +81,9 @@ impl LdapUrl {
 /// Converts `DC=ad,DC=example,DC=test` to `ad.example.test`. Returns `None` if the DN does not name
 /// a domain.
 pub(crate) fn dn_to_domain(dn: &str) -> Option<String> {
-    let labels: Option<Vec<&str>> = dn
-        .split(',')
-        .map(|part| part.trim().split_once('=').filter(|(k, _)| k.eq_ignore_ascii_case("dc")))
-        .map(|part| part.map(|(_, label)| label))
-        .collect();
+    let rdns = posthouse_directory::dn::parse(dn)?.into_iter();
+    let labels: Option<Vec<String>> =
+        rdns.map(|rdn| (rdn.attribute == "dc").then_some(rdn.value)).collect();
     labels.map(|labels| labels.join(".").to_lowercase()).filter(|name| !name.is_empty())
 }
 
@@ -122,6 +120,7 @@ mod tests {
     #[test]
     fn domain_is_derived_from_dc_components() {
         assert_eq!(dn_to_domain("DC=AD,DC=example,DC=test").as_deref(), Some("ad.example.test"));
+        assert_eq!(dn_to_domain(r"DC = a\2Db; DC=test").as_deref(), Some("a-b.test"));
         assert_eq!(dn_to_domain("O=x"), None);
         assert_eq!(dn_to_domain(""), None);
     }

@@ -35,11 +35,7 @@ pub(super) fn bind_name(user: &str, domain: &str) -> String {
 /// Returns the full DN of a container that is given either in full or relative to the domain.
 pub(super) fn container_dn(ou: &str, base: &str) -> String {
     let ou = ou.trim().trim_end_matches(',');
-    if ou.to_lowercase().ends_with(&base.to_lowercase()) {
-        ou.to_owned()
-    } else {
-        format!("{ou},{base}")
-    }
+    if crate::dn::is_in_subtree(ou, base) { ou.to_owned() } else { format!("{ou},{base}") }
 }
 
 #[cfg(test)]
@@ -71,5 +67,11 @@ mod tests {
         let base = "DC=ad,DC=test";
         assert_eq!(container_dn("OU=Servers", base), "OU=Servers,DC=ad,DC=test");
         assert_eq!(container_dn("OU=Servers,dc=AD,dc=test", base), "OU=Servers,dc=AD,dc=test");
+    }
+
+    #[test]
+    fn full_container_dn_is_recognised_in_any_spelling() {
+        let ou = "OU=Mail, DC=ad, DC=test";
+        assert_eq!(container_dn(ou, "dc=ad,dc=test"), ou);
     }
 }

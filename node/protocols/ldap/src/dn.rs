@@ -1,8 +1,7 @@
-//! The string form of distinguished names (RFC 4514). This tree needs only single-valued RDNs.
+//! Distinguished names in the form in which this server compares them.
 
-use posthouse_directory::name::fold_whitespace;
-
-const MAX_RDNS: usize = 64;
+pub(crate) use posthouse_directory::dn::escape;
+use posthouse_directory::{dn, name::fold_whitespace};
 
 /// A normalised DN, leaf first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -10,19 +9,8 @@ pub(crate) struct Dn(pub(crate) Vec<(String, String)>);
 
 impl Dn {
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        if text.trim().is_empty() {
-            return Some(Self::default());
-        }
-        let mut parts = Vec::new();
-        for part in split_rdns(text)? {
-            let (attribute, value) = part.split_once('=')?;
-            let attribute = attribute.trim().to_ascii_lowercase();
-            if attribute.is_empty() || parts.len() >= MAX_RDNS {
-                return None;
-            }
-            parts.push((attribute, fold_whitespace(&unescape(value)?)));
-        }
-        Some(Self(parts))
+        let rdns = dn::parse(text)?.into_iter();
+        Some(Self(rdns.map(|rdn| (rdn.attribute, fold_whitespace(&rdn.value))).collect()))
     }
 
     /// Returns the RDNs that precede `base`, or `None` if the DN is outside `base`. The slice is
@@ -31,61 +19,6 @@ impl Dn {
         let (leaf, rest) = self.0.split_at_checked(self.0.len().checked_sub(base.0.len())?)?;
         (rest == base.0).then_some(leaf)
     }
-}
-
-/// Splits a DN at unescaped separators.
-fn split_rdns(text: &str) -> Option<Vec<&str>> {
-    let mut parts = Vec::new();
-    let (mut start, mut escaped) = (0, false);
-    for (at, c) in text.char_indices() {
-        match c {
-            _ if escaped => escaped = false,
-            '\\' => escaped = true,
-            ',' | ';' => {
-                parts.push(text.get(start..at)?);
-                start = at + 1;
-            }
-            _ => {}
-        }
-    }
-    parts.push(text.get(start..)?);
-    Some(parts)
-}
-
-fn unescape(text: &str) -> Option<String> {
-    let mut out = Vec::with_capacity(text.len());
-    let mut bytes = text.bytes();
-    while let Some(byte) = bytes.next() {
-        if byte != b'\\' {
-            out.push(byte);
-            continue;
-        }
-        let first = bytes.next()?;
-        match char::from(first).to_digit(16) {
-            Some(high) => {
-                let low = char::from(bytes.next()?).to_digit(16)?;
-                out.push(u8::try_from(high * 16 + low).ok()?);
-            }
-            None => out.push(first),
-        }
-    }
-    String::from_utf8(out).ok()
-}
-
-/// Escapes the special characters in an attribute value (RFC 4514 §2.4).
-pub(crate) fn escape(value: &str) -> String {
-    let mut out = String::with_capacity(value.len() + 4);
-    let last = value.chars().count().saturating_sub(1);
-    for (at, c) in value.chars().enumerate() {
-        let edge = (c == ' ' && (at == 0 || at == last)) || (c == '#' && at == 0);
-        match c {
-            ',' | '+' | '"' | '\\' | '<' | '>' | ';' | '=' => out.extend(['\\', c]),
-            _ if edge => out.extend(['\\', c]),
-            '\0' => out.push_str("\\00"),
-            _ => out.push(c),
-        }
-    }
-    out
 }
 
 #[cfg(test)]
