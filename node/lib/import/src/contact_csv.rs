@@ -13,12 +13,10 @@ use self::{
 };
 use crate::{
     ImportProblem,
-    csv::{self, Record},
+    csv::{FoundRow, Record, Table},
     spreadsheet::unescape_formulas,
 };
 
-/// The number of rows that are searched for the header row.
-const MAX_HEADER_SEARCH_ROWS: usize = 10;
 /// The maximum number of values in one cell. Any further values remain part of the last one.
 const MAX_VALUES_PER_CELL: usize = 50;
 /// The values that Outlook writes for a field that is not set, in lower case.
@@ -60,8 +58,7 @@ pub struct ContactTable {
 
 /// The header row of a table.
 struct Header {
-    separator: char,
-    record: Record,
+    row: FoundRow,
     /// The destination of each column, or `None` if the column is not imported.
     columns: Vec<Option<Column>>,
 }
@@ -73,9 +70,9 @@ struct Cells {
 }
 
 impl Header {
-    fn new(separator: char, record: Record) -> Self {
+    fn identify_columns(titles: &[String]) -> Vec<Option<Column>> {
         let mut columns = Vec::new();
-        for title in &record.fields {
+        for title in titles {
             let is_free = |column: &Column| {
                 (column.property, column.part) == ("ADR", STREET)
                     || !columns.contains(&Some(*column))
@@ -83,22 +80,15 @@ impl Header {
             let column = Column::from_title(title).filter(is_free);
             columns.push(column);
         }
-        Self { separator, record, columns }
+        columns
     }
 
-    /// Finds the row and the separator that yield the most known columns.
-    fn find(text: &str, declared: Option<char>) -> Option<Self> {
-        let separators = declared.map_or(csv::SEPARATORS.to_vec(), |separator| vec![separator]);
-        let candidates = separators.into_iter().flat_map(|separator| {
-            let mut limits =
-                (1..=MAX_HEADER_SEARCH_ROWS).map(|rows| csv::parse(text, separator, rows));
-            // An error further down must not hide the header, so that it can be reported.
-            let records = limits.rfind(Result::is_ok).and_then(Result::ok).unwrap_or_default();
-            records.into_iter().map(move |record| Self::new(separator, record))
-        });
-        let known = |header: &Self| header.columns.iter().flatten().count();
-        let best = candidates.min_by_key(|header| std::cmp::Reverse(known(header)))?;
-        (known(&best) > 1 || best.has("EMAIL", 0)).then_some(best)
+    /// Finds the row with the most known columns.
+    fn find(source: &Table<'_>) -> Option<Self> {
+        let known = |titles: &[String]| Self::identify_columns(titles).iter().flatten().count();
+        let row = source.find_row(known)?;
+        let header = Self { columns: Self::identify_columns(&row.record.fields), row };
+        (header.columns.iter().flatten().count() > 1 || header.has("EMAIL", 0)).then_some(header)
     }
 
     fn has(&self, property: &str, part: usize) -> bool {
@@ -205,7 +195,8 @@ impl ContactTable {
 
     /// Names the columns that contain data but have no vCard property.
     fn report_unread_columns(&mut self, header: &Header, rows: &[Record]) {
-        for (index, (column, title)) in header.columns.iter().zip(&header.record.fields).enumerate()
+        for (index, (column, title)) in
+            header.columns.iter().zip(&header.row.record.fields).enumerate()
         {
             let has_value =
                 |row: &Record| row.fields.get(index).is_some_and(|cell| !is_unset(cell));
@@ -270,18 +261,17 @@ impl ContactTable {
 /// Returns whether a file that begins with `head` is the export of an address book. This test is
 /// stricter than that of [`parse`], because it is applied to files that nobody has selected.
 pub(crate) fn is_address_book(head: &str) -> bool {
-    let (text, declared) = csv::normalise(head);
-    Header::find(&text, declared).is_some_and(|header| {
+    Header::find(&Table::new(head)).is_some_and(|header| {
         header.has("N", 0) && header.has("N", 1) && (header.has("EMAIL", 0) || header.has("TEL", 0))
     })
 }
 
 /// Parses a table of contacts. Returns `None` if the text has no header row with known titles.
 pub fn parse(text: &str) -> Result<Option<ContactTable>, String> {
-    let (text, declared) = csv::normalise(text);
-    let Some(header) = Header::find(&text, declared) else { return Ok(None) };
-    let mut rows = csv::parse(&text, header.separator, usize::MAX)?;
-    rows.retain(|row| row.line > header.record.line && row.fields != header.record.fields);
+    let source = Table::new(text);
+    let Some(header) = Header::find(&source) else { return Ok(None) };
+    let mut rows = source.records(Some(&header.row))?;
+    rows.retain(|row| row.line > header.row.record.line && row.fields != header.row.record.fields);
     let mut table = ContactTable::default();
     table.report_unread_columns(&header, &rows);
     let order = table.date_order(&header, &rows);

@@ -8,6 +8,8 @@ use crate::spreadsheet::escape_formulas;
 const MAX_RECORDS: usize = 20_000;
 /// The maximum number of fields in a record. Exports of mail servers have hundreds of columns.
 const MAX_FIELDS: usize = 512;
+/// The number of records that are searched for the header row. Headings and comments can precede it.
+const MAX_HEADER_SEARCH_ROWS: usize = 30;
 /// The field separators, most common first.
 pub const SEPARATORS: [char; 4] = [';', ',', '\t', '|'];
 
@@ -20,9 +22,77 @@ pub struct Record {
     pub fields: Vec<String>,
 }
 
+/// The text of a table whose separator and header row are not known yet.
+pub struct Table<'a> {
+    text: Cow<'a, str>,
+    declared_separator: Option<char>,
+}
+
+/// The result of [`Table::find_row`].
+pub struct FoundRow {
+    pub record: Record,
+    /// The position of the row in the result of [`Table::records`].
+    pub index: usize,
+    separator: char,
+}
+
+impl<'a> Table<'a> {
+    pub fn new(text: &'a str) -> Self {
+        let (text, declared_separator) = normalise(text);
+        Self { text, declared_separator }
+    }
+
+    /// Splits the first rows at each possible separator, and returns the first row with the highest
+    /// score above 0. Callers find their header row by counting the titles that they know.
+    pub fn find_row(&self, score: impl Fn(&[String]) -> usize) -> Option<FoundRow> {
+        if self.is_binary() {
+            return None;
+        }
+        let separators = match &self.declared_separator {
+            Some(declared) => std::slice::from_ref(declared),
+            None => SEPARATORS.as_slice(),
+        };
+        let mut best = None;
+        let mut best_score = 0;
+        for &separator in separators {
+            // An error further down must not hide the header. `records` reports it.
+            let records = read_records(&self.text, separator).map_while(Result::ok);
+            for (index, record) in records.take(MAX_HEADER_SEARCH_ROWS).enumerate() {
+                let row_score = score(&record.fields);
+                if row_score > best_score {
+                    best_score = row_score;
+                    best = Some(FoundRow { record, index, separator });
+                }
+            }
+        }
+        best
+    }
+
+    /// Returns all non-empty rows, split at the same separator as `sample`. The error message is
+    /// meant for the person who supplied the file.
+    pub fn records(&self, sample: Option<&FoundRow>) -> Result<Vec<Record>, String> {
+        if self.is_binary() {
+            return Err("the file is not a text file: save the table as CSV".into());
+        }
+        let separator = sample.map(|row| row.separator).or(self.declared_separator);
+        let records = read_records(&self.text, separator.unwrap_or(SEPARATORS[0]));
+        let records = records.take(MAX_RECORDS + 2).collect::<Result<Vec<_>, _>>()?;
+        if records.len() > MAX_RECORDS + 1 {
+            return Err(format!(
+                "the file has more than {MAX_RECORDS} lines: split it into several files"
+            ));
+        }
+        Ok(records)
+    }
+
+    fn is_binary(&self) -> bool {
+        self.text.contains('\0')
+    }
+}
+
 /// Converts line endings to line feeds and strips a leading `sep=;` line, which spreadsheets hide.
 /// Returns the text and the separator that the line declares.
-pub fn normalise(text: &str) -> (Cow<'_, str>, Option<char>) {
+fn normalise(text: &str) -> (Cow<'_, str>, Option<char>) {
     let text = text.trim_start_matches('\u{feff}');
     let mut text = match text.contains('\r') {
         true => Cow::Owned(text.replace("\r\n", "\n").replace('\r', "\n")),
@@ -38,28 +108,23 @@ pub fn normalise(text: &str) -> (Cow<'_, str>, Option<char>) {
     (text, separator)
 }
 
-/// Parses up to `max_records` records from the output of [`normalise`], skipping empty rows. The
-/// error message is meant for an administrator.
-pub fn parse(text: &str, separator: char, max_records: usize) -> Result<Vec<Record>, String> {
-    if text.contains('\0') {
-        return Err("the file is not a text file: save the table as CSV".into());
-    }
-    let (mut records, mut rest, mut line) = (Vec::new(), text, 0);
-    while !rest.is_empty() && records.len() < max_records {
-        line += 1;
-        let (fields, after) =
-            record(rest, separator).map_err(|problem| format!("line {line}: {problem}"))?;
-        rest = after;
-        if fields.iter().any(|field| !field.is_empty()) {
-            records.push(Record { line, fields });
+/// Yields the non-empty rows of a normalised text, and ends after the first error.
+fn read_records(mut rest: &str, separator: char) -> impl Iterator<Item = Result<Record, String>> {
+    let mut line = 0;
+    std::iter::from_fn(move || {
+        while !rest.is_empty() {
+            line += 1;
+            let (fields, after) = match record(std::mem::take(&mut rest), separator) {
+                Ok(parsed) => parsed,
+                Err(problem) => return Some(Err(format!("line {line}: {problem}"))),
+            };
+            rest = after;
+            if fields.iter().any(|field| !field.is_empty()) {
+                return Some(Ok(Record { line, fields }));
+            }
         }
-        if records.len() > MAX_RECORDS + 1 {
-            return Err(format!(
-                "the file has more than {MAX_RECORDS} lines: split it into several files"
-            ));
-        }
-    }
-    Ok(records)
+        None
+    })
 }
 
 /// Returns the fields of the first record and the remaining text.
@@ -119,7 +184,7 @@ fn typographically_quoted_field(text: &str, ends: [char; 2]) -> Option<(Cow<'_, 
 }
 
 /// Formats one record, escaping fields that a spreadsheet would run as formulas. Reading the record
-/// back with [`parse`] yields the fields still escaped, trimmed and without carriage returns.
+/// back with [`Table`] yields the fields still escaped, trimmed and without carriage returns.
 pub fn line<'a>(fields: impl IntoIterator<Item = &'a str>) -> String {
     let quoted = fields
         .into_iter()
@@ -133,8 +198,12 @@ mod tests {
 
     use super::*;
 
+    fn parse(text: &str, separator: char) -> Result<Vec<Record>, String> {
+        Table { declared_separator: Some(separator), ..Table::new(text) }.records(None)
+    }
+
     fn fields(text: &str, separator: char) -> Vec<Vec<String>> {
-        let records = parse(&normalise(text).0, separator, usize::MAX).unwrap();
+        let records = parse(text, separator).unwrap();
         records.into_iter().map(|record| record.fields).collect()
     }
 
@@ -158,7 +227,7 @@ mod tests {
 
     #[test]
     fn quoted_fields_may_contain_separators_newlines_and_quotes() {
-        let records = parse("a;b\n\"x;\"\"y\"\"\nz\";2\n\nq;r\n", ';', usize::MAX).unwrap();
+        let records = parse("a;b\n\"x;\"\"y\"\"\nz\";2\n\nq;r\n", ';').unwrap();
         assert_eq!(records[1].fields, ["x;\"y\"\nz", "2"]);
         assert_eq!((records[1].line, records[2].line), (2, 4), "rows of a spreadsheet");
         assert_eq!(fields("a,b\nit\"s,“Bob” Berg", ',')[1], ["it\"s", "“Bob” Berg"]);
@@ -202,7 +271,7 @@ mod tests {
             // Truncated or corrupted input must be parsed or rejected without a panic.
             let cut = text.floor_char_boundary(random.random_range(0..text.len()));
             let broken = text[..cut].replacen('"', "“", random.random_range(0..3));
-            let _ = parse(&normalise(&broken).0, separator, usize::MAX);
+            let _ = parse(&broken, separator);
         }
     }
 
@@ -214,9 +283,25 @@ mod tests {
             (&";".repeat(MAX_FIELDS + 1), "more than 512 fields"),
             (&"a\n".repeat(MAX_RECORDS + 2), "split it into several files"),
         ] {
-            let error = parse(text, ';', usize::MAX).unwrap_err();
+            let error = parse(text, ';').unwrap_err();
             assert!(error.contains(expected), "{error}");
         }
-        assert_eq!(parse("", ';', usize::MAX).unwrap(), []);
+        assert_eq!(parse("", ';').unwrap(), []);
+    }
+
+    #[test]
+    fn the_first_row_with_the_most_titles_is_the_header() {
+        let titles = |cells: &[String]| cells.iter().filter(|cell| cell.len() == 1).count();
+        for (text, expected) in [
+            ("a,b\nc,d", Some((',', 0))),
+            ("a\n\n#TYPE x\na\tb", Some(('\t', 2))),
+            ("Staff\na|b\n\"unclosed", Some(('|', 1))),
+            ("sep=:\na;b;c\na:b", Some((':', 1))),
+            ("anna;berg", None),
+            ("a;b\n\0", None),
+        ] {
+            let found = Table::new(text).find_row(titles);
+            assert_eq!(found.map(|row| (row.separator, row.index)), expected, "{text:?}");
+        }
     }
 }

@@ -1,6 +1,7 @@
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};
 
 use super::*;
+use crate::csv;
 
 /// Returns one line per contact, and the subjects of the warnings.
 fn read(text: &str) -> (Vec<String>, Vec<String>) {

@@ -15,7 +15,7 @@ use posthouse_mta::List;
 
 use super::{
     member_columns::{MemberColumn, parse_flag, parse_status},
-    table::{detect_layout, one_line},
+    table::one_line,
 };
 
 /// The reason why a row cannot be imported.
@@ -62,16 +62,15 @@ pub(crate) struct MemberTable {
 impl MemberTable {
     /// Parses a table with an optional header row. An error concerns the whole file.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let (text, named) = csv::normalise(text);
-        let (separator, header) = match detect_layout(&text, named, score_header) {
-            (_, None) => (detect_layout(&text, named, score_data).0, None),
-            layout => layout,
-        };
-        let mut records = csv::parse(&text, separator, usize::MAX)?;
+        let source = csv::Table::new(text);
+        let header = source.find_row(score_header);
+        let header_index = header.as_ref().map(|row| row.index);
+        let sample = header.or_else(|| source.find_row(score_data));
+        let mut records = source.records(sample.as_ref())?;
         for cell in records.iter_mut().flat_map(|record| &mut record.fields) {
             *cell = one_line(&unescape_formulas(cell));
         }
-        match header.and_then(|at| records.split_at_checked(at)) {
+        match header_index.and_then(|at| records.split_at_checked(at)) {
             Some((above, [header, below @ ..])) => Self::with_header(above, &header.fields, below),
             _ => Ok(Self { unknown_columns: Vec::new(), rows: rows_without_header(&records) }),
         }

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::{
     columns::{Column, normalise_title},
     csv, lists,
-    table::{ImportTable, MAX_HEADER_SEARCH_ROWS, UserRow, addresses},
+    table::{ImportTable, UserRow, addresses},
 };
 
 const GROUP_ADDRESS: &[&str] =
@@ -39,15 +39,11 @@ pub(super) fn read(text: &str) -> Option<Result<ImportTable, String>> {
 /// Returns whether one of the first lines is a header row. A heading above that row can make a
 /// table look like XML or an aliases file.
 fn has_titles(text: &str) -> bool {
-    let (text, named) = csv::normalise(text);
-    let is_titles = |record: &csv::Record| {
-        let known = record.fields.iter().filter(|cell| Column::from_title(cell) != Column::Unknown);
-        known.count() > 1 && !record.fields.iter().any(|cell| cell.contains([':', '@', '<']))
+    let is_titles = |cells: &[String]| {
+        let known = cells.iter().filter(|cell| Column::from_title(cell) != Column::Unknown);
+        known.count() > 1 && !cells.iter().any(|cell| cell.contains([':', '@', '<']))
     };
-    named.into_iter().chain(csv::SEPARATORS).any(|separator| {
-        csv::parse(&text, separator, MAX_HEADER_SEARCH_ROWS)
-            .is_ok_and(|first| first.iter().any(is_titles))
-    })
+    csv::Table::new(text).find_row(|cells| usize::from(is_titles(cells))).is_some()
 }
 
 /// Converts parsed accounts to a table. Entries without a line number are numbered in the order in
@@ -83,82 +79,79 @@ fn table(people: ImportedAccounts) -> ImportTable {
     ImportTable { users, lists, notes, ..ImportTable::default() }
 }
 
+/// Also counts the titles of user tables, so that none of their rows is taken for a header.
+fn count_known_titles(cells: &[String]) -> usize {
+    let titles = [GROUP_ADDRESS, GROUP_NAME, MEMBERS, ALIAS, TARGETS].concat();
+    let known = cells.iter().filter(|cell| {
+        titles.contains(&normalise_title(cell).as_str())
+            || Column::from_title(cell) != Column::Unknown
+    });
+    known.count()
+}
+
 /// Parses a table with a column of group members or alias targets. A list occupies one row, or one
 /// row per member.
 fn parse_list_table(text: &str) -> Option<Result<ImportTable, String>> {
-    let (text, named) = csv::normalise(text);
-    named.into_iter().chain(csv::SEPARATORS).find_map(|separator| {
-        // Comments such as PowerShell's `#TYPE` line can precede the header row.
-        let first = csv::parse(&text, separator, MAX_HEADER_SEARCH_ROWS).ok()?;
-        let is_title = |cell: &String| {
-            let known = [MEMBERS, TARGETS].concat().contains(&normalise_title(cell).as_str());
-            known || Column::from_title(cell) != Column::Unknown
-        };
-        let head = first.iter().position(|record| record.fields.iter().any(is_title))?;
-        let is_of_users = |cell: &String| {
-            let of_people = |field| ["given_name", "surname"].contains(&field);
-            let column = Column::from_title(cell);
-            matches!(column, Column::Password | Column::AlternateLogin) || of_people(column.field())
-        };
-        if first[head].fields.iter().any(is_of_users) {
-            return None;
+    let source = csv::Table::new(text);
+    let header = source.find_row(count_known_titles)?;
+    let is_of_users = |cell: &String| {
+        let of_people = |field| ["given_name", "surname"].contains(&field);
+        let column = Column::from_title(cell);
+        matches!(column, Column::Password | Column::AlternateLogin) || of_people(column.field())
+    };
+    if header.record.fields.iter().any(is_of_users) {
+        return None;
+    }
+    let titles: Vec<_> = header.record.fields.iter().map(|title| normalise_title(title)).collect();
+    let column =
+        |known: &[&str]| known.iter().find_map(|one| titles.iter().position(|title| title == one));
+    let (is_group, members, address, name) = match (column(MEMBERS), column(TARGETS)) {
+        (Some(members), _) => (true, members, column(GROUP_ADDRESS), column(GROUP_NAME)),
+        (None, Some(targets)) => (false, targets, None, column(ALIAS)),
+        (None, None) => return None,
+    };
+    address.or(name)?;
+    let (extra_addresses, description) =
+        (column(&["emailaddresses", "proxyaddresses"]), column(&["description"]));
+    let list = |record: &csv::Record| {
+        let cell =
+            |at: Option<usize>| at.and_then(|at| record.fields.get(at)).map_or("", String::as_str);
+        let mut all =
+            addresses(&format!("{},{}", cell(address), cell(extra_addresses)).to_lowercase());
+        let name_of = all.first().cloned().unwrap_or_else(|| cell(name).to_lowercase());
+        all.sort();
+        all.dedup();
+        let has_extra_fields = record.fields.iter().skip(titles.len()).any(|it| !it.is_empty());
+        ImportedList {
+            line: Some(record.line),
+            problem: has_extra_fields.then(|| {
+                format!(
+                    "line {} has more fields than there are columns: enclose a list of \
+                     addresses in quotation marks",
+                    record.line
+                )
+            }),
+            is_group,
+            name: if name_of.starts_with('@') { format!("*{name_of}") } else { name_of },
+            display_name: if is_group { cell(name).to_owned() } else { String::new() },
+            description: cell(description).to_owned(),
+            addresses: all,
+            members: addresses(&cell(Some(members)).to_lowercase()),
         }
-        let titles: Vec<_> =
-            first[head].fields.iter().map(|title| normalise_title(title)).collect();
-        let column = |known: &[&str]| {
-            known.iter().find_map(|one| titles.iter().position(|title| title == one))
+    };
+    let used = [Some(members), address, name, extra_addresses, description];
+    let unused = header.record.fields.iter().enumerate();
+    let unused = unused.filter(|(at, title)| !used.contains(&Some(*at)) && !title.is_empty());
+    let unknown_columns = unused.map(|(_, title)| title.clone()).collect();
+    Some(source.records(Some(&header)).map(|all| {
+        let records = all.get(header.index + 1..).unwrap_or_default();
+        let accounts = ImportedAccounts {
+            users: Vec::new(),
+            lists: accounts::merge_lists(records.iter().map(list).collect()),
+            warnings: Vec::from_iter(column(ACTIVE).and_then(|at| inactive_warning(records, at))),
         };
-        let (is_group, members, address, name) = match (column(MEMBERS), column(TARGETS)) {
-            (Some(members), _) => (true, members, column(GROUP_ADDRESS), column(GROUP_NAME)),
-            (None, Some(targets)) => (false, targets, None, column(ALIAS)),
-            (None, None) => return None,
-        };
-        address.or(name)?;
-        let (extra_addresses, description) =
-            (column(&["emailaddresses", "proxyaddresses"]), column(&["description"]));
-        let list = |record: &csv::Record| {
-            let cell = |at: Option<usize>| {
-                at.and_then(|at| record.fields.get(at)).map_or("", String::as_str)
-            };
-            let mut all =
-                addresses(&format!("{},{}", cell(address), cell(extra_addresses)).to_lowercase());
-            let name_of = all.first().cloned().unwrap_or_else(|| cell(name).to_lowercase());
-            all.sort();
-            all.dedup();
-            let has_extra_fields = record.fields.iter().skip(titles.len()).any(|it| !it.is_empty());
-            ImportedList {
-                line: Some(record.line),
-                problem: has_extra_fields.then(|| {
-                    format!(
-                        "line {} has more fields than there are columns: enclose a list of \
-                         addresses in quotation marks",
-                        record.line
-                    )
-                }),
-                is_group,
-                name: if name_of.starts_with('@') { format!("*{name_of}") } else { name_of },
-                display_name: if is_group { cell(name).to_owned() } else { String::new() },
-                description: cell(description).to_owned(),
-                addresses: all,
-                members: addresses(&cell(Some(members)).to_lowercase()),
-            }
-        };
-        let used = [Some(members), address, name, extra_addresses, description];
-        let unused = first[head].fields.iter().enumerate();
-        let unused = unused.filter(|(at, title)| !used.contains(&Some(*at)) && !title.is_empty());
-        let unknown_columns = unused.map(|(_, title)| title.clone()).collect();
-        Some(csv::parse(&text, separator, usize::MAX).map(|all| {
-            let records = all.get(head + 1..).unwrap_or_default();
-            let accounts = ImportedAccounts {
-                users: Vec::new(),
-                lists: accounts::merge_lists(records.iter().map(list).collect()),
-                warnings: Vec::from_iter(
-                    column(ACTIVE).and_then(|at| inactive_warning(records, at)),
-                ),
-            };
-            ImportTable { unknown_columns, ..table(accounts) }
-        }))
-    })
+        ImportTable { unknown_columns, ..table(accounts) }
+    }))
 }
 
 /// Returns a warning if the table marks some lines as inactive, because every imported group and

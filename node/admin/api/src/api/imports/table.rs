@@ -6,9 +6,6 @@ use serde_json::{Map, Value};
 
 use super::{columns::Column, csv};
 
-/// The number of rows that are searched for the header row. Headings and comments can precede it.
-pub(super) const MAX_HEADER_SEARCH_ROWS: usize = 30;
-
 /// A user in the table.
 // This type holds a secret, so it must not implement `Debug`.
 #[derive(Default)]
@@ -97,21 +94,21 @@ pub(super) fn line(user: &ExportRow<'_>) -> String {
 impl ImportTable {
     /// Parses a table of users. An error concerns the whole file and is meant for an administrator.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let (text, named) = csv::normalise(text);
-        let (separator, head) = detect_layout(&text, named, count_user_columns);
-        let mut records = csv::parse(&text, separator, usize::MAX)?;
+        let source = csv::Table::new(text);
+        let header = source.find_row(count_user_columns);
+        let mut records = source.records(header.as_ref())?;
         if records.is_empty() {
             return Err("the file is empty".into());
         }
-        let Some(head) = head else {
+        let Some(header) = header else {
             let found = records[0].fields.iter().take(10).map(String::as_str).collect::<Vec<_>>();
             return Err(format!(
                 "the first line must contain the column headings, including Name; found: {}",
                 found.join(" | ").chars().take(200).collect::<String>()
             ));
         };
-        let titles = records.drain(..=head).next_back().map(|record| record.fields);
-        let titles = titles.unwrap_or_default().into_iter();
+        records.drain(..=header.index);
+        let titles = header.record.fields.into_iter();
         let mut columns: Vec<_> = titles.map(|title| (Column::from_title(&title), title)).collect();
         let name = meaning_of_name(&columns);
         let login = find_login_column(&columns, &records);
@@ -149,28 +146,6 @@ fn count_user_columns(titles: &[String]) -> usize {
     let is_login = |c: &Column| matches!(c, Column::Login | Column::Name | Column::Addresses);
     let known = columns.iter().filter(|column| **column != Column::Unknown).count();
     if columns.iter().any(is_login) { known } else { 0 }
-}
-
-/// Returns the separator and the index of the record for which `score` is highest and not 0.
-pub(super) fn detect_layout(
-    text: &str,
-    named: Option<char>,
-    score: fn(&[String]) -> usize,
-) -> (char, Option<usize>) {
-    let mut best = (0, named.unwrap_or(csv::SEPARATORS[0]), None);
-    let all = csv::SEPARATORS.into_iter().filter(|one| named.is_none_or(|named| named == *one));
-    for separator in all.chain(named) {
-        // An unclosed quotation mark is reported later, when the whole file is parsed.
-        let records = csv::parse(text, separator, MAX_HEADER_SEARCH_ROWS)
-            .or_else(|_| csv::parse(text, separator, 1));
-        for (at, record) in records.unwrap_or_default().iter().enumerate() {
-            let known = score(&record.fields);
-            if known > best.0 {
-                best = (known, separator, Some(at));
-            }
-        }
-    }
-    (best.1, best.2)
 }
 
 /// Returns the meaning of a `Name` column that does not hold login names. Next to a column of given
@@ -454,5 +429,18 @@ mod tests {
         let table = read_table(text).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(table.users[0].display_name, "Anna Berg");
         assert_eq!(table.users[0].person["postal_address"], "Street 1\nBerlin");
+    }
+
+    #[test]
+    fn user_group_and_alias_tables_may_have_a_heading_and_report_the_same_errors() {
+        for (titles, users, lists) in
+            [("Name,Email", 1, 0), ("Group,Members", 0, 1), ("Alias,Target", 0, 1)]
+        {
+            let text = format!("Groups\n{titles}\nsales,anna@x.test\n");
+            let table = read_table(&text).unwrap_or_else(|error| panic!("{error}: {text}"));
+            assert_eq!((table.users.len(), table.lists.len()), (users, lists), "{text}");
+            let error = read_table(&format!("{text}staff,\"ben@x.test\n")).err();
+            assert_eq!(error.as_deref(), Some("line 4: a quotation mark is not closed"), "{text}");
+        }
     }
 }
