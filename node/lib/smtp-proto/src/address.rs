@@ -1,4 +1,5 @@
-//! Envelope addresses (RFC 5321 §4.1.2, RFC 6531 §3.3).
+//! Envelope addresses (RFC 5321 §4.1.2, RFC 6531 §3.3). Settings that name a recipient are
+//! validated here too, so that the queue can use whatever was saved.
 
 use std::{fmt, net::IpAddr};
 
@@ -60,6 +61,17 @@ impl Address {
         }
         let address = Self { local, domain };
         Some(Path { address, is_international: !text.is_ascii(), unqualified: false })
+    }
+
+    /// Returns whether [`Self::parse`] accepts `text`.
+    pub fn is_valid(text: &str) -> bool {
+        Self::parse(text).is_some()
+    }
+
+    /// Parses the recipient of mail that the server sends or forwards by itself. An address literal
+    /// is rejected, because it would let a setting select any host by its IP address.
+    pub fn parse_without_literal(text: &str) -> Option<Self> {
+        Self::parse(text).map(|path| path.address).filter(|address| address.literal().is_none())
     }
 
     /// Returns the local part as it appears in a path, quoted if necessary.

@@ -29,12 +29,8 @@ fn line(field: &'static str, text: &str) -> Checked {
     require(is_valid, field, format!("enter one line of at most {MAX_TEXT} characters"))
 }
 
-fn is_address(text: &str) -> bool {
-    Address::parse(text).is_some_and(|path| !path.unqualified)
-}
-
 fn target(directory: &Directory, field: &'static str, address: &str) -> Checked {
-    require(is_address(address), field, format!("{address:?} is not an email address"))?;
+    require(Address::is_valid(address), field, format!("{address:?} is not an email address"))?;
     let resolution = directory.resolve(address);
     let exists = !resolution.local_domain || !resolution.targets.is_empty();
     require(exists, field, format!("no user, group or alias has the address {address}"))
@@ -79,7 +75,7 @@ fn validate_sorting(sorting: &Sorting, directory: &Directory) -> Checked {
     require(sorting.rules.len() <= MAX_RULES, "rules", limit)?;
     for rule in &sorting.rules {
         let message = format!("{:?} is neither an address nor *@domain", rule.address);
-        require(is_address(&rule.address), "rules", message)?;
+        require(Address::is_valid(&rule.address), "rules", message)?;
         match rule.deliver_to.strip_prefix("*@") {
             Some(domain) => {
                 let is_local = directory.domain_by_name(domain).is_some();

@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use super::{
     findings::findings,
-    relay::{apply_audited, is_address},
+    relay::{apply_audited, is_ascii_recipient},
     status::status_problem,
 };
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
@@ -69,7 +69,7 @@ fn validate_addresses(input: &AlertChannelInput) -> Result<Vec<String>, Problem>
     let mut addresses = validate::lines("addresses", &input.addresses)?;
     addresses.sort();
     addresses.dedup();
-    let error = match addresses.iter().find(|address| !is_address(address)) {
+    let error = match addresses.iter().find(|address| !is_ascii_recipient(address)) {
         Some(address) => format!("{address:?} is not a valid address, such as name@example.com"),
         None if addresses.len() > MAX_ADDRESSES => {
             format!("enter at most {MAX_ADDRESSES} addresses")

@@ -10,6 +10,7 @@ use posthouse_api_types::{
     RelayView,
 };
 use posthouse_directory::{Change, DomainId, Relay, RelayDkim, RelayOAuth, RelayTls, name};
+use posthouse_smtp_proto::Address;
 use uuid::Uuid;
 
 use super::domains;
@@ -177,7 +178,7 @@ async fn test_relay(
         None => None,
     };
     let recipient = validate::line("recipient", &input.recipient)?;
-    if !is_address(&recipient) {
+    if !is_ascii_recipient(&recipient) {
         return Err(Problem::invalid(
             "recipient",
             "enter a valid address, such as name@example.com",
@@ -193,12 +194,9 @@ async fn test_relay(
     Ok(Json(context.mail.test_relay(relay, sender, recipient).await))
 }
 
-pub(super) fn is_address(text: &str) -> bool {
-    let plain = |c: char| c.is_ascii_graphic() && !"<>\"\\,;:()[]".contains(c);
-    text.chars().all(plain)
-        && text
-            .rsplit_once('@')
-            .is_some_and(|(local, host)| !local.is_empty() && name::domain(host).is_some())
+/// Returns whether a connection test or an alert can be sent to `text`. Neither uses SMTPUTF8.
+pub(super) fn is_ascii_recipient(text: &str) -> bool {
+    text.is_ascii() && Address::parse_without_literal(text).is_some()
 }
 
 /// Returns the server that receives mail for a domain's recipients who are not local (split-domain
@@ -282,4 +280,17 @@ async fn set_domain_relay(
 ) -> Result<Json<RelayView>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
     set(&context, caller, Some(domain.id), (&format!(" of {}", domain.name), input)).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recipients_must_be_valid_without_smtputf8() {
+        assert!(is_ascii_recipient("o'brien+alerts@x.test"));
+        for text in ["a@b@x.test", "..@x.test", "a@bücher.test", "a@[192.0.2.1]", "a@x.test> X"] {
+            assert!(!is_ascii_recipient(text), "{text}");
+        }
+    }
 }

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use posthouse_directory::{
     self as directory, AccountId, Change, Directory, Document, DocumentSpace,
 };
+use posthouse_smtp_proto::Address;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
@@ -236,7 +237,7 @@ async fn create(call: &MethodCall, mut new: Object) -> Result<Value, SetError> {
     let address = string_property(&new, "email")?.to_owned();
     new.remove("email");
     validate(&new)?;
-    if !is_address(&address) {
+    if !Address::is_valid(&address) {
         return Err(SetError::invalid_property("email", "the value is not a valid email address"));
     }
     let is_allowed = |author: AccountId| call.account.is_own() || author == call.account.owner.id;
@@ -311,12 +312,6 @@ fn is_short_line(text: &str) -> bool {
     text.len() <= MAX_NAME_LEN && !text.contains(char::is_control)
 }
 
-fn is_address(text: &str) -> bool {
-    let is_plain = is_short_line(text) && !text.contains([' ', '<', '>', ',']);
-    is_plain
-        && text.rsplit_once('@').is_some_and(|(local, host)| !local.is_empty() && !host.is_empty())
-}
-
 fn validate(given: &Object) -> Result<(), SetError> {
     check_properties(&PROPERTIES[READ_ONLY_COUNT..], given)?;
     if !is_short_line(string_property(given, "name")?) {
@@ -339,7 +334,7 @@ fn validate(given: &Object) -> Result<(), SetError> {
         let has_name = one["name"].is_null() || one["name"].as_str().is_some_and(is_short_line);
         let is_bare =
             one.as_object().is_some_and(|one| check_properties(&["name", "email"], one).is_ok());
-        is_bare && has_name && one["email"].as_str().is_some_and(is_address)
+        is_bare && has_name && one["email"].as_str().is_some_and(Address::is_valid)
     };
     for name in ["replyTo", "bcc"] {
         let is_allowed =
@@ -355,4 +350,25 @@ fn validate(given: &Object) -> Result<(), SetError> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reply_to_and_bcc_accept_the_addresses_that_can_be_submitted() {
+        for (address, is_valid) in [
+            ("jörg@bücher.test", true),
+            ("a@b@x.test", false),
+            ("a@x.test;", false),
+            ("a@x..test", false),
+        ] {
+            for property in ["replyTo", "bcc"] {
+                let identity = json!({ property: [{ "email": address }] });
+                let result = validate(identity.as_object().unwrap());
+                assert_eq!(result.is_ok(), is_valid, "{property}: {address}");
+            }
+        }
+    }
 }

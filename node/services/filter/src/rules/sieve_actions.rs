@@ -1,6 +1,7 @@
 //! The input and the result of a Sieve script, and the rules by which its actions are combined.
 
 use posthouse_mime::Header;
+use posthouse_smtp_proto::Address;
 
 use super::{FileIntoTarget, SieveScript, vacation::Vacation};
 
@@ -276,18 +277,13 @@ pub(super) fn parse_mailbox(text: &str) -> Result<Mailbox, String> {
     let invalid = || format!("{text:?} is not a valid email address");
     let angle = text.trim().strip_suffix('>').and_then(|rest| rest.rsplit_once('<'));
     let (phrase, address) = angle.unwrap_or(("", text));
-    let (local, domain) = address.trim().rsplit_once('@').ok_or_else(invalid)?;
-    let domain = posthouse_directory::name::domain(domain).ok_or_else(invalid)?;
-    let is_local_part = match unquote(local) {
-        Some(inner) => !inner.contains(['"', '\\']),
-        None => !local.is_empty() && !local.contains(|c| " \"(),:;<>@[\\]".contains(c)),
-    };
+    let address = Address::parse_without_literal(address.trim()).ok_or_else(invalid)?;
     let is_list = phrase.contains('<') || phrase.contains('@') && phrase.contains(',');
-    if !is_local_part || is_list || local.contains(char::is_control) {
+    if is_list {
         return Err(invalid());
     }
     let name = unquote(phrase.trim()).unwrap_or(phrase.trim()).replace("\\\"", "\"");
-    Ok(Mailbox { name: posthouse_mime::decode_words(&name), address: format!("{local}@{domain}") })
+    Ok(Mailbox { name: posthouse_mime::decode_words(&name), address: address.to_string() })
 }
 
 fn unquote(text: &str) -> Option<&str> {

@@ -387,3 +387,23 @@ fn internal_reply_requires_authenticated_submission_in_old_scripts_too() {
         assert_eq!(reply(&script, &internal).as_deref(), Some(text));
     }
 }
+
+#[test]
+fn rules_and_scripts_forward_only_to_addresses_that_the_queue_accepts() {
+    let overlong = format!("{}@x.test", "a".repeat(250));
+    for (address, is_valid) in [
+        ("ken..sato@x.test", true),
+        ("jörg@bücher.test", true),
+        ("\"anna b\"@x.test", true),
+        ("a@x.test,b@x.test", false),
+        ("..@x.test", false),
+        ("a@[192.0.2.1]", false),
+        (overlong.as_str(), false),
+    ] {
+        let rule =
+            UserRule { actions: vec![Action::Forward(address.into())], ..UserRule::default() };
+        let rules = UserRules { rules: vec![rule], ..UserRules::default() };
+        assert_eq!(rules.to_script().is_ok(), is_valid, "rule: {address}");
+        assert_eq!(sieve_actions::redirect_address(address).is_ok(), is_valid, "script: {address}");
+    }
+}

@@ -3,6 +3,7 @@
 
 use std::fmt::Write;
 
+use posthouse_smtp_proto::Address;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -216,12 +217,9 @@ fn quote_folder(name: &str) -> Result<String, String> {
 
 fn quote_address(text: &str) -> Result<String, String> {
     let text = text.trim();
-    let is_address = text.rsplit_once('@').is_some_and(|(local, host)| {
-        !local.is_empty() && posthouse_directory::name::domain(host).is_some()
-    });
-    match is_address && !text.contains(|c: char| c.is_whitespace() || c.is_control()) {
-        true => Ok(quote_string(text)),
-        false => Err(format!("{text:?} is not a valid email address")),
+    match Address::parse_without_literal(text) {
+        Some(_) => Ok(quote_string(text)),
+        None => Err(format!("{text:?} is not a valid email address")),
     }
 }
 

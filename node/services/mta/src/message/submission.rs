@@ -106,13 +106,12 @@ fn copy_fields(
 /// Returns a valid replacement for a malformed address list whose meaning is unambiguous. Other
 /// servers would misinterpret the original field or treat the message as spam.
 fn repair_address_list(value: &str) -> Option<String> {
-    let is_address = |text: &str| Address::parse(text).is_some();
-    if address_list(value).is_some_and(|list| list.iter().all(|text| is_address(text))) {
+    if address_list(value).is_some_and(|list| list.iter().all(|text| Address::is_valid(text))) {
         return None;
     }
     let list = parse_addresses(value, usize::MAX);
     let is_unambiguous = list.iter().all(|one| match (&one.mailbox, &one.host) {
-        (Some(local), Some(host)) => is_address(&format!("{local}@{host}")),
+        (Some(local), Some(host)) => Address::is_valid(&format!("{local}@{host}")),
         _ => true,
     });
     is_unambiguous.then(|| write_addresses(&list))
