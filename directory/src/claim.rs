@@ -44,6 +44,12 @@ pub(crate) fn mail_key(domain: DomainId, local: &str) -> String {
     format!("{}/{local}", domain.0.simple())
 }
 
+/// Splits a key from [`mail_key`].
+pub(crate) fn parse_mail_key(key: &str) -> Option<(DomainId, &str)> {
+    let (domain, local) = key.split_once('/')?;
+    Some((DomainId(domain.parse().ok()?), local))
+}
+
 /// An address, classified as local or external.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ParsedAddress {
@@ -138,7 +144,11 @@ pub(crate) fn implicit_address(
     name_address(account).filter(|address| is_mapped(account) && !assigned.contains(address))
 }
 
-fn listed_addresses(account: &Account, domains: &dyn DomainLookup) -> Vec<(DomainId, String)> {
+/// Returns the local addresses in [`Account::addresses`], in their order.
+pub(crate) fn listed_addresses(
+    account: &Account,
+    domains: &dyn DomainLookup,
+) -> Vec<(DomainId, String)> {
     let mut addresses = Vec::new();
     if !matches!(account.kind, AccountKind::Alias(_)) {
         for address in &account.addresses {

@@ -4,6 +4,7 @@ mod bayes;
 mod client_names;
 mod clock;
 mod documents;
+mod former_addresses;
 mod networks;
 pub(crate) mod proxies;
 mod sharing;

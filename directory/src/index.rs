@@ -2,6 +2,7 @@
 
 mod addresses;
 mod conflicts;
+mod former_addresses;
 mod mail_limits;
 mod mailing_lists;
 mod names;
@@ -509,7 +510,8 @@ impl Index {
         accounts.find(|one| one.user().is_some() && one.domain == domain && one.name == name)
     }
 
-    /// Finds the user who logs in with this name. Domain aliases apply only to mail, not to logins.
+    /// Finds the user who logs in with this name. A domain alias is accepted only if it is the
+    /// former name of a renamed domain.
     pub(crate) fn user_by_login(&self, name: &str) -> Option<&AccountEntry> {
         let by_address = match name.contains('@') {
             true => name::split(name).and_then(|(local, host)| {
@@ -525,7 +527,8 @@ impl Index {
         };
         let by_login = || self.logins.get(name::fold(name.trim()).as_str()).first().copied();
         let by_source_login = || self.user_by_source_login(self.primary()?.id, name);
-        self.entry(by_address.map(|account| account.id).or_else(by_login).or_else(by_source_login)?)
+        let found = by_address.map(|account| account.id).or_else(by_login).or_else(by_source_login);
+        self.entry(found.or_else(|| self.user_by_former_domain(name))?)
     }
 
     /// Finds the mapped user of a domain whose login name in the source is `name`, if that name

@@ -24,6 +24,7 @@ mod domain_limits;
 mod entry;
 mod etrn;
 mod floating_address;
+mod former_address;
 mod guarded_time;
 mod http_proxy;
 mod index;
@@ -74,6 +75,7 @@ pub use entry::{
 };
 pub use etrn::EtrnServer;
 pub use floating_address::FloatingAddresses;
+pub use former_address::{AddressHistory, FormerDomainName, FormerOwner};
 pub use guarded_time::{ClockStatus, GuardedTime};
 pub use http_proxy::HttpProxyConfig;
 pub use index::SyncConflict;

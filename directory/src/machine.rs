@@ -16,6 +16,7 @@ mod mailboxes;
 mod metadata;
 mod moves;
 mod nodes;
+mod references;
 mod retained_mailboxes;
 mod rows;
 mod schema;
@@ -249,6 +250,7 @@ impl CommandContext<'_> {
             self.retry_degraded()?;
             self.effect.collisions = own;
         }
+        self.follow_addresses()?;
         if had_admin && !administrators::has_full_administrator(self.db)? {
             if !from_sync {
                 return Err(ChangeRefusedError::LastAdministrator.into());

@@ -124,6 +124,14 @@ pub struct ListMember {
     pub status: MemberStatus,
 }
 
+impl ListMember {
+    /// Returns the key of a lower-case address on a list.
+    pub fn key(list: AccountId, address: &str) -> (uuid::Uuid, uuid::Uuid) {
+        let hash = blake3::hash(address.as_bytes());
+        (list.0, uuid::Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default()))
+    }
+}
+
 impl Document for ListMember {
     const SPACE: DocumentSpace = DocumentSpace::ListMember;
     /// The id of the group and a hash of the address.

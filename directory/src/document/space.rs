@@ -198,6 +198,10 @@ document_spaces! {
     GuardedTime: "guarded time", "guarded time", 30, Nothing;
     /// The [`crate::UpdateConfig`]. Key: the nil UUID.
     UpdateConfig: "update config", "update configuration", 36, Nothing;
+    /// An [`crate::AddressHistory`]. Key: domain id in hexadecimal, `/`, then the local part.
+    AddressHistory: "address history", "history of an address", 40, Nothing;
+    /// A [`crate::FormerDomainName`]. Key: name.
+    FormerDomainName: "former domain name", "former domain name", 40, Nothing;
 }
 
 impl DocumentSpace {

@@ -36,7 +36,7 @@ impl Index {
         name::subaddress_bases(&local, &separator).map(|base| format!("{base}@{host}")).collect()
     }
 
-    fn is_known(&self, domain: DomainId, local: &str) -> bool {
+    pub(super) fn is_known(&self, domain: DomainId, local: &str) -> bool {
         let aliases = self.aliases.get((domain, local));
         self.recipients(domain, local).next().is_some()
             || aliases.iter().any(|id| self.enabled_alias(*id).is_some())

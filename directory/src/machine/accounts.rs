@@ -247,6 +247,7 @@ impl CommandContext<'_> {
     fn update_claims(&mut self, account: &Account) -> CommandResult<()> {
         let wanted = claims(account, self.db, metadata::level(self.db)?);
         let present = claims_of(self, account.id)?;
+        self.note_owners(present.symmetric_difference(&wanted))?;
         for stale in present.difference(&wanted) {
             let sql = "delete from claim where space = ? and key = ?";
             self.db.prepare_cached(sql)?.execute(params![stale.space as u8, stale.key])?;
@@ -310,6 +311,8 @@ impl CommandContext<'_> {
         }
         self.fail_open_move(id)?;
         self.retain_mailbox(&account)?;
+        let released = claims_of(self, id)?;
+        self.note_owners(&released)?;
         rows::remove_account(self.db, id)?;
         self.drop_documents(crate::DocumentSpace::is_keyed_by_account, id.0.as_bytes())?;
         self.effect.accounts.insert(id);

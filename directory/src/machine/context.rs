@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::Connection;
 
+use super::references::AddressChanges;
 use crate::{AccountId, Actor, ChangeRefusedError, Collision, DocumentSpace, JoinedNode};
 
 /// The reason why a command handler failed.
@@ -52,6 +53,7 @@ pub(crate) struct CommandEffect {
     /// Whether a name or address became free. If so, the degraded accounts (mapped accounts that
     /// were stored without a conflicting name or address) are retried.
     pub(crate) claims_released: bool,
+    pub(crate) addresses: AddressChanges,
     pub(crate) audit_entries: Vec<String>,
 }
 

@@ -1,5 +1,6 @@
 //! Applies changes to documents, whose size and number are limited.
 
+use posthouse_cluster::MachineError;
 use rusqlite::{OptionalExtension, params};
 
 use super::{
@@ -7,7 +8,7 @@ use super::{
     domains::qualified_name,
     rows,
 };
-use crate::{AccountId, ChangeRefusedError, DocumentSpace};
+use crate::{AccountId, ChangeRefusedError, Document, DocumentKey, DocumentSpace};
 
 /// The maximum number of documents in one space.
 const MAX_PER_SPACE: i64 = 1_000_000;
@@ -37,14 +38,11 @@ impl CommandContext<'_> {
                 if !present {
                     self.check_capacity(space)?;
                 }
-                let sql = "insert into document (space, key, value) values (?, ?, ?)
-                           on conflict (space, key) do update set value = excluded.value";
-                self.db.prepare_cached(sql)?.execute(params![space.key(), key, text])?;
+                self.write_document(space, key.clone(), Some(text))?;
                 self.audit_document(if present { "changed" } else { "added" }, space, &key)?;
             }
             None if present => {
-                let sql = "delete from document where space = ? and key = ?";
-                self.db.prepare_cached(sql)?.execute(params![space.key(), key])?;
+                self.write_document(space, key.clone(), None)?;
                 self.audit_document("removed", space, &key)?;
                 if let (DocumentSpace::RetainedMailbox, Ok(id)) =
                     (space, uuid::Uuid::from_slice(&key))
@@ -52,10 +50,55 @@ impl CommandContext<'_> {
                     self.release_retained(AccountId(id))?;
                 }
             }
-            None => return Ok(()),
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Writes or removes a document, without limits and without an audit entry.
+    pub(super) fn write_document(
+        &mut self,
+        space: DocumentSpace,
+        key: Vec<u8>,
+        value: Option<String>,
+    ) -> CommandResult<()> {
+        if let Some(text) = value {
+            let sql = "insert into document (space, key, value) values (?, ?, ?)
+                       on conflict (space, key) do update set value = excluded.value";
+            self.db.prepare_cached(sql)?.execute(params![space.key(), key, text])?;
+        } else {
+            let sql = "delete from document where space = ? and key = ?";
+            self.db.prepare_cached(sql)?.execute(params![space.key(), key])?;
         }
         self.effect.documents.insert((space, key));
         Ok(())
+    }
+
+    /// Works like [`Self::write_document`] for a typed document.
+    pub(super) fn save_document<T: Document>(
+        &mut self,
+        key: T::Key,
+        document: Option<&T>,
+    ) -> CommandResult<()> {
+        let text = document.map(serde_json::to_string).transpose();
+        let text =
+            text.map_err(|e| MachineError::Corrupt(format!("cannot encode a document: {e}")))?;
+        self.write_document(T::SPACE, key.encode(), text)
+    }
+
+    /// Returns a document, or `None` if it is absent or unreadable.
+    pub(super) fn load_document<T: Document>(&self, key: T::Key) -> CommandResult<Option<T>> {
+        let text = rows::document(self.db, T::SPACE, &key.encode())?;
+        Ok(text.and_then(|text| serde_json::from_str(&text).ok()))
+    }
+
+    /// Returns all readable documents of a type, in key order.
+    pub(super) fn load_documents<T: Document>(&self) -> CommandResult<Vec<(T::Key, T)>> {
+        let all = rows::documents(self.db, T::SPACE)?.into_iter();
+        let readable = all.filter_map(|(key, text)| {
+            T::Key::decode(&key).zip(serde_json::from_str::<T>(&text).ok())
+        });
+        Ok(readable.collect())
     }
 
     fn audit_document(
@@ -73,7 +116,7 @@ impl CommandContext<'_> {
 
     /// Returns the audit entry suffix that names the account to which a document belongs, or an
     /// empty string.
-    fn owner_suffix(&self, space: DocumentSpace, key: &[u8]) -> CommandResult<String> {
+    pub(super) fn owner_suffix(&self, space: DocumentSpace, key: &[u8]) -> CommandResult<String> {
         let id = key.get(..16).and_then(|id| <[u8; 16]>::try_from(id).ok());
         let Some(id) = id.filter(|_| space.is_keyed_by_account()) else { return Ok(String::new()) };
         match rows::account(self.db, AccountId(uuid::Uuid::from_bytes(id)))? {
@@ -121,9 +164,7 @@ impl CommandContext<'_> {
                 .query_map(params![space.key(), id, end], |row| row.get(0))?
                 .collect::<rusqlite::Result<_>>()?;
             for key in keys {
-                let sql = "delete from document where space = ? and key = ?";
-                self.db.prepare_cached(sql)?.execute(params![space.key(), key])?;
-                self.effect.documents.insert((space, key));
+                self.write_document(space, key, None)?;
             }
         }
         Ok(())

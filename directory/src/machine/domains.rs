@@ -45,6 +45,9 @@ impl CommandContext<'_> {
         domain.aliases = aliases;
         self.choose_primary(before.as_ref(), &mut domain)?;
         self.put_domain_names(&domain)?;
+        if let Some(before) = &before {
+            self.note_domain_names(before, Some(&domain))?;
+        }
         rows::put(self.db, "domain", domain.id.0.as_bytes(), &domain)?;
         self.effect.domains = true;
         self.effect.claims_released = true;
@@ -133,6 +136,7 @@ impl CommandContext<'_> {
         }
         self.db.execute("delete from domain_name where domain = ?", [id.0.as_bytes()])?;
         self.db.execute("delete from domain where id = ?", [id.0.as_bytes()])?;
+        self.note_domain_names(&domain, None)?;
         self.delete_bayes_table(id)?;
         self.drop_documents(|space| space == crate::DocumentSpace::Appearance, id.0.as_bytes())?;
         self.drop_documents(|space| space == crate::DocumentSpace::Disclaimer, id.0.as_bytes())?;

@@ -133,12 +133,7 @@ fn update_incrementally(
     }
     let mut documents = Vec::with_capacity(effect.documents.len());
     for (space, key) in &effect.documents {
-        let sql = "select value from document where space = ? and key = ?";
-        let text: Option<String> = db
-            .prepare_cached(sql)?
-            .query_row(params![space.key(), key], |row| row.get(0))
-            .optional()?;
-        documents.push((*space, key.clone(), text));
+        documents.push((*space, key.clone(), rows::document(db, *space, key)?));
     }
     let configuration = effect.configuration.then(|| load_config(db)).transpose()?;
     let mut moves = Vec::with_capacity(effect.moves.len());

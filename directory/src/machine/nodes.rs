@@ -7,8 +7,8 @@ use super::{
     rows,
 };
 use crate::{
-    AccountKind, ChangeRefusedError, MembershipState, NodeInfo, NodeInfoV1, StoreId, StoreInfo,
-    claim::MIN_LEVEL_NAME_CLAIMS, name,
+    AccountKind, AddressHistory, ChangeRefusedError, MembershipState, NodeInfo, NodeInfoV1,
+    StoreId, StoreInfo, claim::MIN_LEVEL_NAME_CLAIMS, name,
 };
 
 /// The maximum number of addresses of a node port.
@@ -251,6 +251,9 @@ impl CommandContext<'_> {
         metadata::put(self.db, MetadataKey::Level, u128::from(level))?;
         if agreed < MIN_LEVEL_NAME_CLAIMS && level >= MIN_LEVEL_NAME_CLAIMS {
             self.migrate_name_claims()?;
+        }
+        if agreed < AddressHistory::LEVEL && level >= AddressHistory::LEVEL {
+            self.migrate_address_history()?;
         }
         self.effect.configuration = true;
         self.audit(format!("raised the cluster's feature level to {level}"));

@@ -8,9 +8,10 @@ use uuid::Uuid;
 
 use super::schema::{Row, decode, encode};
 use crate::{
-    Account, AccountId, AccountKind, AccountOrigin, Domain, DomainId, SourceId,
+    Account, AccountId, AccountKind, AccountOrigin, DocumentSpace, Domain, DomainId, SourceId,
     account::own_rights,
     claim::{Claim, DomainLookup},
+    settings,
 };
 
 type Result<T> = std::result::Result<T, MachineError>;
@@ -118,6 +119,38 @@ pub(crate) fn query_ids(
         found.push(AccountId(decode_id(row.get_ref(0)?.as_blob().unwrap_or_default())?));
     }
     Ok(found)
+}
+
+/// Reads all aliases, in the order of their ids.
+pub(crate) fn aliases(db: &Connection) -> Result<Vec<Account>> {
+    let ids = query_ids(db, "select id from account where kind = 4 order by id", [])?;
+    ids.into_iter().filter_map(|id| account(db, id).transpose()).collect()
+}
+
+/// Reads the keys and texts of all documents in a space, in key order.
+pub(crate) fn documents(db: &Connection, space: DocumentSpace) -> Result<Vec<(Vec<u8>, String)>> {
+    let sql = "select key, value from document where space = ? order by key";
+    let mut statement = db.prepare_cached(sql)?;
+    let rows = statement.query_map([space.key()], |row| Ok((row.get(0)?, row.get(1)?)))?;
+    Ok(rows.collect::<rusqlite::Result<_>>()?)
+}
+
+/// Reads the text of a document.
+pub(crate) fn document(
+    db: &Connection,
+    space: DocumentSpace,
+    key: &[u8],
+) -> Result<Option<String>> {
+    let sql = "select value from document where space = ? and key = ?";
+    Ok(db.prepare_cached(sql)?.query_row(params![space.key(), key], |row| row.get(0)).optional()?)
+}
+
+/// Reads the value of a text setting, or returns its default.
+pub(crate) fn text_setting(db: &Connection, name: &str) -> Result<String> {
+    let sql = "select value from setting where name = ?";
+    let stored: Option<String> = db.query_row(sql, [name], |row| row.get(0)).optional()?;
+    let json = stored.as_deref().or_else(|| settings::spec(name).map(|spec| spec.default));
+    Ok(json.and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default())
 }
 
 /// Finds a mapped account by its key in the source.

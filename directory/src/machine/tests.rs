@@ -12,6 +12,7 @@ mod cluster;
 mod conflicts;
 mod moves;
 mod names;
+mod references;
 mod replay;
 mod sync;
 

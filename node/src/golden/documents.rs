@@ -122,6 +122,8 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::GuardedTime => vec![json::<directory::GuardedTime>("")],
         DocumentSpace::HttpProxy => vec![json::<directory::HttpProxyConfig>("")],
         DocumentSpace::UpdateConfig => vec![json::<directory::UpdateConfig>("")],
+        DocumentSpace::AddressHistory => vec![json::<directory::AddressHistory>("")],
+        DocumentSpace::FormerDomainName => vec![json::<directory::FormerDomainName>("")],
         DocumentSpace::MailingList => vec![json::<directory::MailingList>("")],
         DocumentSpace::ListMember => vec![json::<directory::ListMember>("")],
         DocumentSpace::GroupFolder => vec![json::<directory::GroupFolder>("")],

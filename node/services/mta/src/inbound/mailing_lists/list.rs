@@ -139,8 +139,7 @@ impl List {
     }
 
     fn key(&self, address: &str) -> (Uuid, Uuid) {
-        let hash = blake3::hash(address.as_bytes());
-        (self.id.0, Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default()))
+        ListMember::key(self.id, address)
     }
 
     /// Returns whether the owner of the address is a direct or nested member of the group.

@@ -1,0 +1,25 @@
+//! Reads the history of local addresses, for the data that the directory cannot update itself.
+
+use posthouse_cluster::Timestamp;
+
+use crate::{AccountId, Directory};
+
+impl Directory {
+    /// Returns whether [`Self::updated_address`] can change any address.
+    pub fn has_former_addresses(&self) -> bool {
+        self.read(|index| index.has_former_addresses())
+    }
+
+    /// Returns the current address of the account that `address` named at the time `stored`, or
+    /// `None` if `address` needs no change. If that account is gone and another one has `address`,
+    /// the result is a placeholder that belongs to no account.
+    pub fn updated_address(&self, address: &str, stored: Timestamp) -> Option<String> {
+        let now = self.inner.environment.clock.now();
+        self.read(|index| index.updated_address(address, stored, now))
+    }
+
+    /// Returns the accounts that have or had exactly this address, including removed ones.
+    pub fn past_and_present_owners(&self, address: &str) -> Vec<AccountId> {
+        self.read(|index| index.past_and_present_owners(address))
+    }
+}
