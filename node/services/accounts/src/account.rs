@@ -8,6 +8,7 @@ use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Change, ChangeRefusedError,
     Directory, DomainId, MailLimits, Person, Rights, SendAs, User, key, name, new_id,
 };
+use posthouse_smtp_proto::Address;
 use uuid::Uuid;
 
 use crate::{AccountError, AdminContext, Conflict, escalation, rights::effective_rights};
@@ -123,6 +124,18 @@ pub(crate) fn normalise_addresses(
         }
     }
     Ok(all)
+}
+
+/// Rejects a target that the directory would store but the queue could not send to. The directory's
+/// own syntax cannot become stricter, because replicas must apply old commands as before.
+pub(crate) fn check_target_syntax(field: &'static str, target: &str) -> Result<(), AccountError> {
+    if name::split(target).is_some() && !Address::is_valid(target) {
+        return Err(AccountError::invalid(
+            field,
+            format!("{target:?} is not a valid email address"),
+        ));
+    }
+    Ok(())
 }
 
 fn domain_for(

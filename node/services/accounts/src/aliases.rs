@@ -57,6 +57,7 @@ pub fn validate_targets(
         _ => &[],
     };
     let mut new = targets.iter().filter(|target| !old_targets.contains(target));
+    new.clone().try_for_each(|target| account::check_target_syntax("targets", target))?;
     if new.any(|target| is_restricted_list_in_other_domain(context, target)) {
         let text = "a target in another domain does not accept mail from all senders";
         return Err(AccountError::forbidden(text));

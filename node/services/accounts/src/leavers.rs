@@ -87,6 +87,9 @@ fn validate_policy(
             // Check the forwarding target only if it has changed, because clients send the stored
             // value back unchanged.
             let is_new = !matches!(&before, Some(LeaverMail::Forward { to: previous, .. }) if *previous == to);
+            if is_new {
+                account::check_target_syntax("to", &to)?;
+            }
             // A target without `@` is in this domain, so it cannot be another domain's restricted
             // list.
             if is_new

@@ -89,6 +89,7 @@ async fn validation_errors_name_the_field() {
             "members",
         ),
         ("aliases", json!({"name": "a", "targets": []}), 422, "targets"),
+        ("aliases", json!({"name": "a", "targets": ["a@x.test,b@x.test"]}), 422, "targets"),
         ("sources", json!({"directory_domain": "", "bind_name": "x"}), 422, "directory_domain"),
         (
             "sources",
