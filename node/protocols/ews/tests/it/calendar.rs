@@ -125,6 +125,14 @@ async fn created_item_is_read_back_as_the_users_own() {
 }
 
 #[tokio::test]
+async fn link_in_an_html_body_is_stored_with_its_target() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let body = "<t:Body BodyType='HTML'>&lt;a href='https://x.test/j/42'>Join&lt;/a></t:Body>";
+    anna.ok(&create("", &format!("{body}{HOUR}"))).await;
+    assert_contains(&stored(anna).await, &["DESCRIPTION:Join <https://x.test/j/42>"]);
+}
+
+#[tokio::test]
 async fn update_changes_only_the_named_properties() {
     let TestServer { anna, .. } = &TestServer::new().await;
     let more = "LOCATION:Hall\nCONFERENCE:https://example.org/m\nBEGIN:VALARM\nACTION:AUDIO\n\
