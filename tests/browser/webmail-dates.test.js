@@ -126,3 +126,11 @@ test("removing a term from a search does not change the meaning of the others", 
   }
   assert.ok(termsOf("(".repeat(50_000))[0].isStray);
 });
+
+test("plain text keeps the target of a link unless the label shows it", async () => {
+  const { linkText } = await load("../compose/link-text");
+  assert.equal(linkText("", "https://x.test/"), "<https://x.test/>");
+  assert.equal(linkText("agenda", "https://x.test/agenda"), "agenda <https://x.test/agenda>");
+  assert.equal(linkText("www.x.test", "http://www.x.test/"), "www.x.test");
+  assert.equal(linkText("Anna@x.test", "mailto:anna@x.test"), "Anna@x.test");
+});

@@ -4,6 +4,8 @@
 // another name and set afterwards: they are shown and sent, and the policy stays as strict as it is.
 import type { DOMPurify } from "dompurify";
 
+import { linkText } from "./link-text";
+
 const ALLOWED_TAGS = ("a abbr address b big blockquote br caption center cite code col colgroup dd del div dl dt em font h1 h2 h3 h4 h5 h6 hr i img ins kbd li mark ol p pre q s " +
   "small span strike strong sub sup table tbody td tfoot th thead tr tt u ul").split(" ");
 const ALLOWED_ATTR = ("align alt bgcolor border cellpadding cellspacing color colspan dir face height href lang rowspan size span src start title type valign width " +
@@ -147,7 +149,7 @@ function textIn(parent: Node, isVerbatim: boolean): string {
     if (name === "LI") inner = (parent.nodeName === "OL" ? `${[...node.parentElement!.children].indexOf(node) + (parent as HTMLOListElement).start}. ` : "- ") + inner.trimEnd().replaceAll("\n", "\n  ");
     if (/^T[DH]$/.test(name) && inner && !inner.endsWith("\n")) inner += " ";
     const target = name === "A" && node.getAttribute("href");
-    if (target && !target.includes(inner.trim())) inner += ` <${target}>`;
+    if (target) inner = linkText(inner, target);
     if (BLOCKS.test(name)) endLine();
     text += inner;
     if (BLOCKS.test(name)) endLine();
