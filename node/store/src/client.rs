@@ -1,6 +1,8 @@
 //! The typed client of the store. Each method sends one kind of [`Request`] and returns the content
 //! of its [`Response`]. A refusal is an error, so a caller cannot mistake it for success.
 
+mod deliveries;
+mod export;
 mod mail;
 mod objects;
 mod results;
@@ -9,7 +11,11 @@ mod store_wide;
 use futures_util::future::BoxFuture;
 use posthouse_cluster::{GroupId, Timestamp};
 
-use crate::{Call, MailboxId, Refusal, Request, RequestId, Response, StoreError, Stores};
+use crate::{
+    Call, DetachedStore, MailboxId, Refusal, Request, RequestId, Response, Store, StoreError,
+    Stores,
+};
+pub use deliveries::{NewDelivery, QuarantineHold};
 pub use objects::{ObjectMove, ObjectPut};
 pub use results::*;
 
@@ -25,6 +31,14 @@ pub enum CallError {
 }
 
 impl CallError {
+    /// Converts a response other than the expected one.
+    fn from_response(response: Response) -> Self {
+        match response {
+            Response::Refused(refusal) => refusal.into(),
+            _ => Self::unexpected_response(),
+        }
+    }
+
     pub(crate) fn unexpected_response() -> Self {
         StoreError::Unavailable("unexpected response from the store".into()).into()
     }
@@ -43,7 +57,8 @@ pub trait StoreTransport: Sync {
 enum Route<'a> {
     ByMailbox(&'a Stores),
     ToStore(&'a Stores, GroupId),
-    WithRequestId(&'a Stores, RequestId, Timestamp),
+    ByMailboxOnce(&'a Stores, RequestId, Timestamp),
+    ToStoreOnce(&'a Stores, GroupId, RequestId),
     Transport(&'a dyn StoreTransport),
 }
 
@@ -52,7 +67,10 @@ impl<'a> Route<'a> {
         match self {
             Self::ByMailbox(stores) => stores.call(stores.new_call(request)),
             Self::ToStore(stores, store) => stores.call_in(store, stores.new_call(request)),
-            Self::WithRequestId(stores, id, at) => stores.call(Call { id, at, request }),
+            Self::ByMailboxOnce(stores, id, at) => stores.call(Call { id, at, request }),
+            Self::ToStoreOnce(stores, store, id) => {
+                stores.call_in(store, Call { id, ..stores.new_call(request) })
+            }
             Self::Transport(transport) => transport.send(request),
         }
     }
@@ -63,8 +81,7 @@ macro_rules! call {
     ($client:expr, $request:expr, $expected:pat => $value:expr) => {
         match $client.route.send($request).await? {
             $expected => Ok($value),
-            $crate::Response::Refused(refusal) => Err($crate::CallError::Refused(refusal)),
-            _ => Err($crate::CallError::unexpected_response()),
+            other => Err($crate::CallError::from_response(other)),
         }
     };
 }
@@ -118,11 +135,35 @@ impl Stores {
         id: RequestId,
         at: Timestamp,
     ) -> MailboxClient<'_> {
-        MailboxClient { route: Route::WithRequestId(self, id, at), mailbox }
+        MailboxClient { route: Route::ByMailboxOnce(self, id, at), mailbox }
     }
 
     /// Returns a client for a specific store.
     pub fn in_store(&self, store: GroupId) -> StoreClient<'_> {
         StoreClient { route: Route::ToStore(self, store) }
+    }
+
+    /// Like [`Self::in_store`], for a single write that the caller repeats until it is answered.
+    /// All calls of the client have the same request id, so only one of them takes effect.
+    pub fn in_store_once(&self, store: GroupId) -> StoreClient<'_> {
+        StoreClient { route: Route::ToStoreOnce(self, store, self.new_request_id()) }
+    }
+
+    /// Returns a client that sends each delivery to the store of its local recipients. There must
+    /// be at least one, and all of them must be in the same store.
+    pub fn by_recipient(&self) -> StoreClient<'_> {
+        StoreClient { route: Route::ByMailbox(self) }
+    }
+}
+
+impl StoreTransport for Store {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, StoreError>> {
+        Box::pin(self.request(request))
+    }
+}
+
+impl StoreTransport for DetachedStore {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, StoreError>> {
+        Box::pin(self.request(request))
     }
 }

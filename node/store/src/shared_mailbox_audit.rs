@@ -12,8 +12,7 @@ use posthouse_mime::{
 };
 
 use crate::{
-    Flags, FolderUse, MailboxId, Message, NewItem, Refusal, Request, Response, StoreError, Stores,
-    UidSet,
+    CallError, CallResult, Flags, FolderUse, MailboxId, Message, NewItem, Refusal, Stores, UidSet,
 };
 
 /// The number of entries that are retained.
@@ -86,13 +85,10 @@ impl Stores {
         audit_entry: &SharedMailboxAuditEntry,
         at: Timestamp,
     ) {
-        let cause = match self.append_audit_entry(mailbox, audit_entry, at).await {
-            Ok(Response::Refused(refusal)) => refusal.to_string(),
-            Ok(_) => return,
-            Err(error) => error.to_string(),
-        };
-        tracing::warn!(target: "warning", mailbox = %mailbox.0, cause,
-            "cannot write to the activity log of a shared mailbox");
+        if let Err(cause) = self.append_audit_entry(mailbox, audit_entry, at).await {
+            tracing::warn!(target: "warning", mailbox = %mailbox.0, %cause,
+                "cannot write to the activity log of a shared mailbox");
+        }
     }
 
     async fn append_audit_entry(
@@ -100,27 +96,32 @@ impl Stores {
         mailbox: MailboxId,
         audit_entry: &SharedMailboxAuditEntry,
         at: Timestamp,
-    ) -> Result<Response, StoreError> {
+    ) -> CallResult<()> {
         let flags = Flags { system: Flags::SEEN, keywords: Vec::new() };
         let item =
             NewItem { message: Message(audit_entry.to_message(at).into()), flags, received: at };
-        let name = || SharedMailboxAuditEntry::FOLDER.to_owned();
-        let append = Request::Append { mailbox, folder: name(), messages: vec![item] };
-        let mut response = self.request(append.clone()).await?;
-        if response == Response::Refused(Refusal::NoSuchFolder) {
-            let purpose = FolderUse::None;
-            self.request(Request::CreateFolder { mailbox, name: name(), purpose }).await?;
-            self.request(Request::Subscribe { mailbox, name: name(), subscribed: true }).await?;
-            response = self.request(append).await?;
-        }
-        if let Response::Appended { folder, uids, .. } = &response
-            && let Some(uid) =
-                uids.first().filter(|uid| **uid > MAX_ENTRIES && **uid % TRIM_INTERVAL == 0)
+        let client = self.mailbox(mailbox);
+        let name = SharedMailboxAuditEntry::FOLDER;
+        let appended = match client.append(name, vec![item.clone()]).await {
+            Err(CallError::Refused(Refusal::NoSuchFolder)) => {
+                match client.create_folder(name, FolderUse::None).await {
+                    // Another member's action may have just created the folder.
+                    Ok(_) | Err(CallError::Refused(Refusal::FolderExists)) => {}
+                    Err(error) => return Err(error),
+                }
+                client.subscribe(name, true).await?;
+                client.append(name, vec![item]).await?
+            }
+            result => result?,
+        };
+        if let Some(&uid) = appended.uids.first()
+            && uid > MAX_ENTRIES
+            && uid.is_multiple_of(TRIM_INTERVAL)
         {
-            let (folder, uids) = (*folder, UidSet(vec![(1, uid - MAX_ENTRIES)]));
-            return self.without_audit().request(Request::Remove { mailbox, folder, uids }).await;
+            let oldest = UidSet(vec![(1, uid - MAX_ENTRIES)]);
+            self.without_audit().mailbox(mailbox).remove_items(appended.folder, oldest).await?;
         }
-        Ok(response)
+        Ok(())
     }
 }
 

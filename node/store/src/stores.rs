@@ -319,8 +319,12 @@ impl Stores {
 
     /// Returns a call with a new request id and the current time.
     pub fn new_call(&self, request: Request) -> Call {
-        let id = RequestId(self.inner.env.random.u128());
+        let id = self.new_request_id();
         Call { id, at: self.inner.locator.call_time(&request, self.inner.env.clock.now()), request }
+    }
+
+    pub(crate) fn new_request_id(&self) -> RequestId {
+        RequestId(self.inner.env.random.u128())
     }
 
     /// Returns the cluster level, which all members support.

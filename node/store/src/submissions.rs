@@ -84,7 +84,7 @@ pub struct HeldSubmission {
 
 impl HeldSubmission {
     /// Returns the request that holds `message` again. See [`SubmissionOptions::known`].
-    pub fn into_request(self, message: Message, known: Vec<DeliveryId>) -> Request {
+    pub(crate) fn into_request(self, message: Message, known: Vec<DeliveryId>) -> Request {
         let Self { submission, key, envelope, recipients, archive } = self;
         let Submission { id, owner, send_at, note, audit_entry, .. } = submission;
         let options =

@@ -3,12 +3,12 @@
 use bytes::Bytes;
 
 use super::{
-    Appended, CallResult, Copied, Expunged, Flagged, FolderUids, ItemChanges, ItemPage,
+    Appended, CallError, CallResult, Copied, Expunged, Flagged, FolderUids, ItemChanges, ItemPage,
     MailboxClient, QuotaUsage, SearchMatches, call,
 };
 use crate::{
     BodyHash, FlagChange, Flags, Folder, FolderId, FolderUse, Item, ItemParts, ModSeq, NewItem,
-    Query, Quota, Request, Response, SortKey, Uid, UidSet,
+    Query, Quota, RecoverableChange, Request, Response, SortKey, Uid, UidSet,
 };
 
 impl MailboxClient<'_> {
@@ -62,6 +62,13 @@ impl MailboxClient<'_> {
     /// Sends [`Request::RemoveFolder`].
     pub async fn remove_folder(self, name: &str) -> CallResult<()> {
         let request = Request::RemoveFolder { mailbox: self.mailbox, name: name.to_owned() };
+        call!(self, request, Response::Done => ())
+    }
+
+    /// Sends [`RecoverableChange::RemoveEmpty`].
+    pub async fn remove_empty_folder(self, folder: FolderId) -> CallResult<()> {
+        let change = RecoverableChange::RemoveEmpty(folder);
+        let request = Request::ChangeRecoverable { mailbox: self.mailbox, change };
         call!(self, request, Response::Done => ())
     }
 
@@ -154,6 +161,29 @@ impl MailboxClient<'_> {
         call!(self, request, Response::Appended { folder, uid_validity, uids } => {
             Appended { folder, uid_validity, uids }
         })
+    }
+
+    /// Returns the result of an interrupted [`Self::append`], or `None` if the store knows of none.
+    /// The client must have the request id of that call; see [`crate::Stores::mailbox_once`].
+    ///
+    /// This sends a write that changes nothing. The store executes one request per id, so an append
+    /// that is still in flight can no longer take effect afterwards.
+    pub async fn settle_append(self, folder: FolderId) -> CallResult<Option<Appended>> {
+        let request = Request::SetFlags {
+            mailbox: self.mailbox,
+            folder,
+            uids: UidSet::default(),
+            change: FlagChange::Add,
+            flags: Flags::default(),
+            unchanged_since: None,
+        };
+        match self.route.send(request).await? {
+            Response::Appended { folder, uid_validity, uids } => {
+                Ok(Some(Appended { folder, uid_validity, uids }))
+            }
+            Response::Flagged { .. } => Ok(None),
+            other => Err(CallError::from_response(other)),
+        }
     }
 
     /// Sends [`Request::SetFlags`].
