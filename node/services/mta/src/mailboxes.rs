@@ -2,7 +2,12 @@
 
 use posthouse_directory::{AccountFilter, AccountId, DeliveryTarget, Directory, Rights};
 use posthouse_smtp_proto::Address;
-use posthouse_store::{MailboxId, Quota, Request, StoreError, Stores};
+use posthouse_store::{
+    CallError, CallResult, LocalRecipient, MailboxId, NewDelivery, Quota, Refusal, RelayRecipient,
+    Stores,
+};
+
+use crate::spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX};
 
 /// Maximum number of accounts scanned to find the administrators for postmaster and other role
 /// addresses.
@@ -54,15 +59,74 @@ pub(crate) fn mailbox_quota(directory: &Directory, account: AccountId) -> Quota 
     Quota { bytes, items }
 }
 
-/// Creates the mailboxes that do not exist yet, and updates the quota of the others.
+/// Creates the mailboxes that do not exist yet, and updates the quota of the others. If the store
+/// refuses one, the others are still created. A mailbox that is being moved exists and is skipped.
 pub(crate) async fn create_mailboxes(
     stores: &Stores,
     directory: &Directory,
     mailboxes: impl Iterator<Item = MailboxId>,
-) -> Result<(), StoreError> {
+) -> CallResult<()> {
+    let mut result = Ok(());
     for mailbox in mailboxes {
         let quota = mailbox_quota(directory, AccountId(mailbox.0));
-        stores.request(Request::CreateMailbox { mailbox, quota }).await?;
+        match stores.mailbox(mailbox).create(quota).await {
+            Ok(()) => {}
+            Err(CallError::Refused(refusal)) if refusal.is_transient() => {}
+            Err(error @ CallError::Refused(_)) => result = Err(error),
+            Err(error) => return Err(error),
+        }
+    }
+    result
+}
+
+/// Delivers a notice that the server sends only once. If the mailbox is full, the notice waits in
+/// the spool like other mail.
+pub(crate) async fn deliver_notice(
+    stores: &Stores,
+    notice: NewDelivery<LocalRecipient>,
+) -> CallResult<()> {
+    match stores.by_recipient().deliver_once(notice.clone()).await {
+        Err(CallError::Refused(Refusal::OverQuota(_))) => {}
+        result => return result,
+    }
+    for LocalRecipient { mailbox, address } in notice.local.clone() {
+        // The recipient is named by id, because a user without an address is notified too.
+        let domain = address.rsplit('@').next().unwrap_or_default();
+        let address = format!("{}@{domain}", mailbox.0.simple());
+        let notify = FLAG_MAILBOX | FLAG_ACCOUNT_ID | FLAG_LEAVER_RESOLVED;
+        let relay = vec![RelayRecipient { address, original: None, notify }];
+        let spooled = NewDelivery { local: Vec::new(), relay, ..notice.clone() };
+        stores.in_store(stores.store_of(mailbox)).deliver_once(spooled).await?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions};
+    use posthouse_directory::{DirectoryOptions, new_id};
+    use posthouse_store::{Store, StoreOptions};
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn refused_creation_is_reported_and_does_not_stop_the_others() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = |name| folder.path().join(name);
+        let options = NodeOptions::standalone(NodeId(1), path("log"));
+        let node = Node::open(Environment::real(), options).await.unwrap();
+        let options = DirectoryOptions { folder: path("domain"), bootstrap: true };
+        let directory = Directory::open(&node, options).await.unwrap();
+        let options =
+            StoreOptions { group: GroupId(1), folder: path("store"), bootstrap: true, readers: 1 };
+        let stores = Stores::single(Store::open(&node, options).await.unwrap());
+        let [transferred, target, new] = [(); 3].map(|()| MailboxId(new_id()));
+        create_mailboxes(&stores, &directory, [transferred, target].into_iter()).await.unwrap();
+        let store = stores.in_store(GroupId(1));
+        while store.transfer_mailbox(transferred, target, "Former user").await.unwrap() {}
+
+        let result = create_mailboxes(&stores, &directory, [transferred, new].into_iter()).await;
+        assert!(matches!(result, Err(CallError::Refused(Refusal::NoSuchMailbox(_)))), "{result:?}");
+        stores.mailbox(new).quota().await.unwrap();
+    }
 }

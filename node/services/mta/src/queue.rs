@@ -60,7 +60,7 @@ use posthouse_directory::Directory;
 use posthouse_groupware::TimeZones;
 use posthouse_jobs::wait_for_event;
 use posthouse_net::{ServerFuture, dns::Resolver, tls};
-use posthouse_store::{Event, Request, Response, SpoolEntry, SpoolId, Store, Stores};
+use posthouse_store::{Event, SpoolEntry, SpoolId, Store, StoreClient, Stores};
 use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -306,12 +306,8 @@ async fn start_due(
     let mut after = SpoolId(0);
     while !context.in_flight.lock().is_full() {
         let due = Some(context.env.clock.now());
-        let entries = match store.request(Request::Spool { after, limit: PAGE_SIZE, due }).await {
-            Ok(Response::Spool(entries)) => entries,
-            Ok(other) => {
-                tracing::error!(target: "error", ?other, "cannot list the queue");
-                return;
-            }
+        let entries = match StoreClient::new(store).spool(after, PAGE_SIZE, due).await {
+            Ok(entries) => entries,
             Err(error) => {
                 tracing::warn!(target: "warning", %error, "cannot list the queue");
                 return;

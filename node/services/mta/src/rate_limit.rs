@@ -13,7 +13,9 @@ use posthouse_directory::{
 };
 use posthouse_filter::rules::sending_lock;
 use posthouse_smtp_proto::{Address, Rejection, Reply};
-use posthouse_store::{DeliveryId, Envelope, MailboxId, Message, RelayRecipient, Request, Stores};
+use posthouse_store::{
+    DeliveryId, Envelope, MailboxId, Message, NewDelivery, RelayRecipient, Stores,
+};
 
 use crate::{
     message::Notification,
@@ -274,7 +276,7 @@ impl OutboundLimiter {
         let (host, at) = (&self.host, self.env.clock.now());
         let message = Notification { host, id, at, from: &postmaster, to, subject, text }.build();
         let recipient = |address| RelayRecipient { address, original: None, notify: 0 };
-        let request = Request::DeliverOnce {
+        let new = NewDelivery {
             delivery: DeliveryId(id),
             envelope: Envelope {
                 sender: String::new(),
@@ -288,7 +290,7 @@ impl OutboundLimiter {
             message: Message(message.into()),
         };
         let store = self.stores.store_of(MailboxId(account.0));
-        if let Err(error) = self.stores.request_in(store, request).await {
+        if let Err(error) = self.stores.in_store(store).deliver_once(new).await {
             tracing::warn!(target: "warning", %error, subject, "cannot send the rate limit notification");
         }
     }

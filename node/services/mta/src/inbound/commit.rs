@@ -11,8 +11,8 @@ use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_filter::{reports, rules::has_rules};
 use posthouse_smtp_proto::{Address, BodyType, Reply};
 use posthouse_store::{
-    DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId, Message, Quota, Refusal,
-    RelayRecipient, Request, Response, StoreError, Stores, SubmissionChange,
+    CallError, CallResult, DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId,
+    Message, NewDelivery, Quota, Refusal, RelayRecipient, StoreError, Stores, SubmissionChange,
 };
 
 use super::{
@@ -130,9 +130,15 @@ impl Mta {
             let Some(store_plan) = self.plan_for_store(&plan, store) else { return reply };
             let nothing_relayed = store_plan.relay.is_empty();
             let local = self.placements(&store_plan, &selector);
-            let request = store_plan.request(delivery, envelope.clone(), local, message.clone());
-            match self.request_delivery(&stores, store, request).await {
-                Ok(response @ (Response::Accepted { .. } | Response::Delivered { .. })) => {
+            let new = NewDelivery {
+                delivery,
+                envelope: envelope.clone(),
+                local,
+                relay: store_plan.relay.clone(),
+                message: message.clone(),
+            };
+            match self.request_delivery(&stores, store, &store_plan, new).await {
+                Ok(duplicates) => {
                     if let Some(tracker) = &self.tracker {
                         let delivery_ref = (delivery, &envelope, self.env.clock.now());
                         let local = store_plan.local.keys();
@@ -142,26 +148,23 @@ impl Mta {
                             local,
                             delivery_ref,
                         );
-                        if let Response::Delivered { duplicates } = response {
-                            tracker.record_duplicates(&self.directory, &duplicates, delivery_ref);
-                        }
+                        tracker.record_duplicates(&self.directory, &duplicates, delivery_ref);
                     }
                     return self.acceptance_reply(&plan, store);
                 }
-                Ok(response) => {
+                Err(CallError::Refused(refusal)) => {
                     let local = store_plan.local.into_keys().collect();
-                    if let Err(reply) =
-                        self.prepare_retry(&stores, &mut plan, local, response).await
+                    if let Err(reply) = self.prepare_retry(&stores, &mut plan, local, refusal).await
                     {
                         return reply;
                     }
                 }
                 // Another store can be tried if the request certainly had no effect, or if it
                 // covered only mailboxes, which deduplicate deliveries from any route.
-                Err(error @ (StoreError::Unreachable(_) | StoreError::Unavailable(_)))
-                    if nothing_relayed || matches!(error, StoreError::Unreachable(_)) =>
-                {
-                    reply = store_error_reply(&error);
+                Err(CallError::Failed(
+                    error @ (StoreError::Unreachable(_) | StoreError::Unavailable(_)),
+                )) if nothing_relayed || matches!(error, StoreError::Unreachable(_)) => {
+                    reply = store_error_reply(&error.into());
                     excluded.insert(store);
                 }
                 Err(error) => return store_error_reply(&error),
@@ -177,18 +180,20 @@ impl Mta {
         &self,
         stores: &Stores,
         store: GroupId,
-        request: Request,
-    ) -> Result<Response, StoreError> {
-        let call = stores.new_call(request);
+        plan: &DeliveryPlan,
+        new: NewDelivery<FolderDelivery>,
+    ) -> CallResult<Vec<MailboxId>> {
         if !stores.is_archiving_enabled() {
-            return stores.call_in(store, call).await;
+            return plan.deliver(stores.in_store(store), new).await;
         }
+        let client = stores.in_store_once(store);
         let deadline = self.env.clock.monotonic() + ARCHIVED_RESPONSE_TIMEOUT;
-        let first = stores.call_in(store, call.clone()).await;
-        let may_have_applied = matches!(first, Err(StoreError::Unavailable(_)));
+        let first = plan.deliver(client, new.clone()).await;
+        let may_have_applied = matches!(first, Err(CallError::Failed(StoreError::Unavailable(_))));
         while may_have_applied && self.env.clock.monotonic() < deadline {
-            match stores.call_in(store, call.clone()).await {
-                Err(StoreError::Unavailable(_) | StoreError::Unreachable(_)) => {}
+            match plan.deliver(client, new.clone()).await {
+                Err(CallError::Failed(StoreError::Unavailable(_) | StoreError::Unreachable(_))) => {
+                }
                 result => return result,
             }
         }
@@ -234,32 +239,29 @@ impl Mta {
         stores: &Stores,
         plan: &mut DeliveryPlan,
         local: Vec<MailboxId>,
-        response: Response,
+        refusal: Refusal,
     ) -> Result<(), Reply> {
         let is_unlimited = |mailbox: &MailboxId| {
             mailbox_quota(&self.directory, AccountId(mailbox.0)) == Quota::default()
         };
-        match response {
+        match refusal {
             // The store still has a quota that has just been removed from the directory.
-            Response::Refused(Refusal::OverQuota(full)) if full.iter().any(is_unlimited) => {
+            Refusal::OverQuota(full) if full.iter().any(is_unlimited) => {
                 let outdated = full.into_iter().filter(is_unlimited);
                 let updated = create_mailboxes(stores, &self.directory, outdated).await;
                 updated.map_err(|error| store_error_reply(&error))
             }
-            Response::Refused(Refusal::NoSuchMailbox(_)) => {
+            Refusal::NoSuchMailbox(_) => {
                 let created = create_mailboxes(stores, &self.directory, local.into_iter()).await;
                 created.map_err(|error| store_error_reply(&error))
             }
-            Response::Refused(Refusal::OverQuota(full)) => {
+            Refusal::OverQuota(full) => {
                 self.spool_full_mailboxes(plan, &full).then_some(()).ok_or(Reply::MailboxFull)
             }
-            Response::Refused(Refusal::Moving(mailbox) | Refusal::Moved { mailbox, .. }) => {
+            Refusal::Moving(mailbox) | Refusal::Moved { mailbox, .. } => {
                 self.spool_mailbox(plan, mailbox).then_some(()).ok_or(Reply::StoreUnavailable)
             }
-            other => {
-                tracing::error!(target: "error", ?other, "the store rejected a message");
-                Err(Reply::StoreUnavailable)
-            }
+            other => Err(store_error_reply(&other.into())),
         }
     }
 

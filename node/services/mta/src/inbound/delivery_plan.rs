@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_smtp_proto::Address;
 use posthouse_store::{
-    DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId, Message, RelayRecipient,
-    Request,
+    CallResult, FolderDelivery, LocalRecipient, MailboxId, NewDelivery, RelayRecipient, StoreClient,
 };
 
 use crate::{spool_flags::NOTIFY_SUCCESS, transaction::Transaction};
@@ -105,18 +104,16 @@ impl DeliveryPlan {
         self.local.iter().map(recipient).collect()
     }
 
-    /// Returns the request that delivers to the folders in `local` and spools the other recipients.
-    pub(super) fn request(
+    /// Sends a delivery with the deduplication that this plan needs. Returns the mailboxes that are
+    /// known to have received the message before.
+    pub(super) async fn deliver(
         &self,
-        delivery: DeliveryId,
-        envelope: Envelope,
-        local: Vec<FolderDelivery>,
-        message: Message,
-    ) -> Request {
-        let relay = self.relay.clone();
+        store: StoreClient<'_>,
+        new: NewDelivery<FolderDelivery>,
+    ) -> CallResult<Vec<MailboxId>> {
         match self.is_spooled_once {
-            true => Request::DeliverTo { delivery, envelope, local, relay, message },
-            false => Request::DeliverRepeatable { delivery, envelope, local, relay, message },
+            true => store.deliver_to(new).await.map(|()| Vec::new()),
+            false => store.deliver_repeatable(new).await,
         }
     }
 

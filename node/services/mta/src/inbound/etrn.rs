@@ -5,7 +5,7 @@ use std::{collections::HashMap, time::Duration};
 use parking_lot::Mutex;
 use posthouse_directory::{Actor, DomainId};
 use posthouse_smtp_proto::Reply;
-use posthouse_store::{Request, Response, SpoolId};
+use posthouse_store::SpoolId;
 
 use super::Mta;
 use crate::queue::{ForwardingMode, flush_change};
@@ -54,14 +54,13 @@ impl Mta {
         let mut tried = 0;
         for store in self.stores.all() {
             let after = SpoolId::base(store);
-            let request = Request::Spool { after, limit: MAX_FLUSHED_PER_STORE, due: None };
-            let Ok(Response::Spool(entries)) = self.stores.request_in(store, request).await else {
+            let client = self.stores.in_store(store);
+            let Ok(entries) = client.spool(after, MAX_FLUSHED_PER_STORE, None).await else {
                 continue;
             };
             for entry in entries {
                 if entry.recipients.iter().any(|to| is_for(&to.recipient.address)) {
-                    let retry = Request::SpoolRetry { id: Some(entry.id) };
-                    tried += u32::from(self.stores.request_in(store, retry).await.is_ok());
+                    tried += u32::from(client.retry_spooled(Some(entry.id)).await.is_ok());
                 }
             }
         }

@@ -9,8 +9,8 @@ use posthouse_filter::verdict_header::StoredVerdict;
 use posthouse_mime::Header;
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
-    DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QuarantineChange,
-    RelayRecipient, Request, Stores,
+    DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QuarantineHold,
+    RelayRecipient, Stores,
 };
 
 use super::{
@@ -56,10 +56,10 @@ impl SpamForwards {
         let reason = verdict.map_or(HoldReason::SpamScore(0), |verdict| {
             deciding_check(&verdict.decided_by, verdict.points)
         });
-        request_hold(stores, directory, self.into_request(MailboxId(custodian.0), &reason)).await
+        request_hold(stores, directory, self.into_hold(MailboxId(custodian.0), &reason)).await
     }
 
-    fn into_request(self, custodian: MailboxId, reason: &HoldReason) -> Request {
+    fn into_hold(self, custodian: MailboxId, reason: &HoldReason) -> QuarantineHold {
         let Self { delivery, envelope, recipients, message } = self;
         let records = recipients.into_iter().map(|to| HoldRecord {
             release: derive_id(delivery, &format!("release {}", to.address)),
@@ -71,11 +71,11 @@ impl SpamForwards {
                 ..to
             }),
         });
-        Request::ChangeQuarantine(QuarantineChange::Hold {
+        QuarantineHold {
             delivery: derive_id(delivery, "hold forwards"),
             copies: records.map(|record| (custodian, record)).collect(),
             message,
-        })
+        }
     }
 }
 
@@ -102,7 +102,7 @@ impl Mta {
             message: Message(Bytes::copy_from_slice(message)),
         };
         let reason = deciding_check(&verdict.decided_by, verdict.points);
-        self.hold_in_store(held.into_request(custodian, &reason)).await?;
+        self.hold_in_store(held.into_hold(custodian, &reason)).await?;
         mail.held_forwards = forwards.into_iter().collect();
         Ok(())
     }

@@ -6,8 +6,8 @@ use posthouse_directory::Directory;
 use posthouse_filter::verdict::{DecidedBy, FilterAction, Verdict};
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
-    DeliveryId, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, QUARANTINE_LEVEL,
-    QuarantineChange, Refusal, Request, Response, Stores,
+    CallError, DeliveryId, HoldReason, HoldRecord, HoldTarget, MailboxId, Message,
+    QUARANTINE_LEVEL, QuarantineHold, Refusal, Stores,
 };
 
 use super::{
@@ -94,8 +94,8 @@ impl Mta {
             mail.collected.map_or_else(|| derive_id(mail.delivery, "hold"), |_| mail.delivery);
         let message = Message(message.into());
         for copies in by_store.into_values() {
-            let change = QuarantineChange::Hold { delivery, copies, message: message.clone() };
-            self.hold_in_store(Request::ChangeQuarantine(change)).await?;
+            self.hold_in_store(QuarantineHold { delivery, copies, message: message.clone() })
+                .await?;
         }
         Ok(())
     }
@@ -121,8 +121,8 @@ impl Mta {
         Ok(local.chain(remote).collect())
     }
 
-    pub(super) async fn hold_in_store(&self, request: Request) -> Result<(), Reply> {
-        request_hold(&self.stores, &self.directory, request).await
+    pub(super) async fn hold_in_store(&self, hold: QuarantineHold) -> Result<(), Reply> {
+        request_hold(&self.stores, &self.directory, hold).await
     }
 }
 
@@ -130,26 +130,27 @@ impl Mta {
 pub(super) async fn request_hold(
     stores: &Stores,
     directory: &Directory,
-    request: Request,
+    hold: QuarantineHold,
 ) -> Result<(), Reply> {
     let stores = stores.with_timeout(STORE_TIMEOUT);
-    let failed = |error| store_error_reply(&error);
-    let mut response = stores.request(request.clone()).await.map_err(failed)?;
-    if matches!(response, Response::Refused(Refusal::NoSuchMailbox(_))) {
-        let mailboxes = request.mailboxes().into_iter();
-        create_mailboxes(&stores, directory, mailboxes).await.map_err(failed)?;
-        response = stores.request(request).await.map_err(failed)?;
+    let mut result = stores.by_recipient().hold(hold.clone()).await;
+    if matches!(result, Err(CallError::Refused(Refusal::NoSuchMailbox(_)))) {
+        let mailboxes: Vec<_> = hold.copies.iter().map(|(mailbox, _)| *mailbox).collect();
+        let created = create_mailboxes(&stores, directory, mailboxes.into_iter()).await;
+        created.map_err(|error| store_error_reply(&error))?;
+        result = stores.by_recipient().hold(hold).await;
     }
-    match response {
-        Response::Done => Ok(()),
-        Response::Refused(Refusal::OverQuota(full)) => {
+    match result {
+        Ok(()) => Ok(()),
+        Err(CallError::Refused(Refusal::OverQuota(full))) => {
             tracing::warn!(target: "warning", mailboxes = ?full,
                 "a message was rejected because the quarantine of a mailbox is full");
             Err(Reply::MailboxFull)
         }
-        other => {
-            tracing::warn!(target: "warning", ?other, "cannot hold a message in the quarantine");
+        Err(CallError::Refused(refusal)) => {
+            tracing::warn!(target: "warning", %refusal, "cannot hold a message in the quarantine");
             Err(Reply::StoreUnavailable)
         }
+        Err(error) => Err(store_error_reply(&error)),
     }
 }

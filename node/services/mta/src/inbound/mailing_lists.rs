@@ -23,7 +23,7 @@ use posthouse_directory::{
 };
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
-    DeliveryId, Envelope, Message, RelayRecipient, Request, Response, StoreError,
+    CallError, DeliveryId, Envelope, Message, RelayRecipient, StoreError, Stores,
 };
 
 pub use list::List;
@@ -66,6 +66,15 @@ pub enum ListError {
     Quarantine(#[from] QuarantineError),
     #[error(transparent)]
     Store(#[from] StoreError),
+}
+
+impl From<CallError> for ListError {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Refused(refusal) => unavailable(refusal.to_string()),
+            CallError::Failed(error) => error.into(),
+        }
+    }
 }
 
 impl ListError {
@@ -216,11 +225,8 @@ impl MailingLists {
         Ok(Trigger { store, delivery: DeliveryId(self.mta.env.random.u128()) })
     }
 
-    async fn write(&self, store: GroupId, request: Request) -> Result<()> {
-        match self.mta.stores.with_timeout(STORE_TIMEOUT).request_in(store, request).await? {
-            Response::Refused(refusal) => Err(unavailable(refusal.to_string())),
-            _ => Ok(()),
-        }
+    fn stores(&self) -> Stores {
+        self.mta.stores.with_timeout(STORE_TIMEOUT)
     }
 
     async fn change(&self, changes: Vec<Change>) -> Result<()> {

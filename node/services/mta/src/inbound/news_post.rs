@@ -7,8 +7,8 @@ use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_filter::rules::sending_lock::is_locked;
 use posthouse_smtp_proto::{Address, MailFrom, MailParameters, Rejection, Reply};
 use posthouse_store::{
-    DeliveryFolder, DeliveryId, Flags, Folder, FolderDelivery, LocalRecipient, MailboxId, Message,
-    Refusal, Request, Response,
+    CallError, DeliveryFolder, DeliveryId, Flags, Folder, FolderDelivery, LocalRecipient,
+    MailboxId, Message, NewDelivery, Refusal,
 };
 
 use super::{
@@ -83,7 +83,7 @@ impl Mta {
         }
         self.filter(mail).await?;
         let message = self.complete_article(mail, user)?;
-        let request = Request::DeliverTo {
+        let new = NewDelivery {
             delivery: mail.delivery,
             envelope: envelope(&mail.transaction, &message),
             local: groups.iter().map(PostTarget::delivery).collect(),
@@ -91,10 +91,9 @@ impl Mta {
             message: Message(message.into()),
         };
         let origin = || provenance(Some(mail.peer), Some(user), &mail.transaction);
-        match self.stores.with_provenance(origin).request(request).await {
-            Ok(Response::Accepted { .. }) => Ok(()),
-            Ok(Response::Refused(Refusal::OverQuota(_))) => Err(Reply::MailboxFull.into()),
-            Ok(_) => Err(Reply::StoreUnavailable.into()),
+        match self.stores.with_provenance(origin).by_recipient().deliver_to(new).await {
+            Ok(()) => Ok(()),
+            Err(CallError::Refused(Refusal::OverQuota(_))) => Err(Reply::MailboxFull.into()),
             Err(error) => Err(store_error_reply(&error).into()),
         }
     }

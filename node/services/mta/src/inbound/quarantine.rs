@@ -18,8 +18,8 @@ use posthouse_filter::{
     spam_score::format_points,
 };
 use posthouse_store::{
-    HeldMessage, HoldReason, HoldTarget, MailboxId, Message, QUARANTINE_LEVEL, QuarantineChange,
-    QuarantineQuery, Refusal, RelayRecipient, Request, Response, StoreError, Uid,
+    CallError, HeldMessage, HoldReason, HoldTarget, MailboxId, Message, NewDelivery,
+    QUARANTINE_LEVEL, Refusal, RelayRecipient, StoreError, Uid,
 };
 
 pub(super) use digest::defang;
@@ -56,6 +56,16 @@ pub enum QuarantineError {
     Refused(Refusal),
     #[error(transparent)]
     Store(#[from] StoreError),
+}
+
+impl From<CallError> for QuarantineError {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Refused(Refusal::NotFound | Refusal::NoSuchMailbox(_)) => Self::NotFound,
+            CallError::Refused(refusal) => Self::Refused(refusal),
+            CallError::Failed(error) => Self::Store(error),
+        }
+    }
 }
 
 type Result<T> = std::result::Result<T, QuarantineError>;
@@ -95,11 +105,11 @@ impl Quarantine {
         if stores.level() < QUARANTINE_LEVEL {
             return (found, is_complete);
         }
-        let query = |id| stores.request_in(id, Request::Quarantine(QuarantineQuery::Mailboxes));
+        let query = |id| stores.in_store(id).quarantine_mailboxes();
         for response in join_all(stores.all().into_iter().map(query)).await {
             match response {
-                Ok(Response::QuarantineMailboxes(mailboxes)) => found.extend(mailboxes),
-                _ => is_complete = false,
+                Ok(mailboxes) => found.extend(mailboxes),
+                Err(_) => is_complete = false,
             }
         }
         found.sort_unstable();
@@ -120,16 +130,12 @@ impl Quarantine {
         if self.0.stores.level() < QUARANTINE_LEVEL {
             return Ok(Vec::new());
         }
-        match self.request(Request::Quarantine(QuarantineQuery::Messages { mailbox, uid })).await {
-            Ok(Response::HeldMessages(messages)) => Ok(messages),
-            Ok(_) => Err(unavailable("unexpected response")),
-            Err(QuarantineError::NotFound) => Ok(Vec::new()),
-            Err(error) => Err(error),
+        match self.0.stores.mailbox(mailbox).held_messages(uid).await {
+            Err(CallError::Refused(Refusal::NotFound | Refusal::NoSuchMailbox(_))) => {
+                Ok(Vec::new())
+            }
+            result => Ok(result?),
         }
-    }
-
-    async fn request(&self, request: Request) -> Result<Response> {
-        accepted(self.0.stores.request(request).await?)
     }
 
     /// Returns whether the owner of the mailbox may see the message in lists and digests.
@@ -184,10 +190,7 @@ impl Quarantine {
     }
 
     pub(super) async fn body(&self, held: &HeldMessage) -> Result<Bytes> {
-        match self.request(Request::Body { mailbox: held.mailbox, body: held.body }).await? {
-            Response::Body(bytes) => Ok(bytes),
-            _ => Err(unavailable("unexpected response")),
-        }
+        Ok(self.0.stores.mailbox(held.mailbox).body(held.body).await?)
     }
 
     /// Returns the text of the message and the names of its attachments.
@@ -209,7 +212,7 @@ impl Quarantine {
         if !(skip_scan && matches!(by, Requester::Administrator(_))) {
             self.scan(held, &message).await?;
         }
-        let request = Request::DeliverOnce {
+        let new = NewDelivery {
             delivery: held.record.release,
             envelope: held.record.envelope.clone(),
             local: Vec::new(),
@@ -217,7 +220,7 @@ impl Quarantine {
             message: Message(message.clone()),
         };
         let stores = &self.0.stores;
-        accepted(stores.request_in(stores.store_of(held.mailbox), request).await?)?;
+        stores.in_store(stores.store_of(held.mailbox)).deliver_once(new).await?;
         if self.remove(held).await? {
             self.track(held, EventKind::Released, &format!("Released by {}.", by.name()));
             self.train_as_ham(held, message);
@@ -310,9 +313,8 @@ impl Quarantine {
 
     /// Returns `false` if another request has removed the message first.
     async fn remove(&self, held: &HeldMessage) -> Result<bool> {
-        let change = QuarantineChange::Remove { mailbox: held.mailbox, uids: vec![held.uid] };
-        let response = self.request(Request::ChangeQuarantine(change)).await?;
-        Ok(matches!(response, Response::Expunged { uids, .. } if !uids.is_empty()))
+        let removed = self.0.stores.mailbox(held.mailbox).remove_held(vec![held.uid]).await?;
+        Ok(!removed.is_empty())
     }
 
     fn track(&self, held: &HeldMessage, what: EventKind, text: &str) {
@@ -344,16 +346,5 @@ impl Requester {
     fn name(&self) -> &str {
         let (Self::Administrator(name) | Self::Recipient(name)) = self;
         name
-    }
-}
-
-/// Converts a refusal into an error.
-fn accepted(response: Response) -> Result<Response> {
-    match response {
-        Response::Refused(Refusal::NotFound | Refusal::NoSuchMailbox(_)) => {
-            Err(QuarantineError::NotFound)
-        }
-        Response::Refused(refusal) => Err(QuarantineError::Refused(refusal)),
-        response => Ok(response),
     }
 }

@@ -4,11 +4,11 @@ use std::{net::IpAddr, time::Duration};
 
 use posthouse_directory::{AccountId, AccountKind, DeliveryTarget, Directory, key, name};
 use posthouse_smtp_proto::{Address, RcptTo, Reply};
-use posthouse_store::{MailboxId, Quota, Refusal, Request, Response, StoreError};
+use posthouse_store::{CallError, MailboxId, Quota, QuotaUsage, Refusal, Request, StoreError};
 
 use super::{Mta, dns_records::REPORT_LOCAL_PART, networks::is_internal, restrictions::SenderKind};
 use crate::{
-    mailboxes::{administrators, is_local, mailbox_quota, parse_remote},
+    mailboxes::{administrators, create_mailboxes, is_local, mailbox_quota, parse_remote},
     message::srs,
     queue::srs_key,
     transaction::{Channel, Recipient},
@@ -244,11 +244,11 @@ impl Mta {
             return Ok(());
         }
         let stores = self.stores.with_timeout(QUOTA_TIMEOUT);
-        match stores.request(Request::Quota { mailbox }).await {
-            Ok(Response::Quota { usage, quota }) => {
+        match stores.mailbox(mailbox).quota().await {
+            Ok(QuotaUsage { usage, quota }) => {
                 if quota != configured {
-                    let request = Request::CreateMailbox { mailbox, quota: configured };
-                    stores.request(request).await.map_err(|e| store_error_reply(&e))?;
+                    let updated = create_mailboxes(&stores, &self.directory, [mailbox].into_iter());
+                    updated.await.map_err(|error| store_error_reply(&error))?;
                 }
                 let bytes = configured
                     .bytes
@@ -256,11 +256,12 @@ impl Mta {
                 let items = configured.items.is_some_and(|max| usage.items >= max);
                 if bytes || items { Err(Reply::MailboxFull) } else { Ok(()) }
             }
-            Ok(Response::Refused(
-                Refusal::NoSuchMailbox(_) | Refusal::Moving(_) | Refusal::Moved { .. },
-            ))
-            | Err(StoreError::Unavailable(_) | StoreError::Unreachable(_)) => Ok(()),
-            Ok(_) => Err(Reply::StoreUnavailable),
+            Err(
+                CallError::Refused(
+                    Refusal::NoSuchMailbox(_) | Refusal::Moving(_) | Refusal::Moved { .. },
+                )
+                | CallError::Failed(StoreError::Unavailable(_) | StoreError::Unreachable(_)),
+            ) => Ok(()),
             Err(error) => Err(store_error_reply(&error)),
         }
     }
@@ -275,12 +276,10 @@ pub(super) fn is_report_address(directory: &Directory, address: &Address) -> boo
 }
 
 /// Logs a store error and returns the SMTP reply for it.
-pub(super) fn store_error_reply(error: &StoreError) -> Reply {
+pub(super) fn store_error_reply(error: &CallError) -> Reply {
     tracing::error!(target: "error", %error, "cannot accept mail: store error");
     match error {
-        StoreError::Storage(_) => Reply::DiskFull,
-        StoreError::Unavailable(_) | StoreError::Unreachable(_) | StoreError::Damaged(_) => {
-            Reply::StoreUnavailable
-        }
+        CallError::Failed(StoreError::Storage(_)) => Reply::DiskFull,
+        _ => Reply::StoreUnavailable,
     }
 }

@@ -5,11 +5,12 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::GroupId;
 use posthouse_store::{
-    HeldSubmission, Request, Response, StoreError, Submission, SubmissionChange, SubmissionQuery,
+    CallError, CallResult, HeldSubmission, Refusal, Submission, SubmissionChange,
 };
 
 use super::Mta;
 use crate::{
+    mailboxes::deliver_notice,
     queue::{UnsentReason, unsent_notice},
     tracking::TrackingEvent,
 };
@@ -53,25 +54,25 @@ impl ScheduledMail {
         let mut all: Vec<HeldSubmission> = Vec::new();
         loop {
             let after = all.last().map_or(0, |held| held.submission.created);
-            match stores
-                .request_in(store, Request::Submissions(SubmissionQuery::Held { after }))
-                .await
-            {
-                Ok(Response::HeldSubmissions(batch)) if batch.is_empty() => return Some(all),
-                Ok(Response::HeldSubmissions(batch)) => all.extend(batch),
-                _ => return None,
+            let batch = stores.in_store(store).held_submissions(after).await.ok()?;
+            if batch.is_empty() {
+                return Some(all);
             }
+            all.extend(batch);
         }
     }
 
     /// Cancels a message and notifies its owner, in whose Sent folder it remains. Returns `false`
     /// if it has already been sent.
-    pub async fn cancel(&self, store: GroupId, held: &Submission) -> Result<bool, StoreError> {
+    pub async fn cancel(&self, store: GroupId, held: &Submission) -> CallResult<bool> {
         let Mta { stores, directory, host, env, .. } = &*self.0;
         let stores = stores.with_timeout(STORE_TIMEOUT);
-        let request = Request::ChangeSubmission(SubmissionChange::Cancel(held.id));
-        if !matches!(stores.request_in(store, request).await?, Response::Submissions(_)) {
-            return Ok(false);
+        match stores.in_store(store).change_submission(SubmissionChange::Cancel(held.id)).await {
+            Ok(_) => {}
+            Err(CallError::Refused(Refusal::PreconditionFailed | Refusal::NotFound)) => {
+                return Ok(false);
+            }
+            Err(error) => return Err(error),
         }
         let now = env.clock.now();
         self.0.record(TrackingEvent::cancelled(
@@ -81,7 +82,7 @@ impl ScheduledMail {
         ));
         // The notice comes last, so that an unavailable mailbox cannot prevent the cancellation.
         let notice = unsent_notice(directory, host, now, held, UnsentReason::Cancelled);
-        if let Err(error) = stores.request(notice).await {
+        if let Err(error) = deliver_notice(&stores, notice).await {
             tracing::warn!(target: "warning", %error, "cannot notify the sender of a cancelled message");
         }
         Ok(true)

@@ -14,8 +14,8 @@ use posthouse_smtp_proto::{
     Reply, encode_xtext,
 };
 use posthouse_store::{
-    EnvelopeAddress, Refusal, Request, Response, Stores, Submission, SubmissionChange,
-    SubmissionError, SubmissionRequest, SubmissionService,
+    CallError, EnvelopeAddress, Refusal, Stores, Submission, SubmissionChange, SubmissionError,
+    SubmissionRequest, SubmissionService,
 };
 
 use super::{
@@ -179,17 +179,13 @@ impl Mta {
         change: SubmissionChange,
     ) -> Reply {
         let store = self.stores.store_of(submission.options.owner);
-        match stores.request_in(store, Request::ChangeSubmission(change)).await {
-            Ok(Response::Submissions(mut stored)) => {
-                submission.stored = stored.pop();
+        match stores.in_store(store).change_submission(change).await {
+            Ok(stored) => {
+                submission.stored = Some(stored);
                 Reply::Accepted
             }
-            Ok(Response::Refused(Refusal::OverQuota(_))) => Reply::TooManyHeld,
-            Ok(Response::Refused(Refusal::Limit(_))) => Reply::TooManyRecipients,
-            Ok(other) => {
-                tracing::error!(target: "error", ?other, "the store rejected a message");
-                Reply::StoreUnavailable
-            }
+            Err(CallError::Refused(Refusal::OverQuota(_))) => Reply::TooManyHeld,
+            Err(CallError::Refused(Refusal::Limit(_))) => Reply::TooManyRecipients,
             Err(error) => store_error_reply(&error),
         }
     }

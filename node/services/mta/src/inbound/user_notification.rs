@@ -2,9 +2,7 @@
 
 use posthouse_directory::Account;
 use posthouse_smtp_proto::Address;
-use posthouse_store::{
-    DeliveryId, Envelope, LocalRecipient, MailboxId, Message, Request, Response,
-};
+use posthouse_store::{DeliveryId, Envelope, LocalRecipient, MailboxId, Message, NewDelivery};
 
 use super::Mta;
 use crate::message::Notification;
@@ -31,16 +29,13 @@ impl Mta {
             eight_bit: true,
             utf8: false,
         };
-        let request = Request::DeliverOnce {
+        let new = NewDelivery {
             delivery,
             envelope,
             local: vec![LocalRecipient { mailbox: MailboxId(account.id.0), address: to }],
             relay: Vec::new(),
             message: Message(message.into()),
         };
-        match self.stores.request(request).await.map_err(|error| error.to_string())? {
-            Response::Refused(refusal) => Err(refusal.to_string()),
-            _ => Ok(()),
-        }
+        self.stores.by_recipient().deliver_once(new).await.map_err(|error| error.to_string())
     }
 }

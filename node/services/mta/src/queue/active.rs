@@ -17,7 +17,8 @@ use parking_lot::Mutex;
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_mime::Header;
 use posthouse_store::{
-    Message, Request, Response, SpoolEntry, SpoolId, SpoolRecipient, StoreError,
+    CallError, CallResult, Message, Refusal, SpoolEntry, SpoolId, SpoolRecipient, StoreClient,
+    StoreError,
 };
 
 use super::{
@@ -130,16 +131,15 @@ impl<'a> ActiveEntry<'a> {
             return Ok(message);
         }
         let id = self.entry.id;
-        let request = Request::SpoolBody { id };
-        match self.context.stores.request_in(self.store, request).await {
-            Ok(Response::Body(bytes)) => {
+        match self.context.stores.in_store(self.store).spool_body(id).await {
+            Ok(bytes) => {
                 self.subject.get_or_init(|| Header::parse(&bytes).subject().unwrap_or_default());
                 let message = Arc::new(Message(bytes));
                 *self.message.lock() = Arc::downgrade(&message);
                 Ok(message)
             }
-            Ok(_) => Err(LoadError::Removed),
-            Err(StoreError::Damaged(text)) => {
+            Err(CallError::Refused(Refusal::NotFound)) => Err(LoadError::Removed),
+            Err(CallError::Failed(StoreError::Damaged(text))) => {
                 tracing::error!(target: "error", id = id.0, text, "a queued message is damaged and cannot be sent");
                 Err(LoadError::Damaged(text))
             }
@@ -165,8 +165,8 @@ impl<'a> ActiveEntry<'a> {
         }
         let now = self.now();
         let after = SpoolId(self.entry.id.0.saturating_sub(1));
-        let request = Request::Spool { after, limit: 1, due: Some(now) };
-        let Ok(Response::Spool(due)) = local.request(request).await else { return false };
+        let replica = StoreClient::new(&local);
+        let Ok(due) = replica.spool(after, 1, Some(now)).await else { return false };
         let is_ours = |entry: &SpoolEntry| {
             entry.id == self.entry.id
                 && (entry.is_due(now) || entry.due == self.entry.due)
@@ -181,7 +181,7 @@ impl<'a> ActiveEntry<'a> {
             self.requested_until.store(until.0, Ordering::SeqCst);
             // The request goes to the local replica, so it succeeds only while this node is the
             // leader.
-            if !matches!(local.request(self.reschedule_request(until)).await, Ok(Response::Done)) {
+            if self.reschedule(replica, until).await.is_err() {
                 return false;
             }
             self.leased_until.store(until.0, Ordering::SeqCst);
@@ -212,9 +212,7 @@ impl<'a> ActiveEntry<'a> {
             let until = self.lease_expiry(now);
             self.requested_until.store(until.0, Ordering::SeqCst);
             // The renewal goes to the current leader, which may be another node.
-            let renewed =
-                self.context.stores.request_in(self.store, self.reschedule_request(until)).await;
-            if matches!(renewed, Ok(Response::Done)) {
+            if self.reschedule(self.context.stores.in_store(self.store), until).await.is_ok() {
                 self.leased_until.store(until.0, Ordering::SeqCst);
             }
         }
@@ -232,8 +230,7 @@ impl<'a> ActiveEntry<'a> {
             // An entry with deferred recipients keeps its retry time. Any other entry becomes due
             // immediately.
             let due = progress.due.unwrap_or(self.entry.accepted);
-            let released =
-                self.context.stores.request_in(self.store, self.reschedule_request(due)).await;
+            let released = self.reschedule(self.context.stores.in_store(self.store), due).await;
             tracing::debug!(target: "debug", id = self.entry.id.0, given = ?released, "released a queued message");
         }
         drop(progress);
@@ -253,12 +250,11 @@ impl<'a> ActiveEntry<'a> {
             return false;
         }
         let after = SpoolId(self.entry.id.0.saturating_sub(1));
-        let request = Request::Spool { after, limit: 1, due: None };
-        match self.context.stores.request_in(self.store, request).await {
-            Ok(Response::Spool(found)) => found
+        match self.context.stores.in_store(self.store).spool(after, 1, None).await {
+            Ok(found) => found
                 .first()
                 .is_some_and(|entry| entry.id == self.entry.id && entry.due == requested_until),
-            _ => false,
+            Err(_) => false,
         }
     }
 
@@ -269,8 +265,8 @@ impl<'a> ActiveEntry<'a> {
         if until == self.entry.accepted { until.after(Duration::from_millis(1)) } else { until }
     }
 
-    fn reschedule_request(&self, due: Timestamp) -> Request {
-        Request::SpoolUpdate { id: self.entry.id, outcomes: Vec::new(), due, dsn: None }
+    async fn reschedule(&self, store: StoreClient<'_>, due: Timestamp) -> CallResult<()> {
+        store.update_spooled(self.entry.id, Vec::new(), due, None).await
     }
 
     /// Records the results and the DSN that they cause atomically.

@@ -3,8 +3,8 @@
 use posthouse_directory::AccountId;
 use posthouse_filter::rules::sending_lock::is_locked;
 use posthouse_store::{
-    MailboxId, Request, Response, SharedMailboxAuditEntry, Store, Submission, SubmissionChange,
-    SubmissionQuery,
+    CallError, MailboxId, Refusal, SharedMailboxAuditEntry, Store, StoreClient, Submission,
+    SubmissionChange,
 };
 
 use super::{
@@ -12,7 +12,7 @@ use super::{
     local_delivery::STORE_TIMEOUT,
     unsent_notice::{UnsentReason, unsent_notice},
 };
-use crate::tracking::TrackingEvent;
+use crate::{mailboxes::deliver_notice, tracking::TrackingEvent};
 
 impl QueueContext {
     /// Releases or cancels the held messages that are due. A failed release stays due for the next
@@ -22,8 +22,8 @@ impl QueueContext {
             return;
         }
         let now = self.env.clock.now();
-        let response = store.request(Request::Submissions(SubmissionQuery::Due(now))).await;
-        let Ok(Response::Submissions(due)) = response else { return };
+        let replica = StoreClient::new(store);
+        let Ok(due) = replica.due_submissions(now).await else { return };
         for held in due {
             let hindrance = self.cancel_reason(AccountId(held.owner.0), &held.sender);
             let change = match hindrance {
@@ -31,15 +31,18 @@ impl QueueContext {
                 Some(_) => SubmissionChange::Cancel(held.id),
                 None => SubmissionChange::Release(held.id),
             };
-            match (store.request(Request::ChangeSubmission(change)).await, hindrance) {
-                (Ok(Response::Submissions(_)), None) => self.audit_release(&held),
-                (Ok(Response::Submissions(_)), Some(reason)) => {
+            match (replica.change_submission(change).await, hindrance) {
+                (Ok(_), None) => self.audit_release(&held),
+                (Ok(_), Some(reason)) => {
                     let event = TrackingEvent::cancelled(&held, now, reason);
                     self.tracker.iter().for_each(|tracker| tracker.record(event.clone()));
                 }
                 // The sender cancelled the message at the last moment.
-                (Ok(_), _) => {}
-                (Err(_), _) => return,
+                (Err(CallError::Refused(Refusal::PreconditionFailed)), _) => {}
+                (Err(CallError::Refused(refusal)), _) => {
+                    tracing::warn!(target: "warning", %refusal, "cannot release a scheduled message");
+                }
+                (Err(CallError::Failed(_)), _) => return,
             }
         }
     }
@@ -68,10 +71,16 @@ impl QueueContext {
     /// must be retried.
     async fn notify_unsent(&self, held: &Submission) -> bool {
         let (now, reason) = (self.env.clock.now(), UnsentReason::NotPermitted);
-        let request = unsent_notice(&self.directory, &self.host, now, held, reason);
-        match self.stores.with_timeout(STORE_TIMEOUT).request(request).await {
-            Ok(Response::Refused(refusal)) => !refusal.is_transient(),
-            answer => answer.is_ok(),
+        let notice = unsent_notice(&self.directory, &self.host, now, held, reason);
+        match deliver_notice(&self.stores.with_timeout(STORE_TIMEOUT), notice).await {
+            // The owner was deleted, so there is nobody to notify.
+            Ok(()) | Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => true,
+            Err(CallError::Refused(refusal)) if !refusal.is_transient() => {
+                tracing::warn!(target: "warning", %refusal,
+                    "cannot notify the sender of a cancelled message");
+                true
+            }
+            Err(_) => false,
         }
     }
 

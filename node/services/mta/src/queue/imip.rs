@@ -15,7 +15,7 @@ use posthouse_filter::{
 use posthouse_mime::{
     Header, is_winmail_meeting, may_have_calendar, may_have_winmail, parse_addresses,
 };
-use posthouse_store::{Message, OutgoingMessage, Request, Response, SpoolEntry};
+use posthouse_store::{Message, NewDelivery, OutgoingMessage, SpoolEntry};
 
 use super::{
     QueueContext,
@@ -127,12 +127,9 @@ impl QueueContext {
     ) -> Result<(), String> {
         for OutgoingMessage { delivery, envelope, recipients: relay, message } in mail {
             let local = Vec::new();
-            let request = Request::DeliverOnce { delivery, envelope, local, relay, message };
-            match self.stores.request_in(store, request).await {
-                Ok(Response::Accepted { .. }) => {}
-                Ok(other) => return Err(format!("cannot send the booking response: {other:?}")),
-                Err(error) => return Err(error.to_string()),
-            }
+            let new = NewDelivery { delivery, envelope, local, relay, message };
+            let spooled = self.stores.in_store(store).deliver_once(new).await;
+            spooled.map_err(|error| format!("cannot send the booking response: {error}"))?;
         }
         Ok(())
     }

@@ -17,8 +17,8 @@ use posthouse_cluster::GroupId;
 use posthouse_directory::{DeliveryTarget, QueuedRecipientFlags, Resolution};
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
-    DeliveryId, MailboxId, Message, RelayRecipient, Request, Response, SpoolEntry, SpoolRecipient,
-    StoreError,
+    CallError, DeliveryId, MailboxId, Message, NewDelivery, RelayRecipient, SpoolEntry,
+    SpoolRecipient, StoreError,
 };
 
 use super::{
@@ -335,22 +335,15 @@ impl QueueContext {
             return DeliveryOutcome::Delivered(None);
         }
         let address = &route.state.recipient.address;
-        let request = Request::DeliverOnce {
+        let new = NewDelivery {
             delivery: self.forward_id(delivery, address),
             envelope: entry.envelope.clone(),
             local: Vec::new(),
             relay: route.relay.clone(),
             message: message.clone(),
         };
-        match self.stores.without_archiving().request_in(store, request).await {
-            Ok(Response::Accepted { .. }) => DeliveryOutcome::Delivered(None),
-            Ok(other) => {
-                tracing::error!(target: "error", ?other, "the store rejected a message");
-                DeliveryOutcome::Deferred(DeliveryFailure::local(
-                    "4.3.0",
-                    "the store rejected the message",
-                ))
-            }
+        match self.stores.without_archiving().in_store(store).deliver_once(new).await {
+            Ok(()) => DeliveryOutcome::Delivered(None),
             Err(error) => store_error_outcome(&error),
         }
     }
@@ -389,12 +382,18 @@ fn store_unavailable(text: String) -> DeliveryOutcome {
     DeliveryOutcome::StoreUnavailable(DeliveryFailure::local("4.3.0", text))
 }
 
-pub(super) fn store_error_outcome(error: &StoreError) -> DeliveryOutcome {
+pub(super) fn store_error_outcome(error: &CallError) -> DeliveryOutcome {
     let failure = DeliveryFailure::local("4.3.0", error.to_string());
     match error {
-        StoreError::Unavailable(_) | StoreError::Unreachable(_) => {
+        CallError::Failed(StoreError::Unavailable(_) | StoreError::Unreachable(_)) => {
             DeliveryOutcome::StoreUnavailable(failure)
         }
-        StoreError::Storage(_) | StoreError::Damaged(_) => DeliveryOutcome::Deferred(failure),
+        CallError::Failed(StoreError::Storage(_) | StoreError::Damaged(_)) => {
+            DeliveryOutcome::Deferred(failure)
+        }
+        CallError::Refused(refusal) => {
+            tracing::error!(target: "error", %refusal, "the store rejected a message");
+            DeliveryOutcome::Deferred(failure)
+        }
     }
 }

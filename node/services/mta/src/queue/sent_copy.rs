@@ -3,8 +3,8 @@
 
 use posthouse_directory::AccountId;
 use posthouse_store::{
-    DeliveryFolder, DeliveryId, Flags, FolderDelivery, FolderUse, LocalRecipient, MailboxId,
-    Message, Refusal, RelayRecipient, Request, Response, SpoolEntry,
+    CallError, DeliveryFolder, DeliveryId, Flags, FolderDelivery, FolderUse, LocalRecipient,
+    MailboxId, Message, NewDelivery, Refusal, RelayRecipient, SpoolEntry,
 };
 
 use super::{
@@ -33,7 +33,7 @@ impl QueueContext {
         let mailbox = MailboxId(author.0);
         let recipient = LocalRecipient { mailbox, address: copy.address.clone() };
         let flags = Flags { system: Flags::SEEN, keywords: Vec::new() };
-        let request = Request::DeliverTo {
+        let new = NewDelivery {
             delivery: derive_id(&format!("{:032x} sent", delivery.0)),
             envelope: entry.envelope.clone(),
             local: vec![FolderDelivery {
@@ -44,21 +44,15 @@ impl QueueContext {
             relay: Vec::new(),
             message: message.clone(),
         };
-        let store = self.stores.store_of(mailbox);
-        match self
-            .stores
-            .with_timeout(STORE_TIMEOUT)
-            .without_archiving()
-            .request_in(store, request)
-            .await
-        {
-            Ok(Response::Refused(Refusal::OverQuota(_))) => {
+        let stores = self.stores.with_timeout(STORE_TIMEOUT).without_archiving();
+        match stores.in_store(stores.store_of(mailbox)).deliver_to(new).await {
+            Err(CallError::Refused(Refusal::OverQuota(_))) => {
                 DeliveryOutcome::Deferred(DeliveryFailure::local("4.2.2", "the mailbox is full"))
             }
-            Ok(Response::Refused(refusal)) => DeliveryOutcome::StoreUnavailable(
+            Err(CallError::Refused(refusal)) => DeliveryOutcome::StoreUnavailable(
                 DeliveryFailure::local("4.3.0", refusal.to_string()),
             ),
-            Ok(_) => DeliveryOutcome::Delivered(None),
+            Ok(()) => DeliveryOutcome::Delivered(None),
             Err(error) => store_error_outcome(&error),
         }
     }

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use posthouse_cluster::{GroupId, Timestamp};
+use posthouse_cluster::Timestamp;
 use posthouse_directory::{DeliveryTarget, key};
 use posthouse_store::{
-    DsnMessage, LocalRecipient, MailboxId, Message, Refusal, RelayRecipient, Request, Response,
+    CallError, DsnMessage, LocalRecipient, MailboxId, Message, Refusal, RelayRecipient,
 };
 
 use super::{
@@ -48,27 +48,44 @@ impl ActiveEntry<'_> {
             let report = self.build_report(route, &dsn, &original);
             self.context.create_dsn_mailboxes(report.as_ref()).await;
             let has_report = report.is_some();
-            let request = Request::SpoolUpdate {
-                id: self.entry.id,
-                outcomes: update.outcomes.clone(),
-                due,
-                dsn: report.map(Box::new),
-            };
-            match self.context.request_until_answered(self.store, request).await {
-                Some(Response::Done) => {
+            match self.update_until_answered(&update, due, report).await {
+                Some(Ok(())) => {
                     if has_report {
                         count_dsn(dsn.recipients);
                     }
                     return self.track_unreturned(&update, &dsn, has_report);
                 }
                 // `NotFound` means that an administrator has removed the entry.
-                Some(Response::Refused(Refusal::NotFound)) | None => return,
+                Some(Err(Refusal::NotFound)) | None => return,
                 // The sender's mailbox is being moved to another store, so the next DSN route is
                 // tried.
-                Some(Response::Refused(refusal)) if refusal.is_transient() => {}
-                Some(other) => {
+                Some(Err(refusal)) if refusal.is_transient() => {}
+                Some(Err(other)) => {
                     tracing::error!(target: "error", id = self.entry.id.0, ?other, way = ?route, "the store rejected a delivery status update");
                 }
+            }
+        }
+    }
+
+    /// Repeats the update until the store responds. Returns `None` if the service shuts down.
+    async fn update_until_answered(
+        &self,
+        update: &EntryUpdate,
+        due: Timestamp,
+        dsn: Option<DsnMessage>,
+    ) -> Option<Result<(), Refusal>> {
+        let store = self.context.stores.in_store_once(self.store);
+        loop {
+            let outcomes = update.outcomes.clone();
+            match store.update_spooled(self.entry.id, outcomes, due, dsn.clone()).await {
+                Ok(()) => return Some(Ok(())),
+                Err(CallError::Refused(refusal)) => return Some(Err(refusal)),
+                Err(CallError::Failed(error)) => {
+                    tracing::error!(target: "error", %error, "cannot record the delivery status, retrying");
+                }
+            }
+            if !self.context.wait_before_retry().await {
+                return None;
             }
         }
     }
@@ -197,23 +214,6 @@ impl QueueContext {
         let stores = self.stores.with_timeout(STORE_RETRY_DELAY);
         if let Err(error) = create_mailboxes(&stores, &self.directory, mailboxes).await {
             tracing::error!(target: "error", %error, "cannot create a mailbox");
-        }
-    }
-
-    /// Retries a request with the same request id until the store responds. Returns `None` if the
-    /// service shuts down.
-    async fn request_until_answered(&self, store: GroupId, request: Request) -> Option<Response> {
-        let call = self.stores.new_call(request);
-        loop {
-            match self.stores.call_in(store, call.clone()).await {
-                Ok(response) => return Some(response),
-                Err(error) => {
-                    tracing::error!(target: "error", %error, "cannot record the delivery status, retrying");
-                }
-            }
-            if !self.wait_before_retry().await {
-                return None;
-            }
         }
     }
 }

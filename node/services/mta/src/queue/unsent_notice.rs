@@ -3,7 +3,7 @@
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Directory};
 use posthouse_smtp_proto::Address;
-use posthouse_store::{LocalRecipient, OutgoingMessage, Request, Submission};
+use posthouse_store::{LocalRecipient, NewDelivery, OutgoingMessage, Submission};
 use serde_json::Value;
 
 use super::delivery_id::derive_id;
@@ -34,15 +34,15 @@ impl UnsentReason {
     }
 }
 
-/// Returns the request that delivers the notice to the owner of `held`, which must include its note.
-/// The request is idempotent.
+/// Returns the notice for the owner of `held`, which must include its note. The mailbox receives it
+/// once, however often it is delivered.
 pub fn unsent_notice(
     directory: &Directory,
     host: &str,
     at: Timestamp,
     held: &Submission,
     reason: UnsentReason,
-) -> Request {
+) -> NewDelivery<LocalRecipient> {
     let delivery = derive_id(&format!("{:032x} unsent", held.id.0));
     let from = Address::postmaster(&directory.cluster_name()).to_string();
     // The sender address of a delegate's message belongs to another user.
@@ -57,7 +57,7 @@ pub fn unsent_notice(
     let OutgoingMessage { envelope, message, .. } =
         OutgoingMessage::new(delivery.0, "", &[], notice.build());
     let local = vec![LocalRecipient { mailbox: held.owner, address: to }];
-    Request::DeliverOnce { delivery, envelope, local, relay: Vec::new(), message }
+    NewDelivery { delivery, envelope, local, relay: Vec::new(), message }
 }
 
 /// Lists the details by which the user recognises the message, one per line.

@@ -4,7 +4,7 @@
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, Change, DeliveryTarget, DomainId, TrainingSample};
 use posthouse_filter::bayes_training::{TrainingContext, training_samples};
-use posthouse_store::{MailboxId, Query, Request, Response};
+use posthouse_store::{MailboxId, Query};
 use serde::{Deserialize, Serialize};
 
 use super::{EventKind, MessageTracker, TrackingEvent};
@@ -118,16 +118,11 @@ async fn samples_from_mailboxes(
         Query::Header("received".to_owned(), format!("id {}", event.id)),
     ]);
     for mailbox in mailboxes {
-        let Ok(Response::Folders(folders)) =
-            training.stores.request(Request::Folders { mailbox }).await
-        else {
-            continue;
-        };
+        let client = training.stores.mailbox(mailbox);
+        let Ok(folders) = client.folders().await else { continue };
         for folder in folders.into_iter().filter(|folder| folder.purpose.is_mail()) {
-            let search = Request::Search { mailbox, folder: folder.id, query: query.clone() };
-            let Ok(Response::Found { uids, .. }) = training.stores.request(search).await else {
-                continue;
-            };
+            let Ok(found) = client.search(folder.id, query.clone()).await else { continue };
+            let uids = found.uids;
             if uids.0.is_empty() {
                 continue;
             }

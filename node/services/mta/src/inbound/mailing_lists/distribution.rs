@@ -7,7 +7,7 @@ use posthouse_filter::sender_auth::{AuthResult, ConnectionInfo, DmarcPolicy, aut
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
     DeliveryFolder, Envelope, Flags, FolderDelivery, FolderId, LocalRecipient, MailboxId, Message,
-    RelayRecipient, Request, Response,
+    NewDelivery, RelayRecipient,
 };
 use tokio::{runtime::Handle, time::Instant};
 
@@ -16,7 +16,7 @@ use super::{
     rewrite, unavailable,
 };
 use crate::{
-    inbound::{Mta, commit::STORE_TIMEOUT, delivery_plan::MailboxRecipient},
+    inbound::{Mta, delivery_plan::MailboxRecipient},
     message::with_delivered_to,
 };
 
@@ -60,13 +60,10 @@ impl MailingLists {
             utf8: mail.envelope.utf8,
         };
         let count = relay.len();
-        let request = Request::SpoolBatches {
-            delivery: trigger.delivery,
-            envelope: envelope.clone(),
-            relay,
-            message: message.clone(),
-        };
-        self.write(trigger.store, request).await?;
+        self.stores()
+            .in_store(trigger.store)
+            .spool_batches(trigger.delivery, envelope.clone(), relay, message.clone())
+            .await?;
         let archive = match self.file(list.id, trigger, &envelope, &message).await {
             Err(ListError::NoFolder) => " (its archive folder does not exist)",
             result => result.map(|()| "")?,
@@ -82,16 +79,15 @@ impl MailingLists {
         envelope: &Envelope,
         message: &Message,
     ) -> Result<()> {
-        let Mta { directory, stores, .. } = &*self.mta;
+        let directory = &self.mta.directory;
+        let stores = self.stores();
         let Some(GroupFolder { owner, folder }) = directory.get(group)? else { return Ok(()) };
         directory.entry(owner).ok_or(ListError::NoFolder)?;
         let (mailbox, folder) = (MailboxId(owner.0), FolderId(folder));
         // The store would deliver to a hidden inbox in place of a missing folder.
-        match stores.with_timeout(STORE_TIMEOUT).request(Request::Folders { mailbox }).await? {
-            Response::Folders(all)
-                if all.iter().any(|one| one.id == folder && one.is_present()) => {}
-            Response::Folders(_) => return Err(ListError::NoFolder),
-            other => return Err(unavailable(format!("cannot list the public folders: {other:?}"))),
+        let folders = stores.mailbox(mailbox).folders().await?;
+        if !folders.iter().any(|one| one.id == folder && one.is_present()) {
+            return Err(ListError::NoFolder);
         }
         let address = directory.addresses_of(group).into_iter().next().unwrap_or_default();
         let copy = FolderDelivery {
@@ -101,14 +97,14 @@ impl MailingLists {
         };
         // Delivered-To may name another recipient of the same transaction.
         let changed = with_delivered_to(&message.0, None).map(|bytes| Message(bytes.into()));
-        let request = Request::DeliverTo {
+        let new = NewDelivery {
             delivery: trigger.derive("public folder").delivery,
             envelope: envelope.clone(),
             local: vec![copy],
             relay: Vec::new(),
             message: changed.unwrap_or_else(|| message.clone()),
         };
-        self.write(stores.store_of(mailbox), request).await
+        Ok(stores.in_store(stores.store_of(mailbox)).deliver_to(new).await?)
     }
 }
 

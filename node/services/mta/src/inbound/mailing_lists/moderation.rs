@@ -4,7 +4,7 @@
 use posthouse_smtp_proto::Reply;
 use posthouse_store::{
     DeliveryId, HeldMessage, HoldReason, HoldRecord, HoldTarget, MailboxId, Message,
-    QuarantineChange, RelayRecipient, Request,
+    QuarantineHold, RelayRecipient,
 };
 
 use super::{
@@ -60,12 +60,12 @@ impl MailingLists {
             envelope: mail.envelope.clone(),
             target: HoldTarget::Remote(RelayRecipient { address, original: None, notify: 0 }),
         };
-        let change = QuarantineChange::Hold {
+        let hold = QuarantineHold {
             delivery: trigger.derive("hold").delivery,
             copies: vec![(mailbox, record)],
             message: mail.for_approval(list, trigger.delivery),
         };
-        let held = self.mta.hold_in_store(Request::ChangeQuarantine(change)).await;
+        let held = self.mta.hold_in_store(hold).await;
         if held == Err(Reply::MailboxFull) {
             return self.forward_to_moderators(list, trigger, mail).await;
         }

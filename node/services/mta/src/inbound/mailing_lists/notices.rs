@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use posthouse_directory::Change;
-use posthouse_store::{Envelope, Message, RelayRecipient, Request};
+use posthouse_store::{Envelope, Message, NewDelivery, RelayRecipient};
 
 use super::{
     List, ListError, MailingLists, Result, Trigger, incoming::Incoming, list::postmaster_of,
@@ -235,7 +235,7 @@ impl MailingLists {
             notify: 0,
         };
         let (relay, message) = (to.iter().map(recipient).collect(), Message(message.into()));
-        let request = Request::DeliverOnce { delivery, envelope, local: vec![], relay, message };
-        self.write(store, request).await
+        let new = NewDelivery { delivery, envelope, local: vec![], relay, message };
+        Ok(self.stores().in_store(store).deliver_once(new).await?)
     }
 }

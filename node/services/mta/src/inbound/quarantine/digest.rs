@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Rights, key};
-use posthouse_store::{DeliveryId, HeldMessage, HoldReason, MailboxId, QuarantineChange, Request};
+use posthouse_store::{DeliveryId, HeldMessage, HoldReason, MailboxId};
 
 use super::{Quarantine, Result, explain_hold, unavailable};
 use crate::{
@@ -85,8 +85,8 @@ impl Quarantine {
         let sent = self.0.notify_user(&owner, digest_id(&new), &subject, &text).await;
         sent.map_err(|error| unavailable(&error))?;
         let uids = new.iter().map(|held| held.uid).collect();
-        let change = QuarantineChange::MarkAnnounced { mailbox, uids };
-        self.request(Request::ChangeQuarantine(change)).await.map(|_| true)
+        self.0.stores.mailbox(mailbox).mark_announced(uids).await?;
+        Ok(true)
     }
 
     fn digest_text(

@@ -129,9 +129,8 @@ impl TestSite {
     }
 
     async fn spool(&self) -> Vec<SpoolEntry> {
-        let request = Request::Spool { after: SpoolId(0), limit: 10, due: None };
-        let Ok(Response::Spool(all)) = self.quarantine.request(request).await else { panic!() };
-        all
+        let store = self.quarantine.0.stores.in_store(GroupId(1));
+        store.spool(SpoolId(0), 10, None).await.unwrap()
     }
 }
 
@@ -206,8 +205,7 @@ async fn digest_arrives_once_when_several_nodes_send_it_and_mail_then_expires() 
     let later = Timestamp(held.received.0 + 1);
     assert!(join_all([send(later), send(later), send(later)]).await.contains(&true));
     assert!(!send(later).await, "a message is announced once");
-    let quota = quarantine.request(Request::Quota { mailbox }).await.unwrap();
-    assert!(matches!(quota, Response::Quota { usage, .. } if usage.items == 1), "{quota:?}");
+    assert_eq!(quarantine.0.stores.mailbox(mailbox).quota().await.unwrap().usage.items, 1);
 
     let expiry = held.received.after(Duration::from_secs(30 * 24 * 3600));
     for (now, remaining) in [(Timestamp(expiry.0 - 1), 1), (expiry, 0)] {

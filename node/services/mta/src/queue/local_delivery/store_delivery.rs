@@ -7,8 +7,8 @@ use posthouse_cluster::GroupId;
 use posthouse_directory::AccountId;
 use posthouse_filter::rules::has_rules;
 use posthouse_store::{
-    DeliveryFolder, FolderDelivery, FolderUse, LocalRecipient, MailboxId, Refusal, Request,
-    Response,
+    CallError, DeliveryFolder, FolderDelivery, FolderUse, LocalRecipient, MailboxId, NewDelivery,
+    Refusal,
 };
 
 use super::{
@@ -149,39 +149,34 @@ impl StoreDelivery<'_> {
             if self.pending.is_empty() {
                 return Ok(());
             }
-            match stores.request_in(self.target, self.request()).await {
-                Ok(Response::Accepted { .. }) => return Ok(()),
-                Ok(Response::Delivered { duplicates }) => {
+            match stores.in_store(self.target).deliver_repeatable(self.new_delivery()).await {
+                Ok(duplicates) => {
                     let outcome = DeliveryOutcome::Delivered(Some(DUPLICATE_NOTE.to_owned()));
                     self.outcomes.extend(duplicates.into_iter().map(|id| (id, outcome.clone())));
                     return Ok(());
                 }
-                Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => {
+                Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => {
                     let all = self.pending.keys().copied();
                     let created = create_mailboxes(&stores, &self.context.directory, all).await;
                     created.map_err(|error| store_error_outcome(&error))?;
                 }
-                Ok(Response::Refused(Refusal::OverQuota(full))) => {
+                Err(CallError::Refused(Refusal::OverQuota(full))) => {
                     for mailbox in full {
                         self.exclude(mailbox, deferred("4.2.2", "the mailbox is full"));
                     }
                 }
-                Ok(Response::Refused(
+                Err(CallError::Refused(
                     refusal @ (Refusal::Moving(mailbox) | Refusal::Moved { mailbox, .. }),
                 )) => self.exclude(mailbox, store_unavailable(refusal.to_string())),
-                Ok(other) => {
-                    tracing::error!(target: "error", ?other, "the store rejected a message");
-                    return Err(deferred("4.3.0", "the store rejected the message"));
-                }
                 Err(error) => return Err(store_error_outcome(&error)),
             }
         }
         Err(deferred("4.3.0", "cannot create the mailbox"))
     }
 
-    fn request(&self) -> Request {
+    fn new_delivery(&self) -> NewDelivery<FolderDelivery> {
         let local = self.pending.keys().filter_map(|mailbox| self.placements.get(mailbox));
-        Request::DeliverRepeatable {
+        NewDelivery {
             delivery: self.spooled.delivery,
             envelope: self.spooled.entry.envelope.clone(),
             local: local.flatten().cloned().collect(),

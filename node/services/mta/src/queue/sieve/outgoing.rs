@@ -4,7 +4,7 @@ use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_filter::rules::active_script;
 use posthouse_mime::Header;
 use posthouse_store::{
-    Envelope, FolderDelivery, Message, Refusal, RelayRecipient, Request, Response,
+    CallError, Envelope, FolderDelivery, Message, NewDelivery, Refusal, RelayRecipient,
 };
 
 use super::IncomingMessage;
@@ -87,18 +87,15 @@ impl QueueContext {
         to: &str,
         message: Vec<u8>,
     ) -> Result<(), String> {
-        let request = Request::DeliverOnce {
+        let new = NewDelivery {
             delivery: incoming.derive_id(action),
             envelope,
             local: Vec::new(),
             relay: vec![RelayRecipient { address: to.to_owned(), original: None, notify: 2 }],
             message: Message(message.into()),
         };
-        match self.stores.request_in(incoming.store, request).await {
-            Ok(Response::Accepted { .. }) => Ok(()),
-            Ok(other) => Err(format!("the store rejected a message: {other:?}")),
-            Err(error) => Err(error.to_string()),
-        }
+        let spooled = self.stores.in_store(incoming.store).deliver_once(new).await;
+        spooled.map_err(|error| error.to_string())
     }
 
     /// Stores the copy of an automatic reply. Returns `false` if the mailbox is full.
@@ -108,17 +105,16 @@ impl QueueContext {
         placement: FolderDelivery,
         message: Vec<u8>,
     ) -> Result<bool, String> {
-        let request = Request::DeliverTo {
+        let new = NewDelivery {
             delivery: incoming.derive_id("file reply"),
             envelope: Envelope { sender: String::new(), ..incoming.entry.envelope.clone() },
             local: vec![placement],
             relay: Vec::new(),
             message: Message(message.into()),
         };
-        match self.stores.without_archiving().request_in(incoming.store, request).await {
-            Ok(Response::Accepted { .. }) => Ok(true),
-            Ok(Response::Refused(Refusal::OverQuota(_))) => Ok(false),
-            Ok(other) => Err(format!("the store rejected a message: {other:?}")),
+        match self.stores.without_archiving().in_store(incoming.store).deliver_to(new).await {
+            Ok(()) => Ok(true),
+            Err(CallError::Refused(Refusal::OverQuota(_))) => Ok(false),
             Err(error) => Err(error.to_string()),
         }
     }
@@ -149,14 +145,14 @@ impl QueueContext {
         }
         .build();
         let envelope = Envelope { sender: String::new(), ..incoming.entry.envelope.clone() };
-        let request = Request::DeliverOnce {
+        let new = NewDelivery {
             delivery: derive_id(&format!("{} rules {} {script}", incoming.mailbox.0, now.0 / DAY)),
             envelope,
             local: vec![incoming.recipient()],
             relay: Vec::new(),
             message: Message(message.into()),
         };
-        if let Err(error) = self.stores.request(request).await {
+        if let Err(error) = self.stores.by_recipient().deliver_once(new).await {
             tracing::debug!(target: "debug", %error, "cannot notify the user of a Sieve error");
         }
     }
