@@ -6,12 +6,16 @@ use std::{
     time::Duration,
 };
 
-use futures_util::stream::{self, StreamExt};
+use futures_util::{
+    future::BoxFuture,
+    stream::{self, StreamExt},
+};
 use posthouse_cluster::{Environment, GroupId};
 use posthouse_store::{
-    AuditLogRow, BodyHash, ExportRequest, ExportResponse, Folder, FolderId, FolderState, FolderUse,
-    Item, MailEnvelope, MailboxId, MailboxState, Message, ModSeq, MoveStep, MovedEmail, MovedItem,
-    ObjectRow, Property, Refusal, Request, Response, StoreError, Stores, SyncPosition, Uid, UidSet,
+    AuditLogRow, BodyHash, CallError, CallResult, Folder, FolderId, FolderState, FolderUse, Item,
+    MailEnvelope, MailboxId, MailboxState, Message, ModSeq, MoveStep, MovedEmail, MovedItem,
+    ObjectRow, Property, Refusal, Request, Response, StoreClient, StoreError, StoreTransport,
+    Stores, SyncPosition, Uid, UidSet,
 };
 
 use crate::BackupError;
@@ -98,6 +102,26 @@ fn unavailable(error: impl std::fmt::Display) -> BackupError {
     BackupError::Unavailable(format!("a mailbox cannot be read: {error}"))
 }
 
+/// Separates data that was deleted during the backup from errors.
+fn classify<T>(result: CallResult<T>) -> ReadResult<T> {
+    match result {
+        Ok(value) => Ok(Ok(value)),
+        Err(CallError::Refused(
+            Refusal::NoSuchMailbox(_) | Refusal::NoSuchFolder | Refusal::NotFound,
+        )) => Ok(Err(NotFound)),
+        Err(CallError::Failed(error @ (StoreError::Storage(_) | StoreError::Damaged(_)))) => {
+            Err(BackupError::storage(error))
+        }
+        Err(error) => Err(unavailable(error)),
+    }
+}
+
+impl StoreTransport for MailboxReader<'_> {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, StoreError>> {
+        Box::pin(self.send_with_retries(request))
+    }
+}
+
 impl<'a> MailboxReader<'a> {
     pub(crate) fn new(
         stores: &'a Stores,
@@ -113,54 +137,40 @@ impl<'a> MailboxReader<'a> {
         self.store.unwrap_or_else(|| self.stores.store_of(self.mailbox))
     }
 
-    async fn request(&self, request: Request) -> ReadResult<Response> {
-        let mut redirect: Option<GroupId> = None;
-        let (mut reason, started) = (String::new(), self.env.clock.monotonic());
-        while self.env.clock.monotonic() < started + RETRY_TIMEOUT {
-            let store = redirect.take().unwrap_or_else(|| self.store());
-            self.requests.fetch_add(1, Ordering::Relaxed);
-            let response = match self.stores.request_in(store, request.clone()).await {
-                Ok(response) => response,
-                Err(error @ (StoreError::Unavailable(_) | StoreError::Unreachable(_))) => {
-                    reason = error.to_string();
-                    self.env.clock.sleep(RETRY_DELAY).await;
-                    continue;
-                }
-                Err(error) => return Err(BackupError::storage(error)),
-            };
-            match response {
-                Response::Refused(Refusal::Moved { to, .. }) if to != store => redirect = Some(to),
-                Response::Refused(refusal) if refusal.is_transient() => {
-                    reason = refusal.to_string();
-                    self.env.clock.sleep(RETRY_DELAY).await;
-                }
-                Response::Refused(
-                    Refusal::NoSuchMailbox(_) | Refusal::NoSuchFolder | Refusal::NotFound,
-                ) => return Ok(Err(NotFound)),
-                Response::Refused(refusal) => return Err(unavailable(refusal)),
-                response => return Ok(Ok(response)),
-            }
-        }
-        Err(unavailable(reason))
+    fn client(&self) -> StoreClient<'_> {
+        StoreClient::new(self)
     }
 
-    async fn export(&self, what: ExportRequest) -> ReadResult<ExportResponse> {
-        Ok(match self.request(Request::Export(what)).await? {
-            Ok(Response::Exported(exported)) => Ok(exported),
-            Ok(_) => return Err(unavailable("the store returned an unexpected response")),
-            Err(not_found) => Err(not_found),
-        })
+    /// Follows the mailbox to another store, and waits for a move or an election to end.
+    async fn send_with_retries(&self, request: Request) -> Result<Response, StoreError> {
+        let deadline = self.env.clock.monotonic() + RETRY_TIMEOUT;
+        let mut redirect: Option<GroupId> = None;
+        loop {
+            let store = redirect.take().unwrap_or_else(|| self.store());
+            self.requests.fetch_add(1, Ordering::Relaxed);
+            let result = self.stores.request_in(store, request.clone()).await;
+            match &result {
+                Ok(Response::Refused(Refusal::Moved { to, .. })) if *to != store => {
+                    redirect = Some(*to)
+                }
+                Ok(Response::Refused(refusal)) if refusal.is_transient() => {}
+                Err(StoreError::Unavailable(_) | StoreError::Unreachable(_)) => {}
+                _ => return result,
+            }
+            if redirect.is_none() {
+                self.env.clock.sleep(RETRY_DELAY).await;
+            }
+            if self.env.clock.monotonic() >= deadline {
+                return result;
+            }
+        }
     }
 
     /// Returns the mailbox's counters and folders, or `None` if the mailbox does not exist.
     pub(crate) async fn read_folders(
         &self,
     ) -> Result<Option<(MailboxState, Vec<FolderState>)>, BackupError> {
-        match self.export(ExportRequest::Mailbox { mailbox: self.mailbox }).await? {
-            Ok(ExportResponse::Mailbox { state, folders }) => Ok(Some((state, folders))),
-            Ok(_) => Err(unavailable("the store returned an unexpected response")),
-            Err(NotFound) => Ok(None),
-        }
+        Ok(classify(self.client().export_mailbox(self.mailbox).await)?.ok())
     }
 
     /// Returns a consistent snapshot of the changes relative to the `known` folders, or `None` if
@@ -209,12 +219,8 @@ impl<'a> MailboxReader<'a> {
     async fn read_items(&self, folder: FolderId, known: &mut FolderChanges) -> ReadResult<()> {
         let mailbox = self.mailbox;
         loop {
-            let after = known.until;
-            let items = match self.export(ExportRequest::Items { mailbox, folder, after }).await? {
-                Ok(ExportResponse::Items(items)) => items,
-                Ok(_) => return Err(unavailable("the store returned an unexpected response")),
-                Err(not_found) => return Ok(Err(not_found)),
-            };
+            let items = self.client().export_items(mailbox, folder, known.until).await;
+            let Ok(items) = classify(items)? else { return Ok(Err(NotFound)) };
             let Some(last) = items.last() else { break };
             known.until = SyncPosition { modseq: last.modseq, uid: last.uid };
             let is_full = items.len() >= MoveStep::CHUNK_SIZE;
@@ -223,13 +229,10 @@ impl<'a> MailboxReader<'a> {
                 break;
             }
         }
-        let existing = match self.request(Request::Uids { mailbox, folder }).await? {
-            Ok(Response::Uids { uids, .. }) => uids,
-            Ok(_) => return Err(unavailable("the store returned an unexpected response")),
-            Err(not_found) => return Ok(Err(not_found)),
-        };
-        known.items.retain(|uid, _| existing.contains(*uid));
-        known.existing = existing;
+        let existing = self.client().mailbox(mailbox).uids(folder).await;
+        let Ok(existing) = classify(existing)? else { return Ok(Err(NotFound)) };
+        known.items.retain(|uid, _| existing.uids.contains(*uid));
+        known.existing = existing.uids;
         Ok(Ok(()))
     }
 
@@ -246,21 +249,16 @@ impl<'a> MailboxReader<'a> {
         known.objects.rows.clear();
         let mut has_more = !is_mail;
         while has_more {
-            let rows = match self.export(ExportRequest::Objects { mailbox, folder, after }).await? {
-                Ok(ExportResponse::Objects(rows)) => rows,
-                Ok(_) => return Err(unavailable("the store returned an unexpected response")),
-                Err(not_found) => return Ok(Err(not_found)),
-            };
+            let rows = self.client().export_objects(mailbox, folder, after).await;
+            let Ok(rows) = classify(rows)? else { return Ok(Err(NotFound)) };
             let Some(last) = rows.last() else { break };
             after = (last.modseq, last.id.0);
             has_more = rows.len() >= MoveStep::CHUNK_SIZE;
             known.objects.rows.extend(rows.into_iter().filter(|row| row.uid > 0));
         }
-        match self.export(ExportRequest::Properties { mailbox, folder }).await? {
-            Ok(ExportResponse::Properties(properties)) => known.objects.properties = properties,
-            Ok(_) => return Err(unavailable("the store returned an unexpected response")),
-            Err(not_found) => return Ok(Err(not_found)),
-        }
+        let properties = self.client().export_properties(mailbox, folder).await;
+        let Ok(properties) = classify(properties)? else { return Ok(Err(NotFound)) };
+        known.objects.properties = properties;
         Ok(Ok(()))
     }
 
@@ -275,12 +273,8 @@ impl<'a> MailboxReader<'a> {
             return Ok(None);
         }
         let (mailbox, upto) = (self.mailbox, folder.highest_modseq);
-        let what = ExportRequest::Emails { mailbox, folder: folder.id, after: *after, upto };
-        let emails = match self.export(what).await? {
-            Ok(ExportResponse::Emails(emails)) => emails,
-            Ok(_) => return Err(unavailable("the store returned an unexpected response")),
-            Err(NotFound) => return Ok(None),
-        };
+        let emails = self.client().export_emails(mailbox, folder.id, *after, upto).await;
+        let Ok(emails) = classify(emails)? else { return Ok(None) };
         let Some(last) = emails.last() else { return Ok(None) };
         *after = SyncPosition { modseq: last.modseq, uid: last.uid };
         Ok(Some(emails))
@@ -298,13 +292,12 @@ impl<'a> MailboxReader<'a> {
         {
             return Ok(None);
         }
-        match self.export(ExportRequest::AuditLog { mailbox: self.mailbox, after: *after }).await? {
-            Ok(ExportResponse::AuditLog { rows, last }) => {
+        match classify(self.client().export_audit_log(self.mailbox, *after).await)? {
+            Ok((rows, last)) => {
                 until.get_or_insert(last);
                 *after = rows.last().map_or(*after, |row| row.number);
                 Ok((!rows.is_empty()).then_some(rows))
             }
-            Ok(_) => Err(unavailable("the store returned an unexpected response")),
             Err(NotFound) => Ok(None),
         }
     }
@@ -317,8 +310,7 @@ impl<'a> MailboxReader<'a> {
         uids: UidSet,
     ) -> HashMap<Uid, MailEnvelope> {
         let (mailbox, parts) = (self.mailbox, posthouse_store::ItemParts { structure: true });
-        let request = Request::Items { mailbox, folder, uids, parts, changed_since: 0 };
-        let Ok(Ok(Response::Items { items, .. })) = self.request(request).await else {
+        let Ok(items) = self.client().mailbox(mailbox).items(folder, uids, parts).await else {
             return HashMap::new();
         };
         // A serialised message structure starts with its envelope, so the envelope can be decoded
@@ -334,7 +326,7 @@ impl<'a> MailboxReader<'a> {
         hashes: &HashSet<BodyHash>,
     ) -> Result<(BTreeMap<BodyHash, Message>, Option<BackupError>), BackupError> {
         let read = |body: BodyHash| async move {
-            (body, self.request(Request::Body { mailbox: self.mailbox, body }).await)
+            (body, classify(self.client().mailbox(self.mailbox).body(body).await))
         };
         let is_local = self.stores.store(self.store()).is_some_and(|store| store.leads());
         let concurrency = if is_local { CONCURRENT_LOCAL_READS } else { CONCURRENT_REMOTE_READS };
@@ -342,8 +334,7 @@ impl<'a> MailboxReader<'a> {
         let (mut found, mut damaged) = (BTreeMap::new(), None);
         while let Some((body, response)) = responses.next().await {
             match response {
-                Ok(Ok(Response::Body(bytes))) => drop(found.insert(body, Message(bytes))),
-                Ok(Ok(_)) => return Err(unavailable("the store returned an unexpected response")),
+                Ok(Ok(bytes)) => drop(found.insert(body, Message(bytes))),
                 Ok(Err(NotFound)) => {}
                 Err(error @ BackupError::Storage(_)) => damaged = Some(error),
                 Err(error) => return Err(error),

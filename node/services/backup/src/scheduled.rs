@@ -11,8 +11,8 @@ use std::{
 
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_store::{
-    DeliveryId, HeldSubmission, Message, Refusal, Request, Response, Store, Stores, Submission,
-    SubmissionChange, SubmissionQuery,
+    CallError, DeliveryId, HeldSubmission, Message, Refusal, Store, StoreClient, Stores,
+    Submission, SubmissionChange,
 };
 use rusqlite::{Connection, OptionalExtension, params};
 
@@ -38,22 +38,20 @@ pub(crate) async fn save(stores: &Stores, store: GroupId, path: &Path) -> Result
     if stores.level() < Submission::BACKUP_LEVEL {
         return Ok(());
     }
+    let client = stores.in_store(store);
     let mut after = 0;
     loop {
-        let batch = match query(stores, store, SubmissionQuery::Held { after }).await? {
-            Response::HeldSubmissions(batch) => batch,
-            other => return Err(unreadable(store, format!("{other:?}"))),
-        };
+        let batch =
+            client.held_submissions(after).await.map_err(|error| unreadable(store, error))?;
         let Some(last) = batch.last() else { return Ok(()) };
         after = last.submission.created;
         for held in batch {
-            let message =
-                match query(stores, store, SubmissionQuery::Body(held.submission.id)).await? {
-                    Response::Body(message) => message,
-                    // The message was sent or cancelled in the meantime.
-                    Response::Refused(Refusal::NotFound) => continue,
-                    other => return Err(unreadable(store, format!("{other:?}"))),
-                };
+            let message = match client.submission_body(held.submission.id).await {
+                Ok(message) => message,
+                // The message was sent or cancelled in the meantime.
+                Err(CallError::Refused(Refusal::NotFound)) => continue,
+                Err(error) => return Err(unreadable(store, error)),
+            };
             let held = postcard::to_stdvec(&held).map_err(BackupError::storage)?;
             with_database(path, move |db| {
                 db.execute_batch(CREATE_TABLE)?;
@@ -65,11 +63,6 @@ pub(crate) async fn save(stores: &Stores, store: GroupId, path: &Path) -> Result
             .await?;
         }
     }
-}
-
-async fn query(stores: &Stores, store: GroupId, query: SubmissionQuery) -> Result<Response> {
-    let response = stores.request_in(store, Request::Submissions(query)).await;
-    response.map_err(|error| unreadable(store, error))
 }
 
 fn unreadable(GroupId(store): GroupId, cause: impl std::fmt::Display) -> BackupError {
@@ -103,21 +96,27 @@ impl ScheduledMessages {
     /// exceed their owner's limit now that all stores are merged.
     pub async fn restore(self, store: &Store, now: Timestamp) -> Result<Vec<Submission>> {
         let (mut skipped, mut by_key) = (Vec::new(), HashMap::<u128, Vec<DeliveryId>>::new());
+        let client = StoreClient::new(store);
         let mut after = 0;
         while let Some((held, message)) = self.next(&mut after).await? {
             let (submission, known) =
                 (held.submission.clone(), by_key.entry(held.key).or_default());
-            let request = held.into_request(message, known.clone());
-            if submission.send_at <= now
-                || matches!(apply(store, request).await?, Response::Refused(_))
-            {
+            if submission.send_at <= now {
                 skipped.push(submission);
                 continue;
             }
+            match client.restore_submission(held, message, known.clone()).await {
+                Ok(()) => {}
+                Err(CallError::Refused(_)) => {
+                    skipped.push(submission);
+                    continue;
+                }
+                Err(error) => return Err(BackupError::storage(error)),
+            }
             known.push(submission.id);
             if submission.hidden {
-                apply(store, Request::ChangeSubmission(SubmissionChange::Hide(submission.id)))
-                    .await?;
+                let hidden = client.change_submission(SubmissionChange::Hide(submission.id)).await;
+                hidden.map_err(BackupError::storage)?;
             }
         }
         std::fs::remove_file(&self.0)?;
@@ -137,8 +136,4 @@ impl ScheduledMessages {
         let held = postcard::from_bytes(&held).map_err(|_| BackupError::NewerFormat)?;
         Ok(Some((held, Message(message.into()))))
     }
-}
-
-async fn apply(store: &Store, request: Request) -> Result<Response> {
-    store.request(request).await.map_err(BackupError::storage)
 }

@@ -4,7 +4,7 @@ use std::io;
 
 use posthouse_cluster::GroupId;
 use posthouse_store::{
-    MailboxId, MailboxState, MoveChunk, MoveId, MoveStep, Request, Response, Store, SyncPosition,
+    MailboxId, MailboxState, MoveChunk, MoveId, MoveStep, Store, StoreClient, SyncPosition,
 };
 use tokio::io::AsyncRead;
 
@@ -176,13 +176,9 @@ impl<R: AsyncRead + Unpin + Send> FullRestore<R> {
 
 async fn apply_step(store: Option<&Store>, step: MoveStep) -> Result<(), BackupError> {
     let Some(store) = store else { return Ok(()) };
-    match store.request(Request::Moving(step)).await {
-        Ok(Response::Done) => Ok(()),
-        Ok(other) => {
-            Err(BackupError::Storage(format!("the store did not accept a mailbox: {other:?}")))
-        }
-        Err(error) => Err(BackupError::Storage(error.to_string())),
-    }
+    StoreClient::new(store).import(step).await.map_err(|error| {
+        BackupError::Storage(format!("the store did not accept a mailbox: {error}"))
+    })
 }
 
 impl MailboxImport {

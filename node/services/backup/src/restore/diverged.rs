@@ -11,17 +11,10 @@ use std::path::PathBuf;
 
 use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, BACKUP_FILE, Directory};
-use posthouse_store::{
-    BodyHash, DeliveryId, DetachedStore, ExportRequest, ExportResponse, MailboxId, Message,
-    Request, Response, Stores,
-};
+use posthouse_store::{BodyHash, DeliveryId, DetachedStore, MailboxId, StoreClient, Stores};
 use serde::{Deserialize, Serialize};
 
-use super::{
-    RestoreError,
-    live::{check_response, unexpected_response},
-    saved_directory::SavedDirectory,
-};
+use super::{RestoreError, saved_directory::SavedDirectory};
 use crate::BackupError;
 
 type Result<T> = std::result::Result<T, RestoreError>;
@@ -119,27 +112,16 @@ struct Restore<'a> {
 }
 
 impl Restore<'_> {
-    async fn read(&self, request: Request) -> Result<Response> {
-        check_response(self.copy.request(request).await)
+    fn source(&self) -> StoreClient<'_> {
+        StoreClient::new(&self.copy)
     }
 
-    async fn read_message(&self, request: Request) -> Result<Message> {
-        match self.read(request).await? {
-            Response::Body(bytes) => Ok(Message(bytes)),
-            _ => Err(unexpected_response()),
-        }
-    }
-
-    async fn send(&self, request: Request) -> Result<Response> {
-        check_response(self.stores.request_in(self.store, request).await)
+    fn destination(&self) -> StoreClient<'_> {
+        self.stores.in_store(self.store)
     }
 
     async fn has_body(&self, store: GroupId, body: BodyHash) -> Result<bool> {
-        let request = Request::Export(ExportRequest::MissingBodies { bodies: vec![body] });
-        match check_response(self.stores.request_in(store, request).await)? {
-            Response::Exported(ExportResponse::MissingBodies(missing)) => Ok(missing.is_empty()),
-            _ => Err(unexpected_response()),
-        }
+        Ok(self.stores.in_store(store).missing_bodies(vec![body]).await?.is_empty())
     }
 
     /// Returns the address of a mailbox's owner, who may exist only in a diverged directory.

@@ -1,10 +1,11 @@
 //! Access to the live mailbox that a restore writes to.
 
 use bytes::Bytes;
+use posthouse_cluster::Timestamp;
 use posthouse_store::{
-    BodyHash, Call, DetachedStore, FolderId, FolderUse, ItemParts, MailboxId, ModSeq, ObjectChange,
-    ObjectSelector, Property, Refusal, Request, RequestId, Response, StoreError, Stores, Uid,
-    UidSet,
+    BodyHash, CallError, CallResult, DetachedStore, FolderId, FolderUse, ItemPage, ItemParts,
+    MailboxClient, MailboxId, ModSeq, ObjectSelector, Property, QuotaUsage, Refusal, RequestId,
+    StoreClient, StoreError, Stores, Uid, UidSet,
 };
 use uuid::Uuid;
 
@@ -63,22 +64,26 @@ fn refusal_to_error(refusal: Refusal) -> RestoreError {
     }
 }
 
-/// Converts a store result. Refusals that indicate that the desired state already holds, or that a
-/// concurrent change took precedence, are treated as normal responses.
-pub(super) fn check_response(
-    response: Result<Response, StoreError>,
-) -> Result<Response, RestoreError> {
+impl From<CallError> for RestoreError {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Refused(refusal) => refusal_to_error(refusal),
+            CallError::Failed(error @ StoreError::Damaged(_)) => Self::Folder(error.to_string()),
+            CallError::Failed(error) => Self::Transient(error.to_string()),
+        }
+    }
+}
+
+/// Returns whether a write took effect. It is no error if the desired state already holds, or if a
+/// concurrent change took precedence.
+pub(super) fn was_applied<T>(result: CallResult<T>) -> Result<bool, RestoreError> {
     use Refusal::{FolderExists, NotFound, PreconditionFailed, UidConflict};
-    match response {
-        Ok(
-            response @ Response::Refused(
-                PreconditionFailed | FolderExists | NotFound | UidConflict(_),
-            ),
-        ) => Ok(response),
-        Ok(Response::Refused(refusal)) => Err(refusal_to_error(refusal)),
-        Ok(response) => Ok(response),
-        Err(error @ StoreError::Damaged(_)) => Err(RestoreError::Folder(error.to_string())),
-        Err(error) => Err(RestoreError::Transient(error.to_string())),
+    match result {
+        Ok(_) => Ok(true),
+        Err(CallError::Refused(PreconditionFailed | FolderExists | NotFound | UidConflict(_))) => {
+            Ok(false)
+        }
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -92,38 +97,38 @@ impl<'a> LiveMailbox<'a> {
         Self { backend: Backend::Detached(store), mailbox }
     }
 
-    pub(super) async fn request(&self, request: Request) -> Result<Response, RestoreError> {
-        check_response(match self.backend {
-            // An export is addressed to a store, not to a mailbox.
-            Backend::Cluster(stores) if matches!(request, Request::Export(_)) => {
-                stores.request_in(stores.store_of(self.mailbox), request).await
-            }
-            Backend::Cluster(stores) => stores.request(request).await,
-            Backend::Detached(store) => store.request(request).await,
-        })
+    pub(super) fn client(&self) -> MailboxClient<'a> {
+        self.deliveries().mailbox(self.mailbox)
     }
 
-    /// Sends an idempotent request, which takes effect once even if two nodes send it.
-    pub(super) async fn call(&self, call: Call) -> Result<Response, RestoreError> {
-        check_response(match self.backend {
-            Backend::Cluster(stores) => stores.call(call).await,
-            Backend::Detached(store) => store.request(call.request).await,
-        })
+    /// Returns a client for a write that takes effect once even if two nodes send it.
+    pub(super) fn client_once(&self, id: RequestId, at: Timestamp) -> MailboxClient<'a> {
+        match self.backend {
+            Backend::Cluster(stores) => stores.mailbox_once(self.mailbox, id, at),
+            Backend::Detached(_) => self.client(),
+        }
     }
 
-    pub(super) async fn change(&self, change: ObjectChange) -> Result<Response, RestoreError> {
-        self.request(Request::ChangeObjects { mailbox: self.mailbox, change }).await
+    /// Returns a client that follows the mailbox if it moves.
+    pub(super) fn deliveries(&self) -> StoreClient<'a> {
+        match self.backend {
+            Backend::Cluster(stores) => stores.by_recipient(),
+            Backend::Detached(store) => StoreClient::new(store),
+        }
+    }
+
+    /// Returns a client for the store that holds the mailbox now.
+    pub(super) fn store(&self) -> StoreClient<'a> {
+        match self.backend {
+            Backend::Cluster(stores) => stores.in_store(stores.store_of(self.mailbox)),
+            Backend::Detached(store) => StoreClient::new(store),
+        }
     }
 
     /// Returns all folders except the recovery folders.
     pub(super) async fn folders(&self) -> Result<Vec<LiveFolder>, RestoreError> {
-        let mailbox = self.mailbox;
-        let (Response::Folders(mail), Response::ObjectFolders(others)) = (
-            self.request(Request::Folders { mailbox }).await?,
-            self.request(Request::ObjectFolders { mailbox, viewer: None }).await?,
-        ) else {
-            return Err(unexpected_response());
-        };
+        let mail = self.client().folders().await?;
+        let others = self.client().object_folders(None).await?;
         let mail = mail.into_iter().filter(|one| one.is_present() && one.purpose.is_mail());
         let mail = mail.map(|one| LiveFolder {
             id: one.id,
@@ -155,14 +160,12 @@ impl<'a> LiveMailbox<'a> {
         if live_folder.kind != FolderKind::Mail {
             return self.objects(live_folder.id).await;
         }
-        let (mailbox, folder, mut all) = (self.mailbox, live_folder.id, Vec::new());
+        let mut all = Vec::new();
         loop {
             let first = all.last().map_or(1, |last: &LiveItem| last.uid + 1);
             let (uids, parts) = (UidSet(vec![(first, Uid::MAX)]), ItemParts::default());
-            let request = Request::Items { mailbox, folder, uids, parts, changed_since: 0 };
-            let Response::Items { items, more } = self.request(request).await? else {
-                return Err(unexpected_response());
-            };
+            let ItemPage { items, more } =
+                self.client().items_page(live_folder.id, uids, parts, 0).await?;
             all.extend(items.into_iter().map(|item| LiveItem {
                 uid: item.uid,
                 modseq: item.modseq,
@@ -179,39 +182,25 @@ impl<'a> LiveMailbox<'a> {
     }
 
     async fn objects(&self, folder: FolderId) -> Result<Vec<LiveItem>, RestoreError> {
-        let (mailbox, mut after, mut all) = (self.mailbox, String::new(), Vec::new());
-        loop {
-            let request = Request::Objects {
-                mailbox,
-                folder,
-                selector: ObjectSelector::All,
-                after,
-                content: false,
-            };
-            let Response::Objects { objects, more } = self.request(request).await? else {
-                return Err(unexpected_response());
-            };
-            after = objects.last().map(|last| last.row.name.clone()).unwrap_or_default();
-            all.extend(objects.into_iter().map(|one| LiveItem {
-                uid: one.row.uid,
-                modseq: one.row.modseq,
-                flags: Default::default(),
-                received: one.changed,
-                size: one.size,
-                body: one.body,
-                object: Some((one.row.name, one.row.facts.ident)),
-            }));
-            if !more {
-                all.sort_unstable_by_key(|one| one.uid);
-                return Ok(all);
-            }
-        }
+        let objects = self.client().objects(folder, ObjectSelector::All, false).await?;
+        let items = objects.into_iter().map(|one| LiveItem {
+            uid: one.row.uid,
+            modseq: one.row.modseq,
+            flags: Default::default(),
+            received: one.changed,
+            size: one.size,
+            body: one.body,
+            object: Some((one.row.name, one.row.facts.ident)),
+        });
+        let mut all: Vec<_> = items.collect();
+        all.sort_unstable_by_key(|one| one.uid);
+        Ok(all)
     }
 
     /// Returns a body if any item in the mailbox has it.
     pub(super) async fn body(&self, body: BodyHash) -> Result<Option<Bytes>, RestoreError> {
-        match self.request(Request::Body { mailbox: self.mailbox, body }).await {
-            Ok(Response::Body(bytes)) => Ok(Some(bytes)),
+        match self.client().body(body).await.map_err(RestoreError::from) {
+            Ok(bytes) => Ok(Some(bytes)),
             Err(transient @ RestoreError::Transient(_)) => Err(transient),
             _ => Ok(None),
         }
@@ -235,10 +224,7 @@ impl<'a> LiveMailbox<'a> {
         &self,
         incoming: &RestoreCounts,
     ) -> Result<Option<String>, RestoreError> {
-        let request = Request::Quota { mailbox: self.mailbox };
-        let Response::Quota { usage, quota } = self.request(request).await? else {
-            return Err(unexpected_response());
-        };
+        let QuotaUsage { usage, quota } = self.client().quota().await?;
         let shortfall = |limit: Option<u64>, used: u64, more: u64| {
             let shortfall = (used + more).saturating_sub(limit?);
             (more > 0 && shortfall > 0).then_some(shortfall)

@@ -1,10 +1,7 @@
 //! Archives the messages again whose records were lost. They get new records, because the hash
 //! chain of their volume has continued without them.
 
-use posthouse_store::{
-    ArchiveCapture, ArchiveQuery, ArchiveRecord, ArchiveResponse, BodyHash, MailboxId,
-    OutgoingMessage, RecordContent, Request, Response, Uid, UidSet,
-};
+use posthouse_store::{ArchiveRecord, BodyHash, MailboxId, Message, RecordContent, Uid, UidSet};
 
 use super::{DivergedReport, Restore, Result};
 use crate::{BackupError, restore::live::unexpected_response};
@@ -29,17 +26,8 @@ impl Restore<'_> {
         let mut lost = Vec::new();
         let mut numbers = UidSet(vec![(1, Uid::MAX)]);
         while !numbers.is_empty() {
-            let query = ArchiveQuery::Rows {
-                volume,
-                numbers,
-                ascending: false,
-                filter: None,
-                limit: u32::MAX,
-            };
-            let response = self.read(Request::Archive(query)).await?;
-            let Response::Archive(ArchiveResponse::Rows { rows, rest }) = response else {
-                return Err(unexpected_response());
-            };
+            let (rows, rest) =
+                self.source().archive_rows(volume, numbers, false, None, u32::MAX).await?;
             for row in rows {
                 if self.has_body(store, row.link).await? {
                     return Ok(lost);
@@ -52,17 +40,11 @@ impl Restore<'_> {
     }
 
     async fn archive_again(&self, mailbox: MailboxId, link: BodyHash) -> Result<()> {
-        let record = self.read_message(Request::Body { mailbox, body: link }).await?;
-        let record = ArchiveRecord::decode(&record.0).ok_or_else(unexpected_response)?;
+        let volume = self.source().mailbox(mailbox);
+        let record = volume.body(link).await?;
+        let record = ArchiveRecord::decode(&record).ok_or_else(unexpected_response)?;
         let RecordContent::Mail { body, envelope, .. } = record.content else { return Ok(()) };
-        // Without recipients, the request only carries the message to the archive.
-        let request = Box::new(Request::SpoolBatches {
-            delivery: envelope.delivery,
-            envelope: OutgoingMessage::new(0, "", &[], Vec::new()).envelope,
-            relay: Vec::new(),
-            message: self.read_message(Request::Body { mailbox, body }).await?,
-        });
-        let captures = vec![ArchiveCapture { message: 0, envelope: *envelope }];
-        self.send(Request::Archived { request, captures }).await.map(drop)
+        let message = Message(volume.body(body).await?);
+        Ok(self.destination().archive_message(*envelope, message).await?)
     }
 }

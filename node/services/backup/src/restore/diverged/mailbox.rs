@@ -4,9 +4,8 @@ use std::collections::{HashMap, HashSet};
 
 use posthouse_directory::AccountId;
 use posthouse_store::{
-    BodyHash, ExportRequest, ExportResponse, FolderId, MailboxId, Message, NewItem, ObjectChange,
-    ObjectSelector, Precondition, QuarantineChange, QuarantineQuery, Request, Response,
-    SyncPosition,
+    BodyHash, CallError, FolderId, MailboxId, Message, NewItem, ObjectPut, ObjectSelector,
+    Precondition, QuarantineHold, Refusal, SyncPosition,
 };
 
 use super::{DivergedReport, Restore, Result, derived_delivery};
@@ -14,7 +13,7 @@ use crate::restore::{
     FolderKind, RestoreError,
     compare::LiveItem,
     execution::write::remove_object,
-    live::{LiveFolder, LiveMailbox, substitute_name, unexpected_response},
+    live::{LiveFolder, LiveMailbox, substitute_name, unexpected_response, was_applied},
 };
 
 impl Restore<'_> {
@@ -45,7 +44,7 @@ impl Restore<'_> {
             return same;
         }
         // The mailbox of a removed user may have been retained.
-        let Err(RestoreError::Mailbox(_)) = same.request(Request::Quota { mailbox }).await else {
+        let Err(CallError::Refused(Refusal::NoSuchMailbox(_))) = same.client().quota().await else {
             return same;
         };
         let user = self.address(mailbox).and_then(|address| self.directory.user_by_login(&address));
@@ -56,19 +55,12 @@ impl Restore<'_> {
 /// Returns the bodies in all folders, including recoverable items and the quarantine.
 async fn all_bodies(live: &LiveMailbox<'_>) -> Result<HashSet<BodyHash>> {
     let mailbox = live.mailbox;
-    let response = live.request(Request::Export(ExportRequest::Mailbox { mailbox })).await?;
-    let Response::Exported(ExportResponse::Mailbox { folders, .. }) = response else {
-        return Err(unexpected_response());
-    };
+    let (_, folders) = live.store().export_mailbox(mailbox).await?;
     let mut bodies = HashSet::new();
     for state in folders {
         let mut after = SyncPosition::default();
         loop {
-            let query = ExportRequest::Items { mailbox, folder: state.folder.id, after };
-            let response = live.request(Request::Export(query)).await?;
-            let Response::Exported(ExportResponse::Items(items)) = response else {
-                return Err(unexpected_response());
-            };
+            let items = live.store().export_items(mailbox, state.folder.id, after).await?;
             let Some(last) = items.last() else { break };
             after = SyncPosition { modseq: last.modseq, uid: last.uid };
             bodies.extend(items.iter().map(|item| item.body));
@@ -128,11 +120,10 @@ impl<'a> MailboxMerge<'a> {
             }
             return self.put_object(folder, uid, id, message).await.map(|()| true);
         }
-        let mailbox = self.target.mailbox;
         let messages =
             vec![NewItem { message, flags: item.flags.clone(), received: item.received }];
-        let append = Request::Append { mailbox, folder: folder.path.clone(), messages };
-        self.target.request(append).await.map(|_| true)
+        self.target.client().append(&folder.path, messages).await?;
+        Ok(true)
     }
 
     /// Returns the current folder with the same path, which is created if necessary.
@@ -146,25 +137,17 @@ impl<'a> MailboxMerge<'a> {
         self.folders.get(&folder.path).copied().ok_or_else(missing)
     }
 
-    async fn create_folder(&self, folder: &LiveFolder) -> Result<Response> {
-        let mailbox = self.target.mailbox;
+    async fn create_folder(&self, folder: &LiveFolder) -> Result<()> {
+        let target = self.target.client();
         let purpose = folder.purpose;
         if folder.kind == FolderKind::Mail {
-            let name = folder.path.clone();
-            let create = Request::CreateFolder { mailbox, name: name.clone(), purpose };
-            self.target.request(create).await?;
-            return self
-                .target
-                .request(Request::Subscribe { mailbox, name, subscribed: true })
-                .await;
+            was_applied(target.create_folder(&folder.path, purpose).await)?;
+            return Ok(target.subscribe(&folder.path, true).await?);
         }
-        let query = ExportRequest::Properties { mailbox: self.source.mailbox, folder: folder.id };
-        let response = self.source.request(Request::Export(query)).await?;
-        let Response::Exported(ExportResponse::Properties(properties)) = response else {
-            return Err(unexpected_response());
-        };
-        let slug = folder.path.rsplit('/').next().unwrap_or_default().to_owned();
-        self.target.change(ObjectChange::CreateFolder { purpose, slug, properties }).await
+        let properties =
+            self.source.store().export_properties(self.source.mailbox, folder.id).await?;
+        let slug = folder.path.rsplit('/').next().unwrap_or_default();
+        was_applied(target.create_object_folder(purpose, slug, properties).await).map(drop)
     }
 
     /// Writes an object without sending scheduling messages.
@@ -175,19 +158,11 @@ impl<'a> MailboxMerge<'a> {
         to: FolderId,
         object: Message,
     ) -> Result<()> {
-        let query = Request::Objects {
-            mailbox: self.source.mailbox,
-            folder: from.id,
-            selector: ObjectSelector::Uid(uid.to_owned()),
-            after: String::new(),
-            content: false,
-        };
-        let Response::Objects { mut objects, .. } = self.source.request(query).await? else {
-            return Err(unexpected_response());
-        };
+        let selector = ObjectSelector::Uid(uid.to_owned());
+        let mut objects = self.source.client().objects(from.id, selector, false).await?;
         let row = objects.pop().ok_or_else(unexpected_response)?.row;
         for name in [row.name, substitute_name(from.kind, uid)] {
-            let put = ObjectChange::Put {
+            let put = ObjectPut {
                 folder: to,
                 name,
                 object: object.clone(),
@@ -197,7 +172,7 @@ impl<'a> MailboxMerge<'a> {
                 precondition: Precondition::NotExists,
                 mail: Vec::new(),
             };
-            if let Response::Stored { .. } = self.target.change(put).await? {
+            if was_applied(self.target.client().put_object(put).await)? {
                 return Ok(());
             }
         }
@@ -205,20 +180,15 @@ impl<'a> MailboxMerge<'a> {
     }
 
     async fn restore_quarantine(&self, report: &mut DivergedReport) -> Result<()> {
-        let query = QuarantineQuery::Messages { mailbox: self.source.mailbox, uid: None };
-        let Response::HeldMessages(mut all) =
-            self.source.request(Request::Quarantine(query)).await?
-        else {
-            return Err(unexpected_response());
-        };
+        let mut all = self.source.client().held_messages(None).await?;
         all.retain(|held| !self.bodies.contains(&held.body));
         for held in all {
-            let hold = QuarantineChange::Hold {
+            let hold = QuarantineHold {
                 delivery: derived_delivery(&held.record.release.0.to_be_bytes()),
                 message: self.content(held.body).await?,
                 copies: vec![(self.target.mailbox, held.record)],
             };
-            self.target.request(Request::ChangeQuarantine(hold)).await?;
+            self.target.deliveries().hold(hold).await?;
             report.restored += 1;
         }
         Ok(())

@@ -3,12 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use posthouse_store::{
-    DeliveryId, HeldSubmission, Request, Response, SpoolEntry, SpoolId, Submission, SubmissionQuery,
-};
+use posthouse_store::{DeliveryId, HeldSubmission, Message, SpoolEntry, SpoolId, Submission};
 
 use super::{DivergedReport, Restore, Result, derived_delivery};
-use crate::restore::{RestoreError, live::unexpected_response};
+use crate::restore::RestoreError;
 
 impl Restore<'_> {
     pub(super) async fn queued_mail(&self, report: &mut DivergedReport) -> Result<()> {
@@ -24,10 +22,7 @@ impl Restore<'_> {
         let mut messages = BTreeMap::<_, SpoolEntry>::new();
         let mut after = SpoolId(0);
         loop {
-            let request = Request::Spool { after, limit: u32::MAX, due: None };
-            let Response::Spool(page) = self.read(request).await? else {
-                return Err(unexpected_response());
-            };
+            let page = self.source().spool(after, u32::MAX, None).await?;
             let Some(last) = page.last() else { return Ok(messages) };
             after = last.id;
             for mut entry in page {
@@ -48,10 +43,10 @@ impl Restore<'_> {
         if entry.delivery.is_none() && self.has_body(self.store, entry.body).await? {
             return Ok(());
         }
-        let message = self.read_message(Request::SpoolBody { id: entry.id }).await?;
+        let message = Message(self.source().spool_body(entry.id).await?);
         let relay = entry.recipients.into_iter().map(|pending| pending.recipient).collect();
-        let request = Request::SpoolBatches { delivery, envelope: entry.envelope, relay, message };
-        if let Response::Accepted { spool: Some(_) } = self.send(request).await? {
+        let spooled = self.destination().spool_batches(delivery, entry.envelope, relay, message);
+        if spooled.await?.is_some() {
             report.restored += 1;
         }
         Ok(())
@@ -60,10 +55,7 @@ impl Restore<'_> {
     pub(super) async fn scheduled_mail(&self, report: &mut DivergedReport) -> Result<()> {
         let mut after = 0;
         loop {
-            let request = Request::Submissions(SubmissionQuery::Held { after });
-            let Response::HeldSubmissions(page) = self.read(request).await? else {
-                return Err(unexpected_response());
-            };
+            let page = self.source().held_submissions(after).await?;
             let Some(last) = page.last() else { return Ok(()) };
             after = last.submission.created;
             for held in page {
@@ -76,10 +68,7 @@ impl Restore<'_> {
 
     async fn schedule(&self, held: HeldSubmission, report: &mut DivergedReport) -> Result<()> {
         let Submission { id, owner, send_at, .. } = held.submission;
-        let query = SubmissionQuery::ByOwner { owner, key: Some(held.key), notes: false };
-        let Response::Submissions(same) = self.send(Request::Submissions(query)).await? else {
-            return Err(unexpected_response());
-        };
+        let same = self.destination().submissions(owner, Some(held.key), false).await?;
         let known: Vec<_> = same.iter().map(|submission| submission.id).collect();
         if known.contains(&id) {
             return Ok(());
@@ -88,8 +77,8 @@ impl Restore<'_> {
             let reason = "it was due too long ago to determine whether it has been sent";
             return Err(RestoreError::Folder(reason.into()));
         }
-        let message = self.read_message(Request::Submissions(SubmissionQuery::Body(id))).await?;
-        self.send(held.into_request(message, known)).await?;
+        let message = Message(self.source().submission_body(id).await?);
+        self.destination().restore_submission(held, message, known).await?;
         report.restored += 1;
         Ok(())
     }

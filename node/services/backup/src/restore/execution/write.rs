@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, HashSet};
 
 use bytes::Bytes;
 use posthouse_store::{
-    Call, FlagChange, Flags, FolderId, FolderUse, Message, NewItem, ObjectChange, ObjectRow,
-    Precondition, Property, Request, UidSet,
+    FlagChange, Flags, FolderId, FolderUse, Message, NewItem, ObjectPut, ObjectRow, Precondition,
+    Property, UidSet,
 };
 use uuid::Uuid;
 
@@ -16,7 +16,7 @@ use crate::{
         FolderKind, RestoreCounts, RestoreError, RestoreMode,
         compare::LiveItem,
         jobs::RestoreStep,
-        live::{self, LiveMailbox},
+        live::{self, LiveMailbox, was_applied},
         target::FolderPair,
         worker::RestoreWorker,
     },
@@ -78,7 +78,7 @@ pub(super) async fn create_folder(
     pair: &FolderPair,
     mode: RestoreMode,
 ) -> Result<FolderId, RestoreError> {
-    let (live, mailbox) = (&context.live, context.live.mailbox);
+    let live = &context.live;
     let saved = pair.saved.as_ref().map(|one| &one.saved);
     if pair.kind == FolderKind::Mail {
         let mut names = vec![(pair.path.as_str(), pair.purpose)];
@@ -89,10 +89,9 @@ pub(super) async fn create_folder(
             names.extend(ancestors.map(|name| (name, FolderUse::None)));
         }
         for (name, purpose) in names.into_iter().rev() {
-            let name = name.to_owned();
-            live.request(Request::CreateFolder { mailbox, name: name.clone(), purpose }).await?;
+            was_applied(live.client().create_folder(name, purpose).await)?;
             if mode == RestoreMode::Beside || saved.is_some_and(|one| one.state.folder.subscribed) {
-                live.request(Request::Subscribe { mailbox, name, subscribed: true }).await?;
+                live.client().subscribe(name, true).await?;
             }
         }
     } else {
@@ -109,8 +108,8 @@ pub(super) async fn create_folder(
                 properties.push(set(TRANSPARENT.0, TRANSPARENT.1));
             }
         }
-        let slug = pair.path.rsplit('/').next().unwrap_or_default().to_owned();
-        live.change(ObjectChange::CreateFolder { purpose: pair.purpose, slug, properties }).await?;
+        let slug = pair.path.rsplit('/').next().unwrap_or_default();
+        was_applied(live.client().create_object_folder(pair.purpose, slug, properties).await)?;
     }
     let created = live.folders().await?.into_iter().find(|one| one.path == pair.path);
     created
@@ -141,7 +140,7 @@ impl FolderWriter<'_> {
         worker: &RestoreWorker,
         done: &mut RestoreCounts,
     ) -> Result<(), RestoreError> {
-        let (live, mailbox, folder) = (&self.context.live, self.context.live.mailbox, self.folder);
+        let live = &self.context.live;
         let (mut messages, mut flags) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
         for one in &pending {
             let (item, bytes) = (&one.saved.item, Message(one.bytes.clone().unwrap_or_default()));
@@ -167,22 +166,13 @@ impl FolderWriter<'_> {
             // arrive after the node that resumes the job has found the same items missing.
             let id = live::request_id(job, self.context.target.saved.id, number, batch);
             let at = worker.restores.directory.environment().clock.now();
-            let request = Request::Append { mailbox, folder: self.pair.path.clone(), messages };
-            live.call(Call { id, at, request }).await?;
+            live.client_once(id, at).append(&self.pair.path, messages).await?;
         }
         for ((system, keywords), uids) in flags {
             let (uids, flags) =
                 (UidSet::from_uids(uids), Flags { system, keywords: keywords.clone() });
             let (change, unchanged_since) = (FlagChange::Replace, Some(self.context.watermark));
-            live.request(Request::SetFlags {
-                mailbox,
-                folder,
-                uids,
-                change,
-                flags,
-                unchanged_since,
-            })
-            .await?;
+            live.client().set_flags(self.folder, uids, change, flags, unchanged_since).await?;
         }
         Ok(())
     }
@@ -207,7 +197,7 @@ impl FolderWriter<'_> {
             remove_object(live, folder, current).await?;
         }
         let (facts, precondition, mail) = (row.facts.clone(), Precondition::NotExists, Vec::new());
-        let put = ObjectChange::Put {
+        let put = ObjectPut {
             folder,
             name,
             object,
@@ -217,7 +207,7 @@ impl FolderWriter<'_> {
             precondition,
             mail,
         };
-        live.change(put).await.map(drop)
+        was_applied(live.client().put_object(put).await).map(drop)
     }
 }
 
@@ -227,10 +217,8 @@ pub(in crate::restore) async fn remove_object(
     current: &LiveItem,
 ) -> Result<(), RestoreError> {
     let Some((name, _)) = &current.object else { return Ok(()) };
-    let (name, precondition) = (name.clone(), Precondition::Body(current.body));
-    live.change(ObjectChange::Remove { folder, name, precondition, mail: Vec::new() })
-        .await
-        .map(drop)
+    let precondition = Precondition::Body(current.body);
+    was_applied(live.client().remove_object(folder, name, precondition, Vec::new()).await).map(drop)
 }
 
 /// Moves items to recoverable items.
@@ -246,7 +234,7 @@ pub(super) async fn remove_items(
     let uids =
         UidSet::from_uids(items.iter().filter(|one| one.object.is_none()).map(|one| one.uid));
     if !uids.is_empty() {
-        live.request(Request::Remove { mailbox: live.mailbox, folder, uids }).await?;
+        live.client().remove_items(folder, uids).await?;
     }
     Ok(())
 }
