@@ -11,7 +11,7 @@ use posthouse_groupware::{
 };
 use posthouse_import::contact_csv::{self, ContactProperty};
 use posthouse_store::{
-    BodyHash, FolderId, Message, Object, ObjectChange, ObjectMetadata, Precondition,
+    BodyHash, FolderId, Message, Object, ObjectChange, ObjectMetadata, ObjectPut, Precondition,
 };
 use uuid::Builder;
 
@@ -34,6 +34,20 @@ pub struct ParsedObject {
 }
 
 impl ParsedObject {
+    /// Returns the write that stores the object without sending any mail.
+    pub fn into_put(self, folder: FolderId, name: String, precondition: Precondition) -> ObjectPut {
+        ObjectPut {
+            folder,
+            name,
+            object: Message(self.text.into()),
+            facts: self.metadata,
+            keep_schedule_tag: true,
+            by: None,
+            precondition,
+            mail: Vec::new(),
+        }
+    }
+
     /// Returns the change that stores the object without sending any mail.
     pub fn into_change(
         self,

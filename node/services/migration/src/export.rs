@@ -16,7 +16,7 @@ mod unpack;
 use std::io;
 
 use bytes::Bytes;
-use posthouse_store::{MailboxId, StoreError, Stores};
+use posthouse_store::{CallError, CallResult, MailboxId, Stores};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use utoipa::ToSchema;
@@ -63,11 +63,9 @@ pub struct ExportSummary {
 #[derive(Debug, thiserror::Error)]
 enum ExportError {
     #[error(transparent)]
-    Store(#[from] StoreError),
+    Store(#[from] CallError),
     #[error(transparent)]
     Io(#[from] io::Error),
-    #[error("{0}")]
-    Refused(String),
 }
 
 /// An export of one or more mailboxes. The caller checks permissions.
@@ -88,10 +86,10 @@ impl MailboxExport {
 
     /// Returns whether the export exceeds [`Self::MAX_FILES`]. This also verifies that the stores
     /// respond, while an error can still be reported.
-    pub async fn is_too_large(&self) -> Result<bool, StoreError> {
+    pub async fn is_too_large(&self) -> CallResult<bool> {
         let mut messages = 0;
         for (id, _) in &self.mailboxes {
-            let folders = mailbox::mail_folders(&self.stores, *id).await?.unwrap_or_default();
+            let folders = mailbox::mail_folders(&self.stores, *id).await?;
             messages += folders.iter().map(|folder| u64::from(folder.exists)).sum::<u64>();
         }
         Ok((self.format, self.packing) == (ExportFormat::Maildir, ExportPacking::Zip)

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::ShareAccess;
 use posthouse_store::{
-    BodyHash, Flags, Folder, FolderUse, MailboxId, Message, NewItem, Quota, Request, Response,
+    BodyHash, CallError, Flags, Folder, FolderUse, MailboxId, Message, NewItem, Quota, Refusal,
     Stores, Uid, UidSet,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -220,23 +220,17 @@ impl LedgerStore {
     }
 
     async fn folder(&self, name: &str) -> Result<Option<Folder>, RunError> {
-        let request = Request::Folder { mailbox: self.0.mailbox, name: name.to_owned() };
-        match split_refusal(self.0.request(request).await)? {
-            Ok(Response::Folder(folder)) => Ok(Some(folder)),
-            Ok(_) => unexpected_response(),
-            Err(_) => Ok(None),
+        match self.0.client().folder(name).await {
+            Err(CallError::Refused(Refusal::NoSuchMailbox(_) | Refusal::NoSuchFolder)) => Ok(None),
+            result => Ok(Some(result?)),
         }
     }
 
     async fn append(&self, folder: &str, message: Vec<u8>) -> Result<Uid, RunError> {
         let message = Message(message.into());
         let messages = vec![NewItem { message, flags: Flags::default(), received: Timestamp(0) }];
-        let request = Request::Append { mailbox: self.0.mailbox, folder: folder.into(), messages };
-        match split_refusal(self.0.request(request).await)? {
-            Ok(Response::Appended { uids, .. }) => {
-                uids.first().copied().map_or_else(unexpected_response, Ok)
-            }
-            Ok(_) => unexpected_response(),
+        match split_refusal(self.0.client().append(folder, messages).await)? {
+            Ok(appended) => appended.uids.first().copied().map_or_else(unexpected_response, Ok),
             Err(reason) => {
                 Err(RunError::Interrupted(format!("the migration state cannot be saved: {reason}")))
             }
@@ -244,10 +238,7 @@ impl LedgerStore {
     }
 
     async fn read<T: DeserializeOwned>(&self, body: BodyHash) -> Result<T, RunError> {
-        let request = Request::Body { mailbox: self.0.mailbox, body };
-        let Response::Body(bytes) = self.0.request(request).await? else {
-            return unexpected_response();
-        };
+        let bytes = self.0.client().body(body).await?;
         serde_json::from_slice(bytes.get(HEADER.len()..).unwrap_or_default()).map_err(|error| {
             RunError::Interrupted(format!("the migration state cannot be read: {error}"))
         })
@@ -256,8 +247,7 @@ impl LedgerStore {
     /// Loads the ledger, and creates its mailbox if necessary.
     pub(crate) async fn open(&self) -> Result<Ledger, RunError> {
         if self.folder(RECORDS_FOLDER).await?.is_none() {
-            let (mailbox, quota) = (self.0.mailbox, Quota::default());
-            self.0.request(Request::CreateMailbox { mailbox, quota }).await?;
+            self.0.client().create(Quota::default()).await?;
         }
         let folder = self.folder(RECORDS_FOLDER).await?.filter(|it| it.purpose == FolderUse::Inbox);
         let Some(Folder { id, uid_next: next_uid, .. }) = folder else {
@@ -301,15 +291,15 @@ impl LedgerStore {
         self.append(REPORT_FOLDER, message).await?;
         if !before.is_empty() {
             let uids = UidSet::from_uids(before.iter().map(|item| item.uid));
-            self.0
-                .request(Request::Remove { mailbox: self.0.mailbox, folder: folder.id, uids })
-                .await?;
+            self.0.client().remove_items(folder.id, uids).await?;
         }
         Ok(())
     }
 
     pub(crate) async fn delete(&self) -> Result<(), String> {
-        let removed = self.0.request(Request::RemoveMailbox { mailbox: self.0.mailbox }).await;
-        split_refusal(removed).map(drop).map_err(|error| error.to_string())
+        match self.0.client().remove_mailbox().await {
+            Ok(()) | Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Ok(()),
+            Err(error) => Err(error.to_string()),
+        }
     }
 }

@@ -5,10 +5,10 @@ mod folders;
 
 use std::collections::{HashMap, HashSet};
 
-use futures_util::{StreamExt, stream};
+use futures_util::future::join_all;
 use posthouse_import::{FetchResult, FolderRole, SourceError, SourceFolder, SourceItem};
 use posthouse_store::{
-    BodyHash, FolderId, ObjectChange, ObjectFolder, ObjectKind, Precondition, Refusal, Request,
+    BodyHash, CallResult, FolderId, ObjectFolder, ObjectKind, ObjectPut, Precondition, Refusal,
 };
 
 use crate::{
@@ -89,12 +89,7 @@ pub(crate) async fn import(
     for it in states.flat_map(|state| state.objects.values()).flat_map(|item| &item.objects) {
         previously_imported.entry(it.ident.clone()).or_default().push((it.folder, it.hash));
     }
-    let local_folders = run
-        .target
-        .stores
-        .object_folders(run.target.mailbox, None)
-        .await?
-        .map_err(RunError::Refused)?;
+    let local_folders = run.target.client().object_folders_with_defaults(None).await?;
     let (stored, is_complete) = (HashMap::new(), source_run.is_complete);
     let mut importer = ObjectImporter {
         source_run,
@@ -241,8 +236,11 @@ impl ObjectImporter<'_> {
         while !changes.is_empty() {
             let batch: Vec<_> =
                 changes.drain(changes.len().saturating_sub(WRITE_CONCURRENCY)..).collect();
-            let (about, requests): (Vec<_>, Vec<_>) =
-                batch.into_iter().map(|(at, record, label, it)| ((at, record, label), it)).unzip();
+            let client = run.target.client();
+            let (about, requests): (Vec<_>, Vec<_>) = batch
+                .into_iter()
+                .map(|(at, record, label, put)| ((at, record, label), client.put_object(put)))
+                .unzip();
             for ((at, record, label), response) in
                 about.into_iter().zip(self.apply_changes(requests).await?)
             {
@@ -299,20 +297,11 @@ impl ObjectImporter<'_> {
     }
 
     /// Applies the changes concurrently, and returns the refusal, if any, for each.
-    async fn apply_changes(
+    async fn apply_changes<T>(
         &self,
-        changes: Vec<ObjectChange>,
+        calls: Vec<impl Future<Output = CallResult<T>>>,
     ) -> Result<Vec<Option<Refusal>>, RunError> {
-        let run = self.source_run.run;
-        let mailbox = run.target.mailbox;
-        let requests: Vec<_> = changes
-            .into_iter()
-            .map(|change| run.target.request(Request::ChangeObjects { mailbox, change }))
-            .collect();
-        let responses = run
-            .throttle
-            .run(0, stream::iter(requests).buffered(WRITE_CONCURRENCY).collect::<Vec<_>>())
-            .await;
+        let responses = self.source_run.run.throttle.run(0, join_all(calls)).await;
         responses.into_iter().map(|response| Ok(split_refusal(response)?.err())).collect()
     }
 
@@ -345,7 +334,7 @@ impl ObjectImporter<'_> {
         sync: &FolderSync<'_>,
         record: &ImportedObject,
         object: entries::ParsedObject,
-    ) -> Result<Option<ObjectChange>, RunError> {
+    ) -> Result<Option<ObjectPut>, RunError> {
         let (run, folder) = (self.source_run.run, FolderId(record.folder));
         let previously_imported =
             self.previously_imported.get(&record.ident).cloned().unwrap_or_default();
@@ -360,7 +349,7 @@ impl ObjectImporter<'_> {
                 }
             }
             let is_card = matches!(object.metadata.kind, ObjectKind::Contact | ObjectKind::Group);
-            return Ok(Some(object.into_change(
+            return Ok(Some(object.into_put(
                 folder,
                 resource_name(&record.ident, is_card),
                 Precondition::NotExists,
@@ -371,7 +360,7 @@ impl ObjectImporter<'_> {
         }
         let is_untouched = same == Some(shorten(body));
         if run.syncs_changes && (is_untouched || self.is_newer(record, &object).await?) {
-            return Ok(Some(object.into_change(folder, name, Precondition::Body(body))));
+            return Ok(Some(object.into_put(folder, name, Precondition::Body(body))));
         }
         run.tracker.report_warning(
             &display_name(sync.folder),
@@ -422,12 +411,16 @@ impl ObjectImporter<'_> {
             if let Some((name, body)) =
                 stored.filter(|(name, body)| shorten(*body) == it.hash && is_imported(name))
             {
-                let (folder, precondition) = (FolderId(it.folder), Precondition::Body(body));
-                changes.push(ObjectChange::Remove { folder, name, precondition, mail: Vec::new() });
+                changes.push((FolderId(it.folder), name, Precondition::Body(body)));
             }
         }
+        let client = source_run.run.target.client();
         for batch in changes.chunks(WRITE_CONCURRENCY) {
-            let responses = self.apply_changes(batch.to_vec()).await?;
+            let mut calls = Vec::new();
+            for (folder, name, precondition) in batch {
+                calls.push(client.remove_object(*folder, name, *precondition, Vec::new()));
+            }
+            let responses = self.apply_changes(calls).await?;
             source_run
                 .run
                 .tracker

@@ -1,11 +1,11 @@
 //! The local mailbox that a migration writes to. It is accessed with the same store requests that
 //! serve mail clients.
 
-use posthouse_cluster::GroupId;
+use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_import::SourceError;
 use posthouse_store::{
-    Call, Folder, FolderId, Item, ItemParts, MailboxId, Refusal, Request, RequestId, Response,
-    StoreError, Stores, UidSet,
+    CallError, CallResult, Folder, FolderId, Item, ItemParts, MailboxClient, MailboxId, QuotaUsage,
+    Refusal, RequestId, Stores, UidSet,
 };
 
 /// An error that stops a run or part of one.
@@ -23,9 +23,17 @@ pub(crate) enum RunError {
     Interrupted(String),
 }
 
-impl From<StoreError> for RunError {
-    fn from(error: StoreError) -> Self {
-        Self::Interrupted(error.to_string())
+impl From<CallError> for RunError {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Refused(Refusal::NoSuchMailbox(mailbox))
+                if !mailbox.is_migration_state() =>
+            {
+                Self::Interrupted("the target mailbox has not been created yet".into())
+            }
+            CallError::Refused(refusal) if !refusal.is_transient() => Self::Refused(refusal),
+            error => Self::Interrupted(error.to_string()),
+        }
     }
 }
 
@@ -36,11 +44,19 @@ pub(crate) fn unexpected_response<T>() -> Result<T, RunError> {
 
 /// Separates a refusal by the store from all other errors.
 pub(crate) fn split_refusal<T>(
-    result: Result<T, RunError>,
+    result: Result<T, impl Into<RunError>>,
 ) -> Result<Result<T, Refusal>, RunError> {
-    match result {
+    match result.map_err(Into::<RunError>::into) {
         Err(RunError::Refused(refusal)) => Ok(Err(refusal)),
         other => other.map(Ok),
+    }
+}
+
+/// Treats a folder that the user has deleted during the run as empty.
+pub(crate) fn empty_if_folder_is_gone<T: Default>(result: CallResult<T>) -> Result<T, RunError> {
+    match result {
+        Err(CallError::Refused(Refusal::NoSuchFolder)) => Ok(T::default()),
+        result => Ok(result?),
     }
 }
 
@@ -53,52 +69,26 @@ pub(crate) struct TargetMailbox {
 }
 
 impl TargetMailbox {
-    pub(crate) async fn request(&self, request: Request) -> Result<Response, RunError> {
+    pub(crate) fn client(&self) -> MailboxClient<'_> {
         match self.store {
-            Some(store) => self.check_response(self.stores.request_in(store, request).await?),
-            None => self.check_response(self.stores.request(request).await?),
+            Some(store) => self.stores.in_store(store).mailbox(self.mailbox),
+            None => self.stores.mailbox(self.mailbox),
         }
     }
 
-    /// Sends a request with an id that was recorded in the ledger beforehand.
-    pub(crate) async fn call(
-        &self,
-        call: (RequestId, u64),
-        request: Request,
-    ) -> Result<Response, RunError> {
-        let (id, at) = (call.0, posthouse_cluster::Timestamp(call.1));
-        self.check_response(self.stores.call(Call { id, at, request }).await?)
-    }
-
-    fn check_response(&self, response: Response) -> Result<Response, RunError> {
-        match response {
-            Response::Refused(refusal) if refusal.is_transient() => {
-                Err(RunError::Interrupted(refusal.to_string()))
-            }
-            Response::Refused(Refusal::NoSuchMailbox(_)) if self.store.is_none() => {
-                Err(RunError::Interrupted("the target mailbox has not been created yet".into()))
-            }
-            Response::Refused(refusal) => Err(RunError::Refused(refusal)),
-            response => Ok(response),
-        }
+    /// Returns a client for a write whose id was recorded in the ledger beforehand.
+    pub(crate) fn client_once(&self, id: RequestId, at: Timestamp) -> MailboxClient<'_> {
+        self.stores.mailbox_once(self.mailbox, id, at)
     }
 
     pub(crate) async fn mail_folders(&self) -> Result<Vec<Folder>, RunError> {
-        let Response::Folders(mut all) =
-            self.request(Request::Folders { mailbox: self.mailbox }).await?
-        else {
-            return unexpected_response();
-        };
+        let mut all = self.client().folders().await?;
         all.retain(|folder| folder.is_present() && folder.purpose.is_mail());
         Ok(all)
     }
 
     pub(crate) async fn uids(&self, folder: FolderId) -> Result<UidSet, RunError> {
-        match split_refusal(self.request(Request::Uids { mailbox: self.mailbox, folder }).await)? {
-            Ok(Response::Uids { uids, .. }) => Ok(uids),
-            Ok(_) => unexpected_response(),
-            Err(_) => Ok(UidSet::default()),
-        }
+        empty_if_folder_is_gone(self.client().uids(folder).await.map(|found| found.uids))
     }
 
     /// Returns the items with these UIDs. The result is empty if the folder no longer exists.
@@ -107,31 +97,12 @@ impl TargetMailbox {
         folder: FolderId,
         uids: &UidSet,
     ) -> Result<Vec<Item>, RunError> {
-        let (mailbox, parts, mut all) = (self.mailbox, ItemParts::default(), Vec::new());
-        for ranges in uids.0.chunks(Request::MAX_ITEMS) {
-            let mut left = UidSet(ranges.to_vec());
-            while !left.is_empty() {
-                let uids = left.clone();
-                let request = Request::Items { mailbox, folder, uids, parts, changed_since: 0 };
-                let (items, more) = match split_refusal(self.request(request).await)? {
-                    Ok(Response::Items { items, more }) => (items, more),
-                    Ok(_) => return unexpected_response(),
-                    Err(_) => return Ok(all),
-                };
-                let last = items.last().filter(|_| more).map_or(u32::MAX, |item| item.uid);
-                left = left.minus(&UidSet(vec![(1, last)]));
-                all.extend(items);
-            }
-        }
-        Ok(all)
+        let items = self.client().items(folder, uids.clone(), ItemParts::default()).await;
+        empty_if_folder_is_gone(items)
     }
 
     pub(crate) async fn remaining_quota(&self) -> Result<RemainingQuota, RunError> {
-        let Response::Quota { usage, quota } =
-            self.request(Request::Quota { mailbox: self.mailbox }).await?
-        else {
-            return unexpected_response();
-        };
+        let QuotaUsage { usage, quota } = self.client().quota().await?;
         let left =
             |limit: Option<u64>, used| limit.map_or(u64::MAX, |limit| limit.saturating_sub(used));
         Ok(RemainingQuota {

@@ -80,7 +80,9 @@ impl TestNode {
     }
 
     async fn request(&self, request: impl FnOnce(MailboxId) -> Request) -> Response {
-        self.target.request(request(self.target.mailbox)).await.unwrap()
+        let response = self.target.stores.request(request(self.target.mailbox)).await.unwrap();
+        assert!(!matches!(response, Response::Refused(_)), "{response:?}");
+        response
     }
 
     async fn set_quota(&self, quota: Quota) {

@@ -11,8 +11,8 @@ use posthouse_import::{
     files::{ADDRESS_BOOKS_DIR, maildir, mbox, names::escape},
 };
 use posthouse_store::{
-    BodyHash, Folder, FolderUse, Item, ItemParts, MailboxId, ObjectFolder, ObjectSelector,
-    Property, Refusal, Request, Response, StoreError, Stores, UidSet,
+    BodyHash, CallError, CallResult, Folder, FolderUse, Item, ItemParts, MailboxId, ObjectFolder,
+    ObjectSelector, Property, Refusal, StoreError, Stores, UidSet,
 };
 
 use super::{ExportError, ExportFormat, ExportSummary, MailboxExport, pack::ExportSink};
@@ -51,24 +51,14 @@ impl PathAllocator {
     }
 }
 
-pub(super) async fn mail_folders(
-    stores: &Stores,
-    mailbox: MailboxId,
-) -> Result<Result<Vec<Folder>, String>, StoreError> {
-    Ok(match stores.request(Request::Folders { mailbox }).await? {
-        Response::Folders(all) => {
+pub(super) async fn mail_folders(stores: &Stores, mailbox: MailboxId) -> CallResult<Vec<Folder>> {
+    match stores.mailbox(mailbox).folders().await {
+        Ok(all) => {
             Ok(all.into_iter().filter(|one| one.is_present() && one.purpose.is_mail()).collect())
         }
         // The mailbox is created when the first mail arrives.
-        Response::Refused(Refusal::NoSuchMailbox(_)) => Ok(Vec::new()),
-        other => Err(error_text(other)),
-    })
-}
-
-fn error_text(response: Response) -> String {
-    match response {
-        Response::Refused(refusal) => refusal.to_string(),
-        _ => "the store returned an unexpected response".to_owned(),
+        Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Ok(Vec::new()),
+        Err(error) => Err(error),
     }
 }
 
@@ -99,18 +89,18 @@ pub(super) async fn write(
     };
     writer.sink.add_directory(root).await?;
     let mut paths = HashMap::new();
-    for folder in mail_folders(&export.stores, mailbox).await?.map_err(ExportError::Refused)? {
+    for folder in mail_folders(&export.stores, mailbox).await? {
         let path = writer.path(root, &folder, &mut paths);
         writer.write_mail_folder(&folder, &path).await?;
     }
-    match export.stores.request(Request::ObjectFolders { mailbox, viewer: Some(mailbox) }).await? {
-        Response::ObjectFolders(folders) => {
+    match export.stores.mailbox(mailbox).object_folders(Some(mailbox)).await {
+        Ok(folders) => {
             for folder in folders {
                 writer.write_collection(&folder, root).await?;
             }
         }
-        Response::Refused(Refusal::NoSuchMailbox(_)) => {}
-        other => return Err(ExportError::Refused(error_text(other))),
+        Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => {}
+        Err(error) => return Err(error.into()),
     }
     if !writer.notes.is_empty() {
         writer
@@ -128,11 +118,10 @@ async fn fetch_body(
     mailbox: MailboxId,
     body: BodyHash,
 ) -> Result<Option<Result<Bytes, String>>, ExportError> {
-    match stores.request(Request::Body { mailbox, body }).await {
-        Ok(Response::Body(bytes)) => Ok(Some(Ok(bytes))),
-        Ok(Response::Refused(Refusal::NotFound)) => Ok(None),
-        Ok(other) => Err(ExportError::Refused(error_text(other))),
-        Err(error @ StoreError::Damaged(_)) => Ok(Some(Err(error.to_string()))),
+    match stores.mailbox(mailbox).body(body).await {
+        Ok(bytes) => Ok(Some(Ok(bytes))),
+        Err(CallError::Refused(Refusal::NotFound)) => Ok(None),
+        Err(CallError::Failed(error @ StoreError::Damaged(_))) => Ok(Some(Err(error.to_string()))),
         Err(error) => Err(error.into()),
     }
 }
@@ -181,12 +170,9 @@ impl MailboxWriter<'_> {
         // finishing.
         while from < folder.uid_next {
             let (uids, parts) = (UidSet(vec![(from, folder.uid_next - 1)]), ItemParts::default());
-            let request =
-                Request::Items { mailbox, folder: folder.id, uids, parts, changed_since: 0 };
-            let items = match stores.request(request).await? {
-                Response::Items { items, .. } => items,
-                Response::Refused(Refusal::NoSuchFolder) => break,
-                other => return Err(ExportError::Refused(error_text(other))),
+            let items = match stores.mailbox(mailbox).items_page(folder.id, uids, parts, 0).await {
+                Err(CallError::Refused(Refusal::NoSuchFolder)) => break,
+                result => result?.items,
             };
             from = items.last().map_or(folder.uid_next, |last| last.uid + 1);
             for group in items.chunk_by(|one, next| one.size.max(next.size) < LARGE_MESSAGE_SIZE) {
@@ -252,7 +238,7 @@ impl MailboxWriter<'_> {
         folder: &ObjectFolder,
         root: &str,
     ) -> Result<(), ExportError> {
-        let (stores, mailbox) = (&self.export.stores, self.mailbox);
+        let client = self.export.stores.mailbox(self.mailbox);
         let parent = match folder.purpose {
             FolderUse::Calendar => "Calendars",
             FolderUse::Tasks => "Tasks",
@@ -263,17 +249,11 @@ impl MailboxWriter<'_> {
         let (parent, mut after) = (format!("{root}/{parent}/"), String::new());
         let (mut texts, mut size) = (Vec::new(), 0);
         loop {
-            let request = Request::Objects {
-                mailbox,
-                folder: folder.id,
-                selector: ObjectSelector::All,
-                after,
-                content: true,
-            };
-            let (objects, more) = match stores.request(request).await? {
-                Response::Objects { objects, more } => (objects, more),
-                Response::Refused(Refusal::NoSuchFolder) => (Vec::new(), false),
-                other => return Err(ExportError::Refused(error_text(other))),
+            let page = client.objects_page(folder.id, ObjectSelector::All, after, true).await;
+            let (objects, more) = match page {
+                Ok(page) => (page.objects, page.more),
+                Err(CallError::Refused(Refusal::NoSuchFolder)) => (Vec::new(), false),
+                Err(error) => return Err(error.into()),
             };
             after = objects.last().map(|last| last.row.name.clone()).unwrap_or_default();
             size += objects.iter().map(|object| object.size as usize).sum::<usize>();

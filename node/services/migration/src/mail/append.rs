@@ -4,10 +4,7 @@ use std::collections::HashMap;
 
 use posthouse_cluster::Timestamp;
 use posthouse_import::{FetchResult, SourceItem, arrival_time};
-use posthouse_store::{
-    FlagChange, Flags, FolderId, Message, NewItem, Refusal, Request, RequestId, Response, Uid,
-    UidSet,
-};
+use posthouse_store::{Appended, FolderId, Message, NewItem, Refusal, RequestId, Uid, UidSet};
 use uuid::Uuid;
 
 use super::{FolderSync, MailImporter, store_flags};
@@ -36,16 +33,10 @@ struct PreparedMessage<'a> {
 /// Determines the outcome of appends that have an intent but no recorded outcome.
 pub(crate) async fn recover(run: &MigrationRun, ledger: &mut Ledger) -> Result<(), RunError> {
     for (request, intent) in ledger.intents.clone() {
-        // A no-op request is sent with the id of the original append. The store executes only one
-        // request per id, so it either returns the response to the append, or executes the no-op,
-        // which prevents an append that is still in flight from being executed.
-        let (mailbox, folder) = (run.target.mailbox, FolderId(intent.from.0));
-        let (uids, change, flags) = (UidSet::default(), FlagChange::Add, Flags::default());
-        let no_op =
-            Request::SetFlags { mailbox, folder, uids, change, flags, unchanged_since: None };
-        let call = (RequestId(request.as_u128()), run.clock.now().0);
-        let outcome = match split_refusal(run.target.call(call, no_op).await)? {
-            Ok(Response::Appended { folder, uids, .. }) if uids.len() == intent.messages.len() => {
+        let folder = FolderId(intent.from.0);
+        let client = run.target.client_once(RequestId(request.as_u128()), run.clock.now());
+        let outcome = match split_refusal(client.settle_append(folder).await)? {
+            Ok(Some(Appended { folder, uids, .. })) if uids.len() == intent.messages.len() => {
                 LedgerRecord::Outcome(request, folder.0, uids)
             }
             // The store may have forgotten the id by now, so the messages are looked up by hash.
@@ -216,10 +207,10 @@ impl MailImporter<'_> {
         let now = run.clock.now();
         let messages = prepared.iter().map(|it| it.item(now)).collect();
         let bytes = prepared.iter().map(|it| it.message.0.len() as u64).sum();
-        let append = Request::Append { mailbox: run.target.mailbox, folder: target.name, messages };
-        let call = run.target.call((RequestId(request.as_u128()), now.0), append);
+        let client = run.target.client_once(RequestId(request.as_u128()), now);
+        let call = client.append(&target.name, messages);
         match split_refusal(run.throttle.run(bytes, call).await)? {
-            Ok(Response::Appended { folder, uids, .. }) => {
+            Ok(Appended { folder, uids, .. }) => {
                 if let Some((local, last)) = self.local_folders.get_mut(&folder.0).zip(uids.last())
                 {
                     local.uid_next = last + 1;
@@ -233,7 +224,6 @@ impl MailImporter<'_> {
                 });
                 Ok(())
             }
-            Ok(_) => unexpected_response(),
             Err(refusal) => {
                 self.ledger.record(LedgerRecord::Outcome(request, 0, Vec::new()));
                 Err(RunError::Refused(refusal))

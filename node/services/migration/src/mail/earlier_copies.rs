@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 
 use posthouse_import::files::pst_meetings;
-use posthouse_store::{FolderId, Request, Response};
+use posthouse_store::FolderId;
 
 use super::{FolderSync, MailImporter};
 use crate::{
@@ -64,8 +64,7 @@ impl MailImporter<'_> {
         let mut items = target.items(FolderId(folder), &uids).await?;
         items.retain(|item| candidates.contains(&shorten(item.body)));
         for item in items {
-            let request = Request::Body { mailbox: target.mailbox, body: item.body };
-            if let Ok(Response::Body(body)) = split_refusal(target.request(request).await)?
+            if let Ok(body) = split_refusal(target.client().body(item.body).await)?
                 && pst_meetings::is_meeting(&body)
             {
                 let normalized = hash(&pst_meetings::normalize(body));

@@ -2,12 +2,12 @@
 
 use std::collections::HashSet;
 
-use posthouse_store::{Folder, FolderUse, RecoverableChange, Refusal, Request, Response};
+use posthouse_store::{CallError, Folder, FolderUse, Refusal};
 
 use super::{FolderSync, MailImporter};
 use crate::{
     ledger::{FolderMapping, LedgerRecord, ShortHash},
-    target::{RunError, split_refusal, unexpected_response},
+    target::{RunError, split_refusal},
 };
 
 impl MailImporter<'_> {
@@ -39,11 +39,8 @@ impl MailImporter<'_> {
     }
 
     async fn subscribe(&self, folder: &Folder, subscribed: bool) -> Result<(), RunError> {
-        let (target, name) = (&self.source_run.run.target, folder.name.clone());
         if folder.subscribed != subscribed {
-            target
-                .request(Request::Subscribe { mailbox: target.mailbox, name, subscribed })
-                .await?;
+            self.source_run.run.target.client().subscribe(&folder.name, subscribed).await?;
         }
         Ok(())
     }
@@ -57,17 +54,13 @@ impl MailImporter<'_> {
         if let Some(local) = self.mapped_folder(sync.folder_key) {
             return Ok(local.clone());
         }
-        let target = &self.source_run.run.target;
-        let (mailbox, name, subscribed) = (target.mailbox, &sync.name, sync.folder.subscribed);
-        let mut response =
-            split_refusal(target.request(Request::Folder { mailbox, name: name.clone() }).await)?;
-        let is_created = response == Err(Refusal::NoSuchFolder);
-        if is_created {
-            let (name, purpose) = (name.clone(), FolderUse::None);
-            response = Ok(target.request(Request::CreateFolder { mailbox, name, purpose }).await?);
-        }
-        let Response::Folder(local) = response.map_err(RunError::Refused)? else {
-            return unexpected_response();
+        let client = self.source_run.run.target.client();
+        let subscribed = sync.folder.subscribed;
+        let found = client.folder(&sync.name).await;
+        let is_created = matches!(found, Err(CallError::Refused(Refusal::NoSuchFolder)));
+        let local = match is_created {
+            true => client.create_folder(&sync.name, FolderUse::None).await?,
+            false => found?,
         };
         if is_created || subscribed {
             self.subscribe(&local, subscribed).await?;
@@ -109,13 +102,13 @@ impl MailImporter<'_> {
             gone.iter().filter(|it| it.1.is_created).map(|it| it.1.target).collect();
         // Children are deleted before their parents.
         for local in target.mail_folders().await?.into_iter().rev() {
-            if created.contains(&local.id.0) && !used.contains(&local.id.0) && local.exists == 0 {
-                let change = RecoverableChange::RemoveEmpty(local.id);
-                let request = Request::ChangeRecoverable { mailbox: target.mailbox, change };
-                if split_refusal(target.request(request).await)?.is_ok() {
-                    split_refusal(self.subscribe(&local, false).await)?.ok();
-                    source_run.run.tracker.add_synced(1);
-                }
+            if created.contains(&local.id.0)
+                && !used.contains(&local.id.0)
+                && local.exists == 0
+                && split_refusal(target.client().remove_empty_folder(local.id).await)?.is_ok()
+            {
+                split_refusal(self.subscribe(&local, false).await)?.ok();
+                source_run.run.tracker.add_synced(1);
             }
         }
         gone.into_iter().for_each(|(id, _)| self.ledger.record(LedgerRecord::Folder(id, None)));

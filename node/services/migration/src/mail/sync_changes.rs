@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, HashMap};
 
 use posthouse_import::SourceItem;
-use posthouse_store::{FlagChange, Flags, FolderId, Request, Response, Uid, UidSet};
+use posthouse_store::{CallError, FlagChange, Flags, FolderId, Refusal, Uid, UidSet};
 
 use super::{FolderSync, MailImporter, MissingMessage, store_flags};
 use crate::{
     context::SMALL_DELETION_LIMIT,
     ledger::{ImportedMessage, LedgerRecord, ShortHash, shorten},
-    target::{RunError, split_refusal},
+    target::RunError,
 };
 
 /// Maximum number of messages in one store request.
@@ -54,15 +54,12 @@ impl MailImporter<'_> {
         }
         for ((adds, folder, (system, keywords)), uids) in changes {
             for uids in uids.chunks(BATCH_SIZE) {
-                let request = Request::SetFlags {
-                    mailbox: run.target.mailbox,
-                    folder: FolderId(folder),
-                    uids: UidSet::from_uids(uids.iter().copied()),
-                    change: if adds { FlagChange::Add } else { FlagChange::Remove },
-                    flags: Flags { system, keywords: keywords.clone() },
-                    unchanged_since: None,
-                };
-                run.throttle.run(0, run.target.request(request)).await?;
+                let uids = UidSet::from_uids(uids.iter().copied());
+                let change = if adds { FlagChange::Add } else { FlagChange::Remove };
+                let flags = Flags { system, keywords: keywords.clone() };
+                let call =
+                    run.target.client().set_flags(FolderId(folder), uids, change, flags, None);
+                run.throttle.run(0, call).await?;
             }
         }
         run.tracker.add_synced(records.len());
@@ -113,16 +110,12 @@ impl MailImporter<'_> {
             // The target's messages are loaded before the move, or the moved messages would be
             // mistaken for messages from another source.
             self.unmatched_messages(target.id.0).await?;
-            let (mailbox, uids) = (run.target.mailbox, UidSet::from_uids(uids));
-            let request =
-                Request::Move { mailbox, folder: FolderId(folder), uids, to: target.name };
-            if let Response::Copied { uids, .. } =
-                run.throttle.run(0, run.target.request(request)).await?
-            {
-                run.tracker.add_synced(uids.len());
-                locations
-                    .extend(uids.into_iter().map(|(old, new)| ((folder, old), (target.id.0, new))));
-            }
+            let uids = UidSet::from_uids(uids);
+            let call = run.target.client().move_items(FolderId(folder), uids, &target.name);
+            let uids = run.throttle.run(0, call).await?.uids;
+            run.tracker.add_synced(uids.len());
+            locations
+                .extend(uids.into_iter().map(|(old, new)| ((folder, old), (target.id.0, new))));
         }
         for (entry, missing) in &mut moved {
             let target = self
@@ -221,9 +214,10 @@ impl MailImporter<'_> {
                     run.target.items(folder, &UidSet::from_uids(hashes.keys().copied())).await?;
                 items.retain(|item| hashes.get(&item.uid) == Some(&shorten(item.body)));
                 let uids = UidSet::from_uids(items.iter().map(|item| item.uid));
-                let request = Request::Remove { mailbox: run.target.mailbox, folder, uids };
-                if split_refusal(run.throttle.run(0, run.target.request(request)).await)?.is_ok() {
-                    run.tracker.add_synced(items.len());
+                match run.throttle.run(0, run.target.client().remove_items(folder, uids)).await {
+                    Ok(_) => run.tracker.add_synced(items.len()),
+                    Err(CallError::Refused(Refusal::NoSuchFolder)) => {}
+                    Err(error) => return Err(error.into()),
                 }
             }
             for missing in batch {

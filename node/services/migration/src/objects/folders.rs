@@ -6,15 +6,14 @@ use posthouse_calendar::property;
 use posthouse_groupware::ics_file::CalendarProperties;
 use posthouse_import::{FolderRole, SourceFolder};
 use posthouse_store::{
-    BodyHash, FolderId, FolderUse, Object, ObjectChange, ObjectFolder, ObjectKind, ObjectSelector,
-    Property, Request, Response,
+    BodyHash, FolderId, FolderUse, Object, ObjectFolder, ObjectKind, ObjectSelector, Property,
 };
 
 use super::{FolderSync, ObjectImporter};
 use crate::{
     entries::{ParsedObject, revision},
     ledger::{FolderMapping, ImportedObject, LedgerRecord, hash},
-    target::{RunError, split_refusal, unexpected_response},
+    target::{RunError, empty_if_folder_is_gone},
     tracker::display_name,
 };
 
@@ -123,8 +122,7 @@ impl ObjectImporter<'_> {
         let properties = local.map(|local| property::from_import(local, &imported));
         if let Some(properties) = properties.filter(|properties| !properties.is_empty()) {
             let target = &self.source_run.run.target;
-            let change = ObjectChange::SetProperties { folder: FolderId(id), properties };
-            target.request(Request::ChangeObjects { mailbox: target.mailbox, change }).await?;
+            target.client().set_properties(FolderId(id), properties).await?;
         }
         Ok(())
     }
@@ -138,15 +136,9 @@ impl ObjectImporter<'_> {
         let value = Some(display_name(sync.folder));
         let properties = vec![Property { viewer: None, name: Property::NAME.into(), value }];
         let slug = slug(sync, purpose);
-        let change = ObjectChange::CreateFolder { purpose, slug, properties };
-        let request = Request::ChangeObjects { mailbox: target.mailbox, change };
-        let Response::ObjectFolders(created) = target.request(request).await? else {
-            return unexpected_response();
-        };
-        let Some(id) = created.first().map(|folder| folder.id.0) else {
-            return unexpected_response();
-        };
-        self.local_folders.extend(created);
+        let created = target.client().create_object_folder(purpose, &slug, properties).await?;
+        let id = created.id.0;
+        self.local_folders.push(created);
         Ok(id)
     }
 
@@ -158,25 +150,11 @@ impl ObjectImporter<'_> {
         selector: ObjectSelector,
         content: bool,
     ) -> Result<Vec<Object>, RunError> {
-        let (target, mut all) = (&self.source_run.run.target, Vec::<Object>::new());
         if self.local_folders.iter().all(|local| local.id.0 != folder) {
-            return Ok(all);
+            return Ok(Vec::new());
         }
-        loop {
-            let after = all.last().map(|object| object.row.name.clone()).unwrap_or_default();
-            let (mailbox, folder, selector) = (target.mailbox, FolderId(folder), selector.clone());
-            let request = Request::Objects { mailbox, folder, selector, after, content };
-            let Ok(response) = split_refusal(target.request(request).await)? else {
-                return Ok(all);
-            };
-            let Response::Objects { objects, more } = response else {
-                return unexpected_response();
-            };
-            all.extend(objects);
-            if !more {
-                return Ok(all);
-            }
-        }
+        let client = self.source_run.run.target.client();
+        empty_if_folder_is_gone(client.objects(FolderId(folder), selector, content).await)
     }
 
     pub(super) async fn stored_objects(

@@ -1,7 +1,7 @@
 use std::task::Poll;
 
 use posthouse_cluster::Timestamp;
-use posthouse_store::{FlagChange, Message, NewItem, RecoverableFilter, RequestId};
+use posthouse_store::{Call, FlagChange, Message, NewItem, RecoverableFilter, RequestId};
 
 use super::*;
 use crate::{
@@ -158,7 +158,9 @@ async fn stale_node_cannot_store_messages() {
     site.copy(&source).await;
     let (mailbox, messages) = (site.target.mailbox, vec![item(&message("one"))]);
     let late = Request::Append { mailbox, folder: "INBOX".into(), messages };
-    site.target.call((RequestId(request.as_u128()), site.migrations.now().0), late).await.unwrap();
+    let id = RequestId(request.as_u128());
+    let call = Call { id, at: site.migrations.now(), request: late };
+    assert!(matches!(site.target.stores.call(call).await, Ok(Response::Flagged { .. })));
     assert_eq!(site.mail().await, ["INBOX: one"]);
     stale.record(LedgerRecord::Mailbox(from.0));
     assert!(matches!(stale.flush().await, Err(RunError::Interrupted(_))));

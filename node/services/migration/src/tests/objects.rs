@@ -75,12 +75,12 @@ async fn objects_are_imported_verbatim_and_synced_without_invitations() {
     );
 
     let (folder, object) = found["Calendar: mine"].clone();
-    let change = entries::parse_single_object(event("mine", "here").into()).unwrap().into_change(
+    let put = entries::parse_single_object(event("mine", "here").into()).unwrap().into_put(
         folder,
         object.row.name,
         Precondition::None,
     );
-    site.request(|mailbox| Request::ChangeObjects { mailbox, change }).await;
+    site.target.client().put_object(put).await.unwrap();
     let name = found["Calendar: gone"].1.row.name.clone();
     let change =
         ObjectChange::Remove { folder, name, precondition: Precondition::None, mail: Vec::new() };

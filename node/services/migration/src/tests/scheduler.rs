@@ -230,7 +230,7 @@ async fn migration_lifecycle_survives_scheduler_restart() {
         (0, 5)
     );
     let mailbox = MailboxId::migration_state(&crate::plan::key(plan, account));
-    assert!(site.target.request(Request::Quota { mailbox }).await.is_err());
+    assert!(site.target.stores.mailbox(mailbox).quota().await.is_err());
 }
 
 #[tokio::test(flavor = "multi_thread")]
