@@ -18,7 +18,7 @@ use posthouse_provisioning::{
     Password,
     web::{RestoreProgress, Restorer},
 };
-use posthouse_store::{Response, Store};
+use posthouse_store::{CallError, Store, StoreClient};
 use tokio::{
     io::AsyncRead,
     sync::{mpsc, watch},
@@ -237,9 +237,12 @@ async fn restore_scheduled(
         let notice =
             unsent_notice(&parts.directory, host, now, &skipped, UnsentReason::NotRestored);
         // The store refuses the notice if the mailbox is full or its owner was deleted.
-        if let Response::Refused(refusal) = store.request(notice).await? {
-            tracing::warn!(target: "warning", sender = ?skipped.sender, %refusal,
-                "a scheduled message was not restored, and its sender could not be notified");
+        match StoreClient::new(store).deliver_once(notice).await {
+            Err(CallError::Refused(refusal)) => {
+                tracing::warn!(target: "warning", sender = ?skipped.sender, %refusal,
+                    "a scheduled message was not restored, and its sender could not be notified");
+            }
+            result => result?,
         }
     }
     Ok(())

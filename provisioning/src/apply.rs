@@ -10,7 +10,7 @@ use posthouse_directory::{
     SourceKind, SourceSpec, SourceTls, StoreId, StoreInfo, User, key, new_id,
 };
 use posthouse_net::dns::BuiltinResolver;
-use posthouse_store::{MailboxId, Quota, Request};
+use posthouse_store::{MailboxId, Quota};
 
 use crate::{
     Answers, DirectoryAnswers, DirectoryJoinError, DirectoryKind, DirectoryTls, GroupAnswers,
@@ -107,9 +107,7 @@ pub async fn apply_with_progress(
     let change = || parts.directory.change(actor(), Change::All(changes.clone()));
     create_domain(change, || parts.directory.is_set_up()).await?;
     for user in users {
-        let request =
-            Request::CreateMailbox { mailbox: MailboxId(user.0), quota: Quota::default() };
-        if let Err(error) = parts.stores.request(request).await {
+        if let Err(error) = parts.stores.mailbox(MailboxId(user.0)).create(Quota::default()).await {
             outcome
                 .warnings
                 .push(format!("a mailbox could not be created and will be created later: {error}"));

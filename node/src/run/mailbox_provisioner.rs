@@ -7,7 +7,9 @@ use posthouse_cluster::GroupId;
 use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, DirectoryUpdate};
 use posthouse_jobs::{fail_run, finish_run};
 use posthouse_provisioning::NodeState;
-use posthouse_store::{MailboxId, MailboxReclaimer, Quota, Refusal, Request, Response, StoreError};
+use posthouse_store::{
+    CallError, MailboxId, MailboxReclaimer, Quota, Refusal, Request, StoreError,
+};
 use tokio::sync::broadcast::error::RecvError;
 use tokio_util::sync::CancellationToken;
 
@@ -102,10 +104,10 @@ async fn ensure_mailbox(
     quota: Quota,
 ) -> Result<bool, StoreError> {
     let store = parts.stores.store_of(mailbox);
-    let send = |request| parts.stores.request_in(store, request);
-    match send(Request::Quota { mailbox }).await? {
-        Response::Quota { quota: current, .. } if current == quota => return Ok(true),
-        Response::Refused(Refusal::Moved { to, .. }) => {
+    let client = parts.stores.in_store(store).mailbox(mailbox);
+    match client.quota().await {
+        Ok(current) if current.quota == quota => return Ok(true),
+        Err(CallError::Refused(Refusal::Moved { to, .. })) => {
             let ledger = DirectoryMoveLedger(parts.directory.clone());
             let reclaim =
                 MailboxReclaimer { stores: &parts.stores, registry: &ledger, env: &parts.env };
@@ -113,10 +115,16 @@ async fn ensure_mailbox(
                 return Ok(false);
             }
         }
-        _ => {}
+        Ok(_) | Err(CallError::Refused(_)) => {}
+        Err(CallError::Failed(error)) => return Err(error),
     }
-    let created = send(Request::CreateMailbox { mailbox, quota }).await?;
-    Ok(!matches!(created, Response::Refused(refusal) if refusal.is_transient()))
+    match client.create(quota).await {
+        Ok(()) => Ok(true),
+        // The mailbox has been transferred to another user, and its account is about to be removed.
+        Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Ok(true),
+        Err(CallError::Refused(_)) => Ok(false),
+        Err(CallError::Failed(error)) => Err(error),
+    }
 }
 
 fn quota(parts: &NodeState, account: &Account) -> Quota {

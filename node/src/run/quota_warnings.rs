@@ -14,7 +14,7 @@ use posthouse_mta::{
     notices::{Catalogue, Text},
 };
 use posthouse_provisioning::NodeState;
-use posthouse_store::{DeliveryId, MailboxId, Quota, Request, Response, Usage};
+use posthouse_store::{CallError, DeliveryId, MailboxId, Quota, QuotaUsage, Usage};
 use ring::digest::{SHA256, digest};
 
 const FIRST_CHECK_DELAY: Duration = Duration::from_secs(60);
@@ -55,10 +55,13 @@ async fn check_mailbox(
     account: &Account,
     now: Timestamp,
 ) -> Result<(), String> {
-    let response = parts.stores.request(Request::Quota { mailbox: MailboxId(account.id.0) }).await;
-    let Response::Quota { quota, usage } = response.map_err(|error| error.to_string())? else {
-        return Ok(());
-    };
+    let QuotaUsage { quota, usage } =
+        match parts.stores.mailbox(MailboxId(account.id.0)).quota().await {
+            Ok(found) => found,
+            // The mailbox is not created yet or is being moved, so the next run checks it.
+            Err(CallError::Refused(_)) => return Ok(()),
+            Err(error) => return Err(error.to_string()),
+        };
     let texts = Catalogue::for_account(&parts.directory, account.id);
     let Some(text) = warning_text(&texts, quota, usage) else { return Ok(()) };
     mail.notify_user(account, delivery_id(account, now), texts.get(Text::QuotaSubject), &text)
@@ -102,7 +105,7 @@ fn warning_text(texts: &Catalogue, quota: Quota, usage: Usage) -> Option<String>
 mod tests {
     use posthouse_auth::ServerTls;
     use posthouse_directory::AccountKind;
-    use posthouse_store::{Flags, Message, NewItem};
+    use posthouse_store::{Flags, Message, NewItem, Request, Response};
 
     use super::*;
     use crate::run::testing;

@@ -6,7 +6,7 @@ use std::{fmt::Display, time::Duration};
 use futures_util::future::join_all;
 use posthouse_api_types::BuiltinScannerState;
 use posthouse_cluster::{GroupId, GroupStatus, Timestamp};
-use posthouse_store::{Request, Response, SpoolId};
+use posthouse_store::SpoolId;
 
 use crate::HttpContext;
 
@@ -80,12 +80,9 @@ async fn queue(context: &HttpContext) -> String {
 }
 
 async fn acceptance_times(context: &HttpContext, store: GroupId) -> Option<Vec<Timestamp>> {
-    let request =
-        Request::Spool { after: SpoolId::base(store), limit: MAX_COUNTED_QUEUE, due: None };
-    match context.stores.with_timeout(QUEUE_TIMEOUT).request_in(store, request).await {
-        Ok(Response::Spool(entries)) => Some(entries.iter().map(|entry| entry.accepted).collect()),
-        _ => None,
-    }
+    let stores = context.stores.with_timeout(QUEUE_TIMEOUT);
+    let spool = stores.in_store(store).spool(SpoolId::base(store), MAX_COUNTED_QUEUE, None);
+    Some(spool.await.ok()?.iter().map(|entry| entry.accepted).collect())
 }
 
 fn backups(context: &HttpContext) -> String {

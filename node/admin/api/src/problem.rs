@@ -14,7 +14,7 @@ use axum::{
 use posthouse_accounts::{AccountError, Conflict};
 use posthouse_api_types::{API_PREFIX, InvalidField};
 use posthouse_directory::{ChangeError, ChangeRefusedError, UnreadableDocument};
-use posthouse_store::{Refusal, StoreError};
+use posthouse_store::{CallError, Refusal, StoreError};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -210,6 +210,15 @@ impl From<ChangeRefusedError> for Problem {
             ChangeRefusedError::ConcurrentModification => {
                 conflict("changed_meanwhile").remedy("Reload the item and repeat your change.")
             }
+        }
+    }
+}
+
+impl From<CallError> for Problem {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Refused(refusal) => refusal.into(),
+            CallError::Failed(error) => error.into(),
         }
     }
 }

@@ -10,8 +10,8 @@ use std::{
 use parking_lot::Mutex;
 use posthouse_directory::{AccountEntry, AccountId};
 use posthouse_store::{
-    FolderId, FolderUse, MailboxId, ModSeq, Object, ObjectId, ObjectKind, ObjectSelector, Refusal,
-    Request, Response, Stores,
+    CallError, FolderId, FolderUse, MailboxId, ModSeq, Object, ObjectId, ObjectKind,
+    ObjectSelector, Refusal, Request, Stores,
 };
 use tokio::sync::Semaphore;
 
@@ -139,12 +139,11 @@ impl ContactCache {
         if self.stores.level() < Request::OBJECTS_LEVEL {
             return Some(known);
         }
-        let folders =
-            match self.stores.request(Request::ObjectFolders { mailbox, viewer: None }).await {
-                Ok(Response::ObjectFolders(folders)) => folders,
-                Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => Vec::new(),
-                _ => return None,
-            };
+        let folders = match self.stores.mailbox(mailbox).object_folders(None).await {
+            Ok(folders) => folders,
+            Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Vec::new(),
+            Err(_) => return None,
+        };
         let books = folders.iter().filter(|folder| folder.purpose == FolderUse::Contacts);
         let state: Vec<_> = books.map(|book| (book.id, book.validity, book.modseq)).collect();
         if state == known.state {
@@ -194,12 +193,10 @@ impl ContactCache {
         after: &mut Option<String>,
     ) -> Option<Vec<Object>> {
         let content = selector != ObjectSelector::All;
-        let request = Request::Objects { mailbox, folder, selector, after: after.take()?, content };
-        let Ok(Response::Objects { objects, more }) = self.stores.request(request).await else {
-            return None;
-        };
-        *after = objects.last().filter(|_| more).map(|last| last.row.name.clone());
-        Some(objects)
+        let client = self.stores.mailbox(mailbox);
+        let page = client.objects_page(folder, selector, after.take()?, content).await.ok()?;
+        *after = page.continues_after();
+        Some(page.objects)
     }
 }
 

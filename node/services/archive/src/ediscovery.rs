@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 use posthouse_store::{
-    ArchiveFilter, Direction, MailboxId, Month, Query, RecordContent, Request, Response, Uid,
-    UidSet, Volume,
+    ArchiveFilter, CallError, Direction, MailboxId, Month, Query, RecordContent, Uid, UidSet,
+    Volume,
 };
 
 use crate::{
     Archive, ArchiveError, ArchiveSearcher, ArchivedMessage, Result,
-    rows::{RecordCursor, RecordRow, uid_range, unexpected_response},
+    rows::{RecordCursor, RecordRow, uid_range},
     views::{direction_name, format_time, message_id, parse_id},
 };
 
@@ -160,17 +160,17 @@ impl<'a> VolumeSearch<'a> {
     async fn search_bodies(&self, numbers: &UidSet, word: &str) -> Result<UidSet> {
         let volume = &self.rows.volume;
         let query = Query::And(vec![Query::Uids(numbers.clone()), Query::Body(word.to_owned())]);
-        let request = Request::Search { mailbox: volume.id, folder: volume.folder, query };
+        let client = self.rows.archive.stores.in_store(volume.store).mailbox(volume.id);
         loop {
-            match self.rows.archive.stores.request_in(volume.store, request.clone()).await? {
-                Response::Found { uids, .. } => return Ok(uids),
-                Response::Refused(refusal) if refusal.is_unfinished() => {}
-                Response::Refused(refusal) => {
+            match client.search(volume.folder, query.clone()).await {
+                Ok(found) => return Ok(found.uids),
+                Err(CallError::Refused(refusal)) if refusal.is_unfinished() => {}
+                Err(CallError::Refused(refusal)) => {
                     return Err(ArchiveError::Unavailable(format!(
                         "the full-text search failed: {refusal}"
                     )));
                 }
-                _ => return Err(unexpected_response()),
+                Err(CallError::Failed(error)) => return Err(error.into()),
             }
         }
     }

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use posthouse_store::{
-    ArchiveChange, ArchiveFilter, ArchiveQuery, ArchiveRecord, ArchiveResponse, ArchiveRow,
-    BodyHash, MailboxId, Refusal, Request, Response, UidSet, Volume,
+    ArchiveChange, ArchiveFilter, ArchiveRecord, ArchiveRow, BodyHash, CallError, MailboxId,
+    Refusal, UidSet, Volume,
 };
 
 use crate::{Archive, ArchiveError, Result};
@@ -48,17 +48,12 @@ impl RecordCursor<'_> {
         if self.numbers.is_empty() {
             return Ok(None);
         }
-        let query = ArchiveQuery::Rows {
-            volume: self.volume.id,
-            numbers: self.numbers.clone(),
-            ascending: self.ascending,
-            filter: self.filter.cloned().map(Box::new),
-            limit,
-        };
-        let response = self.archive.request(&self.volume, Request::Archive(query)).await?;
-        let Response::Archive(ArchiveResponse::Rows { rows, rest }) = response else {
-            return Err(unexpected_response());
-        };
+        let store = self.archive.stores.in_store(self.volume.store);
+        let numbers = self.numbers.clone();
+        let (rows, rest) = store
+            .archive_rows(self.volume.id, numbers, self.ascending, self.filter.cloned(), limit)
+            .await
+            .map_err(|error| volume_error(&self.volume, error))?;
         self.numbers = rest;
         let mut found = Vec::with_capacity(rows.len());
         for mut stored in rows {
@@ -81,8 +76,15 @@ impl RecordCursor<'_> {
     }
 }
 
-pub(crate) fn unexpected_response() -> ArchiveError {
-    ArchiveError::Unavailable("a store returned an unexpected response".into())
+fn volume_error(volume: &Volume, error: CallError) -> ArchiveError {
+    match error {
+        CallError::Refused(refusal) => ArchiveError::Unavailable(format!(
+            "store {} failed a request for the archive volume of {}: {refusal}",
+            volume.store.0,
+            volume.id.month()
+        )),
+        CallError::Failed(error) => error.into(),
+    }
 }
 
 impl Archive {
@@ -96,28 +98,16 @@ impl Archive {
         all.into_iter().find(|volume| volume.id == id).ok_or(ArchiveError::NotFound)
     }
 
-    pub(crate) async fn request(&self, volume: &Volume, request: Request) -> Result<Response> {
-        let is_body = matches!(request, Request::Body { .. });
-        match self.stores.request_in(volume.store, request).await? {
-            Response::Refused(Refusal::NotFound) if is_body => Err(ArchiveError::NotFound),
-            Response::Refused(refusal) => Err(ArchiveError::Unavailable(format!(
-                "store {} failed a request for the archive volume of {}: {refusal}",
-                volume.store.0,
-                volume.id.month()
-            ))),
-            response => Ok(response),
-        }
-    }
-
     pub(crate) async fn change(&self, volume: &Volume, change: ArchiveChange) -> Result<()> {
-        self.request(volume, Request::ChangeArchive(change)).await.map(drop)
+        let changed = self.stores.in_store(volume.store).change_archive(change).await;
+        changed.map_err(|error| volume_error(volume, error))
     }
 
     /// Reads a body, which the store has verified against its hash.
     pub(crate) async fn body(&self, volume: &Volume, body: BodyHash) -> Result<Bytes> {
-        match self.request(volume, Request::Body { mailbox: volume.id, body }).await? {
-            Response::Body(bytes) => Ok(bytes),
-            _ => Err(unexpected_response()),
+        match self.stores.in_store(volume.store).mailbox(volume.id).body(body).await {
+            Err(CallError::Refused(Refusal::NotFound)) => Err(ArchiveError::NotFound),
+            result => result.map_err(|error| volume_error(volume, error)),
         }
     }
 }

@@ -16,8 +16,8 @@ use posthouse_directory::{
 };
 use posthouse_mime::Header;
 use posthouse_store::{
-    FeedbackAction, FolderId, FolderUse, ItemParts, MailboxId, Request, Response, SpamFeedback,
-    Stores, UidSet,
+    FeedbackAction, FolderId, FolderUse, ItemPage, ItemParts, MailboxId, SpamFeedback, Stores,
+    UidSet,
 };
 use tokio::{
     sync::{broadcast::error::RecvError, mpsc},
@@ -104,16 +104,15 @@ impl TrainingContext {
         folder: FolderId,
         uids: UidSet,
     ) -> Vec<Bytes> {
-        let request =
-            Request::Items { mailbox, folder, uids, parts: ItemParts::default(), changed_since: 0 };
-        let Ok(Response::Items { items, .. }) = self.stores.request(request).await else {
+        let client = self.stores.mailbox(mailbox);
+        let Ok(ItemPage { items, .. }) =
+            client.items_page(folder, uids, ItemParts::default(), 0).await
+        else {
             return Vec::new();
         };
         let mut found = Vec::with_capacity(items.len());
         for item in items {
-            if let Ok(Response::Body(bytes)) =
-                self.stores.request(Request::Body { mailbox, body: item.body }).await
-            {
+            if let Ok(bytes) = client.body(item.body).await {
                 found.push(bytes);
             }
         }
@@ -296,12 +295,7 @@ impl Trainer {
             FeedbackAction::Marked { folder, is_spam } => return Some((*folder, *is_spam)),
             FeedbackAction::Moved { from, to } => (from, to),
         };
-        let mailbox = event.mailbox;
-        let Ok(Response::Folders(folders)) =
-            self.context.stores.request(Request::Folders { mailbox }).await
-        else {
-            return None;
-        };
+        let folders = self.context.stores.mailbox(event.mailbox).folders().await.ok()?;
         let is_inbox =
             |name: &str| name.eq_ignore_ascii_case("inbox") && to.eq_ignore_ascii_case("inbox");
         let before = folders.iter().find(|folder| folder.id == *from)?.purpose;

@@ -1,7 +1,7 @@
 //! Errors of retention operations.
 
 use posthouse_directory::{ChangeError, UnreadableDocument};
-use posthouse_store::{RecoverableItemsError, Refusal, Response, StoreError};
+use posthouse_store::{CallError, RecoverableItemsError, Refusal, StoreError};
 
 /// The reason why a retention operation failed.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -39,12 +39,11 @@ impl From<RecoverableItemsError> for RetentionError {
     }
 }
 
-impl RetentionError {
-    /// Converts an unexpected store response into an error.
-    pub(crate) fn from_response(response: Response) -> Self {
-        match response {
-            Response::Refused(refusal) => refusal.into(),
-            _ => StoreError::Damaged("the store returned an unexpected response".into()).into(),
+impl From<CallError> for RetentionError {
+    fn from(error: CallError) -> Self {
+        match error {
+            CallError::Refused(refusal) => refusal.into(),
+            CallError::Failed(error) => error.into(),
         }
     }
 }

@@ -16,8 +16,7 @@ use posthouse_directory::{
     UnreadableDocument,
 };
 use posthouse_store::{
-    Folder, ItemParts, MailboxId, RecoverableChange, Refusal, Request, Response, Stores, Uid,
-    UidSet,
+    CallError, Folder, ItemParts, MailboxId, Refusal, Request, Stores, Uid, UidSet,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -185,14 +184,9 @@ impl ExpiryRunner<'_> {
                     return Ok(());
                 }
                 let uids = UidSet::from_uids(batch.iter().copied());
-                match self
-                    .stores
-                    .request(Request::Remove { mailbox, folder: folder.id, uids })
-                    .await?
-                {
-                    Response::Expunged { uids, .. } => run.messages += uids.count(),
-                    Response::Refused(Refusal::NoSuchFolder) => break,
-                    other => return Err(RetentionError::from_response(other)),
+                match self.stores.mailbox(mailbox).remove_items(folder.id, uids).await {
+                    Err(CallError::Refused(Refusal::NoSuchFolder)) => break,
+                    result => run.messages += result?.uids.count(),
                 }
                 self.directory.environment().clock.sleep(BATCH_DELAY).await;
             }
@@ -216,24 +210,22 @@ impl ExpiryRunner<'_> {
         account: &Account,
         folder: &Folder,
     ) -> Result<bool, RetentionError> {
-        let (mailbox, change) =
-            (MailboxId(account.id.0), RecoverableChange::RemoveEmpty(folder.id));
-        match self.stores.request(Request::ChangeRecoverable { mailbox, change }).await? {
-            Response::Refused(Refusal::FolderInUse | Refusal::NoSuchFolder) => Ok(false),
-            Response::Refused(refusal) => Err(refusal.into()),
-            _ => Ok(true),
+        match self.stores.mailbox(MailboxId(account.id.0)).remove_empty_folder(folder.id).await {
+            Ok(()) => Ok(true),
+            Err(CallError::Refused(Refusal::FolderInUse | Refusal::NoSuchFolder)) => Ok(false),
+            Err(error) => Err(error.into()),
         }
     }
 
     /// Returns the mail folders, sorted by name. Calendars, contacts and notes never expire.
     async fn folders(&self, mailbox: MailboxId) -> Result<Vec<Folder>, RetentionError> {
-        match self.stores.request(Request::Folders { mailbox }).await? {
-            Response::Folders(all) => Ok(all
+        match self.stores.mailbox(mailbox).folders().await {
+            Ok(all) => Ok(all
                 .into_iter()
                 .filter(|one| one.is_present() && one.purpose.is_mail())
                 .collect()),
-            Response::Refused(Refusal::NoSuchMailbox(_)) => Ok(Vec::new()),
-            other => Err(RetentionError::from_response(other)),
+            Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Ok(Vec::new()),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -271,16 +263,9 @@ impl ExpiryRunner<'_> {
         while !covers_all && !uids.is_empty() && free.len() < limit {
             let batch = UidSet::from_uids(uids.iter().take(Request::MAX_ITEMS));
             uids = uids.minus(&batch);
-            let (folder, parts) = (folder.id, ItemParts::default());
-            let request = Request::Items { mailbox, folder, uids: batch, parts, changed_since: 0 };
-            match self.stores.request(request).await? {
-                Response::Items { items, .. } => {
-                    free.extend(
-                        items.iter().filter(|one| !holds.covers(one.received)).map(|one| one.uid),
-                    );
-                }
-                other => return Err(RetentionError::from_response(other)),
-            }
+            let items =
+                self.stores.mailbox(mailbox).items(folder.id, batch, ItemParts::default()).await?;
+            free.extend(items.iter().filter(|one| !holds.covers(one.received)).map(|one| one.uid));
         }
         Ok(UidSet::from_uids(free.into_iter().take(limit)))
     }

@@ -7,9 +7,7 @@ use posthouse_archive::MailboxHolds;
 use posthouse_directory::{
     Account, AccountId, Actor, Change, Directory, DocumentSpace, RetainedMailbox, Rights, StoreId,
 };
-use posthouse_store::{
-    ExportRequest, ExportResponse, MailboxId, Refusal, Request, Response, Stores, Usage,
-};
+use posthouse_store::{CallError, MailboxId, Refusal, Stores, Usage};
 use uuid::Uuid;
 
 use crate::RetentionError;
@@ -70,10 +68,9 @@ pub fn check_no_transfer(
 
 /// Returns the usage of a mailbox, or zero if it does not exist.
 pub async fn usage(stores: &Stores, id: AccountId) -> Result<Usage, RetentionError> {
-    match stores.request(Request::Quota { mailbox: MailboxId(id.0) }).await? {
-        Response::Quota { usage, .. } => Ok(usage),
-        Response::Refused(Refusal::NoSuchMailbox(_)) => Ok(Usage::default()),
-        other => Err(RetentionError::from_response(other)),
+    match stores.mailbox(MailboxId(id.0)).quota().await {
+        Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Ok(Usage::default()),
+        result => Ok(result?.usage),
     }
 }
 
@@ -98,9 +95,9 @@ pub async fn erase(
         .await?;
     check_not_held(directory, id, &name)?;
     directory.retained_mailbox(id)?.ok_or(Refusal::NoSuchMailbox(mailbox))?;
-    match stores.request(Request::RemoveMailbox { mailbox }).await? {
-        Response::Done | Response::Refused(Refusal::NoSuchMailbox(_)) => {}
-        other => return Err(RetentionError::from_response(other)),
+    match stores.mailbox(mailbox).remove_mailbox().await {
+        Ok(()) | Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => {}
+        Err(error) => return Err(error.into()),
     }
     Ok(directory.change(actor, RetainedMailbox::release(id)).await?)
 }
@@ -149,13 +146,7 @@ async fn find_orphans_in(
     let is_unknown = |id: &MailboxId| directory.store_of(AccountId(id.0)).is_none();
     let (mut after, mut found) = (MailboxId(Uuid::nil()), 0);
     loop {
-        let ids = match stores
-            .request_in(group, Request::Export(ExportRequest::Mailboxes { after }))
-            .await?
-        {
-            Response::Exported(ExportResponse::Mailboxes(ids)) => ids,
-            other => return Err(RetentionError::from_response(other)),
-        };
+        let ids = stores.in_store(group).mailboxes(after).await?;
         let Some(last) = ids.last() else { return Ok(found) };
         after = *last;
         for mailbox in ids
@@ -165,9 +156,11 @@ async fn find_orphans_in(
         {
             // Empty mailboxes are skipped. A new user's mailbox is created before the account, so
             // an empty one may belong to an account that is being created.
-            match stores.request_in(group, Request::Quota { mailbox }).await? {
-                Response::Quota { usage, .. } if usage.items > 0 => {}
-                _ => continue,
+            match stores.in_store(group).mailbox(mailbox).quota().await {
+                Ok(found) if found.usage.items > 0 => {}
+                // A refusal means that the mailbox has left this store since it was listed.
+                Ok(_) | Err(CallError::Refused(_)) => continue,
+                Err(error) => return Err(error.into()),
             }
             let guess = RetainedMailboxReader::in_store(stores, mailbox, group)
                 .guess_owner()

@@ -15,7 +15,7 @@ use posthouse_directory::{
 };
 use posthouse_jobs::{Job, Leadership, fail_run};
 use posthouse_retention::retained::check_not_held;
-use posthouse_store::{MailboxId, Refusal, Request, Response};
+use posthouse_store::{CallError, MailboxId, Refusal};
 
 use super::Cluster;
 
@@ -112,24 +112,24 @@ impl Cluster {
         // An administrator may choose a different target in the meantime.
         while directory.mailbox_transfer(account).is_ok_and(|now| now.as_ref() == Some(transfer)) {
             check_not_held(directory, account, name).map_err(|error| error.to_string())?;
-            let request = Request::TransferMailbox { mailbox, to, under: transfer.folder.clone() };
-            match self.parts.stores.request_in(GroupId(home.0), request).await {
-                Ok(Response::More(true)) => {}
-                Ok(Response::More(false)) => {
+            let store = self.parts.stores.in_store(GroupId(home.0));
+            match store.transfer_mailbox(mailbox, to, &transfer.folder).await {
+                Ok(true) => {}
+                Ok(false) => {
                     self.transfer_shares(account, transfer.to).await?;
                     return self.remove_account(account).await;
                 }
                 // The last batch has already deleted the source mailbox, but its response was lost,
                 // so the transfer is finished here.
-                Ok(Response::Refused(Refusal::NoSuchMailbox(gone))) if gone == mailbox => {
+                Err(CallError::Refused(Refusal::NoSuchMailbox(gone))) if gone == mailbox => {
                     self.transfer_shares(account, transfer.to).await?;
                     return self.remove_account(account).await;
                 }
                 // One of the two mailboxes is moving to another store, so a later pass resumes the
                 // transfer.
-                Ok(Response::Refused(Refusal::Moving(_) | Refusal::Moved { .. })) => return Ok(()),
-                Ok(Response::Refused(refusal)) => return Err(refusal.to_string()),
-                Ok(_) => return Err("unexpected response from the store".into()),
+                Err(CallError::Refused(Refusal::Moving(_) | Refusal::Moved { .. })) => {
+                    return Ok(());
+                }
                 Err(error) => return Err(error.to_string()),
             }
         }
@@ -143,14 +143,9 @@ impl Cluster {
         if shares.is_empty() {
             return Ok(());
         }
-        let request = Request::ObjectFolders { mailbox: MailboxId(target.0), viewer: None };
-        let folders = match self.parts.stores.request(request).await {
-            Ok(Response::ObjectFolders(folders)) => folders,
-            Ok(other) => {
-                return Err(format!("cannot read the calendars of the new owner: {other:?}"));
-            }
-            Err(error) => return Err(error.to_string()),
-        };
+        let folders = self.parts.stores.mailbox(MailboxId(target.0)).object_folders(None).await;
+        let folders = folders
+            .map_err(|error| format!("cannot read the calendars of the new owner: {error}"))?;
         for share in shares.into_iter().filter(|share| share.grantee != target) {
             let named = posthouse_store::transferred_slug(share.folder);
             let Some(folder) = folders.iter().find(|folder| folder.slug == named) else { continue };

@@ -10,13 +10,12 @@ use std::{sync::Arc, time::Duration};
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{QueueEntry, QueueRecipient};
-use posthouse_cluster::GroupId;
 use posthouse_directory::Change;
 use posthouse_mta::{
     queue::SendingGate,
     tracking::{DiscardReason, TrackingEvent},
 };
-use posthouse_store::{Request, Response, SpoolEntry, SpoolId};
+use posthouse_store::{SpoolEntry, SpoolId, Stores};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -65,15 +64,8 @@ fn view(gate: &SendingGate<'_>, entry: SpoolEntry) -> QueueEntry {
 /// The timeout for a request to one store.
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
-async fn send_request(
-    context: &HttpContext,
-    store: GroupId,
-    request: Request,
-) -> Result<Response, Problem> {
-    match context.stores.with_timeout(STORE_TIMEOUT).request_in(store, request).await? {
-        Response::Refused(refusal) => Err(refusal.into()),
-        response => Ok(response),
-    }
+fn queue_stores(context: &HttpContext) -> Stores {
+    context.stores.with_timeout(STORE_TIMEOUT)
 }
 
 /// Returns an entry, or fails if it does not exist. An id encodes its store, which may not exist
@@ -84,18 +76,13 @@ async fn find_entry(context: &HttpContext, id: SpoolId) -> Result<SpoolEntry, Pr
     if !context.stores.all().contains(&id.store()) {
         return Err(missing());
     }
-    let request = Request::Spool { after: SpoolId(before), limit: 1, due: None };
-    match send_request(context, id.store(), request).await? {
-        Response::Spool(found) => {
-            found.into_iter().find(|entry| entry.id == id).ok_or_else(missing)
-        }
-        _ => Err(missing()),
-    }
+    let found = queue_stores(context).in_store(id.store()).spool(SpoolId(before), 1, None).await?;
+    found.into_iter().find(|entry| entry.id == id).ok_or_else(missing)
 }
 
 /// Deletes an entry and records that in message tracking.
 async fn discard(context: &HttpContext, entry: &SpoolEntry) -> Result<(), Problem> {
-    send_request(context, entry.id.store(), Request::SpoolRemove { id: entry.id }).await?;
+    queue_stores(context).in_store(entry.id.store()).remove_spooled(entry.id).await?;
     if let Some(tracker) = context.mail.tracker() {
         let now = context.directory.environment().clock.now();
         tracker.record(TrackingEvent::for_entry(entry, now).discarded(DiscardReason::QueueDeleted));
@@ -122,15 +109,9 @@ pub(crate) async fn entries(
         if after.store() != store || remaining == 0 {
             continue;
         }
-        match send_request(context, store, Request::Spool { after, limit: remaining, due: None })
-            .await
-        {
-            Ok(Response::Spool(entries)) => found.extend(entries),
-            Ok(other) => {
-                let text = format!("the store returned an unexpected response: {other:?}");
-                return Err(Problem::internal(&text));
-            }
-            Err(problem) => failed = Some(problem),
+        match queue_stores(context).in_store(store).spool(after, remaining, None).await {
+            Ok(entries) => found.extend(entries),
+            Err(error) => failed = Some(Problem::from(error)),
         }
     }
     match failed {
@@ -159,7 +140,7 @@ async fn retry_queue(
     caller: Caller,
 ) -> Result<StatusCode, Problem> {
     for store in context.stores.all() {
-        send_request(&context, store, Request::SpoolRetry { id: None }).await?;
+        queue_stores(&context).in_store(store).retry_spooled(None).await?;
     }
     audit(&context, &caller, "retried all queued messages".to_owned()).await?;
     Ok(StatusCode::NO_CONTENT)
@@ -175,7 +156,7 @@ async fn retry_entry(
 ) -> Result<StatusCode, Problem> {
     let id = SpoolId(id);
     find_entry(&context, id).await?;
-    send_request(&context, id.store(), Request::SpoolRetry { id: Some(id) }).await?;
+    queue_stores(&context).in_store(id.store()).retry_spooled(Some(id)).await?;
     audit(&context, &caller, format!("retried queued message {}", id.0)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -6,7 +6,7 @@ use futures_util::{StreamExt, future::join_all, stream};
 use parking_lot::Mutex;
 use posthouse_cluster::GroupId;
 use posthouse_directory::AccountId;
-use posthouse_store::{MailboxId, Request, Response, StoreError, Usage};
+use posthouse_store::{CallError, MailboxId, StoreError, Usage};
 
 use super::HttpContext;
 
@@ -78,9 +78,11 @@ impl HttpContext {
     }
 
     async fn read_usage(&self, id: AccountId) -> Result<Option<(AccountId, Usage)>, StoreError> {
-        match self.stores.request(Request::Quota { mailbox: MailboxId(id.0) }).await? {
-            Response::Quota { usage, .. } => Ok(Some((id, usage))),
-            _ => Ok(None),
+        match self.stores.mailbox(MailboxId(id.0)).quota().await {
+            Ok(found) => Ok(Some((id, found.usage))),
+            // The usage of this mailbox stays unknown, but the store can report the others.
+            Err(CallError::Refused(_)) => Ok(None),
+            Err(CallError::Failed(error)) => Err(error),
         }
     }
 }

@@ -1,6 +1,5 @@
 //! Quota methods (RFC 9425).
 
-use posthouse_store::{Request, Response};
 use serde_json::{Value, json};
 
 use super::{get_from_records, memory_query, state_of};
@@ -32,11 +31,7 @@ pub(super) async fn records(
     if bytes.or(items).is_none() {
         return Ok(Vec::new());
     }
-    let usage = match context.stores.request(Request::Quota { mailbox: account.mailbox() }).await? {
-        Response::Quota { usage, .. } => usage,
-        Response::Refused(refusal) => return Err(refusal.into()),
-        _ => return Err(MethodError::new("serverFail", "unexpected response from the store")),
-    };
+    let usage = context.stores.mailbox(account.mailbox()).quota().await?.usage;
     let name = context.directory.address_of(&account.owner);
     let record = |(kind, used, limit): (&str, u64, Option<u64>)| {
         Some(json!({

@@ -7,7 +7,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::ShareAccess;
 use posthouse_mime::{MessageStructure, decode_words};
 use posthouse_store::{
-    BodyPart, Email, FolderId, FolderUse, MailboxId, Refusal, Request, Response, Submission,
+    BodyPart, CallError, Email, FolderId, FolderUse, MailboxId, Refusal, Submission,
     SubmissionChange, SubmissionError, SubmissionOptions, SubmissionRequest, Submissions,
     UndoStatus,
 };
@@ -128,12 +128,12 @@ async fn cancel_or_destroy(
             }
         }
     };
-    match call.context.stores.request_in(store, Request::ChangeSubmission(change)).await? {
-        Response::Refused(Refusal::PreconditionFailed) => {
+    match call.context.stores.in_store(store).change_submission(change).await {
+        Err(CallError::Refused(Refusal::PreconditionFailed)) => {
             Err(SetError::new("cannotUnsend", "the message has already been sent"))
         }
-        Response::Refused(refusal) => Err(refusal.into()),
-        _ => {
+        Err(error) => Err(error.into()),
+        Ok(_) => {
             if patch.is_some() {
                 call.context.submission_service.record_cancellation(one);
             }

@@ -6,9 +6,7 @@ use std::ops::Range;
 use posthouse_directory::{
     AccountFilter, AccountId, AccountState, Actor, ChangeError, DomainId, TrainingSample,
 };
-use posthouse_store::{
-    Flags, FolderId, FolderUse, MailboxId, Query, Request, Response, Uid, UidSet,
-};
+use posthouse_store::{Flags, FolderId, FolderUse, MailboxId, Query, Uid, UidSet};
 
 use super::{TrainingContext, training_changes, training_samples};
 
@@ -83,11 +81,8 @@ impl TrainingContext {
         spam: &mut Vec<StoredMessage>,
     ) {
         let mailbox = MailboxId(user.0);
-        let Ok(Response::Folders(folders)) =
-            self.stores.request(Request::Folders { mailbox }).await
-        else {
-            return;
-        };
+        let client = self.stores.mailbox(mailbox);
+        let Ok(folders) = client.folders().await else { return };
         for folder in folders {
             let small = Query::Smaller(MAX_MESSAGE_BYTES);
             let (list, query) = match folder.purpose {
@@ -99,9 +94,8 @@ impl TrainingContext {
                 _ => continue,
             };
             let folder = folder.id;
-            let search = self.stores.request(Request::Search { mailbox, folder, query }).await;
-            let Ok(Response::Found { uids, .. }) = search else { continue };
-            let newest = uids.0.iter().rev().flat_map(|(first, last)| (*first..=*last).rev());
+            let Ok(found) = client.search(folder, query).await else { continue };
+            let newest = found.uids.0.iter().rev().flat_map(|(first, last)| (*first..=*last).rev());
             let newest = newest.take(MAX_PER_FOLDER).enumerate();
             list.extend(newest.map(|(age, uid)| StoredMessage { mailbox, folder, uid, age }));
         }

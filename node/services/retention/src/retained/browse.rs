@@ -5,8 +5,8 @@ use mail_parser::{MessageParser, MimeHeaders};
 use posthouse_cluster::GroupId;
 use posthouse_mime::{body_text, decode_words};
 use posthouse_store::{
-    Folder, FolderId, FolderUse, Item, ItemParts, MailAddress, MailEnvelope, MailboxId,
-    MessageStructure, Query, Refusal, Request, Response, Stores, UidSet,
+    CallError, Folder, FolderId, FolderUse, Item, ItemParts, MailAddress, MailEnvelope,
+    MailboxClient, MailboxId, MessageStructure, Query, Refusal, Stores, UidSet,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -76,10 +76,7 @@ pub struct RetainedMessage {
 
 /// Read-only access to a retained mailbox.
 pub struct RetainedMailboxReader<'a> {
-    stores: &'a Stores,
-    mailbox: MailboxId,
-    /// The store of a mailbox that the directory does not track.
-    store: Option<GroupId>,
+    client: MailboxClient<'a>,
 }
 
 fn address(one: &MailAddress) -> Option<String> {
@@ -128,28 +125,17 @@ impl RetainedMessage {
 
 impl<'a> RetainedMailboxReader<'a> {
     pub fn new(stores: &'a Stores, mailbox: MailboxId) -> Self {
-        Self { stores, mailbox, store: None }
+        Self { client: stores.mailbox(mailbox) }
     }
 
     pub(super) fn in_store(stores: &'a Stores, mailbox: MailboxId, store: GroupId) -> Self {
-        Self { stores, mailbox, store: Some(store) }
-    }
-
-    async fn request(&self, request: Request) -> Result<Response, RetentionError> {
-        Ok(match self.store {
-            Some(store) => self.stores.request_in(store, request).await?,
-            None => self.stores.request(request).await?,
-        })
+        Self { client: stores.in_store(store).mailbox(mailbox) }
     }
 
     async fn mail_folders(&self) -> Result<Vec<Folder>, RetentionError> {
-        match self.request(Request::Folders { mailbox: self.mailbox }).await? {
-            Response::Folders(all) => Ok(all
-                .into_iter()
-                .filter(|one| one.is_present() && one.purpose.is_mail())
-                .collect()),
-            other => Err(RetentionError::from_response(other)),
-        }
+        let mut all = self.client.folders().await?;
+        all.retain(|one| one.is_present() && one.purpose.is_mail());
+        Ok(all)
     }
 
     /// Returns the mail folders: INBOX first, then the others by name.
@@ -166,14 +152,7 @@ impl<'a> RetainedMailboxReader<'a> {
     }
 
     async fn items(&self, folder: FolderId, uids: UidSet) -> Result<Vec<Item>, RetentionError> {
-        let (mailbox, parts) = (self.mailbox, ItemParts { structure: true });
-        match self
-            .request(Request::Items { mailbox, folder, uids, parts, changed_since: 0 })
-            .await?
-        {
-            Response::Items { items, .. } => Ok(items),
-            other => Err(RetentionError::from_response(other)),
-        }
+        Ok(self.client.items(folder, uids, ItemParts { structure: true }).await?)
     }
 
     /// Returns a page of matching items and the total number of matches.
@@ -184,11 +163,9 @@ impl<'a> RetainedMailboxReader<'a> {
         offset: usize,
     ) -> Result<(Vec<Item>, u64), RetentionError> {
         let found = loop {
-            let search = Request::Search { mailbox: self.mailbox, folder, query: query.clone() };
-            match self.request(search).await? {
-                Response::Found { uids, .. } => break uids,
-                Response::Refused(refusal) if refusal.is_unfinished() => {}
-                other => return Err(RetentionError::from_response(other)),
+            match self.client.search(folder, query.clone()).await {
+                Err(CallError::Refused(refusal)) if refusal.is_unfinished() => {}
+                result => break result?.uids,
             }
         };
         let backwards = found.0.iter().rev().flat_map(|(first, last)| (*first..=*last).rev());
@@ -224,10 +201,8 @@ impl<'a> RetainedMailboxReader<'a> {
     ) -> Result<(RetainedMessageSummary, Bytes), RetentionError> {
         let items = self.items(folder, UidSet::from_uids([uid])).await?;
         let item = items.first().ok_or(Refusal::NotFound)?;
-        match self.request(Request::Body { mailbox: self.mailbox, body: item.body }).await? {
-            Response::Body(bytes) => Ok((summarise(item), bytes)),
-            other => Err(RetentionError::from_response(other)),
-        }
+        let bytes = self.client.body(item.body).await?;
+        Ok((summarise(item), bytes))
     }
 
     /// Guesses the owner's address: the most frequent sender of recent messages in Sent, or else

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use posthouse_alerts::{Finding, kind};
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::key;
-use posthouse_store::{Request, Response, SpoolEntry, SpoolId};
+use posthouse_store::{SpoolEntry, SpoolId};
 
 use crate::{HttpContext, api::queue::sending};
 
@@ -64,9 +64,8 @@ pub(in crate::api) async fn queue_summary(context: &HttpContext) -> QueueSummary
     let counts = |entry: &&SpoolEntry| !gate.holds(entry) || now.since(entry.accepted) > lifetime;
     let mut summary = QueueSummary::default();
     for store in all {
-        let request =
-            Request::Spool { after: SpoolId::base(store), limit: MAX_COUNTED_QUEUE, due: None };
-        let Ok(Response::Spool(entries)) = stores.request_in(store, request).await else {
+        let spool = stores.in_store(store).spool(SpoolId::base(store), MAX_COUNTED_QUEUE, None);
+        let Ok(entries) = spool.await else {
             summary.is_incomplete = true;
             continue;
         };

@@ -6,9 +6,9 @@ use axum::{Json, extract::State, http::StatusCode};
 use futures_util::future::join_all;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{QueueAction, QueueBatch, QueueBatchResult};
-use posthouse_store::{Request, SpoolId};
+use posthouse_store::SpoolId;
 
-use super::{audit, discard, find_entry, send_request};
+use super::{audit, discard, find_entry, queue_stores};
 use crate::{Caller, HttpContext, Input, Problem};
 
 /// The maximum number of messages in one request. They are sent to the stores concurrently.
@@ -18,7 +18,7 @@ async fn apply(context: &HttpContext, action: QueueAction, id: SpoolId) -> Resul
     let entry = find_entry(context, id).await?;
     match action {
         QueueAction::Retry => {
-            send_request(context, id.store(), Request::SpoolRetry { id: Some(id) }).await.map(drop)
+            Ok(queue_stores(context).in_store(id.store()).retry_spooled(Some(id)).await?)
         }
         QueueAction::Delete => discard(context, &entry).await,
     }

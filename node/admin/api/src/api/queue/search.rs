@@ -7,11 +7,11 @@ use parking_lot::Mutex;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{QueueMatch, QueueMatches};
 use posthouse_mime::{Header, fold_case};
-use posthouse_store::{Request, Response, SpoolEntry, SpoolId};
+use posthouse_store::{SpoolEntry, SpoolId};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use super::{send_request, sending, view};
+use super::{queue_stores, sending, view};
 use crate::{HttpContext, Problem, problem::Params, validate};
 
 /// The maximum number of entries that one request examines.
@@ -48,10 +48,7 @@ async fn load_subject(context: &HttpContext, entry: &SpoolEntry) -> Result<Strin
     if let Some(subject) = cached {
         return Ok(subject);
     }
-    let request = Request::SpoolBody { id: entry.id };
-    let Response::Body(message) = send_request(context, entry.id.store(), request).await? else {
-        return Err(Problem::internal("the store did not return the queued message"));
-    };
+    let message = queue_stores(context).in_store(entry.id.store()).spool_body(entry.id).await?;
     let subject = parse_subject(&message);
     let mut cache = SUBJECTS.lock();
     if cache.len() >= MAX_CACHED_SUBJECTS {
@@ -110,9 +107,9 @@ async fn search_queue(
     stores.retain(|store| SpoolId::base(*store) >= SpoolId::base(after.store()));
     let Some(&store) = stores.first() else { return Ok(Json(QueueMatches::default())) };
     let after = after.max(SpoolId::base(store));
-    let request = Request::Spool { after, limit: MAX_SCANNED, due: None };
-    let mut found = match send_request(&context, store, request).await {
-        Ok(Response::Spool(entries)) => scan(&context, entries, &folded).await,
+    let entries = queue_stores(&context).in_store(store).spool(after, MAX_SCANNED, None).await;
+    let mut found = match entries {
+        Ok(entries) => scan(&context, entries, &folded).await,
         // The search continues, because the other stores may be available.
         _ => QueueMatches { incomplete: true, ..QueueMatches::default() },
     };

@@ -11,10 +11,9 @@ use posthouse_directory::Change;
 use posthouse_mta::queue::{
     ForwardingMode, ForwardingPolicy, OutboundPolicy, SendingGate, flush_change,
 };
-use posthouse_store::Request;
 use uuid::Uuid;
 
-use super::send_request;
+use super::queue_stores;
 use crate::{
     Caller, HttpContext, Input, Problem,
     api::{domains, relay::apply_audited},
@@ -105,7 +104,7 @@ async fn flush_queue(
     let flush = flush_change(None, context.env.clock.now());
     apply_audited(&context, caller, flush, "flushed the queue".to_owned()).await?;
     for store in context.stores.all() {
-        send_request(&context, store, Request::SpoolRetry { id: None }).await?;
+        queue_stores(&context).in_store(store).retry_spooled(None).await?;
     }
     Ok(StatusCode::NO_CONTENT)
 }

@@ -18,7 +18,7 @@ use posthouse_http::Peer;
 use posthouse_mime::utc;
 use posthouse_store::{
     AuditLogQuery, FolderUse, MailboxId, RecoverableChange, RecoverableFilter, RecoverableItem,
-    RecoverableItemId, RecoverableItemsError, Refusal, Request, Response,
+    RecoverableItemId, RecoverableItemsError, Refusal, Request,
 };
 use uuid::Uuid;
 
@@ -172,10 +172,7 @@ impl<'a> RecoverableItems<'a> {
         if item.from.purpose.is_mail() || item.size > MAX_TITLE_READ_BYTES {
             return None;
         }
-        let request = Request::Body { mailbox: self.mailbox, body: item.body };
-        let Ok(Response::Body(bytes)) = self.context.stores.request(request).await else {
-            return None;
-        };
+        let bytes = self.context.stores.mailbox(self.mailbox).body(item.body).await.ok()?;
         let short = |title: &str| title.chars().take(validate::MAX_LINE_BYTES).collect();
         if item.from.purpose == FolderUse::Contacts {
             let card = Card::parse(&bytes).ok()?;
