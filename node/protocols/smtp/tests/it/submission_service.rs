@@ -6,7 +6,9 @@ use std::{sync::Arc, time::Duration};
 use posthouse_cluster::{Environment, GroupId, NodeId, Timestamp};
 use posthouse_directory::{AccountId, Change, Delegate, DocumentSpace, key};
 use posthouse_filter::rules::sending_lock::set_locked;
-use posthouse_mta::{Mta, QueueContext, message::date_time, run_queue, tracking::EventKind};
+use posthouse_mta::{
+    Mta, QueueContext, ScheduledMail, message::date_time, run_queue, tracking::EventKind,
+};
 use posthouse_net::dns::Resolver;
 use posthouse_store::{
     EnvelopeAddress, Refusal, Request, Response, Stores, Submission, SubmissionChange,
@@ -236,4 +238,20 @@ async fn cancelled_message_is_no_duplicate_when_it_is_submitted_again() {
     site.mta.submit(again).await.unwrap();
     site.wait_for_inbox("ben", 1).await;
     hop.wait(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn notice_of_a_cancellation_waits_until_a_full_mailbox_has_room() {
+    let site = TestServer::new().await;
+    let request = submission(&site, 1, &["ben@example.test"], from_now(DAY));
+    let held = site.mta.submit(request).await.unwrap();
+    let owner = AccountId(held.owner.0);
+    site.create_mailbox(owner, Some(10)).await;
+
+    assert!(ScheduledMail::new(site.mta.clone()).cancel(GroupId(1), &held).await.unwrap());
+    site.wait_for_spool(|spool| spool.iter().any(|entry| entry.recipients[0].attempts == 1)).await;
+    site.create_mailbox(owner, None).await;
+    site.advance_clock(Duration::from_secs(120));
+    let notice = site.wait_for_inbox("anna", 1).await.remove(0);
+    assert!(notice.contains("scheduled message"), "{notice}");
 }
