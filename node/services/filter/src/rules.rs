@@ -6,6 +6,7 @@ mod attachment_rules;
 mod condition;
 mod folders;
 mod mail_rules;
+mod moved_addresses;
 mod out_of_office;
 mod policy;
 mod script_store;

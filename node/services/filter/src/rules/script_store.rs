@@ -4,6 +4,8 @@ use posthouse_directory::{AccountId, Change, Directory, Document, DocumentSpace}
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::moved_addresses::AnnotatedScript;
+
 /// Maximum number of scripts per owner.
 pub const MAX_SCRIPTS: usize = 32;
 /// Maximum length of a script name, in bytes (RFC 5804 §1.6).
@@ -13,7 +15,7 @@ pub const WEB_UI_SCRIPT: &str = "Rules";
 
 /// A Sieve script as the directory stores it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(from = "AnnotatedScript")]
 pub struct StoredScript {
     pub name: String,
     /// The source text, which is authoritative.

@@ -126,6 +126,36 @@ impl Syntax {
     }
 }
 
+/// Replaces the string arguments of a command, and keeps all other text of the script.
+pub(super) fn replace_strings(
+    script: &str,
+    command: &str,
+    replacement: impl Fn(&str) -> Option<String>,
+) -> Result<String, String> {
+    let mut lexer = Lexer { rest: script, line: 1 };
+    let mut output = String::new();
+    let mut copied = 0;
+    let mut is_in_command = false;
+    while let Some(first) = lexer.skip_space()? {
+        let start = script.len() - lexer.rest.len();
+        if let Some(argument) = lexer.argument()? {
+            if is_in_command
+                && let [string] = argument.strings()
+                && let Some(new) = replacement(string)
+            {
+                output += &script[copied..start];
+                output += &quote_string(&new);
+                copied = script.len() - lexer.rest.len();
+            }
+        } else if first.is_ascii_alphabetic() {
+            is_in_command = lexer.word() == command;
+        } else {
+            lexer.take(first.len_utf8());
+        }
+    }
+    Ok(output + &script[copied..])
+}
+
 fn starts_with(text: &str, prefix: &str) -> bool {
     text.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
 }
