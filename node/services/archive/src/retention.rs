@@ -121,7 +121,7 @@ impl Archive {
                 let retention = Duration::from_millis(u64::from(days) * DAY);
                 record.at.after(retention) < status.adjust_for(now, retention)
             };
-            if !rules.retention_days(envelope).is_some_and(is_expired)
+            if !rules.retention_days(&self.directory, envelope).is_some_and(is_expired)
                 || holds.iter().any(|(_, hold)| hold.covers(record.at, envelope))
             {
                 continue;

@@ -76,18 +76,34 @@ impl ArchivePolicy {
     /// Returns a message's retention period in days, or `None` for indefinite retention. The
     /// longest matching rule applies. If any of the message's domains or directions has no rule,
     /// the message is kept, so one domain's short rule cannot erase another domain's mail.
-    pub(crate) fn retention_days(&self, entry: &ArchiveEnvelope) -> Option<u32> {
+    ///
+    /// A rule for an address also protects the mail that its owners have under other addresses. It
+    /// never erases that mail, because it may be meant for one address of an account only.
+    pub(crate) fn retention_days(
+        &self,
+        directory: &Directory,
+        entry: &ArchiveEnvelope,
+    ) -> Option<u32> {
         let concerns =
             |own: &String| entry.participants().any(|(one, _)| one.to_lowercase() == *own);
+        let concerns_owner = |address: &String| {
+            let owners = directory.past_and_present_owners(address);
+            entry.participants().any(|(_, account)| owners.iter().any(|id| account == Some(id.0)))
+        };
         let mut longest = None;
         for (domain, direction) in &entry.matched_scopes {
-            let mut matching = self.retention.iter().filter(|rule| {
+            let in_scope = self.retention.iter().filter(|rule| {
                 (rule.domain.is_none() || rule.domain == *domain)
                     && rule.direction.is_none_or(|own| own == *direction)
-                    && rule.address.as_ref().is_none_or(concerns)
             });
+            let mut matching =
+                in_scope.clone().filter(|rule| rule.address.as_ref().is_none_or(concerns));
+            let protecting =
+                in_scope.filter(|rule| rule.address.as_ref().is_some_and(concerns_owner));
             let first = matching.next()?.days?;
-            let days = matching.try_fold(first, |max, rule| Some(max.max(rule.days?)))?;
+            let days = matching
+                .chain(protecting)
+                .try_fold(first, |max, rule| Some(max.max(rule.days?)))?;
             longest = longest.max(Some(days));
         }
         longest

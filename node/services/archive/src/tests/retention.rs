@@ -131,3 +131,20 @@ async fn periodic_maintenance_seals_but_erases_nothing_while_expiry_is_paused() 
     }
     fixture.shutdown().await;
 }
+
+#[tokio::test]
+async fn rule_for_an_address_protects_its_renamed_owner() {
+    let fixture = ArchiveFixture::enabled().await;
+    let rule = ArchiveRetentionRule { address: Some("anna@one.test".into()), ..days(100) };
+    fixture.set_retention(vec![days(1), rule.clone()]).await;
+    // The first change keeps the old address, and the second removes it.
+    for subject in ["kept", "removed"] {
+        fixture.change(account(ANNA, ONE, "annika", AccountKind::User(User::default()))).await;
+        fixture.receive(0, ANNA, subject).await;
+    }
+    fixture.receive(0, BOB, "other").await;
+    assert_eq!(fixture.run_maintenance(50).await, 1);
+    fixture.set_retention(vec![rule]).await;
+    assert_eq!(fixture.run_maintenance(9000).await, 0);
+    fixture.shutdown().await;
+}
