@@ -24,6 +24,7 @@ mod next_hops;
 mod notice_languages;
 mod queue;
 mod receiving;
+mod references;
 mod relay_hosts;
 mod relay_oauth;
 mod restrictions;

@@ -155,7 +155,7 @@ impl QueueContext {
             ItipContent::Unusable(reason) => Some(reason.clone()),
             ItipContent::Absent => None,
         };
-        let mut route = self.route(state).map_err(DeliveryOutcome::Failed)?;
+        let mut route = self.route(entry, state).map_err(DeliveryOutcome::Failed)?;
         if let ItipContent::Invitation(invitation) = itip
             && let Some(address) = delivered_to_address(&state.recipient)
             && let Some(organizer) = invitation.excluded_member(&self.directory, &address)
@@ -260,9 +260,13 @@ impl QueueContext {
         }
     }
 
-    fn route<'a>(&self, state: &'a SpoolRecipient) -> Result<LocalRoute<'a>, DeliveryFailure> {
+    fn route<'a>(
+        &self,
+        entry: &SpoolEntry,
+        state: &'a SpoolRecipient,
+    ) -> Result<LocalRoute<'a>, DeliveryFailure> {
         let recipient = &state.recipient;
-        let resolution = self.resolve(recipient);
+        let resolution = self.resolve(entry, recipient);
         if resolution.limit.is_some() {
             return Err(DeliveryFailure::local("5.4.6", "alias or forwarding loop"));
         }
@@ -299,16 +303,18 @@ impl QueueContext {
 
     /// Resolves the recipient against the current directory, but keeps the decisions that were made
     /// at acceptance.
-    fn resolve(&self, recipient: &RelayRecipient) -> Resolution {
+    fn resolve(&self, entry: &SpoolEntry, recipient: &RelayRecipient) -> Resolution {
+        let updated = self.directory.updated_address(&recipient.address, entry.accepted);
+        let address = updated.as_ref().unwrap_or(&recipient.address);
         if recipient.notify & FLAG_MAILBOX == 0 {
-            return self.directory.resolve(&recipient.address);
+            return self.directory.resolve(address);
         }
         let is = |bit| recipient.notify & bit != 0;
         let waiting = QueuedRecipientFlags {
             policy_applied: is(FLAG_LEAVER_RESOLVED),
             by_id: is(FLAG_ACCOUNT_ID),
         };
-        self.directory.resolve_user(&recipient.address, waiting)
+        self.directory.resolve_user(address, waiting)
     }
 
     /// Returns the delivery id for a message forwarded by a local address. It differs from the
