@@ -369,14 +369,38 @@ impl Directory {
     }
 
     /// Returns the account that owns `address` if `sender` may not send to it. `sender` is `None`
-    /// for an unauthenticated client. Restrictions do not apply to an account that is reached
-    /// through an alias or as a nested group.
+    /// for an unauthenticated client. For an alias, see [`Self::closed_groups_behind_alias`].
+    /// Restrictions do not apply to a nested group.
     pub fn restricted_recipient(
         &self,
         address: &str,
         sender: Option<AccountId>,
     ) -> Result<Option<AccountId>, UnreadableDocument> {
         self.read(|index| index.restricted_recipient(address, sender))
+    }
+
+    /// Returns the groups that `address` reaches through aliases and to which `sender` may not
+    /// send. There are none unless [`crate::key::RESTRICT_THROUGH_ALIASES`] is on.
+    pub fn closed_groups_behind_alias(
+        &self,
+        address: &str,
+        sender: Option<AccountId>,
+    ) -> Result<Vec<AccountId>, UnreadableDocument> {
+        if !self.flag(crate::key::RESTRICT_THROUGH_ALIASES) {
+            return Ok(Vec::new());
+        }
+        let now = self.inner.environment.clock.now();
+        self.read(|index| index.closed_groups_behind_alias(address, sender, now))
+    }
+
+    /// Returns the targets that a local address has if aliases do not deliver to these groups.
+    pub fn targets_without_groups(
+        &self,
+        address: &str,
+        groups: &[AccountId],
+    ) -> HashSet<DeliveryTarget> {
+        let now = self.inner.environment.clock.now();
+        self.read(|index| index.targets_without_groups(address, groups, now))
     }
 
     /// Returns the pending mailbox transfer of a user who is being removed.

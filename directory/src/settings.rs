@@ -559,6 +559,9 @@ settings! {
     /// Separator for subaddresses. With `+`, mail for `anna+shop` reaches `anna`, unless an account
     /// has exactly that address. This also applies to groups, aliases and rooms.
     SUBADDRESS_SEPARATOR = "smtp.subaddress_sign", SettingType::Choice { of: &["+", "-", "=", "_", ""] }, "\"+\"", since 7;
+    /// Whether the allowed senders of a group also apply to mail that reaches it through an alias.
+    /// Setup turns this on.
+    RESTRICT_THROUGH_ALIASES = "smtp.restrict_through_aliases", SettingType::Bool, "false", since 40;
     /// Maximum number of concurrent connections to one service, per IP address and per user.
     /// Connections that have signed in do not count towards the limit of the IP address.
     SESSIONS_PER_ADDRESS = "sessions.per_address", integer(1, 100_000), "200";

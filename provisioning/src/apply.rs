@@ -217,7 +217,9 @@ impl<'a> DomainBuilder<'a> {
             self.set(key::FILTER_URIBLS, "dbl.spamhaus.org");
         }
         // These are not the settings' defaults, because an existing installation may depend on
-        // public office networks or internal zones that it has never had to list.
+        // public office networks or internal zones that it has never had to list, or on an alias
+        // that opens a restricted group.
+        self.set(key::RESTRICT_THROUGH_ALIASES, true);
         self.set(
             key::KERBEROS_AUTOMATIC_NETWORKS,
             "10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 127.0.0.0/8, fc00::/7, ::1",
@@ -247,13 +249,9 @@ impl<'a> DomainBuilder<'a> {
         }
     }
 
-    /// Skips a setting that the node's `max_level` excludes.
-    fn set(&mut self, name: &str, text: &str) {
-        let value = Some(serde_json::Value::from(text).to_string());
-        let change = Change::Set(SettingChange { name: name.to_owned(), value });
-        if self.parts.directory.supports_level(change.level()) {
-            self.changes.push(change);
-        }
+    fn set(&mut self, name: &str, value: impl Into<serde_json::Value>) {
+        let value = Some(value.into().to_string());
+        self.changes.push(Change::Set(SettingChange { name: name.to_owned(), value }));
     }
 
     async fn add_user(&mut self, answers: &UserAnswers, rights: Rights, domain: &str) {

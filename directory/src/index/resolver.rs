@@ -65,6 +65,10 @@ struct Resolver<'a> {
     followed_forwards: HashSet<(PathFlags, AccountId)>,
     /// The number of consecutive forwards on the current path.
     forward_depth: usize,
+    /// The groups that were reached through aliases alone.
+    aliased_groups: Vec<AccountId>,
+    /// The groups to which aliases do not deliver.
+    closed_groups: &'a [AccountId],
 }
 
 impl Index {
@@ -116,6 +120,32 @@ impl Index {
         }
     }
 
+    /// Returns the groups to which an address leads through aliases alone.
+    pub(super) fn aliased_groups(&self, address: &str, now: Timestamp) -> Vec<AccountId> {
+        let Some((domain, local)) = self.effective_address(address) else { return Vec::new() };
+        // Most recipients are accounts, which need not be resolved a second time.
+        if self.aliases.get((domain, local.as_str())).is_empty() && self.is_known(domain, &local) {
+            return Vec::new();
+        }
+        let mut resolver = Resolver::new(self, now);
+        resolver.visit(domain, local);
+        resolver.aliased_groups
+    }
+
+    /// See [`crate::Directory::targets_without_groups`].
+    pub(crate) fn targets_without_groups(
+        &self,
+        address: &str,
+        closed_groups: &[AccountId],
+        now: Timestamp,
+    ) -> HashSet<DeliveryTarget> {
+        let mut resolver = Resolver { closed_groups, ..Resolver::new(self, now) };
+        if let Some((domain, local)) = self.effective_address(address) {
+            resolver.visit(domain, local);
+        }
+        resolver.seen
+    }
+
     pub(super) fn enabled_alias(&self, id: AccountId) -> Option<AccountView<'_>> {
         self.view(id).filter(|alias| alias.state == AccountStateView::Enabled)
     }
@@ -137,6 +167,8 @@ impl<'a> Resolver<'a> {
             active_forwards: HashSet::new(),
             followed_forwards: HashSet::new(),
             forward_depth: 0,
+            aliased_groups: Vec::new(),
+            closed_groups: &[],
         }
     }
 
@@ -284,6 +316,13 @@ impl<'a> Resolver<'a> {
         }
         let address = self.format_address(name.0, &name.1);
         for account in holders.filter_map(|id| index.view(id)) {
+            let is_aliased = !self.path.is_empty() && !self.flags.forwarded;
+            if is_aliased && matches!(account.kind, AccountKindView::Group(_)) {
+                self.aliased_groups.push(account.id);
+                if self.closed_groups.contains(&account.id) {
+                    continue;
+                }
+            }
             self.deliver_to(&address, &account, self.path.len());
         }
         true

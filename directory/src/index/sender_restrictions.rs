@@ -2,6 +2,8 @@
 
 use std::collections::HashMap;
 
+use posthouse_cluster::Timestamp;
+
 use super::Index;
 use crate::{AccountId, SenderRestrictions, SourceAttributes, UnreadableDocument};
 
@@ -54,6 +56,22 @@ impl Index {
         let is_among =
             |list: &[AccountId]| list.iter().any(|id| *id == sender || groups.contains(id));
         Ok(restrictions.only.is_none_or(|only| is_among(&only)) && !is_among(&restrictions.never))
+    }
+
+    /// See [`crate::Directory::closed_groups_behind_alias`].
+    pub(crate) fn closed_groups_behind_alias(
+        &self,
+        address: &str,
+        sender: Option<AccountId>,
+        now: Timestamp,
+    ) -> Result<Vec<AccountId>, UnreadableDocument> {
+        let mut closed = Vec::new();
+        for group in self.aliased_groups(address, now) {
+            if !self.accepts_sender(group, sender)? {
+                closed.push(group);
+            }
+        }
+        Ok(closed)
     }
 
     /// See [`crate::Directory::restricted_recipient`].
@@ -130,8 +148,7 @@ mod tests {
         .set(id(20)));
         for (address, want) in [
             ("Staff+x@example.org", true),
-            // An alias bypasses the restrictions of its target, because its creator chose to make
-            // it reachable.
+            // The targets of an alias are checked by `closed_groups_behind_alias`.
             ("everybody@example.test", false),
             ("chiefs@example.test", false),
             ("nobody@example.test", false),

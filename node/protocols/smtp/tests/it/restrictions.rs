@@ -1,8 +1,8 @@
 //! Tests for users who are restricted to their own domain or have a lower message size limit.
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Change, Domain, DomainId, DomainLimits, MailLimits, User,
-    new_id,
+    Account, AccountId, AccountKind, Change, Domain, DomainId, DomainLimits, MailLimits,
+    SenderRestrictions, User, key, new_id,
 };
 
 use crate::support;
@@ -186,4 +186,40 @@ async fn domain_size_limit_applies_to_outgoing_mail_unless_the_user_has_a_limit(
     let mut ben = site.authenticated("ben").await;
     ben.expect("MAIL FROM:<ben@example.test>", 250).await;
     ben.expect("RCPT TO:<anna@example.test>", 451).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn group_restriction_holds_through_aliases() {
+    let site = TestServer::new().await;
+    let team = id(&site, "team");
+    let members_only =
+        SenderRestrictions { only: Some(vec![team]), ..SenderRestrictions::default() };
+    site.change(SenderRestrictions::set(team, Some(&members_only))).await;
+    let carl = site.add_user("carl", User::default()).await;
+    site.add_alias("everyone", &["team"]).await;
+    site.add_alias("chain", &["everyone"]).await;
+    site.add_alias("all*", &["team"]).await;
+    site.add_alias("mixed", &["team", "ben"]).await;
+    let mut member = site.authenticated("anna").await;
+    let mut external = site.transfer().await;
+    external.expect("EHLO sender.test", 250).await;
+    let bob = "bob@sender.test";
+    assert!(rcpt_reply(&mut external, bob, "everyone@example.test").await.starts_with("250"));
+
+    site.set(key::RESTRICT_THROUGH_ALIASES, "true").await;
+    for (from, name) in [(bob, "everyone+x"), (bob, "chain"), (bob, "all.of.us"), ("", "everyone")]
+    {
+        let to = format!("{name}@example.test");
+        assert_eq!(rcpt_reply(&mut external, from, &to).await, EXTERNAL_SENDER_DENIED, "{to}");
+        assert!(rcpt_reply(&mut member, "anna@example.test", &to).await.starts_with("250"));
+    }
+
+    let mixed = "mixed@example.test";
+    assert!(external.transaction(bob, &[mixed], MESSAGE).await.starts_with("250"));
+    site.settle().await;
+    assert_eq!(site.inbox("ben").await.len(), 1);
+    assert!(site.inbox("anna").await.is_empty());
+
+    let carl = site.directory.account(carl).unwrap();
+    assert!(site.new_mta().check_invitation_recipients(&carl, &[mixed.into()]).await.is_err());
 }

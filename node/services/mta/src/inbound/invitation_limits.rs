@@ -2,6 +2,7 @@
 //! that users send without SMTP.
 
 use posthouse_directory::Account;
+use posthouse_smtp_proto::Reply;
 
 use super::{Mta, restrictions::SenderKind};
 use crate::{mailboxes::parse_remote, rate_limit::fingerprint};
@@ -19,8 +20,15 @@ impl Mta {
             let Some(address) = parse_remote(text) else { continue };
             // An unknown recipient does not block the invitation. It causes a bounce at delivery.
             let Ok(mut targets) = self.targets(true, &address) else { continue };
+            let refusal = |reply: Reply| format!("{text}: {}", reply.parts().2);
             self.apply_restrictions(SenderKind::User(account.id), &address, &mut targets)
-                .map_err(|reply| format!("{text}: {}", reply.parts().2))?;
+                .map_err(refusal)?;
+            // The queue expands an invited alias in full, so it cannot leave out a closed group.
+            let closed =
+                self.closed_groups_behind_alias(&address, Some(account.id)).map_err(refusal)?;
+            if !closed.is_empty() {
+                return Err(refusal(Reply::RecipientRestricted));
+            }
             external += u64::from(self.directory.domain_by_name(address.domain()).is_none());
         }
         self.outbound_limiter.count(account.id, external, fingerprint(to, &[])).await.map_err(

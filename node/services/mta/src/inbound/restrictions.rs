@@ -89,11 +89,12 @@ impl Mta {
             .map_err(|_| Reply::ConfigurationError)?;
         if let Some(closed) = closed {
             self.retain_address_owner(closed, &text, targets);
-            if targets.is_empty() {
-                return Err(
-                    user.map_or(Reply::ExternalSenderDenied, |_| Reply::RecipientRestricted)
-                );
-            }
+        }
+        let groups = self.closed_groups_behind_alias(address, user)?;
+        self.remove_groups(&groups, &text, targets);
+        let is_restricted = closed.is_some() || !groups.is_empty();
+        if is_restricted && targets.is_empty() {
+            return Err(user.map_or(Reply::ExternalSenderDenied, |_| Reply::RecipientRestricted));
         }
         let limited: MailLimitViolations = self
             .directory
@@ -106,7 +107,28 @@ impl Mta {
             MailLimitViolations { recipient: true, .. } if targets.is_empty() => {
                 Err(Reply::ExternalSenderDenied)
             }
-            limited => Ok(closed.is_some() || limited.any()),
+            limited => Ok(is_restricted || limited.any()),
+        }
+    }
+
+    /// Returns the groups that an alias leads to and that refuse the sender. Role addresses are exempt.
+    pub(super) fn closed_groups_behind_alias(
+        &self,
+        address: &Address,
+        sender: Option<AccountId>,
+    ) -> Result<Vec<AccountId>, Reply> {
+        if name::is_role(address.local()) {
+            return Ok(Vec::new());
+        }
+        let closed = self.directory.closed_groups_behind_alias(&address.to_string(), sender);
+        closed.map_err(|_| Reply::ConfigurationError)
+    }
+
+    /// Removes the targets that an alias reaches only through these groups.
+    fn remove_groups(&self, groups: &[AccountId], alias: &str, targets: &mut Vec<DeliveryTarget>) {
+        if !groups.is_empty() {
+            let allowed = self.directory.targets_without_groups(alias, groups);
+            targets.retain(|target| allowed.contains(target));
         }
     }
 
@@ -151,8 +173,13 @@ impl Mta {
             .map_err(|_| Reply::ConfigurationError)?;
         let never_sends =
             |list: &AccountId| self.is_list(*list) && !self.directory.send_as(*list).members;
-        let Some(closed) = closed.filter(never_sends) else { return Ok(false) };
-        self.retain_address_owner(closed, &text, targets);
+        let mut groups = self.closed_groups_behind_alias(address, None)?;
+        groups.retain(never_sends);
+        match closed.filter(never_sends) {
+            Some(closed) => self.retain_address_owner(closed, &text, targets),
+            None if groups.is_empty() => return Ok(false),
+            None => self.remove_groups(&groups, &text, targets),
+        }
         if targets.is_empty() { Err(Reply::ExternalSenderDenied) } else { Ok(true) }
     }
 

@@ -50,6 +50,7 @@ export const SECTIONS: Section[] = [
   } },
   { at: "/domains", title: t("Addresses"), settings: {
     "smtp.subaddress_sign": [t("Subaddress separator (plus addressing)"), t("With +, mail for anna+shop reaches anna, unless an account has exactly that address. This also applies to groups, aliases and rooms.")],
+    "smtp.restrict_through_aliases": [t("Apply the allowed senders of a group to its aliases"), t("If this is off, anyone can write to a restricted group through an alias.")],
     "auth.domain_addresses": [t("Default sign-in domain by IP address"), t("Each entry assigns a domain to an IP address of a node. Users of that domain who connect to the address can sign in without the domain name.")],
   } },
   { at: "/records", title: t("Encryption"), settings: {
