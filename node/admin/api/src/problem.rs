@@ -131,7 +131,6 @@ impl From<AccountError> for Problem {
             AccountError::Unreadable(error) => error.into(),
             AccountError::Directory(error) => error.into(),
             AccountError::Store(error) => error.into(),
-            AccountError::Refused(refusal) => refusal.into(),
             AccountError::Retention(error) => error.into(),
         }
     }

@@ -3,7 +3,7 @@
 use posthouse_api_types::InvalidField;
 use posthouse_directory::{ChangeError, ChangeRefusedError, UnreadableDocument};
 use posthouse_retention::RetentionError;
-use posthouse_store::{Refusal, StoreError};
+use posthouse_store::CallError;
 
 /// The reason why an operation on an account failed.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -28,9 +28,7 @@ pub enum AccountError {
     #[error(transparent)]
     Directory(#[from] ChangeError),
     #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error(transparent)]
-    Refused(#[from] Refusal),
+    Store(#[from] CallError),
     #[error(transparent)]
     Retention(#[from] RetentionError),
 }

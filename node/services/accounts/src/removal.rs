@@ -5,9 +5,7 @@ use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Change, Directory, MailboxTransfer,
 };
 use posthouse_retention::retained;
-use posthouse_store::{
-    MailboxId, Quota, Refusal, Request, Response as StoreResponse, StoreError, Usage,
-};
+use posthouse_store::{CallError, MailboxId, Quota, Refusal, Usage};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
@@ -204,11 +202,10 @@ fn check(
 }
 
 async fn usage(context: &AdminContext, account: AccountId) -> Result<(Quota, Usage), AccountError> {
-    match context.stores.request(Request::Quota { mailbox: MailboxId(account.0) }).await? {
-        StoreResponse::Quota { quota, usage } => Ok((quota, usage)),
-        StoreResponse::Refused(Refusal::NoSuchMailbox(_)) => Ok(Default::default()),
-        StoreResponse::Refused(refusal) => Err(refusal.into()),
-        _ => Err(StoreError::Damaged("the store returned an unexpected response".into()).into()),
+    match context.stores.mailbox(MailboxId(account.0)).quota().await {
+        Ok(found) => Ok((found.quota, found.usage)),
+        Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Ok(Default::default()),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -271,16 +268,7 @@ async fn unused_folder_name(
     }
     let mut name = format!("Deleted mailbox - {}", owner_name.replace('/', "-"));
     name.truncate(name.floor_char_boundary(MAX_FOLDER_NAME_BYTES));
-    let request = Request::Folders { mailbox: MailboxId(target.0) };
-    let folders = match context.stores.request(request).await? {
-        StoreResponse::Folders(folders) => folders,
-        StoreResponse::Refused(refusal) => return Err(refusal.into()),
-        _ => {
-            return Err(
-                StoreError::Damaged("the store returned an unexpected response".into()).into()
-            );
-        }
-    };
+    let folders = context.stores.mailbox(MailboxId(target.0)).folders().await?;
     let is_free = |name: &String| folders.iter().all(|folder| folder.name != *name);
     let numbered = (2..).map(|number| format!("{name} ({number})"));
     let mut names = std::iter::once(name.clone()).chain(numbered);
@@ -332,10 +320,9 @@ async fn remove(
     account::remove(context, account).await?;
     // Use the store that was looked up above, because removing the account also removed the
     // mailbox's location from the directory.
-    match context.stores.request_in(store, Request::RemoveMailbox { mailbox }).await? {
-        StoreResponse::Refused(Refusal::NoSuchMailbox(_)) => Ok(()),
-        StoreResponse::Refused(refusal) => Err(refusal.into()),
-        _ => Ok(()),
+    match context.stores.in_store(store).mailbox(mailbox).remove_mailbox().await {
+        Ok(()) | Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Ok(()),
+        Err(error) => Err(error.into()),
     }
 }
 

@@ -11,7 +11,7 @@ use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, Change, Directory, DomainId, MailLimits,
     Rights, StoreId, User,
 };
-use posthouse_store::{MailboxId, Quota, Request, Response};
+use posthouse_store::{MailboxId, Quota};
 use uuid::Uuid;
 
 use crate::{AccountError, AdminContext, account, templates};
@@ -231,7 +231,7 @@ pub async fn put_new(
             // Remove the mailbox that was just created. A failure is ignored, because an empty
             // mailbox whose id no account uses is harmless.
             let store = GroupId(store.0);
-            let _ = context.stores.request_in(store, Request::RemoveMailbox { mailbox }).await;
+            let _ = context.stores.in_store(store).mailbox(mailbox).remove_mailbox().await;
             Err(error)
         }
     }
@@ -285,12 +285,8 @@ pub fn new_store(context: &AdminContext) -> StoreId {
 pub async fn create_mailbox(context: &AdminContext, account: &Account) -> Result<(), AccountError> {
     let mailbox = MailboxId(account.id.0);
     let (bytes, items) = context.directory.quota(account);
-    let request = Request::CreateMailbox { mailbox, quota: Quota { bytes, items } };
     // Take the store from the account itself, because the account may not be in the directory yet.
     let store = account.user().and_then(|user| user.store);
     let store = store.map_or_else(|| context.stores.store_of(mailbox), |id| GroupId(id.0));
-    match context.stores.request_in(store, request).await? {
-        Response::Refused(refusal) => Err(refusal.into()),
-        _ => Ok(()),
-    }
+    Ok(context.stores.in_store(store).mailbox(mailbox).create(Quota { bytes, items }).await?)
 }
