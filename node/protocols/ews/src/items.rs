@@ -5,10 +5,10 @@ pub(crate) mod transfer;
 use std::panic::AssertUnwindSafe;
 
 use futures_util::{FutureExt, StreamExt, stream};
-use posthouse_calendar::PutRequest;
+use posthouse_calendar::{NewContent, PutRequest};
 use posthouse_directory::ShareAccess;
 use posthouse_items::{Class, ObjectFolder};
-use posthouse_store::ObjectKind;
+use posthouse_store::{Object, ObjectKind};
 pub(crate) use transfer::{copy_item, delete_item, move_item};
 
 use crate::{
@@ -224,23 +224,20 @@ async fn update(session: &Session, request: &Element, change: &Element) -> Resul
     let id = change.children().find(|child| child.local_name().ends_with("ItemId"));
     let id = id.ok_or_else(|| change.invalid())?;
     let (item, edit) = (lookup::item(session, id).await?, Edit::of_updates(change)?);
-    // `AutoResolve` needs no check, because only the named properties are merged into the item.
-    if request.attribute_named("ConflictResolution") == Some("NeverOverwrite")
-        && let Some(key) = id.attribute_named("ChangeKey")
-        && ChangeKey::decode(key) != Some(item.change_key())
-    {
-        return Err(Error::CONFLICT);
-    }
+    check_change_key(request, id, &item)?;
     extended::check_quorum(session, &edit).await?;
     let updated = match &item {
         Item::Message(message) => messages::update(session, request, message, &edit).await?,
         Item::Object(object) => {
-            object.folder.check_writable()?;
-            object.folder.view.check_modifiable(&object.object)?;
-            Some(Item::Object(match is_event(object) {
-                true => calendar::update(session, request, object, &edit).await?,
-                false => objects::update(session, object, &edit).await?,
-            }))
+            let edit = &edit;
+            let merge = move |current: ObjectItem| async move {
+                check_change_key(request, id, &Item::Object(current.clone()))?;
+                match is_event(&current) {
+                    true => calendar::update(session, request, &current, edit).await,
+                    false => objects::update(session, &current, edit).await,
+                }
+            };
+            Some(Item::Object(update_object(session, object, merge).await?))
         }
     };
     if let Some(updated) = &updated {
@@ -250,28 +247,47 @@ async fn update(session: &Session, request: &Element, change: &Element) -> Resul
     Ok(vec![written(session, updated.as_ref()).await?, conflicts])
 }
 
-/// Stores the content of a new or changed object, and returns the object as it was stored.
-pub(crate) async fn put_object(
+/// `AutoResolve` needs no check, because only the named properties are merged into the item.
+fn check_change_key(request: &Element, id: &Element, item: &Item) -> Result<()> {
+    if request.attribute_named("ConflictResolution") == Some("NeverOverwrite")
+        && let Some(key) = id.attribute_named("ChangeKey")
+        && ChangeKey::decode(key) != Some(item.change_key())
+    {
+        return Err(Error::CONFLICT);
+    }
+    Ok(())
+}
+
+/// Stores a new object, and returns it as it was stored.
+pub(crate) async fn create_object(
     session: &Session,
     folder: &ObjectFolder,
-    existing: Option<&ObjectItem>,
     content: Vec<u8>,
     send_messages: bool,
 ) -> Result<ObjectItem> {
-    folder.check_writable()?;
-    if let Some(same) = existing.filter(|one| one.object.content.as_deref() == Some(&content)) {
-        return Ok(same.clone());
-    }
-    let extension = if folder.class() == Class::Contacts { "vcf" } else { "ics" };
-    let new_name = || format!("{:032x}.{extension}", session.new_operation());
-    let put = PutRequest {
-        name: existing.map_or_else(new_name, |one| one.object.row.name.clone()),
-        existing: existing.map(|one| one.object.clone()),
-        text: content.into(),
-        send_messages,
-    };
+    let name = folder.view.new_object_name();
+    let put = PutRequest { name, existing: None, text: content.into(), send_messages };
     let id = session.service.calendar.put_object(session.account(), &folder.view, put).await?.id;
     let object = folder.object_or_group(session, id).await?;
-    let occurrence = existing.and_then(|one| one.occurrence);
+    Ok(ObjectItem { folder: folder.clone(), object, occurrence: None })
+}
+
+/// Stores the content that `merge` derives from the current version of an item, and returns the
+/// item as it was stored.
+pub(crate) async fn update_object<F: Future<Output = Result<NewContent>>>(
+    session: &Session,
+    item: &ObjectItem,
+    mut merge: impl FnMut(ObjectItem) -> F,
+) -> Result<ObjectItem> {
+    let folder = &item.folder;
+    let occurrence = item.occurrence;
+    let edit = move |object: Object| {
+        let current = ObjectItem { folder: folder.clone(), object: object.clone(), occurrence };
+        let content = Box::pin(merge(current));
+        async move { Ok::<_, Error>(content.await?.replacing(Some(&object))) }
+    };
+    let service = &session.service.calendar;
+    let id = service.update(session.account(), &folder.view, item.object.clone(), edit).await?.id;
+    let object = folder.object_or_group(session, id).await?;
     Ok(ObjectItem { folder: folder.clone(), object, occurrence })
 }

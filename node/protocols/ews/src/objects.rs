@@ -9,7 +9,7 @@ mod task;
 
 pub(crate) use contact::contact_fields;
 pub(crate) use group::members;
-use posthouse_calendar::are_cheap;
+use posthouse_calendar::{NewContent, are_cheap};
 use posthouse_exchange::contact::{Contact, ContactPatch};
 use posthouse_groupware::TimeZones;
 use posthouse_items::{Class, ObjectFolder, objects};
@@ -20,7 +20,7 @@ use self::dates::ClientZone;
 use crate::{
     edit::Edit,
     error::Result,
-    items::put_object,
+    items::{create_object, update_object},
     lookup::ObjectItem,
     session::Session,
     shape::Shape,
@@ -104,25 +104,29 @@ pub(crate) async fn create(
     edit: &Edit<'_>,
 ) -> Result<ObjectItem> {
     folder.check_writable()?;
-    write(session, folder, None, item.local_name() == "DistributionList", edit).await
+    let is_group = item.local_name() == "DistributionList";
+    let content = edited_content(session, folder, None, is_group, edit).await?;
+    create_object(session, folder, content, false).await
 }
 
+/// Returns the content of an object after an edit.
 pub(crate) async fn update(
     session: &Session,
     item: &ObjectItem,
     edit: &Edit<'_>,
-) -> Result<ObjectItem> {
+) -> Result<NewContent> {
     let is_group = item.object.row.facts.kind == ObjectKind::Group;
-    write(session, &item.folder, Some(item), is_group, edit).await
+    let content = edited_content(session, &item.folder, Some(item), is_group, edit).await?;
+    Ok(NewContent::new(content, false))
 }
 
-async fn write(
+async fn edited_content(
     session: &Session,
     folder: &ObjectFolder,
     existing: Option<&ObjectItem>,
     is_group: bool,
     edit: &Edit<'_>,
-) -> Result<ObjectItem> {
+) -> Result<Vec<u8>> {
     common::check_supported(edit, folder.class() == Class::Contacts && !is_group)?;
     let context = Context::new(session, folder);
     let change = match folder.class() {
@@ -131,20 +135,19 @@ async fn write(
         Class::Tasks => task::parse(&context, folder, edit)?,
         _ => note::parse(edit)?,
     };
-    store(session, folder, existing, change).await
+    apply(session, folder, existing, change).await
 }
 
-async fn store(
+async fn apply(
     session: &Session,
     folder: &ObjectFolder,
     existing: Option<&ObjectItem>,
     change: Change,
-) -> Result<ObjectItem> {
+) -> Result<Vec<u8>> {
     let content = existing.and_then(|one| one.object.content.as_deref()).map(<[u8]>::to_vec);
     let target = Target { content, new_uid: Uuid::from_u128(session.new_operation()).to_string() };
     let context = Context::new(session, folder);
-    let content = objects::convert(session, false, move |_| change(&context, target));
-    put_object(session, folder, existing, content.await?, false).await
+    objects::convert(session, false, move |_| change(&context, target)).await
 }
 
 /// Returns the photo of a contact, which is its only attachment.
@@ -163,9 +166,19 @@ pub(crate) async fn set_photo(
     if contact.object.row.facts.kind != ObjectKind::Contact {
         return Err(common::NO_ATTACHMENTS);
     }
+    let merge = |current: ObjectItem| with_photo(session, current, photo.clone());
+    update_object(session, contact, merge).await
+}
+
+async fn with_photo(
+    session: &Session,
+    contact: ObjectItem,
+    photo: Option<Vec<u8>>,
+) -> Result<NewContent> {
     let patch = ContactPatch { picture: Some(photo), ..ContactPatch::default() };
     let change: Change = Box::new(move |context, target| {
         Ok(patch.apply(&target.content.unwrap_or_default(), context.now)?)
     });
-    store(session, &contact.folder, Some(contact), change).await
+    let content = apply(session, &contact.folder, Some(&contact), change).await?;
+    Ok(NewContent::new(content, false))
 }

@@ -19,7 +19,6 @@ mod records;
 mod rights;
 
 use posthouse_calendar::{CalendarError, MAX_FREE_BUSY_RANGE};
-use posthouse_directory::ShareAccess;
 use posthouse_groupware::{MAX_ATTENDEES, js::format_local_time};
 use posthouse_store::Refusal;
 use serde_json::{Value, json};
@@ -145,6 +144,9 @@ impl From<CalendarError> for SetError {
             CalendarError::UnsupportedKind => {
                 Self::forbidden("This folder cannot store this type of item.")
             }
+            CalendarError::AccessDenied(_) => {
+                Self::forbidden("The owner of this folder has not given you permission to do this.")
+            }
             CalendarError::Private(_) => {
                 Self::forbidden("Only the owner can change a private item.")
             }
@@ -168,18 +170,5 @@ impl From<CalendarError> for SetError {
 impl From<posthouse_groupware::js::PropertyError> for SetError {
     fn from(error: posthouse_groupware::js::PropertyError) -> Self {
         Self::invalid_property(&error.property, error.to_string())
-    }
-}
-
-/// Fails with `forbidden` unless the viewer has at least `access` to the folder.
-fn require_access(
-    view: &posthouse_calendar::CollectionView,
-    access: ShareAccess,
-) -> Result<(), SetError> {
-    match view.allows(access) {
-        true => Ok(()),
-        false => Err(SetError::forbidden(
-            "The owner of this folder has not given you permission to do this.",
-        )),
     }
 }

@@ -1,6 +1,6 @@
 //! The errors of the calendar service, which each protocol maps to its own responses.
 
-use posthouse_directory::ChangeError;
+use posthouse_directory::{ChangeError, ShareAccess};
 use posthouse_groupware::{InvalidObjectError, itip};
 use posthouse_store::{CallError, Refusal, StoreError};
 
@@ -18,6 +18,9 @@ pub enum CalendarError {
     /// The folder does not accept this kind of object.
     #[error("the folder cannot store this type of item")]
     UnsupportedKind,
+    /// The operation needs this access to the folder, or only the owner may perform it.
+    #[error("the owner of the folder has not given permission for this")]
+    AccessDenied(ShareAccess),
     /// The named object is a private object of another user.
     #[error("only the owner can change a private item")]
     Private(String),
@@ -46,7 +49,7 @@ impl CalendarError {
     pub const ORGANIZER_NOT_OWNER_TEXT: &str = "Only the owner of this calendar can send invitations from it. Use your own calendar, \
          or set the owner as the organiser.";
 
-    /// Returns the error for a write that still conflicts after [`crate::MAX_ATTEMPTS`] attempts.
+    /// Returns the error for a write that still conflicts after several attempts.
     pub fn contended() -> Self {
         Self::Transient(
             "the update repeatedly conflicted with other changes to the item".to_owned(),

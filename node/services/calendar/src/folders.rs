@@ -6,11 +6,10 @@ use posthouse_directory::{
     Account, AccountId, AccountKind, Actor, Change, Directory, MailboxAccess, Share, ShareAccess,
 };
 use posthouse_store::{
-    CallError, FolderUse, MailboxId, ObjectChange, ObjectFolder, Property, Quota, Refusal, Request,
-    Stores,
+    CallError, FolderUse, MailboxId, ObjectFolder, Property, Quota, Refusal, Stores,
 };
 
-use crate::{CalendarError, CalendarService, CollectionView, NotifyScope, SHARED_PREFIX};
+use crate::{CalendarError, CalendarService, CollectionView, SHARED_PREFIX};
 
 pub(crate) fn is_resource(account: &Account) -> bool {
     matches!(account.kind, AccountKind::Resource(_))
@@ -105,7 +104,7 @@ impl CalendarService {
 
     /// Removes another account's folder from the viewer's home. Shares that also apply to other
     /// users are kept.
-    pub async fn unmount(
+    pub(crate) async fn unmount(
         &self,
         viewer: &Arc<Account>,
         view: &CollectionView,
@@ -135,6 +134,7 @@ impl CalendarService {
         view: &CollectionView,
         rights: &[(AccountId, Option<ShareAccess>)],
     ) -> Result<(), CalendarError> {
+        view.check_access(ShareAccess::Own)?;
         let (owner, folder) = (view.owner, view.folder.id.0);
         let before: Vec<AccountId> = self
             .directory
@@ -158,26 +158,22 @@ impl CalendarService {
         Ok(self.directory.change(Actor::Account(viewer.id), Change::All(changes)).await?)
     }
 
-    /// Deletes a folder, and cancels or declines the meetings in it. A folder of another account is
-    /// only removed from the viewer's home.
-    pub async fn delete_folder(
-        self: &Arc<Self>,
-        viewer: &Arc<Account>,
+    /// Shows or hides another account's folder in the viewer's clients. The viewer's own folders
+    /// are always shown.
+    pub async fn set_subscribed(
+        &self,
         view: &CollectionView,
-        notify: NotifyScope,
+        is_subscribed: bool,
     ) -> Result<(), CalendarError> {
-        let (owner, folder) = (view.owner, view.folder.id);
-        if view.access.is_some() {
-            return self.unmount(viewer, view).await;
+        let viewer = AccountId(view.viewer);
+        let opened = view.access.and_then(|_| self.directory.mailbox_access(viewer, view.owner));
+        let Some(opened) = opened else { return Ok(()) };
+        // A shared folder is subscribed by default, so only the deviation is stored.
+        let setting = (!is_subscribed).then_some(false);
+        let mut changes = vec![Share::subscribe(viewer, view.owner, view.folder.id.0, setting)];
+        if is_subscribed && !opened.is_subscribed(Share::ALL) {
+            changes.push(Share::subscribe(viewer, view.owner, Share::ALL, Some(true)));
         }
-        self.cancel_meetings(viewer, view, notify).await?;
-        let change = ObjectChange::DiscardFolder { folder };
-        self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await?;
-        let changes = self.directory.unshare(owner, folder.0);
-        if !changes.is_empty() {
-            let actor = Actor::Account(viewer.id);
-            self.directory.change(actor, Change::All(changes)).await?;
-        }
-        Ok(())
+        Ok(self.directory.change(Actor::Account(viewer), Change::All(changes)).await?)
     }
 }

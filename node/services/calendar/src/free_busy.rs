@@ -9,9 +9,7 @@ use posthouse_groupware::{
     filter::TimeRange,
     free_busy::{self, BusyPeriod},
 };
-use posthouse_store::{
-    FolderId, FolderUse, MailboxId, ObjectKind, ObjectSelector, Refusal, Request, Response,
-};
+use posthouse_store::{FolderId, FolderUse, MailboxId, ObjectKind, ObjectSelector, Refusal};
 
 use crate::{CalendarError, CalendarService, CollectionView, property};
 
@@ -96,12 +94,10 @@ impl CalendarService {
         account: AccountId,
         span: TimeRange,
     ) -> Result<Vec<BusyPeriod>, CalendarError> {
-        let request = Request::ObjectFolders { mailbox: MailboxId(account.0), viewer: None };
-        let folders = match self.stores.request(request).await? {
-            Response::ObjectFolders(folders) => folders,
+        let folders = match self.folders(MailboxId(account.0), None).await {
             // The account has never received mail or a booking.
-            Response::Refused(Refusal::NoSuchMailbox(_)) => return Ok(Vec::new()),
-            other => return Err(CalendarError::Transient(format!("{other:?}"))),
+            Err(CalendarError::Refused(Refusal::NoSuchMailbox(_))) => return Ok(Vec::new()),
+            found => found?,
         };
         // The range is widened to whole days, so that the cached result also serves the next query.
         let from = span.from - span.from.rem_euclid(DAY);

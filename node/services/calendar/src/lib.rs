@@ -2,11 +2,18 @@
 //! them.
 //!
 //! It implements access control, scheduling messages, resource booking, free/busy lookups and the
-//! global address list.
+//! global address list. A user's changes to an object go through [`CalendarService::write`], and
+//! delivered iTIP messages through [`ItipReceiver`].
+//!
+//! Two rules differ between protocols, because their clients require it:
+//!
+//! - ActiveSync and EWS cannot delete a default folder.
+//! - Only DAV moves an object to another account, because the object loses its id.
 #![forbid(unsafe_code)]
 
 mod card_index;
 mod error;
+mod folder_changes;
 mod folders;
 mod free_busy;
 mod global_address_list;
@@ -17,7 +24,9 @@ mod read;
 mod room_booking;
 mod scheduling;
 mod stamps;
+mod transfer;
 mod uid;
+mod update;
 mod view;
 mod workers;
 mod write;
@@ -32,6 +41,7 @@ use posthouse_store::Stores;
 
 pub use card_index::CardIndex;
 pub use error::CalendarError;
+pub use folder_changes::{FolderActor, NewFolder};
 pub use free_busy::MAX_FREE_BUSY_RANGE;
 pub use global_address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressList};
 pub use incoming::{
@@ -41,10 +51,11 @@ pub use proposals::ProposalRequest;
 pub use room_booking::is_orphaned_booking;
 pub use scheduling::SchedulingAgent;
 pub use stamps::modified;
-pub use uid::check_same_uid;
+pub use transfer::{ImportedObject, OnCollision, Transfer};
+pub use update::{NewContent, PutRequest, Update, WriteTarget};
 pub use view::{CollectionView, SHARED_PREFIX};
 pub use workers::{MAX_INLINE_BYTES, are_cheap, is_cheap_data};
-pub use write::{MAX_ATTEMPTS, NotifyScope, PreparedPut, PutRequest, PutResult};
+pub use write::{NotifyScope, PutResult};
 
 /// The calendar service. Each node has one instance.
 pub struct CalendarService {

@@ -29,6 +29,37 @@ pub const TIME_ZONE: PropertyName = (CALDAV, "calendar-timezone");
 /// Whether the calendar's events count towards the owner's busy time.
 pub const TRANSPARENCY: PropertyName = (CALDAV, "schedule-calendar-transp");
 
+/// The properties that each viewer sets separately, even one who manages the folder.
+const PER_USER: [PropertyName; 6] = [
+    COLOR,
+    ORDER,
+    VISIBLE,
+    TRANSPARENCY,
+    (CALDAV, "default-alarm-vevent-date"),
+    (CALDAV, "default-alarm-vevent-datetime"),
+];
+
+pub(crate) fn is_per_user(property: &Property) -> bool {
+    PER_USER.iter().any(|name| key(*name) == property.name)
+}
+
+/// Returns the removal of the other time zone property if `changes` set or remove only one of the
+/// two. Both describe the same setting (RFC 7809 §3.1.5), so a stale one must not remain.
+pub(crate) fn stale_time_zone(changes: &[Property]) -> Option<Property> {
+    let is_changed = |name: PropertyName| changes.iter().any(|change| change.name == key(name));
+    let stale = match (is_changed(TIME_ZONE), is_changed(TIME_ZONE_ID)) {
+        (true, false) => TIME_ZONE_ID,
+        (false, true) => TIME_ZONE,
+        _ => return None,
+    };
+    Some(Property { viewer: None, name: key(stale), value: None })
+}
+
+/// Returns the property for a folder's display name.
+pub fn display_name(name: &str) -> Property {
+    Property { viewer: None, name: Property::NAME.to_owned(), value: Some(name.to_owned()) }
+}
+
 /// Returns the key under which the store keeps a property.
 pub fn key((namespace, name): PropertyName) -> String {
     format!("{{{namespace}}}{name}")

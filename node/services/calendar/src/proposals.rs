@@ -8,11 +8,12 @@ use posthouse_groupware::{
     itip::{self, CalendarOwner, ProposalAction, ProposalError},
     js::CalendarEntry,
 };
-use posthouse_store::{Object, OutgoingMessage, Precondition};
+use posthouse_store::{Object, OutgoingMessage};
 
-use crate::{CalendarError, CalendarService, CollectionView, PreparedPut, modified};
+use crate::{CalendarError, CalendarService, CollectionView, Update, modified};
 
 /// A request to send a message about the time of a stored meeting.
+#[derive(Clone)]
 pub struct ProposalRequest {
     /// The meeting, with its content.
     pub object: Object,
@@ -24,29 +25,22 @@ pub struct ProposalRequest {
 }
 
 impl CalendarService {
-    /// Sends a COUNTER or a DECLINECOUNTER, and leaves the meeting unchanged. The caller must have
-    /// checked that the viewer has write access.
+    /// Sends a COUNTER or a DECLINECOUNTER, and leaves the meeting unchanged.
     pub async fn send_proposal(
         self: &Arc<Self>,
         viewer: &Arc<Account>,
         view: &CollectionView,
         request: ProposalRequest,
     ) -> Result<(), CalendarError> {
-        view.check_modifiable(&request.object)?;
-        let (object, target) = (request.object.clone(), view.clone());
-        let build = move |service: &Self| service.proposal_mail(&target, &request);
-        let mail = self.compute(false, build).await?;
-        self.check_may_send(viewer, view, &mail).await?;
-        // The write queues the message only if the meeting has not changed in the meantime.
-        let unchanged = PreparedPut {
-            text: object.content.unwrap_or_default(),
-            is_rewritten: false,
-            facts: object.row.facts,
-            keeps_schedule_tag: true,
-            mail,
+        let known = request.object.clone();
+        let edit = move |object: Object| {
+            let request = ProposalRequest { object, ..request.clone() };
+            let view = view.clone();
+            self.compute(false, move |service: &Self| {
+                service.proposal_mail(&view, &request).map(Update::Send)
+            })
         };
-        self.commit_put(view, &object.row.name, unchanged, Precondition::Body(object.body)).await?;
-        Ok(())
+        self.update(viewer, view, known, edit).await.map(drop)
     }
 
     fn proposal_mail(

@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
+use posthouse_directory::AccountId;
 use posthouse_groupware::TimeZones;
-use posthouse_store::{MailboxId, Object, ObjectFolder, ObjectSelector, Request, Response};
+use posthouse_store::{MailboxId, Object, ObjectFolder, ObjectSelector};
 
 use crate::{CalendarError, CalendarService, CollectionView, are_cheap, property};
 
 impl CalendarService {
-    /// Sends a request to a mailbox's store, and converts a refusal into an error.
-    pub async fn request(&self, request: Request) -> Result<Response, CalendarError> {
-        match self.stores.request(request).await? {
-            Response::Refused(refusal) => Err(refusal.into()),
-            response => Ok(response),
-        }
+    /// Returns a user's views of their own folders, and creates the default ones on first access.
+    pub async fn own_views(&self, owner: AccountId) -> Result<Vec<CollectionView>, CalendarError> {
+        let mailbox = MailboxId(owner.0);
+        let all = self.stores.mailbox(mailbox).object_folders_with_defaults(Some(mailbox)).await?;
+        Ok(all.iter().map(|folder| CollectionView::for_owner(owner, folder, &all)).collect())
     }
 
     /// Returns the folders of a mailbox, including the viewer's personal properties.
@@ -22,10 +22,17 @@ impl CalendarService {
         owner: MailboxId,
         viewer: Option<MailboxId>,
     ) -> Result<Vec<ObjectFolder>, CalendarError> {
-        match self.request(Request::ObjectFolders { mailbox: owner, viewer }).await? {
-            Response::ObjectFolders(folders) => Ok(folders),
-            other => Err(CalendarError::Transient(format!("{other:?}"))),
-        }
+        Ok(self.stores.mailbox(owner).object_folders(viewer).await?)
+    }
+
+    /// Returns the object that has this name in the store, with its unredacted content.
+    pub async fn object_named(
+        &self,
+        view: &CollectionView,
+        name: &str,
+    ) -> Result<Option<Object>, CalendarError> {
+        let selector = ObjectSelector::Names(vec![name.to_owned()]);
+        Ok(self.fetch_batch(view, (selector, true), String::new()).await?.0.pop())
     }
 
     /// Returns the time zones for a calendar, with the calendar's own zone as the default.
@@ -67,13 +74,10 @@ impl CalendarService {
         (selector, content): (ObjectSelector, bool),
         after: String,
     ) -> Result<(Vec<Object>, Option<String>), CalendarError> {
-        let (mailbox, folder) = (view.mailbox(), view.folder.id);
-        let request = Request::Objects { mailbox, folder, selector, after, content };
-        let Response::Objects { mut objects, more } = self.request(request).await? else {
-            return Err(CalendarError::Transient("unexpected response from the store".to_owned()));
-        };
-        let last = objects.last().filter(|_| more).map(|last| last.row.name.clone());
-        objects.retain(|object| view.is_visible(object));
-        Ok((objects, last))
+        let store = self.stores.mailbox(view.mailbox());
+        let mut page = store.objects_page(view.folder.id, selector, after, content).await?;
+        let last = page.continues_after();
+        page.objects.retain(|object| view.is_visible(object));
+        Ok((page.objects, last))
     }
 }

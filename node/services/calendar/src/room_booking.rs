@@ -10,7 +10,9 @@ use posthouse_groupware::{
     booking::{self, BookingDecision, Room},
     email_address,
 };
-use posthouse_store::{ObjectKind, ObjectMetadata, ObjectSelector};
+use posthouse_store::{
+    BodyHash, ObjectKind, ObjectMetadata, ObjectSelector, Precondition, Refusal,
+};
 
 use crate::{CalendarError, CalendarService, CollectionView, folders::is_resource};
 
@@ -28,15 +30,34 @@ pub fn is_orphaned_booking(directory: &Directory, booked: &Calendar<'_>) -> bool
 
 impl CalendarService {
     /// Returns whether the folder belongs to a room or another resource.
-    pub fn is_resource_calendar(&self, view: &CollectionView) -> bool {
+    pub(crate) fn is_resource_calendar(&self, view: &CollectionView) -> bool {
         view.access.is_some()
             && self.directory.account(view.owner).is_some_and(|one| is_resource(&one))
     }
 
-    /// Rejects an event that conflicts with another booking of the resource. The caller must make
-    /// its write conditional on the folder modseq in `view`, because a concurrent booking would
-    /// invalidate the check.
-    pub async fn check_booking(
+    /// Returns the precondition that nothing in the calendar changes from now on. A write has only
+    /// one precondition, so this also checks that the object `name` still has the content
+    /// `replaced`.
+    pub(crate) async fn booking_precondition(
+        &self,
+        view: &CollectionView,
+        name: &str,
+        replaced: Option<BodyHash>,
+    ) -> Result<Precondition, CalendarError> {
+        // The modseq in `view` predates the earlier writes of the same request.
+        let folders = self.folders(view.mailbox(), None).await?;
+        let folder = folders.iter().find(|folder| folder.id == view.folder.id);
+        let modseq = folder.ok_or(Refusal::NoSuchFolder)?.modseq;
+        match self.object_named(view, name).await?.map(|object| object.body) == replaced {
+            true => Ok(Precondition::Folder(modseq)),
+            false => Err(Refusal::PreconditionFailed.into()),
+        }
+    }
+
+    /// Rejects an event that conflicts with another booking of the resource. The caller must first
+    /// obtain the [`Self::booking_precondition`], because a concurrent booking would invalidate the
+    /// check.
+    pub(crate) async fn check_booking(
         self: &Arc<Self>,
         view: &CollectionView,
         (name, text, facts): (&str, &Bytes, &ObjectMetadata),

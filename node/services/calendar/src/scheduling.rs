@@ -7,9 +7,9 @@ use posthouse_groupware::{
     Calendar,
     itip::{self, CalendarOwner, SchedulingResult},
 };
-use posthouse_store::{Object, ObjectMetadata, ObjectSelector, Precondition};
+use posthouse_store::{Object, ObjectMetadata, ObjectSelector, Refusal};
 
-use crate::{CalendarError, CalendarService, CollectionView, NotifyScope, PreparedPut};
+use crate::{CalendarError, CalendarService, CollectionView, FolderActor, NotifyScope, Update};
 
 /// The sender of the scheduling messages for one change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub enum SchedulingAgent {
     /// Outlook if the object has `SCHEDULE-AGENT=CLIENT`, and otherwise the server.
     Outlook,
     Nobody,
+    /// Nobody, and no scheduling rule applies, because the object is a copy of a stored one.
+    Unscheduled,
 }
 
 impl CalendarService {
@@ -92,34 +94,35 @@ impl CalendarService {
     /// deleted (RFC 6638 §3.2.3.2).
     ///
     /// The meetings stay in the calendar, so that it can be recovered as a whole.
+    ///
+    /// Returns the number of meetings whose messages the owner may not send. They stop a user, who
+    /// can delete such a meeting without messages, but not an administrator, who cannot.
     pub(crate) async fn cancel_meetings(
         self: &Arc<Self>,
-        viewer: &Arc<Account>,
+        actor: &FolderActor,
         view: &CollectionView,
         notify: NotifyScope,
-    ) -> Result<(), CalendarError> {
+    ) -> Result<usize, CalendarError> {
+        let cancel = move |object: Object| async move {
+            let mail = self.removal_notices(view, &object, notify).await?;
+            Ok::<_, CalendarError>(if mail.is_empty() { Update::Keep } else { Update::Send(mail) })
+        };
+        let mut unsent = 0;
         let mut after = (!view.is_address_book()).then(String::new);
         while let Some(from) = after {
-            let objects;
+            let mut objects;
             (objects, after) = self.fetch_batch(view, (ObjectSelector::All, true), from).await?;
-            let is_meeting = |one: &Object| one.row.facts.flags & ObjectMetadata::MEETING != 0;
-            for object in objects.into_iter().filter(is_meeting) {
-                let mail = self.removal_notices(view, &object, notify).await?;
-                if mail.is_empty() {
-                    continue;
+            objects.retain(|one| one.row.facts.flags & ObjectMetadata::MEETING != 0);
+            for object in objects {
+                match self.update(&actor.account, view, object, cancel).await {
+                    Ok(_) | Err(CalendarError::Refused(Refusal::NotFound)) => {}
+                    Err(CalendarError::SendDenied(_)) if actor.administrator.is_some() => {
+                        unsent += 1
+                    }
+                    Err(error) => return Err(error),
                 }
-                self.check_may_send(viewer, view, &mail).await?;
-                let unchanged = PreparedPut {
-                    text: object.content.unwrap_or_default(),
-                    is_rewritten: false,
-                    facts: object.row.facts,
-                    keeps_schedule_tag: true,
-                    mail,
-                };
-                let precondition = Precondition::Body(object.body);
-                self.commit_put(view, &object.row.name, unchanged, precondition).await?;
             }
         }
-        Ok(())
+        Ok(unsent)
     }
 }

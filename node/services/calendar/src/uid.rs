@@ -8,7 +8,7 @@ use crate::CalendarError;
 ///
 /// Some clients add or remove the prefix `urn:uuid:` when they convert a card between vCard 3 and
 /// vCard 4, so that prefix is ignored for cards.
-pub fn check_same_uid(
+pub(crate) fn check_same_uid(
     existing: Option<&Object>,
     new: &ObjectMetadata,
 ) -> Result<(), CalendarError> {

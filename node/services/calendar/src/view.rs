@@ -4,8 +4,8 @@ use bytes::Bytes;
 use posthouse_directory::{AccountId, ShareAccess};
 use posthouse_groupware::{Calendar, sharing};
 use posthouse_store::{
-    DEFAULT_OBJECT_FOLDERS, DeviceId, FolderId, FolderUse, MailboxId, Object, ObjectFolder,
-    ObjectKind, ObjectMetadata,
+    DEFAULT_OBJECT_FOLDERS, FolderId, FolderUse, MailboxId, Object, ObjectFolder, ObjectKind,
+    ObjectMetadata,
 };
 use uuid::Uuid;
 
@@ -37,8 +37,6 @@ pub struct CollectionView {
     /// calendar.
     pub is_default: bool,
     pub other_calendars: Vec<FolderId>,
-    /// The device that makes changes through this view, and must not receive them back.
-    pub device: Option<DeviceId>,
     /// For free/busy access, the key with which resource names are hashed.
     pub masking_key: Option<[u8; 32]>,
     /// For free/busy access, the owner's addresses. Events that the owner has declined count as
@@ -74,7 +72,6 @@ impl CollectionView {
             sees_private: true,
             is_default: is_default(folder, all),
             other_calendars: all.iter().filter(is_other).map(|one| one.id).collect(),
-            device: None,
             masking_key: None,
             owner_addresses: Vec::new(),
         }
@@ -157,6 +154,21 @@ impl CollectionView {
     /// Returns whether the viewer has at least this access.
     pub fn allows(&self, access: ShareAccess) -> bool {
         self.access.is_none_or(|own| own >= access)
+    }
+
+    /// Fails unless the viewer has at least this access.
+    pub fn check_access(&self, access: ShareAccess) -> Result<(), CalendarError> {
+        if self.allows(access) { Ok(()) } else { Err(CalendarError::AccessDenied(access)) }
+    }
+
+    pub(crate) fn check_accepts(&self, kind: ObjectKind) -> Result<(), CalendarError> {
+        if self.folder.accepts(kind) { Ok(()) } else { Err(CalendarError::UnsupportedKind) }
+    }
+
+    /// Generates a resource name for a new object.
+    pub fn new_object_name(&self) -> String {
+        let extension = if self.is_address_book() { "vcf" } else { "ics" };
+        format!("{}.{extension}", posthouse_directory::new_id())
     }
 
     /// Returns whether an object is private and the viewer may not read it.

@@ -1,4 +1,4 @@
-//! Stores and removes objects, together with the scheduling messages that result.
+//! Stores and removes one version of an object, together with the scheduling messages that result.
 
 use std::sync::Arc;
 
@@ -8,17 +8,14 @@ use posthouse_groupware::{
     Calendar, Card, TimeZones, email_address, extract_metadata, imip, itip, sharing,
 };
 use posthouse_store::{
-    BodyHash, Message, ModSeq, Object, ObjectChange, ObjectId, ObjectMetadata, ObjectSelector,
-    OutgoingMessage, Precondition, Request, Response,
+    BodyHash, DeviceId, Message, ModSeq, Object, ObjectId, ObjectMetadata, ObjectPut,
+    ObjectSelector, OutgoingMessage, Precondition, Refusal,
 };
 
 use crate::{
-    CalendarError, CalendarService, CollectionView, are_cheap, is_cheap_data, modified,
-    scheduling::SchedulingAgent, stamps::Removal,
+    CalendarError, CalendarService, CollectionView, NewContent, are_cheap, is_cheap_data, modified,
+    scheduling::SchedulingAgent, stamps::Removal, uid::check_same_uid,
 };
-
-/// The number of attempts at a write that conflicts with concurrent changes.
-pub const MAX_ATTEMPTS: usize = 5;
 
 /// The recipients who are notified of a removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,34 +34,27 @@ impl NotifyScope {
     }
 }
 
-/// A request to store an object.
-pub struct PutRequest {
-    /// The resource name within the folder.
-    pub name: String,
-    /// The object to replace, with its content. If it has changed in the meantime, the store
-    /// refuses with `Changed`.
-    pub existing: Option<Object>,
-    /// The new content.
-    pub text: Bytes,
-    /// Whether scheduling messages are sent.
-    pub send_messages: bool,
-}
-
 /// A validated object that is ready to be stored, with its scheduling messages.
-pub struct PreparedPut {
+pub(crate) struct PreparedPut {
     /// The content to store.
-    pub text: Bytes,
+    text: Bytes,
     /// Whether the content differs from what the client sent.
-    pub is_rewritten: bool,
+    is_rewritten: bool,
     /// The metadata that the store indexes.
-    pub facts: ObjectMetadata,
+    facts: ObjectMetadata,
     /// Whether the change is insignificant for scheduling, so that `Schedule-Tag` stays the same.
-    pub keeps_schedule_tag: bool,
+    keeps_schedule_tag: bool,
     /// The messages that are queued together with the change.
-    pub mail: Vec<OutgoingMessage>,
+    mail: Vec<OutgoingMessage>,
 }
 
-/// The result of storing an object.
+impl PreparedPut {
+    pub(crate) fn verbatim(text: Bytes, facts: ObjectMetadata) -> Self {
+        Self { text, is_rewritten: false, facts, keeps_schedule_tag: true, mail: Vec::new() }
+    }
+}
+
+/// The version of an object that a write has stored, kept or removed.
 pub struct PutResult {
     pub id: ObjectId,
     /// The content hash, or `None` if the stored content differs from what the client sent.
@@ -75,30 +65,30 @@ pub struct PutResult {
     pub is_new: bool,
 }
 
-impl CalendarService {
-    /// Stores an object. The caller must have checked that the viewer has write access.
-    pub async fn put_object(
-        self: &Arc<Self>,
-        viewer: &Arc<Account>,
-        view: &CollectionView,
-        request: PutRequest,
-    ) -> Result<PutResult, CalendarError> {
-        self.put_object_with_agent(viewer, view, request, SchedulingAgent::Server).await
+impl PutResult {
+    pub(crate) fn of(object: &Object) -> Self {
+        Self {
+            id: object.row.id,
+            body: Some(object.body),
+            schedule_modseq: object.row.schedule,
+            is_new: false,
+        }
     }
+}
 
-    /// Like [`Self::put_object`], for a client that may have sent the messages itself.
-    pub async fn put_object_with_agent(
+impl CalendarService {
+    /// Stores an object, provided that `existing` is still the object with this name.
+    pub(crate) async fn store_content(
         self: &Arc<Self>,
         viewer: &Arc<Account>,
         view: &CollectionView,
-        request: PutRequest,
-        agent: SchedulingAgent,
+        name: &str,
+        existing: Option<Object>,
+        content: NewContent,
     ) -> Result<PutResult, CalendarError> {
-        let PutRequest { name, existing, text, send_messages } = request;
-        let agent = if send_messages { agent } else { SchedulingAgent::Nobody };
-        let mut precondition = existing
-            .as_ref()
-            .map_or(Precondition::NotExists, |object| Precondition::Body(object.body));
+        let NewContent { text, agent, device } = content;
+        let replaced = existing.as_ref().map(|object| object.body);
+        let mut precondition = replaced.map_or(Precondition::NotExists, Precondition::Body);
         let existing = match existing {
             None if view.access.is_none() => self.find_copy_of(view, &text).await?,
             existing => existing,
@@ -112,63 +102,70 @@ impl CalendarService {
         let prepared = self.compute(is_cheap, prepare).await?;
         check_delegate(view, &prepared.mail)?;
         if self.is_resource_calendar(view) {
-            self.check_booking(view, (&name, &prepared.text, &prepared.facts)).await?;
-            precondition = Precondition::Folder(view.folder.modseq);
+            precondition = self.booking_precondition(view, name, replaced).await?;
+            self.check_booking(view, (name, &prepared.text, &prepared.facts)).await?;
         }
         self.check_may_send(viewer, view, &prepared.mail).await?;
-        self.commit_put(view, &name, prepared, precondition).await
+        self.commit_put(view, name, prepared, precondition, device).await
+    }
+
+    /// Queues messages about an object, provided that it has not changed.
+    pub(crate) async fn send_about(
+        &self,
+        viewer: &Arc<Account>,
+        view: &CollectionView,
+        object: &Object,
+        mail: Vec<OutgoingMessage>,
+    ) -> Result<PutResult, CalendarError> {
+        self.check_may_send(viewer, view, &mail).await?;
+        // If the content is missing, the next attempt reads it.
+        let text = object.content.clone().ok_or(Refusal::PreconditionFailed)?;
+        let unchanged =
+            PreparedPut { mail, ..PreparedPut::verbatim(text, object.row.facts.clone()) };
+        self.commit_put(view, &object.row.name, unchanged, Precondition::Body(object.body), None)
+            .await
     }
 
     /// Writes a prepared object to the store.
-    pub async fn commit_put(
+    pub(crate) async fn commit_put(
         &self,
         view: &CollectionView,
         name: &str,
         prepared: PreparedPut,
         precondition: Precondition,
+        device: Option<DeviceId>,
     ) -> Result<PutResult, CalendarError> {
         let PreparedPut { text, is_rewritten, facts, keeps_schedule_tag, mail } = prepared;
         let body = (!is_rewritten).then(|| BodyHash(*blake3::hash(&text).as_bytes()));
-        let (folder, name, object) = (view.folder.id, name.to_owned(), Message(text));
-        let change = ObjectChange::Put {
-            folder,
-            name,
-            object,
+        let put = ObjectPut {
+            folder: view.folder.id,
+            name: name.to_owned(),
+            object: Message(text),
             facts,
             keep_schedule_tag: keeps_schedule_tag,
-            by: view.device,
+            by: device,
             precondition,
             mail,
         };
-        match self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await? {
-            Response::Stored { id, schedule: schedule_modseq, is_new, .. } => {
-                Ok(PutResult { id, body, schedule_modseq, is_new })
-            }
-            other => Err(CalendarError::Transient(format!("{other:?}"))),
-        }
+        let stored = self.stores.mailbox(view.mailbox()).put_object(put).await?;
+        Ok(PutResult {
+            id: stored.id,
+            body,
+            schedule_modseq: stored.schedule,
+            is_new: stored.is_new,
+        })
     }
 
-    /// Removes an object, unless its content has changed. The caller must have checked that the
-    /// viewer has write access.
-    pub async fn remove_object(
-        self: &Arc<Self>,
-        viewer: &Arc<Account>,
+    /// Removes an object from the store, provided that it has not changed.
+    pub(crate) async fn commit_removal(
+        &self,
         view: &CollectionView,
         object: &Object,
-        notify: NotifyScope,
+        mail: Vec<OutgoingMessage>,
     ) -> Result<(), CalendarError> {
-        view.check_modifiable(object)?;
-        let mail = self.removal_notices(view, object, notify).await?;
-        self.check_may_send(viewer, view, &mail).await?;
-        let (folder, name) = (view.folder.id, object.row.name.clone());
-        let change = ObjectChange::Remove {
-            folder,
-            name,
-            precondition: Precondition::Body(object.body),
-            mail,
-        };
-        self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await?;
-        Ok(())
+        let store = self.stores.mailbox(view.mailbox());
+        let precondition = Precondition::Body(object.body);
+        Ok(store.remove_object(view.folder.id, &object.row.name, precondition, mail).await?)
     }
 
     /// Returns the messages for a removal. There are none if another calendar of the owner has the
@@ -199,7 +196,7 @@ impl CalendarService {
         let uid = uid.unwrap_or_else(|| posthouse_directory::new_id().to_string());
         let is_rewritten = card.ensure_uid(&uid);
         let (facts, text) = (card.metadata()?, card.to_bytes().into());
-        crate::check_same_uid(before, &facts)?;
+        check_same_uid(before, &facts)?;
         Ok(PreparedPut { text, is_rewritten, facts, keeps_schedule_tag: false, mail: Vec::new() })
     }
 
@@ -254,7 +251,6 @@ impl CalendarService {
         sent: Bytes,
         agent: SchedulingAgent,
     ) -> Result<PreparedPut, CalendarError> {
-        before.map_or(Ok(()), |before| view.check_modifiable(before))?;
         let zones = self.time_zones(view);
         let old = before.and_then(|object| object.content.as_deref());
         let old = old.and_then(|old| Calendar::parse(old).ok());
@@ -270,17 +266,15 @@ impl CalendarService {
         let other = other.map(Bytes::from);
         let calendar = other.as_deref().map_or(Ok(new), Calendar::parse)?;
         let mut found = extract_metadata(&calendar, &zones)?;
-        crate::check_same_uid(before, &found)?;
-        if !view.folder.accepts(found.kind) {
-            return Err(CalendarError::UnsupportedKind);
-        }
+        check_same_uid(before, &found)?;
+        view.check_accepts(found.kind)?;
         let seen: Vec<&Calendar<'_>> = old.iter().chain([&calendar]).collect();
         let is_meeting = seen
             .iter()
             .flat_map(|one| one.items())
             .any(|item| item.property("ORGANIZER").is_some());
         let mut scheduled = itip::SchedulingResult::default();
-        if is_meeting {
+        if is_meeting && agent != SchedulingAgent::Unscheduled {
             let addresses = self.addresses_in(view.owner, &seen);
             if view.access.is_some() && old.is_none() {
                 self.check_organizer(viewer, &calendar, &addresses)?;
@@ -326,7 +320,7 @@ impl CalendarService {
     }
 
     /// Returns the messages to send when an event is removed from this calendar.
-    pub async fn removal_messages(
+    async fn removal_messages(
         self: &Arc<Self>,
         view: &CollectionView,
         object: &Object,
@@ -385,7 +379,7 @@ impl CalendarService {
 
     /// Checks that the viewer may send these messages on behalf of the owner, and to these
     /// recipients.
-    pub async fn check_may_send(
+    pub(crate) async fn check_may_send(
         &self,
         viewer: &Arc<Account>,
         view: &CollectionView,

@@ -115,6 +115,7 @@ impl From<CalendarError> for ItemError {
             CalendarError::UnsupportedKind => Self::conversion("the folder is for another class"),
             CalendarError::LimitExceeded => Self::conversion("the item exceeds a limit"),
             CalendarError::Scheduling(error) => Self::Calendar(CalendarDenial::Scheduling(error)),
+            CalendarError::AccessDenied(_) => Self::Denied,
             CalendarError::Private(_) => Self::Calendar(CalendarDenial::Private),
             CalendarError::NotDelegate => Self::Calendar(CalendarDenial::NotDelegate),
             CalendarError::SendDenied(why) => Self::Calendar(CalendarDenial::SendDenied(why)),

@@ -1,14 +1,11 @@
 //! Creates, renames, moves, empties and deletes folders, in own and shared mailboxes. For mail
 //! folders, a parent of `None` is the top level of the mailbox or of the public folders.
 
-use posthouse_calendar::NotifyScope;
-use posthouse_directory::{Actor, Change, ShareAccess};
+use posthouse_calendar::{FolderActor, NewFolder, NotifyScope, property};
+use posthouse_directory::{Actor, Change};
 use posthouse_filter::rules::follow_folder_rename;
 use posthouse_mailbox::{MailboxView, activity_log::ActivityLogAction, ancestors, is_descendant};
-use posthouse_store::{
-    Folder, FolderId, FolderUse, MailboxId, ObjectChange, PUBLIC_FOLDERS, Property, Request,
-    Response,
-};
+use posthouse_store::{Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, Request, Response};
 
 use crate::{Class, ItemError, ItemSession, MailFolder, ObjectFolder, Result, mail};
 
@@ -41,14 +38,10 @@ pub async fn create_default(session: &ItemSession, purpose: FolderUse) -> Result
     let row = DEFAULT_FOLDERS.into_iter().find(|(one, _)| *one == purpose);
     let (mailbox, (_, name)) =
         (MailboxId(session.account().id.0), row.ok_or(ItemError::NoSuchFolder)?);
-    let request = if purpose.is_mail() {
-        Request::CreateFolder { mailbox, name: name.into(), purpose }
-    } else {
-        let (slug, properties) = (name.to_lowercase(), name_property(name, None));
-        let change = ObjectChange::CreateFolder { purpose, slug, properties };
-        Request::ChangeObjects { mailbox, change }
-    };
-    session.request(request).await.map(drop)
+    if !purpose.is_mail() {
+        return create_default_objects(session, purpose, name).await;
+    }
+    session.request(Request::CreateFolder { mailbox, name: name.into(), purpose }).await.map(drop)
 }
 
 /// Checks the display name of a folder.
@@ -232,8 +225,16 @@ pub async fn empty_mail(
     Ok(())
 }
 
-fn name_property(name: &str, viewer: Option<MailboxId>) -> Vec<Property> {
-    vec![Property { viewer, name: Property::NAME.into(), value: Some(name.into()) }]
+async fn create_default_objects(
+    session: &ItemSession,
+    purpose: FolderUse,
+    name: &str,
+) -> Result<()> {
+    let actor = FolderActor::user(session.account());
+    let properties = vec![property::display_name(name)];
+    let new = NewFolder { purpose, slug: name.to_lowercase(), properties };
+    session.service.calendar.add_folder(&actor, session.account().id, new).await?;
+    Ok(())
 }
 
 /// Creates a calendar, address book, task list or notebook, which only the mailbox's owner may do.
@@ -244,17 +245,9 @@ pub async fn create_objects(
     name: &str,
 ) -> Result<FolderId> {
     check_name(name, Class::of(purpose))?;
-    if !view.is_own() {
-        return Err(ItemError::Denied);
-    }
-    let slug = posthouse_directory::new_id().to_string();
-    let change =
-        ObjectChange::CreateFolder { purpose, slug, properties: name_property(name, None) };
-    match session.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await? {
-        Response::ObjectFolders(created) => created.first().map(|one| one.id),
-        _ => None,
-    }
-    .ok_or_else(ItemError::unexpected_response)
+    let actor = FolderActor::user(session.account());
+    let new = NewFolder::new(purpose, vec![property::display_name(name)]);
+    Ok(session.service.calendar.add_folder(&actor, view.owner.id, new).await?.id)
 }
 
 /// Renames an object folder. Without full access to it, the name is only for this user.
@@ -264,11 +257,8 @@ pub async fn rename_objects(
     name: &str,
 ) -> Result<()> {
     check_name(name, folder.class())?;
-    let view = &folder.view;
-    let viewer = (!view.allows(ShareAccess::Own)).then_some(MailboxId(view.viewer));
-    let properties = name_property(name, viewer);
-    let change = ObjectChange::SetProperties { folder: view.folder.id, properties };
-    session.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await.map(drop)
+    let properties = vec![property::display_name(name)];
+    Ok(session.service.calendar.update_folder(&folder.view, properties).await?)
 }
 
 /// Deletes an object folder other than a default one, and cancels or declines its meetings. The folder
@@ -278,5 +268,6 @@ pub async fn delete_objects(session: &ItemSession, folder: &ObjectFolder) -> Res
     if view.is_default && view.access.is_none() {
         return Err(ItemError::Denied);
     }
-    Ok(calendar.delete_folder(session.account(), view, NotifyScope::All).await?)
+    calendar.delete_folder(&FolderActor::user(session.account()), view, NotifyScope::All).await?;
+    Ok(())
 }

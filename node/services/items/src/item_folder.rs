@@ -113,7 +113,7 @@ impl ObjectFolder {
     }
 
     pub fn check_writable(&self) -> Result<()> {
-        self.view.allows(ShareAccess::Write).then_some(()).ok_or(ItemError::Denied)
+        Ok(self.view.check_access(ShareAccess::Write)?)
     }
 
     /// Returns the selected objects that are visible and of the folder's class.

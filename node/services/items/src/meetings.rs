@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use posthouse_calendar::{CalendarService, MAX_ATTEMPTS, PutRequest, are_cheap};
+use posthouse_calendar::{CalendarService, NewContent, Update, WriteTarget, are_cheap};
 use posthouse_exchange::{
     appointment::Appointment,
     meeting::{self, MeetingMessage},
@@ -96,16 +95,20 @@ pub async fn respond(
     meeting: Meeting<'_>,
     answer: &Answer,
 ) -> Result<(ObjectFolder, ObjectId)> {
-    for _ in 0..MAX_ATTEMPTS {
-        let target = find(session, meeting).await?;
-        let calendar = target.calendar.clone();
-        match store(session, target, answer).await {
-            // Delivery or another client has changed the meeting in the meantime.
-            Err(ItemError::Conflict) => {}
-            stored => return Ok((calendar, stored?)),
-        }
-    }
-    Err(ItemError::Conflict)
+    let Target { calendar, stored, invitation } = find(session, meeting).await?;
+    let target = match stored {
+        Some(object) => WriteTarget::existing(object),
+        // Delivery may store the meeting at the same time.
+        None => WriteTarget::new_or_same_uid(&calendar.view),
+    };
+    let edit = |current: Option<Object>| {
+        let target =
+            Target { calendar: calendar.clone(), stored: current, invitation: invitation.clone() };
+        async move { Ok::<_, ItemError>((with_response(session, target, answer).await?, ())) }
+    };
+    let service = &session.service.calendar;
+    let (written, ()) = service.write(session.account(), &calendar.view, target, edit).await?;
+    Ok((calendar, written.id))
 }
 
 /// Looks up a meeting. If no calendar has the meeting of an invitation, the target is the default one.
@@ -147,12 +150,9 @@ async fn find_by_invitation(
     Ok(Target { calendar, stored: None, invitation })
 }
 
-/// Stores the meeting with the response, and returns its id. A repeated request changes nothing, and
-/// so sends no second reply.
-async fn store(session: &ItemSession, target: Target, answer: &Answer) -> Result<ObjectId> {
+/// Returns the update that records a response.
+async fn with_response(session: &ItemSession, target: Target, answer: &Answer) -> Result<Update> {
     let Target { calendar, stored, invitation } = target;
-    calendar.check_writable()?;
-    stored.as_ref().map_or(Ok(()), |object| calendar.view.check_modifiable(object))?;
     let service = &session.service.calendar;
     let mut context = OwnerContext::new(session, &calendar);
     let content = stored.as_ref().and_then(|object| object.content.clone());
@@ -166,14 +166,6 @@ async fn store(session: &ItemSession, target: Target, answer: &Answer) -> Result
         context.owner_addresses.extend(service.addresses_in(owner, &[&meeting]));
         request.apply(&context, content.as_deref(), invitation.as_deref())
     };
-    let text = Bytes::from(service.compute(is_cheap, change).await?);
-    let name = match &stored {
-        Some(object) if object.content.as_ref() == Some(&text) => {
-            return Ok(object.row.id);
-        }
-        Some(object) => object.row.name.clone(),
-        None => format!("{:032x}.ics", session.service.env.random.u128()),
-    };
-    let request = PutRequest { name, existing: stored, text, send_messages: answer.sends_reply };
-    Ok(service.put_object(session.account(), &calendar.view, request).await?.id)
+    let text = service.compute(is_cheap, change).await?;
+    Ok(NewContent::new(text, answer.sends_reply).replacing(stored.as_ref()))
 }

@@ -2,11 +2,11 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use posthouse_calendar::{CalendarError, CalendarService};
+use posthouse_calendar::{CalendarError, CalendarService, OnCollision, Transfer};
 use posthouse_directory::AccountId;
 use posthouse_exchange::appointment::Context;
 use posthouse_groupware::{Calendar, TimeZones};
-use posthouse_store::{Object, ObjectChange, ObjectId, ObjectMetadata, Precondition, Request};
+use posthouse_store::{Object, ObjectId, ObjectMetadata, Precondition};
 
 use crate::{ItemError, ItemSession, ObjectFolder, Result};
 
@@ -105,11 +105,6 @@ pub async fn move_to(
     id: ObjectId,
     to: &ObjectFolder,
 ) -> Result<()> {
-    from.check_writable().and(to.check_writable())?;
-    // A booking must pass the resource's checks, and a meeting belongs to its calendar's owner.
-    if from.view.owner != to.view.owner || session.service.calendar.is_resource_calendar(&to.view) {
-        return Err(ItemError::Denied);
-    }
     if from.class() != to.class() {
         return Err(ItemError::Malformed);
     }
@@ -118,16 +113,13 @@ pub async fn move_to(
         Err(ItemError::NoSuchItem) => return to.object_or_group(session, id).await.map(drop),
         found => found?,
     };
-    from.view.check_modifiable(&object)?;
-    let (folder, name, precondition) = (from.view.folder.id, object.row.name, Precondition::None);
-    let change = ObjectChange::Move {
-        folder,
-        new_name: name.clone(),
-        name,
-        to: to.view.folder.id,
-        replace: false,
-        precondition,
+    let transfer = Transfer {
+        from: &from.view,
+        object: &object,
+        to: &to.view,
+        name: &object.row.name,
+        on_collision: OnCollision::Rename,
     };
-    session.request(Request::ChangeObjects { mailbox: from.view.mailbox(), change }).await?;
+    session.service.calendar.move_to(transfer, Precondition::None).await?;
     Ok(())
 }

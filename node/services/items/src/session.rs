@@ -3,10 +3,9 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::Identity;
-use posthouse_calendar::CollectionView;
 use posthouse_directory::{Account, MailboxAccess};
 use posthouse_mailbox::MailboxView;
-use posthouse_store::{Call, MailboxId, Request, RequestId, Response};
+use posthouse_store::{Call, Request, RequestId, Response};
 use uuid::Uuid;
 
 use crate::{ItemError, ItemService, MailFolder, ObjectFolder, Result};
@@ -84,12 +83,8 @@ impl ItemSession {
     }
 
     pub async fn own_object_folders(&self) -> Result<Vec<ObjectFolder>> {
-        let (owner, mailbox) = (self.account().id, MailboxId(self.account().id.0));
-        let all = self.service.stores.object_folders(mailbox, Some(mailbox)).await??;
-        Ok(all
-            .iter()
-            .map(|one| ObjectFolder { view: CollectionView::for_owner(owner, one, &all) })
-            .collect())
+        let views = self.service.calendar.own_views(self.account().id).await?;
+        Ok(views.into_iter().map(|view| ObjectFolder { view }).collect())
     }
 
     /// Returns the visible calendars and other object folders of another account.

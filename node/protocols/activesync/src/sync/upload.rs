@@ -135,14 +135,8 @@ impl Upload {
             Collection::Mail(folder) => {
                 mail::add_draft(session, target, folder, add, operation).await
             }
-            // A conflict may come from an earlier attempt that was still running.
             Collection::Objects(folder) => {
-                match objects::add(session, target, folder, add, operation).await {
-                    Err(Error::Conflict) => {
-                        objects::add(session, target, folder, add, operation).await
-                    }
-                    result => result,
-                }
+                objects::add(session, target, folder, add, operation).await
             }
             Collection::Empty(_) => Err(Error::Denied),
         };
@@ -198,12 +192,7 @@ impl Upload {
             Collection::Mail(folder) => {
                 self.change_message(session, target, folder, one, operation).await
             }
-            Collection::Objects(folder) => {
-                match objects::modify(session, target, folder, one).await {
-                    Err(Error::Conflict) => objects::modify(session, target, folder, one).await,
-                    result => result,
-                }
-            }
+            Collection::Objects(folder) => objects::modify(session, target, folder, one).await,
             Collection::Empty(_) => Err(Error::NoSuchItem),
         };
         let Err(error) = result else { return Ok(()) };

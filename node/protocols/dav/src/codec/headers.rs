@@ -149,6 +149,11 @@ impl DavHeaders {
 }
 
 impl Preconditions {
+    /// Returns whether the request is unconditional.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
     /// Returns whether the request has `If-None-Match: *`.
     pub fn is_create_only(&self) -> bool {
         self.if_none_match == Some(EntityTags::Any)

@@ -7,7 +7,7 @@ use axum::{
 use posthouse_calendar::CalendarError;
 use posthouse_directory::ChangeError;
 use posthouse_groupware::{InvalidObjectError, itip};
-use posthouse_store::{Refusal, StoreError};
+use posthouse_store::{CallError, Refusal};
 
 use crate::codec::{
     FailedCondition, RequestError,
@@ -74,7 +74,8 @@ impl From<CalendarError> for DavError {
             CalendarError::UnsupportedKind => {
                 FailedCondition::Named(cal::SUPPORTED_CALENDAR_COMPONENT).into()
             }
-            CalendarError::Private(_)
+            CalendarError::AccessDenied(_)
+            | CalendarError::Private(_)
             | CalendarError::NotDelegate
             | CalendarError::SendDenied(_) => Self::Status(403),
             CalendarError::OrganizerNotOwner => Self::RejectedWithReason(
@@ -90,9 +91,9 @@ impl From<CalendarError> for DavError {
     }
 }
 
-impl From<StoreError> for DavError {
-    fn from(error: StoreError) -> Self {
-        Self::Transient(error.to_string())
+impl From<CallError> for DavError {
+    fn from(error: CallError) -> Self {
+        CalendarError::from(error).into()
     }
 }
 

@@ -5,7 +5,8 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
-use posthouse_store::{DEFAULT_OBJECT_FOLDERS, ObjectChange, Property, Request};
+use posthouse_calendar::{FolderActor, NewFolder};
+use posthouse_store::Property;
 
 use super::{
     DavContext, DavRequest,
@@ -77,12 +78,9 @@ impl DavContext {
             properties.push(Property { viewer: None, name, value });
         }
         let purpose = purpose(home.kind, &components)?;
-        // Listing creates the default collections, which would be omitted once another exists.
-        if DEFAULT_OBJECT_FOLDERS.iter().all(|(_, default, _)| default != slug) {
-            self.own_collections(&request.viewer).await?;
-        }
-        let change = ObjectChange::CreateFolder { purpose, slug: slug.clone(), properties };
-        self.request(Request::ChangeObjects { mailbox: request.viewer.mailbox(), change }).await?;
+        let account = &request.viewer.account;
+        let folder = NewFolder { purpose, slug: slug.clone(), properties };
+        self.add_folder(&FolderActor::user(account), account.id, folder).await?;
         Ok((StatusCode::CREATED, [(header::CACHE_CONTROL, "no-cache")]).into_response())
     }
 

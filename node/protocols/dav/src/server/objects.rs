@@ -1,6 +1,6 @@
 //! Handles GET, PUT, DELETE, COPY and MOVE for events, tasks and contacts.
 
-use std::sync::Arc;
+use std::{future::ready, sync::Arc};
 
 use axum::{
     body::Bytes,
@@ -8,15 +8,12 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_calendar::{
-    CalendarError, MAX_ATTEMPTS, MAX_INLINE_BYTES, NotifyScope, PreparedPut, PutRequest, PutResult,
-    SchedulingAgent, are_cheap, check_same_uid,
+    CalendarError, FolderActor, MAX_INLINE_BYTES, NewContent, NotifyScope, OnCollision, PutResult,
+    SchedulingAgent, Transfer, Update, WriteTarget, are_cheap,
 };
 use posthouse_directory::ShareAccess;
-use posthouse_groupware::{Calendar, ics_file, sharing, upgrade_vcard_21};
-use posthouse_store::{
-    Object, ObjectChange, ObjectSelector, Precondition, Property, Refusal, Request,
-    Response as StoreResponse,
-};
+use posthouse_groupware::{Calendar, ics_file, upgrade_vcard_21};
+use posthouse_store::{Object, ObjectSelector, Precondition, Property, Refusal};
 
 use super::{
     DavContext, DavRequest,
@@ -79,6 +76,18 @@ fn convert_body(
         HomeKind::AddressBooks => None,
     };
     Ok(stripped.map(Bytes::from).or(decoded))
+}
+
+/// Checks the conditional headers of a PUT or DELETE.
+fn check_preconditions(
+    request: &DavRequest,
+    view: &CollectionView,
+    current: Option<&Object>,
+) -> Result<(), CalendarError> {
+    let tag = current.map(|object| etag(view, object));
+    let schedule = current.map(schedule_tag);
+    let checked = request.headers.preconditions.check(tag.as_deref(), schedule.as_deref(), false);
+    checked.map_err(|_| Refusal::PreconditionFailed.into())
 }
 
 impl DavContext {
@@ -166,37 +175,23 @@ impl DavContext {
         let is_cheap = body.len() <= MAX_INLINE_BYTES && object_text::is_utf8(&body, None);
         let converted =
             self.compute(is_cheap, move |_| convert_body(&body, label.as_deref(), kind)).await?;
-        for attempt in 0..MAX_ATTEMPTS {
-            let view = self.find_destination(&request.viewer, *home, slug).await?;
-            view.require(ShareAccess::Write)?;
-            let is_resource_calendar = self.is_resource_calendar(&view);
-            // With `If-None-Match: *`, the read is skipped and the store checks that the object is
-            // new.
-            let existing = match attempt == 0
-                && request.headers.preconditions.is_create_only()
-                && !is_resource_calendar
-            {
-                true => None,
-                false => self.fetch_object(&view, name).await?,
-            };
-            let tags = existing.as_ref().map(|object| (etag(&view, object), schedule_tag(object)));
-            let (tag, schedule) = tags.as_ref().map(|(a, b)| (a.as_str(), b.as_str())).unzip();
-            request.headers.preconditions.check(tag, schedule, false).map_err(DavError::Status)?;
-            let put = PutRequest {
-                name: name.clone(),
-                existing,
-                text: converted.as_ref().unwrap_or(&request.body).clone(),
-                send_messages: true,
-            };
-            let account = &request.viewer.account;
-            match self.put_object_with_agent(account, &view, put, request.scheduling_agent).await {
-                // A concurrent write has won, so the scheduling effects must be computed again.
-                Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
-                Err(error) => return Err(view.to_dav_error(error)),
-                Ok(stored) => return Ok(put_response(&view, stored, converted.is_some())),
-            }
+        let view = self.find_destination(&request.viewer, *home, slug).await?;
+        // With `If-None-Match: *`, the read is skipped and the store checks that the object is new.
+        let existing = match request.headers.preconditions.is_create_only() {
+            true => None,
+            false => self.fetch_object(&view, name).await?,
+        };
+        let edit = |current: Option<Object>| {
+            let text = converted.as_ref().unwrap_or(&request.body).clone();
+            let content = NewContent { text, agent: request.scheduling_agent, device: None };
+            let checked = check_preconditions(&request, &view, current.as_ref());
+            ready(checked.map(|()| (Update::Store(content), ())))
+        };
+        let target = WriteTarget::named(name.clone(), existing);
+        match self.service.write(&request.viewer.account, &view, target, edit).await {
+            Ok((stored, ())) => Ok(put_response(&view, stored, converted.is_some())),
+            Err(error) => Err(view.to_dav_error(error)),
         }
-        Err(CalendarError::contended().into())
     }
 
     pub(super) async fn delete(
@@ -213,7 +208,8 @@ impl DavContext {
                     .check(Some(&tag), None, false)
                     .map_err(DavError::Status)?;
                 let notify = NotifyScope::with_replies(request.headers.schedule_reply);
-                let deleted = self.delete_folder(&request.viewer.account, &view, notify).await;
+                let actor = FolderActor::user(&request.viewer.account);
+                let deleted = self.delete_folder(&actor, &view, notify).await;
                 deleted.map_err(|error| view.to_dav_error(error))?;
             }
             DavPath::Object(home, slug, name) if !is_address_list(*home, slug) => {
@@ -232,24 +228,18 @@ impl DavContext {
         view: &CollectionView,
         name: &str,
     ) -> Result<(), DavError> {
-        for _ in 0..MAX_ATTEMPTS {
-            let object = self.fetch_object(view, name).await?.ok_or(DavError::Status(404))?;
-            let (tag, schedule) = (etag(view, &object), schedule_tag(&object));
-            let precondition = &request.headers.preconditions;
-            precondition.check(Some(&tag), Some(&schedule), false).map_err(DavError::Status)?;
-            let notify = match request.scheduling_agent {
-                SchedulingAgent::Server => {
-                    NotifyScope::with_replies(request.headers.schedule_reply)
-                }
-                // Outlook sends its own cancellation or reply, and a DELETE cannot say so.
-                SchedulingAgent::Outlook | SchedulingAgent::Nobody => NotifyScope::Nobody,
-            };
-            match self.service.remove_object(&request.viewer.account, view, &object, notify).await {
-                Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
-                outcome => return outcome.map_err(|error| view.to_dav_error(error)),
-            }
-        }
-        Err(CalendarError::contended().into())
+        let object = self.fetch_object(view, name).await?.ok_or(DavError::Status(404))?;
+        let notify = match request.scheduling_agent {
+            SchedulingAgent::Server => NotifyScope::with_replies(request.headers.schedule_reply),
+            // Outlook sends its own cancellation or reply, and a DELETE cannot say so.
+            _ => NotifyScope::Nobody,
+        };
+        let edit = |current: Object| {
+            let checked = check_preconditions(request, view, Some(&current));
+            ready(checked.map(|()| Update::Remove(notify)))
+        };
+        let removed = self.service.update(&request.viewer.account, view, object, edit).await;
+        removed.map(drop).map_err(|error| view.to_dav_error(error))
     }
 
     /// Handles MOVE and COPY.
@@ -271,111 +261,48 @@ impl DavContext {
         }
         let view = self.find_collection(&request.viewer, *home, slug).await?;
         let target = self.find_destination(&request.viewer, target_path.0, &target_path.1).await?;
-        view.require(ShareAccess::Read)?;
-        target.require(ShareAccess::Write)?;
+        // The service checks the source too, but its errors do not say which folder they concern.
+        view.require(if is_copy { ShareAccess::Read } else { ShareAccess::Write })?;
         let object = self.fetch_object(&view, name).await?.ok_or(DavError::Status(404))?;
         let tag = etag(&view, &object);
         request.headers.preconditions.check(Some(&tag), None, false).map_err(DavError::Status)?;
         view.require_modifiable(&object)?;
-        if !target.folder.accepts(object.row.facts.kind) {
-            return Err(CalendarError::UnsupportedKind.into());
-        }
-        if !is_copy {
-            view.require(ShareAccess::Write)?;
-        }
-        let is_booking = self.is_resource_calendar(&target) && view.folder.id != target.folder.id;
-        let is_new = if !is_copy && view.owner == target.owner && !is_booking {
-            let existing = self.fetch_object(&target, &target_path.2).await?;
-            check_replaceable(&target, existing.as_ref(), &object, request.headers.overwrite)?;
-            let change = ObjectChange::Move {
-                folder: view.folder.id,
-                name: name.clone(),
-                to: target.folder.id,
-                new_name: target_path.2,
-                replace: request.headers.overwrite,
-                precondition: Precondition::Body(object.body),
-            };
-            match self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await? {
-                StoreResponse::Stored { is_new, .. } => is_new,
-                _ => false,
-            }
-        } else {
-            self.copy_object(&object, &view, &target, &target_path.2, &request, is_copy).await?
+        let on_collision =
+            if request.headers.overwrite { OnCollision::Replace } else { OnCollision::Refuse };
+        let transfer = Transfer {
+            from: &view,
+            object: &object,
+            to: &target,
+            name: &target_path.2,
+            on_collision,
         };
-        Ok(if is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response())
+        match self.transfer(&request, transfer, is_copy).await {
+            Ok(true) => Ok(StatusCode::CREATED.into_response()),
+            Ok(false) => Ok(StatusCode::NO_CONTENT.into_response()),
+            Err(error @ CalendarError::NotDelegate) => Err(view.to_dav_error(error)),
+            Err(error) => Err(target.to_dav_error(error)),
+        }
     }
 
-    /// Copies an object, or moves it by copying and deleting, as a move to another account's folder
-    /// requires.
-    async fn copy_object(
-        self: &Arc<Self>,
-        object: &Object,
-        view: &CollectionView,
-        target: &CollectionView,
-        name: &str,
+    /// Returns whether the destination is new.
+    async fn transfer(
+        &self,
         request: &DavRequest,
+        transfer: Transfer<'_>,
         is_copy: bool,
-    ) -> Result<bool, DavError> {
-        let (from, is_shared, original) = (view.clone(), target.access.is_some(), object.clone());
-        let copy = move |_: &Self| {
-            let text = from.visible_content(&original);
-            let stripped = is_shared.then(|| Calendar::parse(&text).ok()).flatten();
-            let stripped = stripped.map(|calendar| Bytes::from(sharing::without_alarms(&calendar)));
-            Ok(stripped.unwrap_or(text))
-        };
-        let text = self.compute(are_cheap([object]), copy).await?;
-        let existing = self.fetch_object(target, name).await?;
-        check_replaceable(target, existing.as_ref(), object, request.headers.overwrite)?;
-        let prepared = PreparedPut {
-            text,
-            is_rewritten: false,
-            facts: object.row.facts.clone(),
-            keeps_schedule_tag: true,
-            mail: Vec::new(),
-        };
-        let mut precondition = existing
-            .as_ref()
-            .map_or(Precondition::NotExists, |existing| Precondition::Body(existing.body));
-        if self.is_resource_calendar(target) {
-            self.check_booking(target, (name, &prepared.text, &prepared.facts)).await?;
-            precondition = Precondition::Folder(target.folder.modseq);
+    ) -> Result<bool, CalendarError> {
+        let account = &request.viewer.account;
+        if is_copy {
+            return self.service.copy_to(account, transfer).await;
         }
-        let mail = match is_copy {
-            true => Vec::new(),
-            // Attendees do not know the new owner, so a move to another account sends the same
-            // scheduling messages as deleting the event.
-            false => self.removal_messages(view, object, request.headers.schedule_reply).await?,
-        };
-        self.check_may_send(&request.viewer.account, view, &mail)
-            .await
-            .map_err(|error| view.to_dav_error(error))?;
-        let is_new = self
-            .commit_put(target, name, prepared, precondition)
-            .await
-            .map_err(|error| target.to_dav_error(error))?
-            .is_new;
-        if !is_copy {
-            let (folder, precondition) = (view.folder.id, Precondition::Body(object.body));
-            let change =
-                ObjectChange::Remove { folder, name: object.row.name.clone(), precondition, mail };
-            self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await?;
+        if !self.service.can_move(transfer.from, transfer.to) {
+            let notify = NotifyScope::with_replies(request.headers.schedule_reply);
+            return self.service.move_by_copy(account, transfer, notify).await;
         }
-        Ok(is_new)
+        let precondition = match request.headers.preconditions.is_empty() {
+            true => Precondition::None,
+            false => Precondition::Body(transfer.object.body),
+        };
+        self.service.move_to(transfer, precondition).await
     }
-}
-
-/// Checks that COPY or MOVE may overwrite the destination. An object with another UID is
-/// never overwritten.
-fn check_replaceable(
-    target: &CollectionView,
-    existing: Option<&Object>,
-    object: &Object,
-    overwrite: bool,
-) -> Result<(), DavError> {
-    let Some(existing) = existing else { return Ok(()) };
-    target.require_modifiable(existing)?;
-    if !overwrite {
-        return Err(DavError::Status(412));
-    }
-    check_same_uid(Some(existing), &object.row.facts).map_err(|error| target.to_dav_error(error))
 }

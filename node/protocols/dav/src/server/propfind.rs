@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use posthouse_store::{Object, ObjectSelector, Request, Response as StoreResponse};
+use posthouse_store::{Object, ObjectSelector, QuotaUsage};
 
 use super::{
     DavContext, DavRequest,
@@ -26,10 +26,8 @@ impl DavContext {
     async fn load_quota(&self, viewer: &mut Viewer, requested: &Propfind) -> Result<(), DavError> {
         let (Propfind::Properties(names) | Propfind::All(names)) = requested else { return Ok(()) };
         let quota = [dav::QUOTA_USED_BYTES, dav::QUOTA_AVAILABLE_BYTES];
-        if names.iter().any(|name| quota.contains(&name.parts()))
-            && let StoreResponse::Quota { usage, quota } =
-                self.stores.request(Request::Quota { mailbox: viewer.mailbox() }).await?
-        {
+        if names.iter().any(|name| quota.contains(&name.parts())) {
+            let QuotaUsage { usage, quota } = self.stores.mailbox(viewer.mailbox()).quota().await?;
             viewer.quota = Some((usage.bytes, quota.bytes));
         }
         Ok(())

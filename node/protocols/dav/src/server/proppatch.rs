@@ -1,26 +1,13 @@
 //! Handles PROPPATCH (RFC 4918 §9.2) for calendars and address books.
 
 use axum::response::Response;
-use posthouse_directory::ShareAccess;
-use posthouse_store::{ObjectChange, Property, Request};
+use posthouse_store::Property;
 
-use super::{
-    DavContext, DavRequest, address_list::is_address_list, error::DavError, multistatus,
-    view::CollectionView,
-};
+use super::{DavContext, DavRequest, address_list::is_address_list, error::DavError, multistatus};
 use crate::codec::{
     DavPath, Element, Multistatus, PropertyChange, PropertyValue, Proppatch, XmlName,
-    name::{StaticName, apple, cal, card, cs, dav},
+    name::{StaticName, cal, card, cs, dav},
 };
-
-/// The properties that each viewer sets separately, even on another user's calendar.
-const PER_USER_PROPERTIES: &[(&str, &str)] = &[
-    apple::CALENDAR_COLOR,
-    apple::CALENDAR_ORDER,
-    cal::SCHEDULE_CALENDAR_TRANSP,
-    cal::DEFAULT_ALARM_DATE,
-    cal::DEFAULT_ALARM_DATETIME,
-];
 
 /// Returns whether a property is computed by the server and cannot be set.
 fn is_protected(name: &XmlName) -> bool {
@@ -67,16 +54,18 @@ pub(super) fn to_stored_property(element: &Element) -> (String, String) {
     }
 }
 
-/// Returns the removal of the other time zone property if `changes` set or remove only one of the
-/// two. Both describe the same setting (RFC 7809 §3.1.5), so a stale one must not remain.
-fn stale_time_zone(changes: &[PropertyChange]) -> Option<PropertyChange> {
-    let is_changed = |name: StaticName| changes.iter().any(|change| *change.name() == name);
-    let stale = match (is_changed(cal::CALENDAR_TIMEZONE), is_changed(cal::CALENDAR_TIMEZONE_ID)) {
-        (true, false) => cal::CALENDAR_TIMEZONE_ID,
-        (false, true) => cal::CALENDAR_TIMEZONE,
-        _ => return None,
+fn to_stored_change(change: PropertyChange) -> Property {
+    let (name, value) = match change {
+        PropertyChange::Set(element) => {
+            let (name, value) = to_stored_property(&element);
+            (name, Some(value))
+        }
+        PropertyChange::Remove(name) if name == dav::DISPLAY_NAME => {
+            (Property::NAME.to_owned(), None)
+        }
+        PropertyChange::Remove(name) => (name.to_string(), None),
     };
-    Some(PropertyChange::Remove(stale.into()))
+    Property { viewer: None, name, value }
 }
 
 impl DavContext {
@@ -125,42 +114,10 @@ impl DavContext {
                 checked.iter().map(|(name, _)| (*name, Ok(PropertyValue::Empty))).collect();
             response.add_properties(&href, &results);
             if let Some(view) = view {
-                self.apply_property_changes(&request, &view, changes).await?;
+                let properties = changes.into_iter().map(to_stored_change).collect();
+                self.update_folder(&view, properties).await?;
             }
         }
         Ok(multistatus(response.finish()))
-    }
-
-    async fn apply_property_changes(
-        &self,
-        request: &DavRequest,
-        view: &CollectionView,
-        mut changes: Vec<PropertyChange>,
-    ) -> Result<(), DavError> {
-        changes.extend(stale_time_zone(&changes));
-        let has_full_access = view.access.is_none_or(|access| access >= ShareAccess::Own);
-        let viewer = |name: &XmlName| {
-            let is_per_user = !has_full_access
-                || view.access.is_some() && PER_USER_PROPERTIES.contains(&name.parts());
-            is_per_user.then(|| request.viewer.mailbox())
-        };
-        let properties = changes.into_iter().map(|change| match change {
-            PropertyChange::Set(element) => {
-                let (name, value) = to_stored_property(&element);
-                Property { viewer: viewer(&element.name), name, value: Some(value) }
-            }
-            PropertyChange::Remove(name) => {
-                let viewer = viewer(&name);
-                let name = match name == dav::DISPLAY_NAME {
-                    true => Property::NAME.to_owned(),
-                    false => name.to_string(),
-                };
-                Property { viewer, name, value: None }
-            }
-        });
-        let (folder, properties) = (view.folder.id, properties.collect());
-        let change = ObjectChange::SetProperties { folder, properties };
-        self.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await?;
-        Ok(())
     }
 }

@@ -35,6 +35,14 @@ impl DavCollection for CollectionView {
     fn to_dav_error(&self, error: CalendarError) -> DavError {
         let missing = |href, privilege| FailedCondition::NeedPrivileges(vec![(href, privilege)]);
         match error {
+            CalendarError::AccessDenied(access) => {
+                let privilege = match access {
+                    ShareAccess::Own => dav::WRITE_PROPERTIES,
+                    ShareAccess::Write => dav::WRITE_CONTENT,
+                    ShareAccess::Read | ShareAccess::Busy => dav::READ,
+                };
+                missing(self.href(), privilege).into()
+            }
             CalendarError::Private(name) => {
                 missing(self.object_href(&name), dav::WRITE_CONTENT).into()
             }
@@ -72,15 +80,7 @@ impl DavCollection for CollectionView {
     }
 
     fn require(&self, access: ShareAccess) -> Result<(), DavError> {
-        if self.allows(access) {
-            return Ok(());
-        }
-        let missing = match access {
-            ShareAccess::Own => dav::WRITE_PROPERTIES,
-            ShareAccess::Write => dav::WRITE_CONTENT,
-            ShareAccess::Read | ShareAccess::Busy => dav::READ,
-        };
-        Err(FailedCondition::NeedPrivileges(vec![(self.href(), missing)]).into())
+        self.check_access(access).map_err(|error| self.to_dav_error(error))
     }
 }
 
@@ -105,10 +105,7 @@ impl DavContext {
         &self,
         viewer: &Viewer,
     ) -> Result<Vec<CollectionView>, DavError> {
-        let own = viewer.mailbox();
-        let folders = self.stores.object_folders(own, Some(own)).await??;
-        let view = |folder| CollectionView::for_owner(viewer.account.id, folder, &folders);
-        Ok(folders.iter().map(view).collect())
+        Ok(self.own_views(viewer.account.id).await?)
     }
 
     /// Returns all collections of one kind that the viewer sees. The viewer's own come first,

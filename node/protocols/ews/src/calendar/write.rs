@@ -1,6 +1,6 @@
 //! Creates, changes and deletes calendar items.
 
-use posthouse_calendar::{CalendarService, NotifyScope};
+use posthouse_calendar::{CalendarService, NewContent, NotifyScope};
 use posthouse_exchange::{
     appointment::{AppointmentError, Event, ExceptionPatch, Role},
     meeting::{unwrap_uid, with_forced_invitations},
@@ -12,7 +12,7 @@ use super::{Zone, parse, parsed, recurrence, times::RequestZones};
 use crate::{
     edit::{Edit, FieldChange},
     error::{Error, Result},
-    items::put_object,
+    items::{create_object, update_object},
     lookup::ObjectItem,
     session::Session,
     xml::{Element, ElementExt},
@@ -87,7 +87,7 @@ pub(crate) async fn create(
         Ok(parse::patch(edit, zones, Some(&old), context.now)?.apply(&content, context.model())?)
     };
     let content = convert(session, (folder, None), edit, work).await?;
-    put_object(session, folder, None, content, sends(request, "SendMeetingInvitations")).await
+    create_object(session, folder, content, sends(request, "SendMeetingInvitations")).await
 }
 
 /// Returns the iCalendar object of `MimeContent`, which is either that or a message with one.
@@ -99,12 +99,13 @@ fn icalendar(bytes: Vec<u8>) -> Result<Vec<u8>> {
     }
 }
 
+/// Returns the content of an event after an edit.
 pub(crate) async fn update(
     session: &Session,
     request: &Element,
     item: &ObjectItem,
     edit: &Edit<'_>,
-) -> Result<ObjectItem> {
+) -> Result<NewContent> {
     if edit.field("MimeContent").is_some() {
         let text = "The MimeContent of a calendar item cannot be changed.";
         return Err(Error::of("ErrorInvalidPropertySet", text));
@@ -129,7 +130,7 @@ pub(crate) async fn update(
         })
     };
     let content = convert(session, (&item.folder, Some(item)), edit, work).await?;
-    put_object(session, &item.folder, Some(item), content, sends).await
+    Ok(NewContent::new(content, sends))
 }
 
 fn apply_exception(
@@ -154,14 +155,23 @@ pub(crate) async fn delete(session: &Session, request: &Element, item: &ObjectIt
 /// Deletes an event or one occurrence. An attendee who does so sends no reply.
 pub(super) async fn remove(session: &Session, item: &ObjectItem, cancels: bool) -> Result<()> {
     let (service, view) = (&session.service.calendar, &item.folder.view);
-    item.folder.check_writable()?;
-    view.check_modifiable(&item.object)?;
     let Some(original_start) = item.occurrence else {
         let notify = if cancels { NotifyScope::AttendeesOnly } else { NotifyScope::Nobody };
         return Ok(service.remove_object(session.account(), view, &item.object, notify).await?);
     };
-    let (context, owner) = (OwnerContext::new(session, &item.folder), view.owner);
-    let object = item.object.clone();
+    let merge = |current: ObjectItem| without_occurrence(session, current, original_start, cancels);
+    update_object(session, item, merge).await.map(drop)
+}
+
+async fn without_occurrence(
+    session: &Session,
+    item: ObjectItem,
+    original_start: i64,
+    cancels: bool,
+) -> Result<NewContent> {
+    let context = OwnerContext::new(session, &item.folder);
+    let owner = item.folder.view.owner;
+    let object = item.object;
     let work = move |service: &CalendarService| {
         let context = context.for_object(service, owner, &object);
         let content = object.content.unwrap_or_default();
@@ -170,7 +180,6 @@ pub(super) async fn remove(session: &Session, item: &ObjectItem, cancels: bool) 
             Ok((apply_exception(event, &content, patch, &context)?, event.role()))
         })
     };
-    let (content, role) = service.compute(false, work).await?;
-    let sends = cancels && role == Role::Organizer;
-    put_object(session, &item.folder, Some(item), content, sends).await.map(drop)
+    let (content, role) = session.service.calendar.compute(false, work).await?;
+    Ok(NewContent::new(content, cancels && role == Role::Organizer))
 }

@@ -407,3 +407,14 @@ async fn delete_item_removes_an_occurrence_or_the_series() {
     anna.ok(&delete(&id)).await;
     assert_eq!(stored(anna).await, "");
 }
+
+#[tokio::test]
+async fn concurrent_updates_both_take_effect() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let id = put(anna, SERIES).await;
+    let overwrite = "ConflictResolution='AlwaysOverwrite'";
+    let location = update(overwrite, &id, &["<t:Location>Hall</t:Location>"]);
+    let subject = update(overwrite, &id, &["<t:Subject>Tea</t:Subject>"]);
+    tokio::join!(anna.ok(&location), anna.ok(&subject));
+    assert_contains(&stored(anna).await, &["LOCATION:Hall", "SUMMARY:Tea"]);
+}

@@ -6,7 +6,7 @@ use std::{
 };
 
 use posthouse_calendar::{CalendarError, CollectionView};
-use posthouse_store::{ModSeq, ObjectRow, ObjectSelector, Request, Response};
+use posthouse_store::{ModSeq, ObjectRow, ObjectSelector, Request};
 
 use super::{
     folders,
@@ -188,16 +188,11 @@ async fn changed_rows(
     since: ModSeq,
     max: usize,
 ) -> Result<Vec<ObjectRow>, MethodError> {
-    let (mailbox, folder, limit) = (view.mailbox(), view.folder.id, Request::MAX_OBJECTS as u32);
-    match call
-        .context
-        .calendar_service
-        .request(Request::ObjectChanges { mailbox, folder, since, limit })
-        .await?
-    {
-        Response::ObjectChanges { changed, more: false, .. } if changed.len() <= max => {
-            Ok(changed.into_iter().map(|object| object.row).collect())
-        }
-        _ => Err(ChangesRequest::cannot_calculate()),
+    let store = call.context.stores.mailbox(view.mailbox());
+    let page = store.object_changes(view.folder.id, since, Request::MAX_OBJECTS as u32).await;
+    let page = page.map_err(CalendarError::from)?;
+    if page.more || page.changed.len() > max {
+        return Err(ChangesRequest::cannot_calculate());
     }
+    Ok(page.changed.into_iter().map(|object| object.row).collect())
 }

@@ -1,17 +1,17 @@
 //! Methods for groupware folders: calendars, task lists, notebooks and address books.
 
 use posthouse_calendar::{
-    CalendarError, CollectionView, NotifyScope,
+    CalendarError, CollectionView, FolderActor, NewFolder, NotifyScope,
     property::{self, PropertyName},
 };
 use posthouse_directory::{Share, ShareAccess};
-use posthouse_store::{MailboxId, ObjectChange, Property, Request, Response};
+use posthouse_store::Property;
 use serde_json::{Value, json};
 
 use super::{
     kind::{GAL_ID, RecordKind, folder_id},
     lookup::digest,
-    require_access, rights,
+    rights,
 };
 use crate::{
     codec::{ChangesRequest, GetRequest, Object, SetError, SetRequest, apply_patch},
@@ -181,7 +181,7 @@ fn changed_properties(
     let names = [old, new].into_iter().filter_map(Value::as_object).flat_map(Object::keys);
     let names: std::collections::BTreeSet<&String> =
         names.filter(|name| old[*name] != new[*name]).collect();
-    let (me, mut all) = (MailboxId(call.viewer.id().0), Vec::new());
+    let mut all = Vec::new();
     for name in names {
         let (value, is_calendar) = (&new[name], kind != RecordKind::Card);
         let invalid = || SetError::invalid_property(name, format!("{name} cannot have this value"));
@@ -189,41 +189,38 @@ fn changed_properties(
             Value::Null => Ok(None),
             _ => valid.map(Some).ok_or_else(invalid),
         };
-        let mut put = |key: String, value: Option<String>, is_per_user: bool| {
-            let is_viewer_override =
-                access.is_some_and(|access| access < ShareAccess::Own || is_per_user);
-            all.push(Property { viewer: is_viewer_override.then_some(me), name: key, value });
+        let mut put = |key: String, value: Option<String>| {
+            all.push(Property { viewer: None, name: key, value });
         };
-        let mut put_text = |name: PropertyName, text: Option<String>, is_per_user: bool| {
-            put(property::key(name), text.map(|text| property::to_xml(name, &text)), is_per_user);
+        let mut put_text = |name: PropertyName, text: Option<String>| {
+            put(property::key(name), text.map(|text| property::to_xml(name, &text)));
         };
         let written = value.as_str().map(str::to_owned);
         match name.as_str() {
             "name" => {
                 let valid = written.filter(|name| is_valid_name(name)).ok_or_else(invalid)?;
-                put(Property::NAME.to_owned(), Some(valid), false);
+                put(Property::NAME.to_owned(), Some(valid));
             }
-            "description" => put_text(description_property(kind), text(written)?, false),
+            "description" => put_text(description_property(kind), text(written)?),
             "sortOrder" => {
                 let order = value.as_u64().filter(|order| *order < 1 << 31);
-                put_text(property::ORDER, text(order.map(|order| order.to_string()))?, true);
+                put_text(property::ORDER, text(order.map(|order| order.to_string()))?);
             }
             "color" if is_calendar => {
-                put_text(property::COLOR, text(value.as_str().and_then(normalise_color))?, true)
+                put_text(property::COLOR, text(value.as_str().and_then(normalise_color))?)
             }
             "isVisible" if is_calendar => {
                 let flag = value.as_bool().map(|is| u8::from(is).to_string());
-                put_text(property::VISIBLE, text(flag)?, true);
+                put_text(property::VISIBLE, text(flag)?);
             }
             "timeZone" if is_calendar => {
                 let zones = &call.context.calendar_service.zones;
                 let known = written.filter(|name| zones.by_name(name).is_some());
-                put_text(property::TIME_ZONE_ID, text(known)?, false);
-                put_text(property::TIME_ZONE, None, false);
+                put_text(property::TIME_ZONE_ID, text(known)?);
             }
             "includeInAvailability" if is_calendar && access.is_none() => {
                 let transparency = (*value == "none").then(property::transparent_xml);
-                put(property::key(property::TRANSPARENCY), transparency, true);
+                put(property::key(property::TRANSPARENCY), transparency);
             }
             "isSubscribed" if value.is_boolean() => {}
             "shareWith" => {}
@@ -234,24 +231,22 @@ fn changed_properties(
 }
 
 async fn create(call: &MethodCall, kind: RecordKind, requested: Value) -> Result<Value, SetError> {
-    if !call.account.is_own() {
-        return Err(SetError::forbidden("Only the owner of a mailbox can create folders in it."));
-    }
     let mut properties =
         changed_properties(call, kind, None, &json!({ "name": false }), &requested)?;
     properties.retain(|one| one.value.is_some());
     let shares = rights::share_changes(call, kind, &Value::Null, &requested["shareWith"])?;
-    let (service, slug) =
-        (&call.context.calendar_service, posthouse_directory::new_id().to_string());
-    let change = ObjectChange::CreateFolder { purpose: kind.folder_use(), slug, properties };
-    let created =
-        service.request(Request::ChangeObjects { mailbox: call.account.mailbox(), change }).await?;
-    let Response::ObjectFolders(created) = created else {
-        return Err(SetError::new("serverFail", ""));
+    let service = &call.context.calendar_service;
+    let actor = FolderActor::user(&call.viewer.identity.account);
+    let new = NewFolder::new(kind.folder_use(), properties);
+    let folder = match service.add_folder(&actor, call.account.owner.id, new).await {
+        Err(CalendarError::AccessDenied(_)) => {
+            let text = "Only the owner of a mailbox can create folders in it.";
+            return Err(SetError::forbidden(text));
+        }
+        created => created?,
     };
-    let folder = created.first().ok_or_else(SetError::not_found)?;
     if !shares.is_empty() {
-        let view = CollectionView::for_owner(call.viewer.id(), folder, &[]);
+        let view = CollectionView::for_owner(call.viewer.id(), &folder, &[]);
         service.share(&call.viewer.identity.account, &view, &shares).await?;
     }
     let created = current_records(call, kind)
@@ -279,32 +274,16 @@ async fn update(
     let new = Value::from(new);
     let properties = changed_properties(call, kind, view.access, &old, &new)?;
     if old["shareWith"] != new["shareWith"] {
-        require_access(&view, ShareAccess::Own)?;
+        view.check_access(ShareAccess::Own)?;
         require_native_kind(&view, kind)?;
         let shares = rights::share_changes(call, kind, &old["shareWith"], &new["shareWith"])?;
         if !shares.is_empty() {
             context.calendar_service.share(&call.viewer.identity.account, &view, &shares).await?;
         }
     }
-    if !properties.is_empty() {
-        let change = ObjectChange::SetProperties { folder: view.folder.id, properties };
-        context
-            .calendar_service
-            .request(Request::ChangeObjects { mailbox: view.mailbox(), change })
-            .await?;
-    }
-    if let Some(shared_access) =
-        call.account.shared_access.as_ref().filter(|_| old["isSubscribed"] != new["isSubscribed"])
-    {
-        let is = new["isSubscribed"] == true;
-        let subscribe = |folder, is| Share::subscribe(call.viewer.id(), view.owner, folder, is);
-        let mut all = vec![subscribe(view.folder.id.0, (!is).then_some(false))];
-        all.extend(
-            (is && !shared_access.is_subscribed(Share::ALL))
-                .then(|| subscribe(Share::ALL, Some(true))),
-        );
-        let change = posthouse_directory::Change::All(all);
-        context.directory.change(call.viewer.actor(), change).await.map_err(CalendarError::from)?;
+    context.calendar_service.update_folder(&view, properties).await?;
+    if old["isSubscribed"] != new["isSubscribed"] {
+        context.calendar_service.set_subscribed(&view, new["isSubscribed"] == true).await?;
     }
     Ok(())
 }
@@ -340,6 +319,7 @@ async fn destroy(
         };
         return Err(SetError::new(refusal, "The folder is not empty."));
     }
-    let (service, account) = (&call.context.calendar_service, &call.viewer.identity.account);
-    Ok(service.delete_folder(account, &view, NotifyScope::All).await?)
+    let actor = FolderActor::user(&call.viewer.identity.account);
+    call.context.calendar_service.delete_folder(&actor, &view, NotifyScope::All).await?;
+    Ok(())
 }

@@ -74,12 +74,6 @@ impl RecordKind {
             Self::Task | Self::Note => json!(folder),
         }
     }
-
-    /// Generates a resource name for a new object.
-    pub(super) fn new_resource_name(self) -> String {
-        let extension = if self == Self::Card { "vcf" } else { "ics" };
-        format!("{}.{extension}", posthouse_directory::new_id())
-    }
 }
 
 pub(super) fn folder_id(folder: FolderId) -> String {

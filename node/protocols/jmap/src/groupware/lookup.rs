@@ -22,13 +22,7 @@ impl JmapContext {
         let (service, viewer, owner) =
             (&self.calendar_service, &viewer.identity.account, &*account.owner);
         let mut views: Vec<CollectionView> = match &account.shared_access {
-            None => {
-                let all = self
-                    .stores
-                    .object_folders(account.mailbox(), Some(account.mailbox()))
-                    .await??;
-                all.iter().map(|folder| CollectionView::for_owner(owner.id, folder, &all)).collect()
-            }
+            None => service.own_views(owner.id).await?,
             Some(shared_access) => {
                 let all = service.shared_folders(owner, viewer).await?;
                 all.iter()

@@ -1,16 +1,13 @@
 //! `CalendarEvent/proposeTime` and `CalendarEvent/declineProposal`, which are extensions.
 
-use posthouse_calendar::{CalendarError, MAX_ATTEMPTS, ProposalRequest};
-use posthouse_directory::ShareAccess;
+use posthouse_calendar::ProposalRequest;
 use posthouse_groupware::{TimeZones, filter::TimeRange, itip::ProposalAction};
-use posthouse_store::Refusal;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
     kind::{RecordId, RecordKind},
     lookup::find_object,
-    require_access,
 };
 use crate::{
     codec::{MethodError, Object, SetError, parse_arguments, parse_date},
@@ -71,21 +68,14 @@ async fn send(
 ) -> Result<(), SetError> {
     let (service, viewer) = (&call.context.calendar_service, &call.viewer.identity.account);
     let id = RecordId::parse(call.resolve_id(id)).ok_or_else(SetError::not_found)?;
-    for _ in 0..MAX_ATTEMPTS {
-        let views = call.folder_views(RecordKind::Event).await?;
-        let found = find_object(service, &views, RecordKind::Event, id.object).await?;
-        let (view, object) = found.ok_or_else(SetError::not_found)?;
-        require_access(view, ShareAccess::Write)?;
-        let request = ProposalRequest {
-            object,
-            recurrence_id: id.recurrence_id,
-            action: action.clone(),
-            zones: zones.clone().unwrap_or_else(|| service.time_zones(view)),
-        };
-        match service.send_proposal(viewer, view, request).await {
-            Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
-            result => return result.map_err(SetError::from),
-        }
-    }
-    Err(CalendarError::contended().into())
+    let views = call.folder_views(RecordKind::Event).await?;
+    let found = find_object(service, &views, RecordKind::Event, id.object).await?;
+    let (view, object) = found.ok_or_else(SetError::not_found)?;
+    let request = ProposalRequest {
+        object,
+        recurrence_id: id.recurrence_id,
+        action,
+        zones: zones.unwrap_or_else(|| service.time_zones(view)),
+    };
+    Ok(service.send_proposal(viewer, view, request).await?)
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use axum::body::Bytes;
 use posthouse_calendar::{
-    CalendarError, CalendarService, CollectionView, MAX_ATTEMPTS, NotifyScope, PutRequest,
+    CalendarError, CalendarService, CollectionView, NewContent, NotifyScope, OnCollision,
+    PutRequest, Transfer, Update, WriteTarget,
 };
 use posthouse_directory::ShareAccess;
 use posthouse_store::{
-    ModSeq, Object as StoredObject, ObjectChange, ObjectId, ObjectSelector, Precondition, Refusal,
-    Request,
+    ModSeq, Object as StoredObject, ObjectId, ObjectSelector, Precondition, Refusal,
 };
 use serde_json::{Value, json};
 
@@ -19,7 +19,6 @@ use super::{
     kind::{GAL_ID, RecordId, RecordKind, parse_gal_card_id},
     lookup::find_object,
     records::RecordReader,
-    require_access,
 };
 use crate::{
     codec::{MethodError, Object, SetError, SetRequest},
@@ -38,6 +37,17 @@ struct SetOperation<'c> {
     /// this call made that change.
     unchanged_since: Option<ModSeq>,
     changed: BTreeSet<ObjectId>,
+}
+
+/// One entry of `update` or `destroy`.
+struct RecordChange<'a> {
+    id: RecordId,
+    /// The patch, or `None` if the record is destroyed.
+    patch: Option<Object>,
+    /// The folders in which the record can be.
+    views: &'a [CollectionView],
+    /// The folder in which it is.
+    from: &'a CollectionView,
 }
 
 pub(super) async fn set(
@@ -108,7 +118,7 @@ impl SetOperation<'_> {
                 "The item must be in exactly one folder.",
             )
         })?;
-        require_access(view, ShareAccess::Write)?;
+        view.check_access(ShareAccess::Write)?;
         Ok(view)
     }
 
@@ -137,47 +147,30 @@ impl SetOperation<'_> {
 
     async fn create(&mut self, requested: Object) -> Result<Value, SetError> {
         let submitted = Value::from(requested.clone());
-        let (requested, name) =
-            (Value::from(self.inline_blobs(None, requested).await?), self.kind.new_resource_name());
-        for _ in 0..MAX_ATTEMPTS {
-            let views = self.call.folder_views(self.kind).await?;
-            let view = self.target_folder(&views, &requested)?;
-            let (reader, requested) = (
-                RecordReader::new(self.calendar_service(), self.kind, view, None),
-                requested.clone(),
-            );
-            let text = self
-                .calendar_service()
-                .compute(false, move |service| content::build_content(service, &reader, requested))
-                .await?;
-            let write = PutRequest {
-                name: name.clone(),
-                existing: None,
-                text: text.into(),
-                send_messages: self.send_scheduling,
-            };
-            match self
-                .calendar_service()
-                .put_object(&self.call.viewer.identity.account, view, write)
-                .await
-            {
-                // Another user booked the room concurrently, so the loop retries.
-                Err(CalendarError::Refused(Refusal::PreconditionFailed)) => {}
-                Err(CalendarError::Refused(Refusal::UidConflict(other))) => {
-                    return Err(self
-                        .already_exists_error(view, ObjectSelector::Names(vec![other]))
-                        .await?);
-                }
-                result => {
-                    let id = RecordId::from_object(result?.id);
-                    let mut server_set =
-                        self.read_back(view, id, submitted).await.unwrap_or_else(|| json!({}));
-                    server_set["id"] = json!(id.to_string());
-                    return Ok(server_set);
-                }
+        let requested = Value::from(self.inline_blobs(None, requested).await?);
+        let views = self.call.folder_views(self.kind).await?;
+        let view = self.target_folder(&views, &requested)?;
+        let service = self.calendar_service();
+        let reader = RecordReader::new(service, self.kind, view, None);
+        let text = service
+            .compute(false, move |service| content::build_content(service, &reader, requested))
+            .await?;
+        let put = PutRequest {
+            name: view.new_object_name(),
+            existing: None,
+            text: text.into(),
+            send_messages: self.send_scheduling,
+        };
+        let id = match service.put_object(&self.call.viewer.identity.account, view, put).await {
+            Err(CalendarError::Refused(Refusal::UidConflict(other))) => {
+                let other = ObjectSelector::Names(vec![other]);
+                return Err(self.already_exists_error(view, other).await?);
             }
-        }
-        Err(CalendarError::contended().into())
+            result => RecordId::from_object(result?.id),
+        };
+        let mut server_set = self.read_back(view, id, submitted).await.unwrap_or_else(|| json!({}));
+        server_set["id"] = json!(id.to_string());
+        Ok(server_set)
     }
 
     /// Returns the `alreadyExists` error for a UID conflict, with the id of the conflicting object
@@ -220,8 +213,7 @@ impl SetOperation<'_> {
         self.calendar_service().compute(false, read).await.ok()?
     }
 
-    /// Applies a patch to a record, or destroys the record if `patch` is `None`. After a concurrent
-    /// modification, it retries with the new version.
+    /// Applies a patch to a record, or destroys the record if `patch` is `None`.
     async fn update_or_destroy(
         &mut self,
         id: &str,
@@ -235,108 +227,94 @@ impl SetOperation<'_> {
             Some(patch) => Some(self.inline_blobs(Some(id.object), patch).await?),
             None => None,
         };
-        for _ in 0..MAX_ATTEMPTS {
-            let views = self.call.folder_views(self.kind).await?;
-            let found = find_object(self.calendar_service(), &views, self.kind, id.object).await?;
-            let (view, object) = found.ok_or_else(SetError::not_found)?;
-            require_access(view, ShareAccess::Write)?;
-            view.check_modifiable(&object)?;
-            if self
-                .unchanged_since
-                .is_some_and(|unchanged_since| object.row.modseq > unchanged_since)
-                && !self.changed.contains(&id.object)
-            {
-                return Err(SetError::new(
-                    "stateMismatch",
-                    "The item was changed by another request.",
-                ));
-            }
-            let changed = match (&patch, id.recurrence_id) {
-                (None, None) => ContentChange::default(),
-                _ => {
-                    let reader = RecordReader::new(self.calendar_service(), self.kind, view, None);
-                    let (object, patch) = (object.clone(), patch.clone());
-                    let change = move |service: &CalendarService| {
-                        content::change_content(service, &reader, &object, id, patch.as_ref())
-                    };
-                    self.calendar_service().compute(false, change).await?
-                }
-            };
-            let target = match &changed.record {
-                Some(record) => self.target_folder(&views, record)?,
-                None => view,
-            };
-            if target.folder.id != view.folder.id {
-                self.check_move(target, &object, id).await?;
-            }
-            match self.write_change(view, target, object, &changed).await {
-                Err(CalendarError::Refused(Refusal::PreconditionFailed)) => continue,
-                outcome => outcome?,
-            }
-            self.changed.insert(id.object);
-            let Some(record) = changed.record else { return Ok(Value::Null) };
-            return Ok(self
-                .read_back(target, id, record)
-                .await
-                .filter(|server_set| *server_set != json!({}))
-                .into());
+        let views = self.call.folder_views(self.kind).await?;
+        let service = self.calendar_service();
+        let found = find_object(service, &views, self.kind, id.object).await?;
+        let (from, object) = found.ok_or_else(SetError::not_found)?;
+        let change = RecordChange { id, patch, views: &views, from };
+        let edit = |current: Option<StoredObject>| self.plan(&change, current);
+        let target = WriteTarget::existing(object.clone());
+        let (_, record) =
+            service.write(&self.call.viewer.identity.account, from, target, edit).await?;
+        self.changed.insert(id.object);
+        let Some(record) = record else { return Ok(Value::Null) };
+        let to = self.target_folder(&views, &record)?;
+        if to.folder.id != from.folder.id {
+            let name = &to.new_object_name();
+            let transfer =
+                Transfer { from, object: &object, to, name, on_collision: OnCollision::Rename };
+            self.calendar_service().move_to(transfer, Precondition::None).await?;
         }
-        Err(CalendarError::contended().into())
+        let server_set = self.read_back(to, id, record).await;
+        Ok(server_set.filter(|server_set| *server_set != json!({})).into())
     }
 
+    /// Returns the update for the current version of an object, and the record as the client wants
+    /// it unless it is destroyed.
+    async fn plan(
+        &self,
+        change: &RecordChange<'_>,
+        current: Option<StoredObject>,
+    ) -> Result<(Update, Option<Value>), SetError> {
+        let id = change.id;
+        let service = self.calendar_service();
+        let Some(object) = current else { return Err(self.vanished_error(id).await?) };
+        let is_newer = self.unchanged_since.is_some_and(|since| object.row.modseq > since);
+        if is_newer && !self.changed.contains(&id.object) {
+            return Err(SetError::new("stateMismatch", "The item was changed by another request."));
+        }
+        let ContentChange { text, record } = match (&change.patch, id.recurrence_id) {
+            (None, None) => ContentChange::default(),
+            _ => {
+                let reader = RecordReader::new(service, self.kind, change.from, None);
+                let object = object.clone();
+                let patch = change.patch.clone();
+                let work = move |service: &CalendarService| {
+                    content::change_content(service, &reader, &object, id, patch.as_ref())
+                };
+                service.compute(false, work).await?
+            }
+        };
+        if let Some(record) = &record {
+            let to = self.target_folder(change.views, record)?;
+            self.check_move(change, to, &object).await?;
+        }
+        let update = match text {
+            Some(text) => Update::Store(NewContent::new(text, self.send_scheduling)),
+            None if record.is_some() => Update::Keep,
+            None if self.send_scheduling => Update::Remove(NotifyScope::All),
+            None => Update::Remove(NotifyScope::Nobody),
+        };
+        Ok((update, record))
+    }
+
+    /// Returns the error for an object that has left its folder during this call. If it has only
+    /// been moved, the client can repeat the call.
+    async fn vanished_error(&self, id: RecordId) -> Result<SetError, CalendarError> {
+        let views = self.call.folder_views(self.kind).await?;
+        let found = find_object(self.calendar_service(), &views, self.kind, id.object).await?;
+        Ok(if found.is_some() { CalendarError::contended().into() } else { SetError::not_found() })
+    }
+
+    /// Checks a move before the content is stored, so that a refused update changes nothing.
     async fn check_move(
         &self,
-        target: &CollectionView,
+        change: &RecordChange<'_>,
+        to: &CollectionView,
         object: &StoredObject,
-        id: RecordId,
     ) -> Result<(), SetError> {
-        if id.recurrence_id.is_some() || self.calendar_service().is_resource_calendar(target) {
+        if to.folder.id == change.from.folder.id {
+            return Ok(());
+        }
+        if change.id.recurrence_id.is_some() || !self.calendar_service().can_move(change.from, to) {
             return Err(SetError::invalid_property(
                 self.kind.folder_property(),
                 "Single occurrences and bookings cannot be moved to another calendar.",
             ));
         }
         let other = self
-            .already_exists_error(target, ObjectSelector::Uid(object.row.facts.ident.clone()))
+            .already_exists_error(to, ObjectSelector::Uid(object.row.facts.ident.clone()))
             .await?;
         if other.0["existingId"].is_null() { Ok(()) } else { Err(other) }
-    }
-
-    async fn write_change(
-        &self,
-        view: &CollectionView,
-        target: &CollectionView,
-        object: StoredObject,
-        changed: &ContentChange,
-    ) -> Result<(), CalendarError> {
-        let (service, viewer) = (self.calendar_service(), &self.call.viewer.identity.account);
-        let name = object.row.name.clone();
-        if let Some(text) = changed.text.clone() {
-            let write = PutRequest {
-                name: name.clone(),
-                existing: Some(object),
-                text,
-                send_messages: self.send_scheduling,
-            };
-            service.put_object(viewer, view, write).await?;
-        } else if changed.record.is_none() {
-            let scheduling =
-                if self.send_scheduling { NotifyScope::All } else { NotifyScope::Nobody };
-            return service.remove_object(viewer, view, &object, scheduling).await;
-        }
-        if view.folder.id != target.folder.id {
-            let (folder, to, new_name) =
-                (view.folder.id, target.folder.id, self.kind.new_resource_name());
-            let change = ObjectChange::Move {
-                folder,
-                name,
-                to,
-                new_name,
-                replace: false,
-                precondition: Precondition::None,
-            };
-            service.request(Request::ChangeObjects { mailbox: view.mailbox(), change }).await?;
-        }
-        Ok(())
     }
 }

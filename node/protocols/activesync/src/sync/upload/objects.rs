@@ -1,6 +1,8 @@
 //! Stores and removes the events, contacts, tasks and notes that a device sends.
 
-use posthouse_calendar::{CalendarService, NotifyScope, PutRequest, are_cheap};
+use posthouse_calendar::{
+    CalendarService, NewContent, NotifyScope, Update, WriteTarget, are_cheap,
+};
 use posthouse_store::{Object, ObjectId, ObjectSelector};
 
 use super::{Added, server_id};
@@ -45,17 +47,8 @@ pub(super) async fn add(
     let name = format!("{uid}.{}", if folder.class() == Class::Contacts { "vcf" } else { "ics" });
     let existing =
         folder.objects(session, ObjectSelector::Names(vec![name.clone()]), true).await?.pop();
-    let (id, content) = match existing {
-        // Somebody else has changed the object since, and the device receives that change next.
-        Some(object) if object.row.changed_by != Some(target.author(session)) => {
-            (object.row.id, folder.view.visible_content(&object).to_vec())
-        }
-        existing => {
-            let write =
-                Write { name, new_uid: uid, existing, command: command.clone(), is_in_sync: true };
-            write.store(session, target, folder).await?
-        }
-    };
+    let write = Write { session, target, folder, command };
+    let (id, content) = write.add(name, &uid, existing).await?;
     target.known.insert(id.0);
     let data = match folder.class() {
         Class::Calendar => {
@@ -84,23 +77,25 @@ pub(super) async fn modify(
         };
     }
     let object = folder.object(session, id).await?;
-    folder.check_writable()?;
-    folder.view.check_modifiable(&object)?;
-    let is_in_sync = position.covers(&object.row)
-        || target.made_earlier(session)(&object.row)
-        || object.row.changed_by == Some(target.author(session));
-    if !is_in_sync && !target.state.options.client_wins {
-        return Err(Error::Conflict);
-    }
-    let (name, new_uid) = (object.row.name.clone(), object.row.facts.ident.clone());
-    let write =
-        Write { name, new_uid, existing: Some(object), command: command.clone(), is_in_sync };
-    write.store(session, target, folder).await.map(drop)
+    let target = &*target;
+    let write = Write { session, target, folder, command };
+    let edit = move |object: Object| {
+        let is_in_sync = position.covers(&object.row)
+            || target.made_earlier(session)(&object.row)
+            || object.row.changed_by == Some(target.author(session));
+        async move {
+            if !is_in_sync && !target.state.options.client_wins {
+                return Err(Error::Conflict);
+            }
+            let content = write.merge(Some(&object), &object.row.facts.ident, is_in_sync).await?;
+            Ok(content.replacing(Some(&object)))
+        }
+    };
+    session.server.calendar.update(session.account(), &folder.view, object, edit).await.map(drop)
 }
 
 async fn remove(session: &Session, folder: &ObjectFolder, id: ObjectId) -> Result<()> {
     let object = folder.object(session, id).await?;
-    folder.check_writable()?;
     let notify = if sends_messages(session) { NotifyScope::All } else { NotifyScope::Nobody };
     Ok(session
         .server
@@ -117,28 +112,62 @@ fn context(session: &Session, target: &Target, folder: &ObjectFolder) -> ObjectC
 }
 
 /// One command that writes an object.
-struct Write {
-    name: String,
-    new_uid: String,
-    existing: Option<Object>,
-    command: Element,
-    /// Whether the device has seen all earlier changes. Otherwise the result is sent back to it.
-    is_in_sync: bool,
+#[derive(Clone, Copy)]
+struct Write<'a> {
+    session: &'a Session,
+    target: &'a Target,
+    folder: &'a ObjectFolder,
+    command: &'a Element,
 }
 
-impl Write {
-    /// Returns the id and the content of the object.
-    async fn store(
+impl Write<'_> {
+    /// Executes an Add, and returns the id and the content of the object. `existing` is the object
+    /// that an earlier attempt has stored.
+    async fn add(
         self,
-        session: &Session,
-        target: &Target,
-        folder: &ObjectFolder,
+        name: String,
+        uid: &str,
+        existing: Option<Object>,
     ) -> Result<(ObjectId, Vec<u8>)> {
-        let Self { name, new_uid, existing, command, is_in_sync } = self;
-        let (service, class, context) =
-            (&session.server.calendar, folder.class(), context(session, target, folder));
-        let (before, owner) = (existing.clone(), folder.view.owner);
-        let is_cheap = class != Class::Calendar && are_cheap(&existing);
+        let Self { session, target, folder, .. } = self;
+        let view = &folder.view;
+        // A user can create a private item in another's folder, but cannot change it.
+        if let Some(object) = existing.as_ref().filter(|object| view.is_redacted(object)) {
+            return Ok((object.row.id, view.visible_content(object).to_vec()));
+        }
+        let edit = move |current: Option<Object>| async move {
+            // Somebody else has changed the object since, and the device receives that change next.
+            if let Some(object) = &current
+                && object.row.changed_by != Some(target.author(session))
+            {
+                return Ok((Update::Keep, view.visible_content(object)));
+            }
+            let content = self.merge(current.as_ref(), uid, true).await?;
+            let text = content.text.clone();
+            Ok::<_, Error>((content.replacing(current.as_ref()), text))
+        };
+        let place = WriteTarget::named(name, existing);
+        let (written, text) =
+            session.server.calendar.write(session.account(), view, place, edit).await?;
+        Ok((written.id, text.to_vec()))
+    }
+
+    /// Applies the command to an object. Unless the device has seen all earlier changes, the result
+    /// is sent back to it.
+    async fn merge(
+        self,
+        existing: Option<&Object>,
+        new_uid: &str,
+        is_in_sync: bool,
+    ) -> Result<NewContent> {
+        let Self { session, target, folder, command } = self;
+        let class = folder.class();
+        let owner = folder.view.owner;
+        let context = context(session, target, folder);
+        let before = existing.cloned();
+        let command = command.clone();
+        let new_uid = new_uid.to_owned();
+        let is_cheap = class != Class::Calendar && are_cheap(existing);
         let merge = move |service: &CalendarService| {
             let context =
                 before.iter().fold(context, |context, one| context.for_object(service, owner, one));
@@ -156,20 +185,8 @@ impl Write {
             };
             items::apply(class, &context, &edit)
         };
-        let content = service.compute(is_cheap, merge).await?;
-        if let Some(object) =
-            existing.as_ref().filter(|object| object.content.as_deref() == Some(&content))
-        {
-            return Ok((object.row.id, content));
-        }
-        let mut view = folder.view.clone();
-        view.device = is_in_sync.then(|| target.author(session));
-        let put = PutRequest {
-            name,
-            existing,
-            text: content.clone().into(),
-            send_messages: sends_messages(session),
-        };
-        Ok((service.put_object(session.account(), &view, put).await?.id, content))
+        let text = session.server.calendar.compute(is_cheap, merge).await?;
+        let device = is_in_sync.then(|| target.author(session));
+        Ok(NewContent { device, ..NewContent::new(text, sends_messages(session)) })
     }
 }

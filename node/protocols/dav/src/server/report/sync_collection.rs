@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use posthouse_calendar::are_cheap;
-use posthouse_store::{Object, ObjectSelector, Request, Response as StoreResponse};
+use posthouse_store::{Object, ObjectChangePage, ObjectSelector};
 
 use crate::{
     codec::{FailedCondition, Multistatus, name::dav},
@@ -46,13 +46,9 @@ impl DavContext {
                 break;
             }
             let limit = u32::try_from(max_results - sent).unwrap_or(u32::MAX);
-            let (mailbox, folder) = (view.mailbox(), view.folder.id);
-            let request = Request::ObjectChanges { mailbox, folder, since, limit };
-            let StoreResponse::ObjectChanges { mut changed, mut removed, modseq, more } =
-                self.request(request).await?
-            else {
-                return Err(DavError::Transient("unexpected response from the store".to_owned()));
-            };
+            let store = self.stores.mailbox(view.mailbox());
+            let ObjectChangePage { mut changed, mut removed, modseq, more } =
+                store.object_changes(view.folder.id, since, limit).await?;
             let cut = with_data.then(|| truncation_modseq(&changed, view.folder.horizon)).flatten();
             (since, has_more) = (cut.unwrap_or(modseq), more || cut.is_some());
             changed.retain(|object| object.row.modseq <= since);

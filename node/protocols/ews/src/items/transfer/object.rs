@@ -8,7 +8,7 @@ use super::{Action, Outcome, WRONG_FOLDER};
 use crate::{
     calendar,
     error::{Error, Result},
-    items::{is_event, put_object},
+    items::{create_object, is_event},
     lookup::{Folder, Item, ObjectItem},
     messages::compose::blocking,
     session::Session,
@@ -94,7 +94,7 @@ async fn copy_to(session: &Session, item: &ObjectItem, to: &ObjectFolder) -> Res
     }
     let (view, object) = (view.clone(), item.object.clone());
     let copy = move || Ok(objects::with_new_uid(&view.visible_content(&object)));
-    put_object(session, to, None, blocking(session, copy).await?, false).await
+    create_object(session, to, blocking(session, copy).await?, false).await
 }
 
 fn has(item: &ObjectItem, flag: u32) -> bool {

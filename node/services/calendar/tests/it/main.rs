@@ -1,0 +1,6 @@
+//! Tests the rules that the calendar service applies for every protocol.
+#![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
+
+mod folders;
+mod objects;
+mod support;
