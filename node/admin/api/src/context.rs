@@ -13,6 +13,7 @@ use posthouse_accounts::AdminContext;
 use posthouse_alerts::Alerts;
 use posthouse_api_types::{LocalToken, SourceEntryPreview, SourcePreview, SourceReport};
 use posthouse_auth::{Authenticator, ServerTls};
+use posthouse_calendar::CalendarService;
 use posthouse_cluster::{Environment, GroupStatus, Timestamp, env::BoxFuture};
 use posthouse_devices::DeviceService;
 use posthouse_directory::{Directory, SourceId, SourceSpec};
@@ -33,6 +34,8 @@ pub struct HttpContext {
     pub auth: Authenticator,
     /// Mailboxes and spool.
     pub stores: Stores,
+    /// Calendars, task lists, notebooks and address books.
+    pub calendar: Arc<CalendarService>,
     /// Recently read mailbox usage.
     pub usage_cache: UsageCache,
     /// Certificates of this node's listeners.

@@ -44,7 +44,7 @@ pub(super) fn router(
     stop: &CancellationToken,
 ) -> (axum::Router, Arc<JmapContext>) {
     let NodeState { directory, auth, stores, env, .. } = node.open.parts.clone();
-    let calendar = Arc::new(calendar_service(node, components.mta.clone()));
+    let calendar = api.calendar.clone();
     let dav = DavContext { service: calendar.clone(), shared: DavState::default() };
     let items = ItemService {
         directory: directory.clone(),
@@ -145,6 +145,7 @@ pub(super) fn api_context(
         directory,
         auth,
         stores,
+        calendar: Arc::new(calendar_service(node, components.mta.clone())),
         usage_cache: Default::default(),
         tls: tls.clone(),
         host: node.config.host.clone(),

@@ -13,10 +13,11 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{CalendarInput, CalendarList, CalendarView, OthersCalendarView};
-use posthouse_directory::{ShareAccess, new_id};
-use posthouse_store::{
-    FolderUse, MailboxId, ObjectChange, ObjectFolder, Property, Refusal, Request, Response,
+use posthouse_calendar::{
+    CalendarError, CollectionView, FolderActor, NewFolder, NotifyScope, property,
 };
+use posthouse_directory::ShareAccess;
+use posthouse_store::{FolderUse, MailboxId, ObjectFolder, Property, Refusal};
 use serde::Deserialize;
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -47,8 +48,38 @@ fn name_property(name: &str) -> Result<(String, Vec<Property>), Problem> {
     if name.is_empty() {
         return Err(Problem::invalid("name", "a name is required"));
     }
-    let (property, value) = (Property::NAME.to_owned(), Some(name.clone()));
-    Ok((name, vec![Property { viewer: None, name: property, value }]))
+    let properties = vec![property::display_name(&name)];
+    Ok((name, properties))
+}
+
+impl From<CalendarError> for Problem {
+    fn from(error: CalendarError) -> Self {
+        match error {
+            CalendarError::Refused(refusal) => refusal.into(),
+            CalendarError::Transient(text) => {
+                Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
+                    .remedy("Check whether the change was applied, and try again if it was not.")
+            }
+            other => Self::new(StatusCode::CONFLICT, "refused", other.to_string()),
+        }
+    }
+}
+
+fn actor(home: &MailboxAccess) -> FolderActor {
+    let administrator = home.administrator.as_ref().map(|caller| caller.actor.clone());
+    FolderActor { account: home.owner.clone(), administrator }
+}
+
+/// Returns the owner's view of a folder, which an administrator also uses.
+async fn open(
+    context: &HttpContext,
+    home: &MailboxAccess,
+    id: u64,
+) -> Result<CollectionView, Problem> {
+    let all = home.folders(context).await?;
+    let found = all.iter().find(|folder| folder.id.0 == id);
+    let folder = found.ok_or_else(|| Problem::not_found("calendar or address book"))?;
+    Ok(CollectionView::for_owner(home.owner.id, folder, &all))
 }
 
 fn view(context: &HttpContext, home: &MailboxAccess, folder: &ObjectFolder) -> CalendarView {
@@ -71,11 +102,10 @@ async fn list(context: &HttpContext, home: &MailboxAccess) -> Result<Json<Calend
     for opened in context.directory.shared_with(viewer) {
         let owner = opened.owner;
         let (mailbox, viewed_by) = (MailboxId(owner.0), Some(home.mailbox()));
-        let request = Request::ObjectFolders { mailbox, viewer: viewed_by };
-        let folders = match context.stores.request(request).await {
-            Ok(Response::ObjectFolders(folders)) => folders,
+        let folders = match context.calendar.folders(mailbox, viewed_by).await {
+            Ok(folders) => folders,
             // A room may not have a mailbox yet, in which case it has no calendar to list.
-            Ok(Response::Refused(Refusal::NoSuchMailbox(_))) => continue,
+            Err(CalendarError::Refused(Refusal::NoSuchMailbox(_))) => continue,
             _ => {
                 silent.push(colleague_view(context, owner));
                 continue;
@@ -108,20 +138,10 @@ async fn create(
     input: CalendarInput,
 ) -> Result<(StatusCode, Json<CalendarView>), Problem> {
     let (name, properties) = name_property(&input.name)?;
-    // The slug (the last segment of the folder's URL) is not derived from the name, because clients
-    // keep using the URL after the folder is renamed.
-    let (purpose, slug) = (purpose_of(input.kind), new_id().to_string());
-    let created =
-        home.change(context, ObjectChange::CreateFolder { purpose, slug, properties }).await?;
-    let Response::ObjectFolders(folders) = created else {
-        return Err(Problem::internal("the store did not return the created folder"));
-    };
-    let created = folders
-        .first()
-        .ok_or_else(|| Problem::internal("the store did not return the created folder"))?;
-    let rights = context.directory.initial_shares(&home.owner, None, created.id.0);
-    home.apply(context, rights, format!("created the {} {name}", kind_label(input.kind))).await?;
-    Ok((StatusCode::CREATED, Json(view(context, home, created))))
+    let new = NewFolder::new(purpose_of(input.kind), properties);
+    let created = context.calendar.add_folder(&actor(home), home.owner.id, new).await?;
+    home.audit(context, format!("created the {} {name}", kind_label(input.kind))).await?;
+    Ok((StatusCode::CREATED, Json(view(context, home, &created))))
 }
 
 async fn rename(
@@ -130,9 +150,10 @@ async fn rename(
     folder: u64,
     input: CalendarName,
 ) -> Result<Json<CalendarView>, Problem> {
-    let before = home.folder(context, folder).await?;
+    let collection = open(context, home, folder).await?;
     let (name, properties) = name_property(&input.name)?;
-    home.change(context, ObjectChange::SetProperties { folder: before.id, properties }).await?;
+    context.calendar.update_folder(&collection, properties).await?;
+    let before = collection.folder;
     let label = kind_label(kind_of(before.purpose));
     home.audit(context, format!("renamed the {label} {} to {name}", display_name(&before))).await?;
     Ok(Json(view(context, home, &home.folder(context, folder).await?)))
@@ -143,10 +164,15 @@ async fn remove(
     home: &MailboxAccess,
     folder: u64,
 ) -> Result<StatusCode, Problem> {
-    let before = home.folder(context, folder).await?;
-    home.change(context, ObjectChange::DiscardFolder { folder: before.id }).await?;
-    let changes = context.directory.unshare(home.owner.id, folder);
-    home.apply(context, changes, format!("deleted {}", describe(&before))).await?;
+    let collection = open(context, home, folder).await?;
+    let unsent =
+        context.calendar.delete_folder(&actor(home), &collection, NotifyScope::All).await?;
+    let what = describe(&collection.folder);
+    let note = match unsent {
+        0 => format!("deleted {what}"),
+        _ => format!("deleted {what}; no message could be sent for {unsent} of its meetings"),
+    };
+    home.audit(context, note).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -182,6 +208,7 @@ async fn rename_own_calendar(
 }
 
 /// Removes one of the caller's calendars or address books with all its contents.
+/// Its meetings are cancelled or declined.
 #[operation(DELETE "/session/calendars/{calendar}", Authenticated, tag = "session",
     responses((status = 204, description = "Removed")))]
 async fn remove_own_calendar(
@@ -228,6 +255,7 @@ async fn rename_user_calendar(
 }
 
 /// Removes a user's calendar or address book with all its contents.
+/// Its meetings are cancelled or declined.
 #[operation(DELETE "/users/{id}/calendars/{calendar}", ChangeAccounts, tag = "users",
     responses((status = 204, description = "Removed")))]
 async fn remove_user_calendar(

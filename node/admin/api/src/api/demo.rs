@@ -181,7 +181,7 @@ impl DemoGenerator {
         }
         let change = Change::All(changes);
         self.context.directory.change(self.caller.actor.clone(), change).await?;
-        self.templates.store(&self.context.stores, mailboxes).await
+        self.templates.store(&self.context.calendar, mailboxes).await
     }
 
     /// Returns an unused user number. Numbering continues after the existing accounts and skips

@@ -1,16 +1,17 @@
 //! Events and contacts for demo users. They are generated and parsed once, and each user gets a
 //! copy with unique UIDs.
 
+use std::sync::Arc;
+
 use futures_util::{StreamExt, TryStreamExt, stream};
+use posthouse_calendar::{CalendarService, CollectionView, ImportedObject};
 use posthouse_cluster::Timestamp;
+use posthouse_directory::AccountId;
 use posthouse_groupware::{
     Calendar, Card, InvalidObjectError, TimeZones, extract_metadata, ics_file,
 };
 use posthouse_mime::utc;
-use posthouse_store::{
-    MailboxId, Message, ObjectChange, ObjectKind, ObjectMetadata, Precondition, Request, Response,
-    Stores,
-};
+use posthouse_store::{MailboxId, ObjectKind, ObjectMetadata, Precondition};
 
 use super::demo_names::{EVENT_TITLES, names, pick};
 use crate::Problem;
@@ -22,6 +23,9 @@ const MAX_CONCURRENT_WRITES: usize = 256;
 /// The number of days, starting today, that are filled with events. Any further events are placed
 /// in the past.
 const FUTURE_DAYS: i64 = 60;
+
+/// An object with the folder in which it is stored.
+type PlacedObject = (Arc<CollectionView>, ImportedObject);
 
 /// The objects that every demo user receives.
 pub(super) struct ObjectTemplates(Vec<(String, ObjectMetadata)>);
@@ -51,48 +55,41 @@ impl ObjectTemplates {
     /// Stores all objects in each of `mailboxes`.
     pub(super) async fn store(
         &self,
-        stores: &Stores,
+        calendar: &Arc<CalendarService>,
         mailboxes: Vec<MailboxId>,
     ) -> Result<(), Problem> {
         if self.0.is_empty() {
             return Ok(());
         }
-        let each = mailboxes.into_iter().map(|mailbox| self.requests(stores, mailbox));
-        let requests = futures_util::future::try_join_all(each).await?;
-        let requests: Vec<Request> = requests.into_iter().flatten().collect();
-        let store = |request| {
-            let stores = stores.clone();
-            async move {
-                match stores.request(request).await? {
-                    Response::Refused(refusal) => Err(Problem::from(refusal)),
-                    _ => Ok(()),
-                }
-            }
+        let each = mailboxes.into_iter().map(|mailbox| self.objects(calendar, mailbox));
+        let objects = futures_util::future::try_join_all(each).await?;
+        let objects: Vec<PlacedObject> = objects.into_iter().flatten().collect();
+        let store = |(view, object): PlacedObject| {
+            let calendar = calendar.clone();
+            async move { calendar.import_object(&view, object).await.map_err(Problem::from) }
         };
-        stream::iter(requests)
-            .map(store)
-            .buffer_unordered(MAX_CONCURRENT_WRITES)
-            .try_collect()
-            .await
+        stream::iter(objects).map(store).buffer_unordered(MAX_CONCURRENT_WRITES).try_collect().await
     }
 
-    async fn requests(&self, stores: &Stores, mailbox: MailboxId) -> Result<Vec<Request>, Problem> {
-        let (folders, owner) =
-            (stores.object_folders(mailbox, None).await??, mailbox.0.to_string());
+    async fn objects(
+        &self,
+        calendar: &CalendarService,
+        mailbox: MailboxId,
+    ) -> Result<Vec<PlacedObject>, Problem> {
+        let views = calendar.own_views(AccountId(mailbox.0)).await?;
+        let views: Vec<_> = views.into_iter().map(Arc::new).collect();
+        let owner = mailbox.0.to_string();
         let put = |(text, facts): &(String, ObjectMetadata)| {
             let ident = facts.ident.replace(OWNER_PLACEHOLDER, &owner);
             let extension = if facts.kind == ObjectKind::Event { "ics" } else { "vcf" };
-            let change = ObjectChange::Put {
-                folder: folders.iter().find(|folder| folder.accepts(facts.kind))?.id,
+            let view = views.iter().find(|view| view.folder.accepts(facts.kind))?;
+            let object = ImportedObject {
                 name: format!("{ident}.{extension}"),
-                object: Message(text.replace(OWNER_PLACEHOLDER, &owner).into()),
+                text: text.replace(OWNER_PLACEHOLDER, &owner).into(),
                 facts: ObjectMetadata { ident, ..facts.clone() },
-                keep_schedule_tag: false,
-                by: None,
                 precondition: Precondition::NotExists,
-                mail: Vec::new(),
             };
-            Some(Request::ChangeObjects { mailbox, change })
+            Some((view.clone(), object))
         };
         self.0.iter().map(put).collect::<Option<_>>().ok_or_else(|| Problem::not_found("calendar"))
     }

@@ -1,6 +1,8 @@
 //! Tests sharing, import and export of calendars and address books.
 
+use posthouse_cluster::GroupId;
 use posthouse_directory::{Change, Rights};
+use posthouse_store::SpoolId;
 use serde_json::{Value, json};
 
 use crate::support::{Client, TestNode, TestResponse};
@@ -253,4 +255,40 @@ async fn administrator_access_to_calendars_is_audited() {
         assert_eq!(get(&mut anna, &path).await.status.as_u16(), 403);
     }
     assert_eq!(get(&mut admin, "session/calendars").await.status.as_u16(), 403);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn removing_a_calendar_cancels_its_meetings() {
+    let (node, anna, _) = started().await;
+    let meeting = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nBEGIN:VEVENT\r\nUID:1\r\n\
+        DTSTAMP:20260101T000000Z\r\nDTSTART:20900102T090000Z\r\nDURATION:PT1H\r\n\
+        ORGANIZER:mailto:anna@example.test\r\nATTENDEE:mailto:berta@example.test\r\n\
+        END:VEVENT\r\nEND:VCALENDAR\r\n";
+    let owner = node.context.directory.user_by_login("anna").unwrap().id;
+    let store = node.context.stores.in_store(GroupId(1));
+    for (mut client, home) in [
+        (anna, "session/calendars".to_owned()),
+        (node.command_line(), format!("users/{}/calendars", owner.0)),
+    ] {
+        let wanted = json!({"name": "Work", "kind": "calendar"});
+        let created = send(&mut client, "POST", &home, wanted, 201).await;
+        let path = format!("{home}/{}", created["id"].as_str().unwrap());
+        assert_eq!(import(&mut client, &path, meeting).await["new"], 1);
+        send(&mut client, "DELETE", &path, Value::Null, 204).await;
+
+        let spool = store.spool(SpoolId(0), 10, None).await.unwrap();
+        assert_eq!(spool.len(), 1, "{home}");
+        let message = store.spool_body(spool[0].id).await.unwrap();
+        assert!(posthouse_mime::calendar_part(&message).unwrap().contains("METHOD:CANCEL"));
+        store.remove_spooled(spool[0].id).await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn first_calendar_does_not_displace_the_default_one() {
+    let (_node, mut anna, _) = started().await;
+    let wanted = json!({"name": "Holidays", "kind": "calendar"});
+    send(&mut anna, "POST", "session/calendars", wanted, 201).await;
+    let all = send(&mut anna, "GET", "session/calendars", Value::Null, 200).await;
+    assert_eq!(all["items"][0]["name"], "Calendar", "{all}");
 }

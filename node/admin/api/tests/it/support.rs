@@ -21,6 +21,7 @@ use http_body_util::BodyExt;
 use posthouse_api::{HttpContext, SourceControl};
 use posthouse_api_types::{LocalToken, SourcePreview, SourcePreviewEntry, SourceReport};
 use posthouse_auth::{AuthOptions, Authenticator, ServerTls, TlsSessionInfo};
+use posthouse_calendar::CalendarService;
 use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, env::BoxFuture};
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
@@ -155,6 +156,16 @@ impl TestNode {
             data_dir: folder.to_owned(),
             mailer: Arc::new(|_| Box::pin(async { Err("this node has no mail service".into()) })),
         });
+        let stores = Stores::single(store);
+        let calendar = Arc::new(CalendarService {
+            directory: directory.clone(),
+            stores: stores.clone(),
+            env: env.clone(),
+            host: "mail.example.test".to_owned(),
+            zones: Default::default(),
+            send_policy: Box::new(|_, _| Box::pin(async { Ok(()) })),
+            state: Default::default(),
+        });
         let context = Arc::new(HttpContext {
             alerts,
             devices: posthouse_devices::DeviceService::start(
@@ -167,7 +178,8 @@ impl TestNode {
             usage_cache: Default::default(),
             directory,
             auth,
-            stores: Stores::single(store),
+            stores,
+            calendar,
             started: env.clock.now(),
             env,
             host: "mail.example.test".to_owned(),

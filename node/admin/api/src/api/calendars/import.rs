@@ -7,18 +7,16 @@ use axum::{Json, body::Bytes, extract::State};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{CalendarImport, NotImported};
-use posthouse_calendar::property;
-use posthouse_directory::new_id;
+use posthouse_calendar::{
+    CalendarError, CalendarService, CollectionView, ImportedObject, property,
+};
 use posthouse_groupware::{FileWarning, Revision, ics_file};
 use posthouse_migration::entries::{ParsedObject, RejectedObject, content_hash, revision};
-use posthouse_store::{
-    BodyHash, FolderId, FolderUse, MailboxId, ObjectChange, ObjectFolder, ObjectSelector,
-    Precondition, Refusal, Request, Response, Stores,
-};
+use posthouse_store::{BodyHash, ObjectFolder, ObjectSelector, Precondition, Refusal};
 use tokio::{sync::Semaphore, time::Instant};
 use uuid::Uuid;
 
-use super::{entries::parse_entries, naming::display_name};
+use super::{entries::parse_entries, naming::display_name, open};
 use crate::{
     Caller, HttpContext, Problem, api::sharing::mailbox_access::MailboxAccess, problem::PathParams,
 };
@@ -71,11 +69,8 @@ enum EntryOutcome {
 /// The folder into which entries are imported.
 #[derive(Clone)]
 struct ImportTarget {
-    stores: Stores,
-    mailbox: MailboxId,
-    folder: FolderId,
-    /// The file extension of object names.
-    extension: &'static str,
+    calendar: Arc<CalendarService>,
+    view: Arc<CollectionView>,
     deadline: Instant,
 }
 
@@ -87,21 +82,21 @@ impl ImportTarget {
         if Instant::now() > self.deadline {
             return Ok(EntryOutcome::Deferred);
         }
-        let label = entry.label.clone();
+        let ParsedObject { label, text, metadata: facts, .. } = entry;
         let is_new = existing.is_none();
-        let (name, only) = match existing {
+        let (name, precondition) = match existing {
             Some(existing) => (existing.name, existing.only),
-            None => (format!("{}.{}", new_id(), self.extension), Precondition::NotExists),
+            None => (self.view.new_object_name(), Precondition::NotExists),
         };
-        let change = entry.into_change(self.folder, name, only);
-        let request = Request::ChangeObjects { mailbox: self.mailbox, change };
-        Ok(match self.stores.request(request).await? {
-            Response::Refused(refusal) => {
-                EntryOutcome::Refused((label, describe_refusal(&refusal)))
+        let object = ImportedObject { name, text: text.into(), facts, precondition };
+        match self.calendar.import_object(&self.view, object).await {
+            Ok(()) if is_new => Ok(EntryOutcome::New),
+            Ok(()) => Ok(EntryOutcome::Changed),
+            Err(CalendarError::Refused(refusal)) => {
+                Ok(EntryOutcome::Refused((label, describe_refusal(&refusal))))
             }
-            _ if is_new => EntryOutcome::New,
-            _ => EntryOutcome::Changed,
-        })
+            Err(error) => Err(error.into()),
+        }
     }
 }
 
@@ -171,7 +166,8 @@ async fn import(
     file: Bytes,
 ) -> Result<Json<CalendarImport>, Problem> {
     let deadline = Instant::now() + IMPORT_TIME_BUDGET;
-    let folder = home.folder(context, folder).await?;
+    let view = Arc::new(open(context, home, folder).await?);
+    let folder = view.folder.clone();
     let target_folder = folder.clone();
     let address = context.directory.address_of(&home.owner).unwrap_or_default();
     let tld = address.rsplit('.').next().unwrap_or_default().to_owned();
@@ -190,17 +186,9 @@ async fn import(
         }
     }
     let properties = property::from_import(&folder, &parsed.properties);
-    if !properties.is_empty() {
-        home.change(context, ObjectChange::SetProperties { folder: folder.id, properties }).await?;
-    }
+    context.calendar.update_folder(&view, properties).await?;
     let steps = plan(context, home, &folder, (entries, &mut report)).await?;
-    let target = ImportTarget {
-        stores: context.stores.clone(),
-        mailbox: home.mailbox(),
-        folder: folder.id,
-        extension: if folder.purpose == FolderUse::Contacts { "vcf" } else { "ics" },
-        deadline,
-    };
+    let target = ImportTarget { calendar: context.calendar.clone(), view, deadline };
     let mut outcomes = stream::iter(steps)
         .map(|step| target.clone().store(step))
         .buffer_unordered(MAX_CONCURRENT_WRITES);

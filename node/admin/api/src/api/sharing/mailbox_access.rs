@@ -6,8 +6,8 @@ use std::sync::Arc;
 use axum::http::StatusCode;
 use posthouse_directory::{Account, AccountId, Actor, Change, Share, ShareeError, ShareeScope};
 use posthouse_store::{
-    Folder, FolderUse, MailboxId, Object, ObjectChange, ObjectFolder, ObjectSelector,
-    PUBLIC_FOLDERS, Request, Response,
+    Folder, FolderUse, MailboxId, Object, ObjectFolder, ObjectSelector, PUBLIC_FOLDERS, Request,
+    Response,
 };
 use uuid::Uuid;
 
@@ -202,14 +202,6 @@ impl MailboxAccess {
                 return Ok(());
             }
         }
-    }
-
-    pub(in crate::api) async fn change(
-        &self,
-        context: &HttpContext,
-        change: ObjectChange,
-    ) -> Result<Response, Problem> {
-        self.send_request(context, Request::ChangeObjects { mailbox: self.mailbox(), change }).await
     }
 
     pub(super) async fn send_request(
