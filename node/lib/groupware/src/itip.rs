@@ -23,7 +23,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 
-pub use address::{with_attendee_address, with_member};
+pub use address::{with_attendee_address, with_member, with_participant_addresses};
 pub use counter::{ProposalAction, ProposalError, original_start, proposal_message};
 pub use merge::{after_removal, cancel_sequence};
 pub use outlook::{is_client_scheduled, with_server_scheduling};

@@ -22,7 +22,10 @@ use posthouse_store::{
     ObjectPut, ObjectSelector, OutgoingMessage, Precondition, Refusal, Request, Stores,
 };
 
-use crate::{CalendarError, folders::create_mailbox, workers::WorkerPermits};
+use crate::{
+    CalendarError, folders::create_mailbox, participants::with_current_addresses,
+    workers::WorkerPermits,
+};
 
 pub use invitation::{Invitation, MessageOrigin};
 pub use room_booking::BookingResult;
@@ -320,12 +323,23 @@ impl ItipReceiver {
         let calendars = || folders.iter().filter(|folder| folder.purpose == FolderUse::Calendar);
         for folder in calendars() {
             let which = ObjectSelector::Uid(uid.to_owned());
-            if let Some(object) = store.objects(folder.id, which, true).await?.pop() {
+            if let Some(object) = self.objects(mailbox, folder, which).await?.pop() {
                 return Ok(Some((folder.clone(), Some(object))));
             }
         }
         let default_calendar = calendars().find(|folder| folder.slug == "calendar");
         Ok(default_calendar.or_else(|| calendars().next()).map(|folder| (folder.clone(), None)))
+    }
+
+    /// Reads objects with their content, in which participants have their current addresses.
+    async fn objects(
+        &self,
+        mailbox: MailboxId,
+        folder: &ObjectFolder,
+        which: ObjectSelector,
+    ) -> Result<Vec<Object>, CalendarError> {
+        let objects = self.stores.mailbox(mailbox).objects(folder.id, which, true).await?;
+        with_current_addresses(&self.directory, &self.env, &self.workers, objects).await
     }
 
     async fn store_update(

@@ -18,6 +18,7 @@ mod folders;
 mod free_busy;
 mod global_address_list;
 mod incoming;
+mod participants;
 pub mod property;
 mod proposals;
 mod read;

@@ -78,6 +78,6 @@ impl CalendarService {
         let mut page = store.objects_page(view.folder.id, selector, after, content).await?;
         let last = page.continues_after();
         page.objects.retain(|object| view.is_visible(object));
-        Ok((page.objects, last))
+        Ok((self.with_current_addresses(page.objects).await?, last))
     }
 }

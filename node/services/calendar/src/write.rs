@@ -254,6 +254,9 @@ impl CalendarService {
         let zones = self.time_zones(view);
         let old = before.and_then(|object| object.content.as_deref());
         let old = old.and_then(|old| Calendar::parse(old).ok());
+        let readdressed = self.update_sent_addresses(before, &sent);
+        let is_readdressed = readdressed.is_some();
+        let sent = readdressed.unwrap_or(sent);
         let mut new = Calendar::parse(&sent)?;
         let has_duplicates = new.remove_duplicates();
         let other = match (view.access, &old) {
@@ -291,7 +294,7 @@ impl CalendarService {
         }
         let other = scheduled.replacement.map(Bytes::from).or_else(|| other.clone());
         Ok(PreparedPut {
-            is_rewritten: other.is_some(),
+            is_rewritten: is_readdressed || other.is_some(),
             text: other.unwrap_or_else(|| sent.clone()),
             facts: found,
             keeps_schedule_tag: scheduled.only_replies,

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use ical::tree::line::IcalLine;
 
-use super::object::{ADDED_MEMBER, attendee_lines, components_mut};
+use super::object::{ADDED_MEMBER, attendee_lines, components_mut, participant_lines};
 use crate::{
     calendar::Calendar,
-    calendar_user::{NEEDS_ACTION, find_attendee, has_any_address},
+    calendar_user::{NEEDS_ACTION, email_address, find_attendee, has_any_address},
     content_line::{Component, Property, set_parameter},
 };
 
@@ -42,6 +42,28 @@ pub fn with_attendee_address(
         }
     }
     changed.to_bytes()
+}
+
+/// Replaces the addresses of organizers and attendees, and of the groups through which attendees
+/// are invited. Returns `None` if no participant changes.
+pub fn with_participant_addresses(
+    calendar: &Calendar<'_>,
+    replacement: impl Fn(&str) -> Option<String>,
+) -> Option<Vec<u8>> {
+    let mut changed = calendar.editable();
+    let mut is_changed = false;
+    for line in components_mut(&mut changed.tree).flat_map(participant_lines) {
+        if let Some(new) = email_address(Property(line)).and_then(|old| replacement(&old)) {
+            line.value = IcalLine::text("", format!("mailto:{new}")).value;
+            set_parameter(line, "EMAIL", "");
+            is_changed = true;
+        }
+        let group = Property(line).parameter("MEMBER").map(|group| group.to_lowercase());
+        if let Some(new) = group.and_then(|old| replacement(old.strip_prefix("mailto:")?)) {
+            set_parameter(line, "MEMBER", &format!("mailto:{new}"));
+        }
+    }
+    is_changed.then(|| changed.to_bytes())
 }
 
 /// Returns whether the server has added an attendee to record the reply of a member of a group that

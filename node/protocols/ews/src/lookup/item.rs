@@ -124,6 +124,8 @@ async fn object_named(
     let Response::Objects { objects, .. } = session.request(request).await? else {
         return Err(ItemError::unexpected_response().into());
     };
+    let objects = session.service.calendar.with_current_addresses(objects).await;
+    let objects = objects.map_err(ItemError::from)?;
     let is_item = |kind| from.class().includes(kind) || kind == ObjectKind::Group;
     Ok(objects.into_iter().find(|one| is_item(one.row.facts.kind) && from.view.is_visible(one)))
 }

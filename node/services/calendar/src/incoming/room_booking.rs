@@ -313,8 +313,7 @@ impl ItipReceiver {
                 match self.step(&request, others.take()).await? {
                     BookingStep::FetchBookings(TimeRange { from, to }) => {
                         let which = ObjectSelector::TimeRange { from, to };
-                        let store = self.stores.mailbox(mailbox);
-                        others = Some(store.objects(folder.id, which, true).await?);
+                        others = Some(self.objects(mailbox, &folder, which).await?);
                     }
                     BookingStep::Done(result) => return Ok(result),
                     BookingStep::Store(change, result) => break (change, result),

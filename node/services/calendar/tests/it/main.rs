@@ -3,4 +3,5 @@
 
 mod folders;
 mod objects;
+mod renames;
 mod support;

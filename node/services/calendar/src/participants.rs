@@ -1,0 +1,102 @@
+//! Makes organizers and attendees follow their accounts. Stored events get the current addresses
+//! whenever they are read, and the next write saves them. See
+//! `docs/decisions/0046-references-follow-accounts.md`.
+
+use bytes::Bytes;
+use posthouse_cluster::Environment;
+use posthouse_directory::Directory;
+use posthouse_groupware::{Calendar, itip};
+use posthouse_store::{Object, ObjectKind};
+
+use crate::{CalendarError, CalendarService, MAX_INLINE_BYTES, workers::WorkerPermits};
+
+fn event_text(object: &Object) -> Option<&[u8]> {
+    object.content.as_deref().filter(|_| object.row.facts.kind == ObjectKind::Event)
+}
+
+/// Returns the event with replaced participants, or `None` if none of them changes.
+fn replace(text: &[u8], replacement: impl Fn(&str) -> Option<String>) -> Option<Bytes> {
+    // Few events are affected, and this search is much cheaper than parsing.
+    let lines = String::from_utf8_lossy(text).replace('\r', "");
+    let unfolded = lines.replace("\n ", "").replace("\n\t", "").replace("%40", "@");
+    let mut words = unfolded.split(['\n', ' ', ':', ';', '=', '"', '<', '>', '?']);
+    if !words.any(|word| word.contains('@') && replacement(word).is_some()) {
+        return None;
+    }
+    itip::with_participant_addresses(&Calendar::parse(text).ok()?, replacement).map(Bytes::from)
+}
+
+fn participants_of(text: &[u8]) -> Vec<String> {
+    Calendar::parse(text).map(|event| itip::participants(&event)).unwrap_or_default()
+}
+
+fn update_all(directory: &Directory, mut objects: Vec<Object>) -> Vec<Object> {
+    for object in &mut objects {
+        let stored = object.changed;
+        let current = |address: &str| directory.updated_address(address, stored);
+        if let Some(updated) = event_text(object).and_then(|text| replace(text, current)) {
+            object.content = Some(updated);
+        }
+    }
+    objects
+}
+
+/// See [`CalendarService::with_current_addresses`].
+pub(crate) async fn with_current_addresses(
+    directory: &Directory,
+    env: &Environment,
+    workers: &WorkerPermits,
+    objects: Vec<Object>,
+) -> Result<Vec<Object>, CalendarError> {
+    if !directory.has_former_addresses() {
+        return Ok(objects);
+    }
+    let size: usize = objects.iter().filter_map(event_text).map(<[u8]>::len).sum();
+    if size <= MAX_INLINE_BYTES {
+        return Ok(update_all(directory, objects));
+    }
+    let directory = directory.clone();
+    workers.run(env, move || update_all(&directory, objects)).await
+}
+
+impl CalendarService {
+    /// Updates the participants of objects that come directly from the store. The hashes stay those
+    /// of the stored content, so that they remain valid as preconditions.
+    pub async fn with_current_addresses(
+        &self,
+        objects: Vec<Object>,
+    ) -> Result<Vec<Object>, CalendarError> {
+        with_current_addresses(&self.directory, &self.env, &self.state.workers, objects).await
+    }
+
+    /// Updates the participants of an event from a client, which may have fetched `before` while it
+    /// still had the old addresses. Returns `None` if nothing changes.
+    pub(crate) fn update_sent_addresses(
+        &self,
+        before: Option<&Object>,
+        sent: &[u8],
+    ) -> Option<Bytes> {
+        if !self.directory.has_former_addresses() {
+            return None;
+        }
+        let now = self.env.clock.now();
+        let mut stored = now;
+        // The current participants that the client does not list.
+        let mut missing = Vec::new();
+        if let Some(before) = before
+            && let Some(updated) = event_text(before)
+            && *blake3::hash(updated).as_bytes() != before.body.0
+        {
+            let listed = participants_of(sent);
+            stored = before.changed;
+            missing = participants_of(updated);
+            missing.retain(|address| listed.binary_search(address).is_err());
+        }
+        replace(sent, |address| {
+            let former_owner = self.directory.updated_address(address, stored);
+            former_owner
+                .filter(|current| missing.contains(current))
+                .or_else(|| self.directory.updated_address(address, now))
+        })
+    }
+}

@@ -1,0 +1,132 @@
+//! Tests that meetings and bookings stay with their accounts when addresses change their owner.
+
+use std::time::Duration;
+
+use posthouse_calendar::{CollectionView, NotifyScope, PutRequest};
+use posthouse_directory::{Account, AccountKind, AccountState, Change, ResourceInfo, User};
+use posthouse_store::Object;
+use posthouse_testkit::{Services, TestNode};
+
+fn meeting(uid: &str, organizer: &str, attendee: &str) -> String {
+    format!(
+        "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nBEGIN:VEVENT\r\nUID:{uid}\r\nSUMMARY:First\r\n\
+         DTSTAMP:20260101T000000Z\r\nDTSTART:20260105T090000Z\r\nDURATION:PT1H\r\n\
+         RRULE:FREQ=WEEKLY\r\nORGANIZER:mailto:{organizer}@example.test\r\n\
+         ATTENDEE:mailto:{attendee}@example.test\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n"
+    )
+}
+
+struct Office {
+    node: TestNode,
+    services: Services,
+}
+
+impl Office {
+    async fn start() -> Self {
+        let node = TestNode::builder().users(&["mary", "ben"]).start().await;
+        node.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
+        let room = AccountKind::Resource(ResourceInfo::default());
+        node.add_account("room", room, AccountState::Enabled).await;
+        let services = node.start_services().await;
+        Self { node, services }
+    }
+
+    async fn calendar(&self, user: &str) -> CollectionView {
+        let owner = self.node.directory.user_by_login(user).unwrap();
+        let views = self.services.calendar.own_views(owner.id).await.unwrap();
+        views.into_iter().find(|view| view.folder.slug == "calendar").unwrap()
+    }
+
+    async fn object(&self, user: &str, uid: &str) -> Option<Object> {
+        let view = self.calendar(user).await;
+        self.services.calendar.object_named(&view, &format!("{uid}.ics")).await.unwrap()
+    }
+
+    async fn text(&self, user: &str, uid: &str) -> String {
+        let content = self.object(user, uid).await.unwrap().content.unwrap();
+        String::from_utf8_lossy(&content).replace("\r\n ", "")
+    }
+
+    async fn put(&self, user: &str, uid: &str, text: String) {
+        let viewer = self.node.directory.user_by_login(user).unwrap();
+        let view = self.calendar(user).await;
+        let existing = self.object(user, uid).await;
+        let name = format!("{uid}.ics");
+        let request = PutRequest { name, existing, text: text.into(), send_messages: true };
+        self.services.calendar.put_object(&viewer, &view, request).await.unwrap();
+        self.node.settle().await;
+        self.node.advance_clock(Duration::from_secs(5));
+    }
+
+    /// Returns whether the room accepts a new meeting.
+    async fn books(&self, user: &str, uid: &str) -> bool {
+        self.put(user, uid, meeting(uid, user, "room")).await;
+        let text = self.text(user, uid).await;
+        let answer = text.lines().find(|line| line.ends_with("room@example.test")).unwrap();
+        assert!(answer.contains("ACCEPTED") || answer.contains("DECLINED"), "{text}");
+        answer.contains("ACCEPTED")
+    }
+
+    /// Renames Mary to Maria, and then removes the address that the rename has kept.
+    async fn rename_mary(&self) {
+        let mary = self.node.directory.user_by_login("mary").unwrap();
+        let maria = Account { name: "maria".into(), ..Account::clone(&mary) };
+        self.node.put_account(maria.clone()).await;
+        self.node.put_account(maria).await;
+    }
+}
+
+#[tokio::test]
+async fn renamed_organizer_keeps_and_releases_a_booking() {
+    let office = Office::start().await;
+    assert!(office.books("mary", "1").await);
+    office.rename_mary().await;
+    assert!(!office.books("ben", "2").await);
+    office.node.add_user("mary", User::default()).await;
+    assert!(!office.books("mary", "3").await);
+
+    let maria = office.node.directory.user_by_login("maria").unwrap();
+    let view = office.calendar("maria").await;
+    let booking = office.object("maria", "1").await.unwrap();
+    office
+        .services
+        .calendar
+        .remove_object(&maria, &view, &booking, NotifyScope::All)
+        .await
+        .unwrap();
+    office.node.settle().await;
+    assert!(office.books("ben", "4").await);
+}
+
+#[tokio::test]
+async fn namesake_does_not_revive_the_booking_of_a_removed_user() {
+    let office = Office::start().await;
+    assert!(office.books("mary", "1").await);
+    let mary = office.node.directory.user_by_login("mary").unwrap();
+    office.node.change(Change::RemoveAccount(mary.id)).await;
+    office.node.add_user("mary", User::default()).await;
+    assert!(office.books("ben", "2").await);
+}
+
+#[tokio::test]
+async fn update_with_old_addresses_reaches_the_same_people() {
+    for (before, after) in
+        [(["mary", "ben"], ["maria", "ben"]), (["ben", "mary"], ["ben", "maria"])]
+    {
+        let office = Office::start().await;
+        let cached = meeting("1", before[0], before[1]);
+        office.put(before[0], "1", cached.clone()).await;
+        office.rename_mary().await;
+        office.node.add_user("mary", User::default()).await;
+
+        office.put(after[0], "1", cached.replace("First", "Second")).await;
+        for user in after {
+            let text = office.text(user, "1").await;
+            assert!(text.contains("Second") && text.contains("mailto:maria@"), "{user}: {text}");
+        }
+        assert!(office.node.inbox("mary").await.is_empty());
+
+        office.put("ben", "2", meeting("2", "ben", "mary")).await;
+        assert!(office.object("mary", "2").await.is_some());
+    }
+}
