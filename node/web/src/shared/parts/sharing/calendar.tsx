@@ -17,9 +17,12 @@ export function CalendarEditor({ home, calendar, close }: { home: Home; calendar
   const path = `${home}/calendars/${calendar.id}`;
   const save = useChange(() => request("put", path, { name } satisfies Schemas["CalendarName"]), close);
   const events = calendar.kind === "calendar";
+  const deleted = t("All of its contents are deleted, also for the users it is shared with.");
+  const cancelled = t("Its upcoming meetings are cancelled or declined.");
+  const consequence = events ? `${deleted} ${cancelled}` : deleted;
   return (
     <Editor title={calendar.name} opened onClose={close} busy={save.isPending} error={save.error} onSave={() => save.mutate()}
-      extra={<RemoveButton what={calendar.name} consequence={t("All of its contents are deleted, also for the users it is shared with.")} onRemoved={close}
+      extra={<RemoveButton what={calendar.name} consequence={consequence} onRemoved={close}
         remove={() => request("delete", path)} />}>
       <TextInput label={t("Name")} required value={name} onChange={(e) => setName(e.currentTarget.value)} error={fieldError(save.error, "name")} />
       {home === "/session" && <Address address={calendar.address} />}
