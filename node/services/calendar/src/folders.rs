@@ -134,6 +134,17 @@ impl CalendarService {
         view: &CollectionView,
         rights: &[(AccountId, Option<ShareAccess>)],
     ) -> Result<(), CalendarError> {
+        let changes = self.share_changes(view, rights)?;
+        Ok(self.directory.change(Actor::Account(viewer.id), Change::All(changes)).await?)
+    }
+
+    /// Returns the changes of [`Self::share`], for a caller that applies them together with an audit
+    /// entry.
+    pub fn share_changes(
+        &self,
+        view: &CollectionView,
+        rights: &[(AccountId, Option<ShareAccess>)],
+    ) -> Result<Vec<Change>, CalendarError> {
         view.check_access(ShareAccess::Own)?;
         let (owner, folder) = (view.owner, view.folder.id.0);
         let before: Vec<AccountId> = self
@@ -152,10 +163,11 @@ impl CalendarService {
                 changes.push(Share::subscribe(id, owner, folder, None));
             }
         }
-        if grantees.len() > Share::MAX || changes.len() > 2 * Share::MAX {
+        // A folder that already exceeds the limit can still lose shares.
+        if grantees.len() > before.len().max(Share::MAX) || rights.len() > 2 * Share::MAX {
             return Err(CalendarError::LimitExceeded);
         }
-        Ok(self.directory.change(Actor::Account(viewer.id), Change::All(changes)).await?)
+        Ok(changes)
     }
 
     /// Shows or hides another account's folder in the viewer's clients. The viewer's own folders

@@ -292,3 +292,20 @@ async fn first_calendar_does_not_displace_the_default_one() {
     let all = send(&mut anna, "GET", "session/calendars", Value::Null, 200).await;
     assert_eq!(all["items"][0]["name"], "Calendar", "{all}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn calendar_that_is_shared_again_is_subscribed() {
+    let (node, mut anna, mut berta) = started().await;
+    let owner = node.context.directory.user_by_login("anna").unwrap().id;
+    let path = own(&mut anna, "calendar").await;
+    let shares = format!("{path}/shares").replace("/calendars/", "/folders/");
+    let subscription = path.replace("/calendars/", &format!("/subscriptions/{}/", owner.0));
+    let grant = json!({"who": "berta", "access": "read"});
+    let shared = send(&mut anna, "POST", &shares, grant.clone(), 200).await;
+    send(&mut berta, "PUT", &subscription, json!({"subscribed": false}), 204).await;
+    let share = format!("{shares}/{}", shared[0]["who"]["id"].as_str().unwrap());
+    send(&mut anna, "DELETE", &share, Value::Null, 204).await;
+    send(&mut anna, "POST", &shares, grant, 200).await;
+    let seen = send(&mut berta, "GET", "session/calendars", Value::Null, 200).await;
+    assert_eq!(seen["others"][0]["subscribed"], true, "{seen}");
+}

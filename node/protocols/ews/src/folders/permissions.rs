@@ -225,14 +225,23 @@ pub(super) async fn store(session: &Session, folder: &Folder, requested: &Shares
     let Some((owner, id)) = share_key(folder) else { return Ok(()) };
     let existing = shares(session, folder);
     let added = requested.keys().filter(|grantee| !existing.contains_key(grantee));
-    let changes: Vec<_> = (existing.keys().chain(added))
+    let rights: Vec<_> = (existing.keys().chain(added))
         .filter(|grantee| existing.get(grantee) != requested.get(grantee))
-        .map(|grantee| Share::set(owner, id, *grantee, requested.get(grantee).copied()))
+        .map(|grantee| (*grantee, requested.get(grantee).copied()))
         .collect();
-    if !changes.is_empty() {
+    if rights.is_empty() {
+        return Ok(());
+    }
+    if let Folder::Objects(one) = folder {
+        session.service.calendar.share(session.account(), &one.view, &rights).await?;
+    } else {
+        let changes = rights
+            .into_iter()
+            .map(|(grantee, access)| Share::set(owner, id, grantee, access))
+            .collect();
         let actor = Actor::Account(session.account().id);
         session.service.directory.change(actor, Change::All(changes)).await?;
-        session.forget_folders();
     }
+    session.forget_folders();
     Ok(())
 }
