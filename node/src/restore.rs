@@ -7,12 +7,13 @@ use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
 use posthouse_backup::{
-    BackupError, NodeState, Repository, ScheduledMessages,
+    BackupError, Repository, ScheduledMessages,
     file::{BackupHeader, BackupTotals, FullRestore},
 };
 use posthouse_cluster::{Environment, GroupId, Timestamp, env::BoxFuture};
 use posthouse_datadir::{DataDirectory, NodeConfig, write_file};
 use posthouse_directory::RestoredCluster;
+use posthouse_jobs::NodeState;
 use posthouse_mta::queue::{UnsentReason, unsent_notice};
 use posthouse_provisioning::{
     Password,

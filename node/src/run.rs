@@ -6,32 +6,23 @@ mod antivirus;
 mod backups;
 mod certificate_sync;
 mod cluster;
-mod dkim_keys;
 mod duplicate;
-mod etrn;
 mod http_proxy;
 mod listeners;
-mod low_priority;
-mod machine_accounts;
 mod mail;
 mod mailbox_provisioner;
 mod metrics;
 mod push_client;
 mod quarantine;
-mod quota_warnings;
 mod remote_images;
-mod scrubber;
 mod services;
 mod setup_wizard;
 mod signals;
-mod snooze;
 mod sources;
-mod tasks;
 #[cfg(test)]
 mod testing;
 mod unattended_setup;
 mod vm_generation;
-mod write_back;
 
 use std::{
     path::{Path, PathBuf},

@@ -12,7 +12,8 @@ use posthouse_cluster::{
 };
 use posthouse_datadir::{DataDirectory, NodeConfig, Port};
 use posthouse_directory::{AccountId, Directory, DirectoryOptions, StoreId, StoreInfo};
-use posthouse_provisioning::{NodeOpener, NodeState};
+use posthouse_jobs::NodeState;
+use posthouse_provisioning::NodeOpener;
 use posthouse_store::{MailboxId, Store, StoreLocator, StoreOptions, Stores};
 use tokio::sync::Mutex;
 

@@ -7,7 +7,7 @@ use anyhow::Result;
 use posthouse_cluster::GroupId;
 use posthouse_datadir::{DataDirectory, write_file};
 use posthouse_directory::{Actor, Change};
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::NodeState;
 use posthouse_store::RequestId;
 use uuid::Uuid;
 

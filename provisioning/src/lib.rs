@@ -32,4 +32,4 @@ pub use directory::{DirectoryJoinError, probe_directory};
 pub use join::{ClusterJoiner, JoinOutcome, join};
 pub use password::Password;
 pub use port::BindDiagnosis;
-pub use posthouse_backup::NodeState;
+pub use posthouse_jobs::NodeState;

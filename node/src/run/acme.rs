@@ -19,8 +19,7 @@ use posthouse_api::{ACME_STATE_SECRET, AcmeNames, AcmeState, KeyPair, SERVER_CER
 use posthouse_auth::{CertificateInfo, ServerTls};
 use posthouse_cluster::{Backoff, Timestamp};
 use posthouse_directory::{Actor, key};
-use posthouse_jobs::{Job, Leadership};
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::{Job, Leadership, NodeState};
 
 use http::AcmeHttpClient;
 use order::{AcmeConfig, AcmeError, ChallengePublisher};

@@ -5,11 +5,8 @@ use std::{path::Path, sync::Arc, time::Duration};
 use posthouse_alerts::{AlertMail, Alerts, AlertsContext, Dispatcher, Observation};
 use posthouse_api::{HttpContext, findings, refresh_queue_backlog};
 use posthouse_directory::Directory;
-use posthouse_jobs::{Job, Leadership};
+use posthouse_jobs::{Job, Leadership, NodeState, ServiceTasks};
 use posthouse_mta::{Mta, QueueContext};
-use posthouse_provisioning::NodeState;
-
-use super::tasks::ServiceTasks;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// The queue is scanned less often and in its own task, because a scan waits for other nodes.
@@ -127,7 +124,7 @@ mod tests {
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn certificate_expiry_alert_is_sent_once() {
         let folder = tempfile::tempdir().unwrap();
-        let (chain, key) = testing::certificate(&["mail.example.test"], 88, 2);
+        let (chain, key) = posthouse_testkit::dated_certificate(&["mail.example.test"], 88, 2);
         let tls = ServerTls::new(chain.as_bytes(), key.as_bytes()).unwrap();
         for start in ["first", "second"] {
             let open = testing::node(folder.path()).await;

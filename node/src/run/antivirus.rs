@@ -14,10 +14,8 @@ use posthouse_filter::{
     attachments,
     scan::{BuiltinScanner, ClamdVersion},
 };
+use posthouse_jobs::{NodeState, ServiceTasks};
 use posthouse_mta::Mta;
-use posthouse_provisioning::NodeState;
-
-use super::tasks::ServiceTasks;
 
 /// The supervisor of clamd and freshclam on this node.
 pub(super) struct Antivirus {

@@ -5,7 +5,7 @@ use std::{fs, sync::Arc};
 use anyhow::Result;
 use posthouse_api::{BackupBytes, BackupControl, BackupRequest};
 use posthouse_backup::{
-    BackupError, BackupPlans, BackupRunner, NodeState, Repository, RestorePointInfo,
+    BackupError, BackupPlans, BackupRunner, Repository, RestorePointInfo,
     api::LastBackup,
     file::{self as backup, BackupHeader, BackupTotals},
     restore::{self, RestoreService},
@@ -13,9 +13,8 @@ use posthouse_backup::{
 use posthouse_cluster::Timestamp;
 use posthouse_datadir::{DataDirectory, NodeConfig};
 use posthouse_directory::{Actor, Change};
+use posthouse_jobs::{NodeState, ServiceTasks, low_priority};
 use tokio::sync::{Semaphore, mpsc};
-
-use super::{low_priority, tasks::ServiceTasks};
 
 /// The number of 1 MiB chunks that are buffered for the client.
 const MAX_QUEUED_CHUNKS: usize = 4;

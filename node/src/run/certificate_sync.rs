@@ -15,7 +15,7 @@ use posthouse_datadir::{
     write_file,
 };
 use posthouse_directory::Actor;
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::NodeState;
 use time::OffsetDateTime;
 
 use crate::certificates::ca;

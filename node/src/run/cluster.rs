@@ -55,14 +55,13 @@ use posthouse_cluster::{
 };
 use posthouse_datadir::{DataDirectory, NodeConfig};
 use posthouse_directory::{Directory, NodeInfo};
-use posthouse_jobs::Leadership;
+use posthouse_jobs::{Leadership, NodeState, ServiceTasks};
 use posthouse_migration::{MigrationScheduler, Migrations};
 use posthouse_mta::tracking::MessageTracker;
-use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use super::{antivirus::Antivirus, tasks::ServiceTasks};
+use super::antivirus::Antivirus;
 use crate::{
     identity::{NodeIdentity, TrustStore},
     start::OpenNode,

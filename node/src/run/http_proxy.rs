@@ -1,8 +1,8 @@
 //! Supplies the HTTP clients of this process with the cluster's proxy.
 
 use posthouse_directory::{HttpProxyConfig, parse_networks};
+use posthouse_jobs::NodeState;
 use posthouse_net::http_proxy::{HttpProxy, InstalledProxy};
-use posthouse_provisioning::NodeState;
 
 /// Makes all outgoing requests use the configured proxy until the result is dropped.
 pub(super) fn install(parts: NodeState) -> InstalledProxy {

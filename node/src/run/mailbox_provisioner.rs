@@ -5,8 +5,7 @@ use std::{collections::HashSet, sync::Arc, time::Duration};
 
 use posthouse_cluster::GroupId;
 use posthouse_directory::{Account, AccountFilter, AccountId, AccountKind, DirectoryUpdate};
-use posthouse_jobs::{fail_run, finish_run};
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::{NodeState, fail_run, finish_run};
 use posthouse_store::{
     CallError, MailboxId, MailboxReclaimer, Quota, Refusal, Request, StoreError,
 };

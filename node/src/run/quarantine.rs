@@ -3,9 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_api::HttpContext;
-use posthouse_jobs::{Job, Leadership, fail_run};
+use posthouse_jobs::{Job, Leadership, NodeState, fail_run};
 use posthouse_mta::Quarantine;
-use posthouse_provisioning::NodeState;
 use posthouse_retention::catch_up;
 
 use super::cluster::Cluster;

@@ -16,7 +16,7 @@ use posthouse_auth::ServerTls;
 use posthouse_datadir::{DataDirectory, NodeConfig, Port};
 use posthouse_directory::key;
 use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::{NodeState, ServiceTasks};
 use tokio::{task::JoinSet, time::timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -24,12 +24,8 @@ use self::{components::ServiceComponents, protocols::ProtocolServers};
 use super::{
     VERSION, acme, alerts,
     backups::BackupService,
-    dkim_keys, etrn,
     listeners::{Listeners, local_addresses, write_address_file},
-    low_priority, machine_accounts, mailbox_provisioner, quarantine, quota_warnings, scrubber,
-    signals, snooze,
-    tasks::ServiceTasks,
-    write_back,
+    mailbox_provisioner, quarantine, signals,
 };
 use crate::{logging, start::OpenNode, text_extraction::ChildProcessExtractor};
 
@@ -147,7 +143,6 @@ struct JobContext {
     cluster: Arc<super::cluster::Cluster>,
     api: Arc<posthouse_api::HttpContext>,
     mta: Arc<posthouse_mta::Mta>,
-    queue: Arc<posthouse_mta::QueueContext>,
 }
 
 /// Starts the background jobs, the cluster tasks and the queue runner.
@@ -164,17 +159,12 @@ fn start_jobs(
         cluster: cluster.clone(),
         api: api.clone(),
         mta: mta.clone(),
-        queue: queue.clone(),
     };
     tasks.spawn_graceful_job("mailbox-provisioning", parts, mailbox_provisioner::run);
-    let scrub = parts.env.supervise("scrub", parts.clone(), scrubber::run);
-    tasks.spawn_interruptible(low_priority::run("scrub", scrub));
-    tasks.spawn_job("write-back", parts, write_back::run);
+    posthouse_maintenance::start(parts, mta, queue, tasks);
     tasks.spawn_job("attachment-index", &parts.stores, |stores| {
         stores.index_attachments(Arc::new(ChildProcessExtractor))
     });
-    tasks.spawn_job("snooze", parts, snooze::run);
-    tasks.spawn_job("machine-accounts", parts, machine_accounts::run);
     let tls = node.tls.clone();
     tasks.spawn_job("acme-challenges", parts, move |parts| {
         acme::challenges::run(parts, tls.clone())
@@ -189,16 +179,11 @@ fn start_jobs(
         tasks.spawn_job("dns-resolver", &parts.env, move |env| router.clone().monitor(env));
     }
     tasks.spawn_graceful_job("dns-check", mail, |mail, stop| mail.check_dns_daily(stop));
-    tasks.spawn_graceful_job("dkim-keys", &context, |it, stop| {
-        dkim_keys::run(it.parts, it.queue, stop)
-    });
-    tasks.spawn_job("quota-warnings", &context, |it| quota_warnings::run(it.parts, it.mta));
     tasks.spawn_job("quarantine", &context, |it| {
         quarantine::run(it.parts, it.cluster, it.api, posthouse_mta::Quarantine::new(it.mta))
     });
     let id = parts.node;
     tasks.spawn_job("collection", &mail.collector, move |collector| collector.run_schedules(id));
-    tasks.spawn_graceful_job("etrn", &context, |it, stop| etrn::run(it.parts, it.mta, stop));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     backups.start(tasks);
     tasks.spawn_interruptible(components.devices.clone().run_maintenance());

@@ -9,7 +9,7 @@ use posthouse_api_types::{
 };
 use posthouse_cluster::{NodeId, env::BoxFuture};
 use posthouse_directory::{SourceId, SourceSpec};
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::NodeState;
 use posthouse_sources::{
     EntryPreview, PreviewRow, PreviewStatistic, SourceOptions, SourceStatus, SyncPreview, Syncer,
     SyncerOptions, preview, preview_entry,

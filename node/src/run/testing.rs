@@ -4,8 +4,6 @@ use std::path::Path;
 
 use posthouse_datadir::{DataDirectory, NodeConfig, PortProfile};
 use posthouse_provisioning::{Answers, apply};
-use rcgen::CertificateParams;
-use time::{Duration, OffsetDateTime};
 
 use crate::start::{LazyNode, OpenNode, SetupOpener, open};
 
@@ -24,17 +22,4 @@ pub(super) async fn node(folder: &Path) -> OpenNode {
     let answers: Answers = toml::from_str(ANSWERS).unwrap();
     apply(&answers, &SetupOpener(lazy.clone())).await.unwrap();
     lazy.take().await.unwrap()
-}
-
-/// Returns a self-signed certificate for `names` and its key. It is valid from `past` days ago
-/// until `future` days from now.
-pub(super) fn certificate(names: &[&str], past: i64, future: i64) -> (String, String) {
-    let names: Vec<_> = names.iter().map(ToString::to_string).collect();
-    let mut params = CertificateParams::new(names).unwrap();
-    // The extra hours keep the number of remaining whole days from rounding down.
-    let now = OffsetDateTime::now_utc() + Duration::hours(2);
-    params.not_before = now - Duration::days(past);
-    params.not_after = now + Duration::days(future);
-    let key = rcgen::KeyPair::generate().unwrap();
-    (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
 }

@@ -7,7 +7,7 @@ use std::{fs, ops::Range};
 
 use anyhow::Result;
 use posthouse_datadir::{DataDirectory, write_file};
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::NodeState;
 
 use crate::sync_renewal;
 

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use posthouse_auth::ServerTls;
+use rcgen::CertificateParams;
 use rustls::{ClientConfig, RootCertStore};
+use time::{Duration, OffsetDateTime};
 use tokio_rustls::TlsConnector;
 
 pub struct TestCertificate {
@@ -31,4 +33,17 @@ impl TestCertificate {
             .with_no_client_auth();
         Self { server, connector: Arc::new(config).into(), pem }
     }
+}
+
+/// Returns a self-signed certificate for `names` and its key. It is valid from `past` days ago
+/// until `future` days from now.
+pub fn dated_certificate(names: &[&str], past: i64, future: i64) -> (String, String) {
+    let names: Vec<_> = names.iter().map(ToString::to_string).collect();
+    let mut params = CertificateParams::new(names).unwrap();
+    // The extra hours keep the number of remaining whole days from rounding down.
+    let now = OffsetDateTime::now_utc() + Duration::hours(2);
+    params.not_before = now - Duration::days(past);
+    params.not_after = now + Duration::days(future);
+    let key = rcgen::KeyPair::generate().unwrap();
+    (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
 }

@@ -42,7 +42,7 @@ mod wait;
 
 pub use accounts::{account, actor};
 pub use builder::NodeBuilder;
-pub use certificate::TestCertificate;
+pub use certificate::{TestCertificate, dated_certificate};
 pub use connection::{Io, LineConnection};
 pub use node::TestNode;
 pub use services::{Services, allow_all_recipients};

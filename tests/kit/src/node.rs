@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use posthouse_auth::{Authenticator, ConnectionLimiter};
 use posthouse_cluster::{Environment, Node};
 use posthouse_directory::{Directory, DomainId, PasswordVerifier};
+use posthouse_jobs::NodeState;
 use posthouse_mta::QueueContext;
 use posthouse_store::Stores;
 use tokio::{sync::OnceCell, task::JoinHandle};
@@ -48,6 +49,17 @@ impl TestNode {
     /// Returns the host of the node's Raft groups.
     pub fn raft(&self) -> &Node {
         self.raft.as_ref().expect("the node is running")
+    }
+
+    /// Returns the components on which background jobs run.
+    pub fn state(&self) -> NodeState {
+        NodeState {
+            directory: self.directory.clone(),
+            auth: self.auth.clone(),
+            stores: self.stores.clone(),
+            env: self.env.clone(),
+            node: self.raft().id().0,
+        }
     }
 
     /// Returns the data directory, in which a test may also keep its own files.

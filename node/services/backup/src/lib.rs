@@ -12,7 +12,6 @@ mod error;
 pub mod file;
 mod mailbox_reader;
 mod mailboxes;
-mod node_state;
 mod plans;
 mod repository;
 pub mod restore;
@@ -29,8 +28,8 @@ mod tests;
 mod views;
 
 pub use error::{BackupError, Result};
-pub use node_state::NodeState;
 pub use plans::BackupPlans;
+pub use posthouse_jobs::NodeState;
 pub use repository::{
     BlobAddress, FolderSegment, MailboxOwner, OwnerKind, Repository, RestorePoint,
     RestorePointInfo, SavedFolder, SavedItem, SavedMailbox, fuzz,

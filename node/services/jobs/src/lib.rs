@@ -17,10 +17,15 @@
 mod event;
 mod job;
 mod leadership;
+pub mod low_priority;
+mod node_state;
+mod tasks;
 #[cfg(test)]
 mod tests;
 
 pub use event::wait_for_event;
 pub use job::Job;
 pub use leadership::Leadership;
+pub use node_state::NodeState;
 pub use posthouse_cluster::supervisor::{fail_run, finish_run};
+pub use tasks::ServiceTasks;

@@ -21,7 +21,7 @@ impl Drop for CancelOnDrop {
 /// Runs `job` until it ends or the future is dropped. The job has its own runtime, so the tasks and
 /// the blocking work that it starts have the low priority too. The tasks end with the job, but
 /// blocking work that has begun runs to its end.
-pub(super) async fn run(name: &str, job: impl Future<Output = ()> + Send + 'static) {
+pub async fn run(name: &str, job: impl Future<Output = ()> + Send + 'static) {
     let mut builder = Builder::new_multi_thread();
     builder.worker_threads(1).thread_name(name).enable_all().on_thread_start(|| {
         // On Linux, the priority applies to the calling thread.

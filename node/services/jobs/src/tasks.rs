@@ -7,24 +7,20 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 /// The tasks of all services, and the token that tells them to stop.
-pub(super) struct ServiceTasks {
+pub struct ServiceTasks {
     running: JoinSet<Result<()>>,
     env: Environment,
-    pub(super) stop: CancellationToken,
+    pub stop: CancellationToken,
 }
 
 impl ServiceTasks {
-    pub(super) fn new(env: Environment, stop: CancellationToken) -> Self {
+    pub fn new(env: Environment, stop: CancellationToken) -> Self {
         Self { running: JoinSet::new(), env, stop }
     }
 
     /// Starts `run(state)` as a supervised job, which is dropped when `stop` is cancelled.
-    pub(super) fn spawn_job<S, F>(
-        &mut self,
-        name: &str,
-        state: &S,
-        run: impl Fn(S) -> F + Send + 'static,
-    ) where
+    pub fn spawn_job<S, F>(&mut self, name: &str, state: &S, run: impl Fn(S) -> F + Send + 'static)
+    where
         S: Clone + Send + 'static,
         F: Future<Output = ()> + Send + 'static,
     {
@@ -32,7 +28,7 @@ impl ServiceTasks {
     }
 
     /// Starts `run(state, stop)` as a supervised job that ends by itself when `stop` is cancelled.
-    pub(super) fn spawn_graceful_job<S, F>(
+    pub fn spawn_graceful_job<S, F>(
         &mut self,
         name: &str,
         state: &S,
@@ -46,7 +42,7 @@ impl ServiceTasks {
     }
 
     /// Starts a task that ends by itself when `stop` is cancelled.
-    pub(super) fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+    pub fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
         self.running.spawn(async move {
             task.await;
             Ok(())
@@ -55,7 +51,7 @@ impl ServiceTasks {
 
     /// Starts a task that is dropped when `stop` is cancelled, which interrupts any work in
     /// progress.
-    pub(super) fn spawn_interruptible(&mut self, task: impl Future<Output = ()> + Send + 'static) {
+    pub fn spawn_interruptible(&mut self, task: impl Future<Output = ()> + Send + 'static) {
         let (stop, task) = (self.stop.clone(), Box::pin(task));
         self.spawn(async move {
             stop.run_until_cancelled(task).await;
@@ -63,7 +59,7 @@ impl ServiceTasks {
     }
 
     /// Like [`Self::spawn`], for a task that can fail. The error is reported with `name`.
-    pub(super) fn spawn_fallible<E: Into<anyhow::Error>>(
+    pub fn spawn_fallible<E: Into<anyhow::Error>>(
         &mut self,
         name: &'static str,
         task: impl Future<Output = Result<(), E>> + Send + 'static,
@@ -74,7 +70,7 @@ impl ServiceTasks {
     }
 
     /// Waits for the next task to end and returns its result, or `None` if no task is left.
-    pub(super) async fn join_next(&mut self) -> Option<Result<()>> {
+    pub async fn join_next(&mut self) -> Option<Result<()>> {
         Some(self.running.join_next().await?.context("a service failed").flatten())
     }
 }

@@ -6,10 +6,9 @@ use std::{sync::Arc, time::Duration};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Actor, DomainId};
 use posthouse_filter::dkim::DkimKeys;
-use posthouse_jobs::{Job, Leadership, fail_run};
+use posthouse_jobs::{Job, Leadership, NodeState, fail_run};
 use posthouse_mime::utc;
 use posthouse_mta::{QueueContext, dkim_secret_name, ensure_srs_key};
-use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(20);
@@ -133,13 +132,14 @@ fn months_since(selector: &str, now: Timestamp) -> Option<i32> {
 
 #[cfg(test)]
 mod tests {
+    use posthouse_testkit::TestNode;
+
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn keys_are_created_once_per_domain() {
-        let folder = tempfile::tempdir().unwrap();
-        let open = super::super::testing::node(folder.path()).await;
-        let parts = &open.parts;
+        let node = TestNode::builder().start().await;
+        let parts = &node.state();
         let id = parts.directory.domains()[0].id;
         create_missing_keys(parts).await;
         let first = parts.auth.secret(&dkim_secret_name(id)).unwrap();
@@ -152,9 +152,8 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn keys_rotate_once_successors_are_in_dns() {
-        let folder = tempfile::tempdir().unwrap();
-        let open = super::super::testing::node(folder.path()).await;
-        let parts = &open.parts;
+        let node = TestNode::builder().start().await;
+        let parts = &node.state();
         let id = parts.directory.domains()[0].id;
         let stored = || {
             let secret = parts.auth.secret(&dkim_secret_name(id)).unwrap();

@@ -5,8 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_collection::schedule::PollSchedule;
 use posthouse_directory::{Actor, Change, EtrnServer};
-use posthouse_jobs::{Job, fail_run};
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::{Job, NodeState, fail_run};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
@@ -82,15 +81,14 @@ async fn try_acquire_lease(parts: &NodeState, id: Uuid, poll: &EtrnServer) -> bo
 #[cfg(test)]
 mod tests {
     use posthouse_directory::TimeRange;
+    use posthouse_testkit::TestNode;
 
     use super::*;
-    use crate::run::testing;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn server_is_polled_once_per_interval_in_its_time_range() {
-        let folder = tempfile::tempdir().unwrap();
-        let open = testing::node(folder.path()).await;
-        let parts = &open.parts;
+        let node = TestNode::builder().start().await;
+        let parts = &node.state();
         let poll = EtrnServer { interval_minutes: 5, ..EtrnServer::default() };
         let (one, other) = (Uuid::from_u128(1), Uuid::from_u128(2));
         assert!(is_active_now(parts, &poll));

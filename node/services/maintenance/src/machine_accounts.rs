@@ -4,8 +4,7 @@
 use std::time::Duration;
 
 use posthouse_auth::membership::Membership;
-use posthouse_jobs::{Job, Leadership};
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::{Job, Leadership, NodeState};
 
 /// The delay before the first run, which finishes a password change that a crash interrupted.
 const INITIAL_DELAY: Duration = Duration::from_secs(2);

@@ -8,12 +8,11 @@ use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, Actor, Change};
-use posthouse_jobs::{Job, fail_run};
+use posthouse_jobs::{Job, NodeState, fail_run};
 use posthouse_mta::{
     Mta,
     notices::{Catalogue, Text},
 };
-use posthouse_provisioning::NodeState;
 use posthouse_store::{CallError, DeliveryId, MailboxId, Quota, QuotaUsage, Usage};
 use ring::digest::{SHA256, digest};
 
@@ -106,9 +105,9 @@ mod tests {
     use posthouse_auth::ServerTls;
     use posthouse_directory::AccountKind;
     use posthouse_store::{Flags, Message, NewItem, Request, Response};
+    use posthouse_testkit::TestNode;
 
     use super::*;
-    use crate::run::testing;
 
     #[test]
     fn warning_starts_at_90_percent_of_either_limit() {
@@ -148,7 +147,7 @@ mod tests {
 
     /// Runs the check at the time `now`, and returns the number of messages in the mailbox.
     async fn check(parts: &NodeState, mailbox: MailboxId, now: Timestamp) -> u64 {
-        let (chain, key) = testing::certificate(&["mail.example.test"], 1, 90);
+        let (chain, key) = posthouse_testkit::dated_certificate(&["mail.example.test"], 1, 90);
         let mail = Mta::new(
             parts.stores.clone(),
             parts.directory.clone(),
@@ -169,24 +168,22 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn user_is_warned_once_a_week_even_after_a_restart() {
-        let folder = tempfile::tempdir().unwrap();
+        let mut node = TestNode::builder().users(&["anna"]).start().await;
         let (mailbox, now) = {
-            let open = testing::node(folder.path()).await;
-            let parts = &open.parts;
-            let account = parts.directory.user_by_login("admin").unwrap();
+            let parts = &node.state();
+            let account = parts.directory.user_by_login("anna").unwrap();
             let (mailbox, now) = (MailboxId(account.id.0), parts.env.clock.now());
             set_quota(parts, &account, 100_000).await;
             append(parts, mailbox, 85_000).await;
             assert_eq!(check(parts, mailbox, now).await, 1, "85% is below the threshold");
             append(parts, mailbox, 6_000).await;
             assert_eq!(check(parts, mailbox, now).await, 3);
-            open.node.shutdown().await.unwrap();
             (mailbox, now)
         };
 
         let next_week = now.after(WARNING_INTERVAL);
-        let open = testing::node(folder.path()).await;
-        let parts = &open.parts;
+        node.restart().await;
+        let parts = &node.state();
         let _ = parts.directory.group().read_barrier().await;
         assert_eq!(check(parts, mailbox, next_week).await, 3, "the entry has not expired");
         let remove_entry = || Change::PutEphemeral {
@@ -200,6 +197,6 @@ mod tests {
         assert_eq!(check(parts, mailbox, now).await, 3, "the store discards the duplicate");
         change(parts, remove_entry()).await;
         assert_eq!(check(parts, mailbox, next_week).await, 4);
-        open.node.shutdown().await.unwrap();
+        node.shutdown().await;
     }
 }

@@ -3,8 +3,7 @@
 
 use std::time::Duration;
 
-use posthouse_jobs::{Job, fail_run};
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::{Job, NodeState, fail_run};
 use posthouse_store::Store;
 
 /// The delay before the first scrub, which lets the node finish starting up.

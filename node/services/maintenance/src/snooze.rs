@@ -2,9 +2,8 @@
 
 use std::{future::pending, time::Duration};
 
-use posthouse_jobs::Job;
+use posthouse_jobs::{Job, NodeState};
 use posthouse_mailbox::snooze::SnoozeSchedule;
-use posthouse_provisioning::NodeState;
 use posthouse_store::Event;
 use tokio::sync::broadcast::{Receiver, error::RecvError};
 

@@ -5,8 +5,7 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use posthouse_jobs::{Job, fail_run};
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::{Job, NodeState, fail_run};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 

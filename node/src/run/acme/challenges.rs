@@ -6,8 +6,7 @@ use std::{sync::Arc, time::Duration};
 use anyhow::{Context, Result, ensure};
 use posthouse_api::{ACME_STATE_SECRET, AcmeState};
 use posthouse_auth::{Authenticator, ServerTls};
-use posthouse_jobs::Job;
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::{Job, NodeState};
 use rcgen::{CertificateParams, CustomExtension, KeyPair};
 
 /// The interval at which the directory is checked for new challenges.

@@ -83,7 +83,7 @@ fn retry_delay_applies_unless_config_changes() {
 }
 
 fn pair(names: &[&str], past: i64, future: i64) -> KeyPair {
-    let (certificate, key) = testing::certificate(names, past, future);
+    let (certificate, key) = posthouse_testkit::dated_certificate(names, past, future);
     let (key, ordered) = (key.into(), Some("https://a/".to_owned()));
     KeyPair { certificate, key, ordered, ..KeyPair::default() }
 }

@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use posthouse_api_types::{RoundState, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB, UpdateRound};
 use posthouse_cluster::network::{Network, Service};
 use posthouse_datadir::{update_protocol, web_client::AddressPolicy, write_file};
-use posthouse_jobs::{Job, fail_run};
+use posthouse_jobs::{Job, ServiceTasks, fail_run};
 use posthouse_releases::{Installation, ReleaseChecker};
 use tokio::sync::mpsc;
 
@@ -35,7 +35,6 @@ use self::{
     window::WindowFailure,
 };
 use super::{Cluster, run_blocking};
-use crate::run::tasks::ServiceTasks;
 
 /// The interval at which the node that is being updated is polled.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);

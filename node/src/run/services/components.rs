@@ -6,9 +6,9 @@ use anyhow::Result;
 use posthouse_datadir::NodeConfig;
 use posthouse_devices::DeviceService;
 use posthouse_filter::bayes_training::TrainingQueue;
+use posthouse_jobs::NodeState;
 use posthouse_mta::{MailingLists, Mta, QueueContext};
 use posthouse_net::dns::{BuiltinResolver, Resolver};
-use posthouse_provisioning::NodeState;
 use tokio_util::sync::CancellationToken;
 
 use super::{NodeResources, port_status::BoundPorts};

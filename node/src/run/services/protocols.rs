@@ -7,13 +7,12 @@ use posthouse_auth::{ConnectionLimiter, ServerTls};
 use posthouse_datadir::Port;
 use posthouse_directory::{Directory, key};
 use posthouse_http::{ConnectionLimits, ServeOptions};
+use posthouse_jobs::{NodeState, ServiceTasks};
 use posthouse_net::{Endpoints, ListenSocket};
-use posthouse_provisioning::NodeState;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::{NodeResources, components::ServiceComponents, http, port_status::BoundPorts};
-use crate::run::tasks::ServiceTasks;
 
 /// Where users can obtain the source code (AGPL-3.0 §13). The web UI links to it.
 const SOURCE_CODE_NOTICE: &str = "see the Source link in the admin console or webmail";

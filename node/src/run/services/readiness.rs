@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use posthouse_cluster::{GroupId, GroupStatus};
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::NodeState;
 
 pub(super) type GroupStatusFn = Arc<dyn Fn() -> Vec<GroupStatus> + Send + Sync>;
 

@@ -6,7 +6,7 @@ use std::{path::Path, time::Duration};
 use posthouse_auth::ServerTls;
 use posthouse_cluster::{GroupStatus, failpoint, placement::PlacementRules};
 use posthouse_datadir::notice::publish_not_ready;
-use posthouse_provisioning::NodeState;
+use posthouse_jobs::NodeState;
 use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::{

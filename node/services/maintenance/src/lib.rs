@@ -1,0 +1,43 @@
+//! The periodic upkeep of a node's stores, keys and mailboxes. Each module is one job.
+#![forbid(unsafe_code)]
+
+mod dkim_keys;
+mod etrn;
+mod machine_accounts;
+mod quota_warnings;
+mod scrubber;
+mod snooze;
+mod write_back;
+
+use std::sync::Arc;
+
+use posthouse_jobs::{NodeState, ServiceTasks, low_priority};
+use posthouse_mta::{Mta, QueueContext};
+
+/// The components from which a job is started, and restarted after a panic.
+#[derive(Clone)]
+struct JobContext {
+    parts: NodeState,
+    mta: Arc<Mta>,
+    queue: Arc<QueueContext>,
+}
+
+/// Starts all jobs.
+pub fn start(
+    parts: &NodeState,
+    mta: &Arc<Mta>,
+    queue: &Arc<QueueContext>,
+    tasks: &mut ServiceTasks,
+) {
+    let context = JobContext { parts: parts.clone(), mta: mta.clone(), queue: queue.clone() };
+    let scrub = parts.env.supervise("scrub", parts.clone(), scrubber::run);
+    tasks.spawn_interruptible(low_priority::run("scrub", scrub));
+    tasks.spawn_job("write-back", parts, write_back::run);
+    tasks.spawn_job("snooze", parts, snooze::run);
+    tasks.spawn_job("machine-accounts", parts, machine_accounts::run);
+    tasks.spawn_graceful_job("dkim-keys", &context, |it, stop| {
+        dkim_keys::run(it.parts, it.queue, stop)
+    });
+    tasks.spawn_job("quota-warnings", &context, |it| quota_warnings::run(it.parts, it.mta));
+    tasks.spawn_graceful_job("etrn", &context, |it, stop| etrn::run(it.parts, it.mta, stop));
+}
