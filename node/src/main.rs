@@ -1,7 +1,6 @@
 //! The `posthouse` binary: the server and its command-line interface.
 #![forbid(unsafe_code)]
 
-mod certificates;
 mod cli;
 mod corruption;
 mod diverged_replica;

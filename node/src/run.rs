@@ -1,10 +1,8 @@
 //! `posthouse run`: runs set-up if necessary, and then the services until the node is stopped.
 
-mod acme;
 mod alerts;
 mod antivirus;
 mod backups;
-mod certificate_sync;
 mod cluster;
 mod duplicate;
 mod http_proxy;
@@ -39,9 +37,10 @@ use posthouse_provisioning::Answers;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use self::cluster::CLUSTER_CA_SECRET;
-use self::{certificate_sync::CertificateSync, services::NodeResources};
+use posthouse_certificates::{CertificateSync, files as certificates};
+
+use self::services::NodeResources;
 use crate::{
-    certificates,
     join::DataDirJoiner,
     logging, restore,
     setup::{apply_answers, read_answers},

@@ -89,8 +89,8 @@ async fn dispatch(context: Arc<HttpContext>) {
 
 #[cfg(test)]
 mod tests {
-    use posthouse_api::ExpiryWarning;
     use posthouse_auth::ServerTls;
+    use posthouse_certificates::ExpiryWarning;
     use posthouse_net::dns::Resolver;
     use posthouse_store::{MailboxId, Request, Response, UidSet};
 

@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::{components::ServiceComponents, protocols::ProtocolServers};
 use super::{
-    VERSION, acme, alerts,
+    VERSION, alerts,
     backups::BackupService,
     listeners::{Listeners, local_addresses, write_address_file},
     mailbox_provisioner, quarantine, signals,
@@ -165,11 +165,7 @@ fn start_jobs(
     tasks.spawn_job("attachment-index", &parts.stores, |stores| {
         stores.index_attachments(Arc::new(ChildProcessExtractor))
     });
-    let tls = node.tls.clone();
-    tasks.spawn_job("acme-challenges", parts, move |parts| {
-        acme::challenges::run(parts, tls.clone())
-    });
-    tasks.spawn_job("acme", parts, acme::run);
+    posthouse_certificates::start_acme(parts, node.tls.clone(), tasks);
     let host = node.config.host.clone();
     tasks.spawn_graceful_job("syslog", &parts.directory, move |directory, stop| {
         logging::forward_to_syslog(host.clone(), move || directory.text(key::SYSLOG), stop)

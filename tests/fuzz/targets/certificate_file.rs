@@ -1,5 +1,5 @@
 //! Fuzzes the parsers of PFX files and PKCS #7 bundles. See
-//! [`posthouse_api::fuzz_certificate_file`].
+//! [`posthouse_certificates::admin::fuzz_certificate_file`].
 #![no_main]
 
 /// A PFX file without contents.
@@ -8,5 +8,5 @@ const SEEDS: &[&[u8]] = &[
 ];
 
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
-    posthouse_api::fuzz_certificate_file(data)
+    posthouse_certificates::admin::fuzz_certificate_file(data)
 });

@@ -109,12 +109,6 @@ pub use imports::fuzz_table;
 pub use login_failures::newest_failures;
 pub(crate) use mailing_lists::links::one_click_router;
 pub(crate) use session::login_error;
-#[doc(hidden)]
-pub use tls::fuzz_certificate_file;
-pub use tls::{
-    ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,
-    SERVER_CERTIFICATE_SECRET,
-};
 
 /// Builds the API routes, each guarded by [`access::enforce`].
 pub(crate) fn router(context: Arc<HttpContext>) -> Router {

@@ -14,6 +14,7 @@ use posthouse_alerts::Alerts;
 use posthouse_api_types::{LocalToken, SourceEntryPreview, SourcePreview, SourceReport};
 use posthouse_auth::{Authenticator, ServerTls};
 use posthouse_calendar::CalendarService;
+use posthouse_certificates::admin::CertificateContext;
 use posthouse_cluster::{Environment, GroupStatus, Timestamp, env::BoxFuture};
 use posthouse_devices::DeviceService;
 use posthouse_directory::{Directory, SourceId, SourceSpec};
@@ -80,6 +81,17 @@ pub struct HttpContext {
 }
 
 impl HttpContext {
+    /// Returns the context in which certificates are administered.
+    pub(crate) fn certificates(&self) -> CertificateContext {
+        CertificateContext {
+            directory: self.directory.clone(),
+            auth: self.auth.clone(),
+            tls: self.tls.clone(),
+            env: self.env.clone(),
+            host: self.host.clone(),
+        }
+    }
+
     /// Returns the context in which `caller` administers accounts.
     pub(crate) fn admin(&self, caller: &crate::Caller) -> AdminContext {
         AdminContext {

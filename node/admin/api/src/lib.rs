@@ -22,13 +22,10 @@ mod problem;
 mod web_ui;
 
 pub use api::NodeConnections;
-pub use api::jobs::local_jobs;
-pub use api::{
-    ACME_STATE_SECRET, AcmeNames, AcmeState, ExpiryWarning, INTERNAL_CA_SECRET, KeyPair,
-    QueueBacklog, SERVER_CERTIFICATE_SECRET, findings, newest_failures, refresh_queue_backlog,
-};
 #[doc(hidden)]
-pub use api::{fuzz_certificate_file, fuzz_table};
+pub use api::fuzz_table;
+pub use api::jobs::local_jobs;
+pub use api::{QueueBacklog, findings, newest_failures, refresh_queue_backlog};
 pub use caller::{Caller, Permission};
 pub use context::{
     BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,

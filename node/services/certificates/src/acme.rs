@@ -15,12 +15,12 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::Result;
 use instant_acme::ChallengeType;
-use posthouse_api::{ACME_STATE_SECRET, AcmeNames, AcmeState, KeyPair, SERVER_CERTIFICATE_SECRET};
 use posthouse_auth::{CertificateInfo, ServerTls};
 use posthouse_cluster::{Backoff, Timestamp};
 use posthouse_directory::{Actor, key};
 use posthouse_jobs::{Job, Leadership, NodeState};
 
+use crate::{ACME_STATE_SECRET, AcmeNames, AcmeState, KeyPair, SERVER_CERTIFICATE_SECRET};
 use http::AcmeHttpClient;
 use order::{AcmeConfig, AcmeError, ChallengePublisher};
 use renewal::{Renewal, RenewalInfo};

@@ -1,39 +1,39 @@
-//! The TLS certificate that all nodes present to clients.
+//! Administration of the TLS certificate that all nodes present to clients.
 
 mod chain;
-mod expiry;
 mod import;
-mod names;
 mod pkcs12;
 mod request;
-mod stored;
 mod validity;
 
-use std::sync::Arc;
-
-use axum::{
-    Json,
-    extract::State,
-    http::{StatusCode, header},
-    response::IntoResponse,
-};
 use posthouse_alerts::{Finding, kind};
-use posthouse_api_macros::operation;
 use posthouse_api_types::{
     HandshakeFailureView, OrdersView, PresentedCertificate, TlsInput, TlsView,
 };
-use posthouse_auth::{CertificateInfo, HandshakeFailure, ServerTls, key_type};
-use posthouse_directory::{NodeInfo, key};
+use posthouse_auth::{Authenticator, CertificateInfo, HandshakeFailure, ServerTls, key_type};
+use posthouse_cluster::Environment;
+use posthouse_directory::{Actor, Directory, NodeInfo, key};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use zeroize::Zeroizing;
 
-pub use expiry::ExpiryWarning;
-pub use names::AcmeNames;
-pub use stored::{
-    ACME_STATE_SECRET, AcmeState, INTERNAL_CA_SECRET, KeyPair, SERVER_CERTIFICATE_SECRET,
+use crate::{
+    ACME_STATE_SECRET, AcmeNames, AcmeState, CertificateError, ExpiryWarning, INTERNAL_CA_SECRET,
+    KeyPair, SERVER_CERTIFICATE_SECRET,
 };
 
-use crate::{Caller, HttpContext, Input, Problem};
+pub use import::install_pkcs12;
+pub use request::{complete_request, create_request, remove_request};
+
+/// The state of the node on which certificates are administered.
+pub struct CertificateContext {
+    pub directory: Directory,
+    pub auth: Authenticator,
+    /// The certificates of this node's listeners.
+    pub tls: ServerTls,
+    pub env: Environment,
+    /// The host name of this node.
+    pub host: String,
+}
 
 fn handshake_failure_view(failure: HandshakeFailure, now: u64) -> HandshakeFailureView {
     let age = u64::try_from(failure.age.as_millis()).unwrap_or(u64::MAX);
@@ -44,20 +44,13 @@ fn handshake_failure_view(failure: HandshakeFailure, now: u64) -> HandshakeFailu
     }
 }
 
-/// Returns the certificate that is presented to clients.
-#[operation(GET "/tls", Read, tag = "settings")]
-async fn get_tls(State(context): State<Arc<HttpContext>>) -> Result<Json<TlsView>, Problem> {
-    view(&context).map(Json)
-}
-
-/// Installs a certificate. All nodes use it within seconds.
-#[operation(PUT "/tls", Full, tag = "settings")]
-async fn put_tls(
-    State(context): State<Arc<HttpContext>>,
-    caller: Caller,
-    Input(input): Input<TlsInput>,
-) -> Result<Json<TlsView>, Problem> {
-    check_acme_disabled(&context)?;
+/// Installs one or two certificates for all nodes.
+pub async fn install_pem(
+    context: &CertificateContext,
+    actor: Actor,
+    input: TlsInput,
+) -> Result<(), CertificateError> {
+    check_acme_disabled(context)?;
     let now = (context.env.clock.now().0 / 1000) as i64;
     let mut given = validate_key_pair(input.certificate, input.key, ["certificate", "key"], now)?;
     given.second = match (input.second_certificate, input.second_key) {
@@ -72,7 +65,7 @@ async fn put_tls(
             )?;
             let kinds = [&given, &second].map(|pair| key_type(pair.key.as_bytes()).ok());
             if kinds[0] == kinds[1] {
-                return Err(Problem::invalid(
+                return Err(CertificateError::invalid(
                     "second_key",
                     "both keys have the same type: one must be RSA and the other ECDSA",
                 ));
@@ -81,20 +74,16 @@ async fn put_tls(
         }
     };
     let auth = &context.auth;
-    auth.put_secret(caller.actor, SERVER_CERTIFICATE_SECRET, &given.to_bytes()).await?;
-    view(&context).map(Json)
+    auth.put_secret(actor, SERVER_CERTIFICATE_SECRET, &given.to_bytes()).await?;
+    Ok(())
 }
 
 /// Removes the installed certificate, if any. All nodes issue new ones from the internal CA.
-#[operation(DELETE "/tls", Full, tag = "settings")]
-async fn remove_tls(
-    State(context): State<Arc<HttpContext>>,
-    caller: Caller,
-) -> Result<Json<TlsView>, Problem> {
-    check_acme_disabled(&context)?;
+pub async fn reset(context: &CertificateContext, actor: Actor) -> Result<(), CertificateError> {
+    check_acme_disabled(context)?;
     // Secrets cannot be removed, so store an empty value.
-    context.auth.put_secret(caller.actor, SERVER_CERTIFICATE_SECRET, b"").await?;
-    view(&context).map(Json)
+    context.auth.put_secret(actor, SERVER_CERTIFICATE_SECRET, b"").await?;
+    Ok(())
 }
 
 /// Parses arbitrary bytes as a PFX file and as a certificate or PKCS #7 bundle, for fuzzing.
@@ -106,15 +95,15 @@ pub fn fuzz_certificate_file(bytes: &[u8]) {
 
 /// Installs a chain and its key for all nodes. Errors refer to the request field `field`.
 async fn install(
-    context: &HttpContext,
-    caller: &Caller,
+    context: &CertificateContext,
+    actor: Actor,
     chain: String,
     key: Zeroizing<String>,
     field: &str,
-) -> Result<(), Problem> {
+) -> Result<(), CertificateError> {
     let now = (context.env.clock.now().0 / 1000) as i64;
     let stored = validate_key_pair(chain, key, [field, field], now)?.to_bytes();
-    Ok(context.auth.put_secret(caller.actor.clone(), SERVER_CERTIFICATE_SECRET, &stored).await?)
+    Ok(context.auth.put_secret(actor, SERVER_CERTIFICATE_SECRET, &stored).await?)
 }
 
 /// Checks that a certificate has not expired and matches its key.
@@ -123,46 +112,29 @@ fn validate_key_pair(
     key: Zeroizing<String>,
     [certificate_field, key_field]: [&str; 2],
     now: i64,
-) -> Result<KeyPair, Problem> {
+) -> Result<KeyPair, CertificateError> {
     let found = CertificateInfo::from_pem(certificate.as_bytes())
-        .map_err(|error| Problem::invalid(certificate_field, error.to_string()))?;
+        .map_err(|error| CertificateError::invalid(certificate_field, error.to_string()))?;
     if found.validity.1 < now {
-        return Err(Problem::invalid(certificate_field, "the certificate has expired"));
+        return Err(CertificateError::invalid(certificate_field, "the certificate has expired"));
     }
     ServerTls::new(certificate.as_bytes(), key.as_bytes())
-        .map_err(|error| Problem::invalid(key_field, error.to_string()))?;
+        .map_err(|error| CertificateError::invalid(key_field, error.to_string()))?;
     Ok(KeyPair { certificate, key, ..KeyPair::default() })
 }
 
 /// Fails while ACME is enabled, because an ordered certificate would soon replace an installed one.
-fn check_acme_disabled(context: &HttpContext) -> Result<(), Problem> {
-    if !context.directory.flag(key::ACME) {
-        return Ok(());
-    }
-    let message = "certificates are currently obtained automatically with ACME";
-    let remedy = format!("Set {} to false first.", key::ACME);
-    Err(Problem::new(StatusCode::CONFLICT, "ordered", message).remedy(remedy))
+fn check_acme_disabled(context: &CertificateContext) -> Result<(), CertificateError> {
+    if context.directory.flag(key::ACME) { Err(CertificateError::AcmeEnabled) } else { Ok(()) }
 }
 
-/// Downloads the certificate of the internal CA, for clients to trust.
-#[operation(GET "/tls/ca", Authenticated,
-    alias = "/tls/authority" as "get_tls_authority", operation_id = "get_tls_ca", tag = "settings",
-    responses((status = 200, content_type = "application/x-pem-file", body = String)))]
-async fn get_tls_authority(
-    State(context): State<Arc<HttpContext>>,
-) -> Result<impl IntoResponse, Problem> {
-    let ca = secret(&context, INTERNAL_CA_SECRET);
-    let ca = ca.ok_or_else(|| Problem::not_found("certificate authority"))?;
-    let disposition = "attachment; filename=\"posthouse-ca.pem\"";
-    let headers = [
-        (header::CONTENT_TYPE, "application/x-pem-file"),
-        (header::CONTENT_DISPOSITION, disposition),
-    ];
-    Ok((headers, ca.certificate))
+/// Returns the certificate of the internal CA in PEM.
+pub fn internal_ca_pem(context: &CertificateContext) -> Option<String> {
+    secret(context, INTERNAL_CA_SECRET).map(|ca| ca.certificate)
 }
 
 /// Returns the certificate of the internal CA if clients have to trust it.
-pub(super) fn internal_ca(context: &HttpContext) -> Option<CertificateDer<'static>> {
+pub fn internal_ca(context: &CertificateContext) -> Option<CertificateDer<'static>> {
     if secret(context, SERVER_CERTIFICATE_SECRET).is_some() {
         return None;
     }
@@ -170,11 +142,12 @@ pub(super) fn internal_ca(context: &HttpContext) -> Option<CertificateDer<'stati
     CertificateDer::from_pem_slice(ca.certificate.as_bytes()).ok()
 }
 
-fn secret(context: &HttpContext, name: &str) -> Option<KeyPair> {
+fn secret(context: &CertificateContext, name: &str) -> Option<KeyPair> {
     context.auth.secret(name).and_then(|bytes| KeyPair::from_bytes(&bytes).ok())
 }
 
-fn view(context: &HttpContext) -> Result<TlsView, Problem> {
+/// Describes the certificates, the ACME orders and the pending signing request.
+pub fn view(context: &CertificateContext) -> Result<TlsView, CertificateError> {
     let extra_names = context.directory.shared_certificate_names();
     let now = context.env.clock.now().0;
     let kinds = context.tls.key_types().into_iter().map(str::to_owned).collect();
@@ -190,8 +163,7 @@ fn view(context: &HttpContext) -> Result<TlsView, Problem> {
         ends: u64::try_from(found.validity.1).unwrap_or_default() * 1000,
     });
     let read = |pair: &KeyPair| {
-        CertificateInfo::from_pem(pair.certificate.as_bytes())
-            .map_err(|error| Problem::internal(&error.to_string()))
+        CertificateInfo::from_pem(pair.certificate.as_bytes()).map_err(CertificateError::internal)
     };
     if let Some(given) = secret(context, SERVER_CERTIFICATE_SECRET) {
         let found = read(&given)?;
@@ -231,7 +203,7 @@ fn view(context: &HttpContext) -> Result<TlsView, Problem> {
     })
 }
 
-fn orders_view(context: &HttpContext) -> OrdersView {
+fn orders_view(context: &CertificateContext) -> OrdersView {
     let found = orders(context);
     let agreed = found.is_some();
     let found = found.unwrap_or_default();
@@ -248,7 +220,7 @@ fn orders_view(context: &HttpContext) -> OrdersView {
 }
 
 /// Returns the ACME state, or `None` if ACME is disabled.
-fn orders(context: &HttpContext) -> Option<AcmeState> {
+fn orders(context: &CertificateContext) -> Option<AcmeState> {
     if !context.directory.flag(key::ACME) {
         return None;
     }
@@ -267,7 +239,7 @@ fn orders(context: &HttpContext) -> Option<AcmeState> {
 }
 
 /// Returns a warning if the certificate that this node presents expires soon.
-fn expiry_warning(context: &HttpContext) -> Option<ExpiryWarning> {
+fn expiry_warning(context: &CertificateContext) -> Option<ExpiryWarning> {
     let now = (context.env.clock.now().0 / 1000) as i64;
     ExpiryWarning::for_certificate(
         &context.tls.certificate_info()?,
@@ -279,22 +251,21 @@ fn expiry_warning(context: &HttpContext) -> Option<ExpiryWarning> {
 
 /// Records that an administrator has accepted the ACME CA's terms of service, so that an order that
 /// was waiting for consent is retried immediately.
-pub(super) async fn record_acme_consent(
-    context: &HttpContext,
-    caller: &Caller,
-) -> Result<(), Problem> {
+pub async fn record_acme_consent(
+    context: &CertificateContext,
+    actor: Actor,
+) -> Result<(), CertificateError> {
     let Some(stored) = context.auth.secret(ACME_STATE_SECRET) else { return Ok(()) };
     let reset = AcmeState {
         last_request: String::new(),
         asks_consent: false,
         ..AcmeState::from_bytes(&stored)
     };
-    let actor = caller.actor.clone();
     Ok(context.auth.put_secret(actor, ACME_STATE_SECRET, &reset.to_bytes()).await?)
 }
 
 /// Returns the certificate problems that administrators should see before clients are affected.
-pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
+pub fn findings(context: &CertificateContext) -> Vec<Finding> {
     let mut all = Vec::from_iter(expiry_warning(context).map(ExpiryWarning::into_finding));
     all.extend(validity::not_yet_valid(context));
     all.extend(validity::ca_expiry(context));

@@ -34,7 +34,7 @@ const RENEW_BEFORE_DAYS: i64 = 40;
 
 /// Loads or issues the certificates of a node that clients reach as `host`. The host name is empty
 /// before set-up.
-pub(crate) fn prepare(folder: &Path, host: &str) -> Result<ServerTls> {
+pub fn prepare(folder: &Path, host: &str) -> Result<ServerTls> {
     let (first, others) = load_or_issue(folder, host, &[])?;
     let others: Vec<PemPair<'_>> = others.iter().map(CertifiedKeyPem::as_pem).collect();
     ServerTls::with_certificates(first.as_pem(), &others)
@@ -43,12 +43,7 @@ pub(crate) fn prepare(folder: &Path, host: &str) -> Result<ServerTls> {
 
 /// Reloads the certificate files. If they are unusable, the current certificates remain in use.
 /// `extra_names` are additional names for certificates issued by the built-in CA.
-pub(crate) fn reload(
-    folder: &Path,
-    host: &str,
-    extra_names: &[String],
-    tls: &ServerTls,
-) -> Result<()> {
+pub fn reload(folder: &Path, host: &str, extra_names: &[String], tls: &ServerTls) -> Result<()> {
     let (first, others) = load_or_issue(folder, host, extra_names)?;
     let others: Vec<PemPair<'_>> = others.iter().map(CertifiedKeyPem::as_pem).collect();
     tls.replace_with(first.as_pem(), &others)

@@ -44,7 +44,7 @@ fn unique(names: Vec<String>) -> Vec<String> {
 
 /// Returns whether the host of a URL is a public name.
 fn has_public_host(url: &str) -> bool {
-    let url = url.parse::<axum::http::Uri>().ok();
+    let url = url.parse::<hyper::Uri>().ok();
     url.and_then(|url| url.host().map(is_public)).unwrap_or_default()
 }
 

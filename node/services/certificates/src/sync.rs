@@ -9,7 +9,6 @@ use std::{
 };
 
 use anyhow::{Context, Result};
-use posthouse_api::{INTERNAL_CA_SECRET, KeyPair, SERVER_CERTIFICATE_SECRET};
 use posthouse_datadir::{
     tls::{CA, CA_KEY, NODE_CERT, NODE_CERT_RSA, SHARED, SHARED_SECOND},
     write_file,
@@ -18,10 +17,10 @@ use posthouse_directory::Actor;
 use posthouse_jobs::NodeState;
 use time::OffsetDateTime;
 
-use crate::certificates::ca;
+use crate::{INTERNAL_CA_SECRET, KeyPair, SERVER_CERTIFICATE_SECRET, files::ca};
 
 /// Keeps the certificate files in sync with the directory.
-pub(super) struct CertificateSync {
+pub struct CertificateSync {
     parts: NodeState,
     folder: PathBuf,
     names: Vec<String>,
@@ -44,7 +43,7 @@ struct SyncState {
 }
 
 impl CertificateSync {
-    pub(super) fn new(parts: NodeState, folder: PathBuf) -> Self {
+    pub fn new(parts: NodeState, folder: PathBuf) -> Self {
         let applied_certificate = parts.directory.secret(SERVER_CERTIFICATE_SECRET);
         Self {
             parts,
@@ -57,12 +56,12 @@ impl CertificateSync {
     }
 
     /// Returns the additional names that the certificate should cover.
-    pub(super) fn names(&self) -> Vec<String> {
+    pub fn names(&self) -> Vec<String> {
         self.names.clone()
     }
 
     /// Updates the files, and returns whether the files or the additional names changed.
-    pub(super) async fn sync(&mut self) -> bool {
+    pub async fn sync(&mut self) -> bool {
         let changed = match self.try_sync().await {
             Ok(changed) => {
                 self.last_error = None;

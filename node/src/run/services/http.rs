@@ -7,8 +7,9 @@ use anyhow::{Context, Result};
 use posthouse_activesync::ActiveSync;
 use posthouse_api::{Backups, HttpContext};
 use posthouse_api_types::LocalToken;
-use posthouse_auth::ServerTls;
+use posthouse_auth::{Authenticator, ServerTls};
 use posthouse_calendar::{CalendarService, CalendarServiceState};
+use posthouse_certificates::http_challenge_response;
 use posthouse_dav::{DavContext, DavState};
 use posthouse_ews::Ews;
 use posthouse_http::Peer;
@@ -27,7 +28,7 @@ use super::{
 };
 use crate::{
     run::{
-        VERSION, acme, alerts, backups::BackupService, push_client::HttpsPushClient,
+        VERSION, alerts, backups::BackupService, push_client::HttpsPushClient,
         remote_images::RemoteImageFetcher,
     },
     web_ui::WEB_UI,
@@ -76,7 +77,7 @@ pub(super) fn router(
     let router = posthouse_api::router(api.clone(), &WEB_UI).merge(scim_router(api.clone()));
     let router = router.merge(free_busy);
     // The CA follows the redirect of a proxy that sends all requests on port 80 to HTTPS.
-    let challenges = acme::challenges::http_router(auth.clone());
+    let challenges = challenge_router(auth.clone());
     let router = router.merge(posthouse_http::with_response_layers(challenges));
     let router = posthouse_api::with_jmap(router, posthouse_jmap::router(jmap.clone()), api);
     let dav = posthouse_dav::router(Arc::new(dav));
@@ -85,6 +86,10 @@ pub(super) fn router(
     let router = posthouse_http::with_ews(router, ews, auth.clone(), directory.clone());
     let activesync = posthouse_activesync::router(Arc::new(activesync));
     (posthouse_http::with_activesync(router, activesync, auth, directory), jmap)
+}
+
+fn challenge_router(auth: Authenticator) -> axum::Router {
+    posthouse_http::acme_challenge_router(move |token| http_challenge_response(&auth, token))
 }
 
 fn scim_router(api: Arc<HttpContext>) -> axum::Router {
@@ -105,7 +110,7 @@ pub(super) fn plain_router(node: &NodeResources<'_>, https_port: u16) -> axum::R
         let (directory, host) = (directory.clone(), host.clone());
         move || directory.public_origin(https_port).unwrap_or_else(|| (host.clone(), https_port))
     });
-    let challenges = acme::challenges::http_router(auth.clone());
+    let challenges = challenge_router(auth.clone());
     let settings =
         move || posthouse_http::ClientSettings::load(&directory, &auth, &host, https_port);
     posthouse_http::autodiscover_router(settings).merge(challenges).merge(redirect)

@@ -23,7 +23,13 @@ const INTERFACES: &[&str] = &["node/admin/api-types", "node/admin/datadir", "nod
 
 /// The services that implement administration. Only these may use [`INTERFACES`], and only the
 /// admin layer and the binary may use them, so that an edit to an API type rebuilds no protocol.
-const ADMIN_SERVICES: &[&str] = &["node/services/accounts"];
+const ADMIN_SERVICES: &[&str] = &[
+    "node/services/accounts",
+    "node/services/antivirus",
+    "node/services/certificates",
+    "node/services/control",
+    "node/services/logging",
+];
 
 fn layer(folder: &str) -> Option<usize> {
     let covers =

@@ -2,9 +2,9 @@
 
 use posthouse_api_types::{ChecklistItem, ChecklistState};
 use posthouse_auth::CertificateInfo;
+use posthouse_certificates::{INTERNAL_CA_SECRET, KeyPair};
 use posthouse_directory::{AccountFilter, AccountState, key, parse_hosts};
 
-use super::{INTERNAL_CA_SECRET, KeyPair};
 use crate::HttpContext;
 
 /// The number of user accounts that are examined to find two that can sign in.

@@ -8,11 +8,11 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_api_macros::operation;
+use posthouse_certificates::admin::internal_ca;
 use posthouse_directory::{Account, key};
 use posthouse_http::profile::{AppleProfile, CONTENT_TYPE, Ports, SignError, sign};
 use posthouse_mime::utc;
 
-use super::tls::internal_ca;
 use crate::{Caller, HttpContext, Problem};
 
 /// Returns a configuration profile for iPhone, iPad and Mac that sets up the caller's mail,
@@ -98,7 +98,7 @@ fn signed_profile(
         ldap: true,
         dav: "/dav/",
         ports: Ports { https, ..Ports::default() },
-        ca: internal_ca(context),
+        ca: internal_ca(&context.certificates()),
     };
     let plist = render(&profile).into_bytes();
     let at = utc::date_time(context.env.clock.now().seconds()).unwrap_or(utc::EPOCH);

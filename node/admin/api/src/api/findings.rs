@@ -11,7 +11,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use posthouse_alerts::{Finding, kind};
 use posthouse_directory::UnreadableDocument;
 
-use super::{client_host_name, floating_address, mobile_devices, tls, trusted_proxies};
+use super::{client_host_name, floating_address, mobile_devices, trusted_proxies};
 use crate::{HttpContext, PeerHealth, health};
 pub(super) use queue::queue_summary;
 pub use queue::{QueueBacklog, refresh_queue_backlog};
@@ -39,7 +39,7 @@ pub async fn findings(context: &HttpContext) -> Vec<Finding> {
     all.extend(super::clock::finding(context));
     all.extend(host::clock(context));
     all.extend(host::resolver(context));
-    all.extend(tls::findings(context));
+    all.extend(posthouse_certificates::admin::findings(&context.certificates()));
     all.extend(client_host_name::finding(context));
     all.extend(trusted_proxies::findings(context));
     all.extend(super::jobs::findings(context));

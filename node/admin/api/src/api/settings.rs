@@ -5,13 +5,13 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{SettingInput, SettingView};
+use posthouse_certificates::admin::record_acme_consent;
 use posthouse_directory::{
     Change, SETTINGS, SettingChange, SettingSpec, SettingType, key, resolve_setting,
 };
 use posthouse_filter::scan::ScannerAddress;
 use serde_json::Value;
 
-use super::tls;
 use crate::{Caller, HttpContext, Input, Problem, admin_networks, problem::PathParams};
 
 fn view(context: &HttpContext, spec: &SettingSpec) -> SettingView {
@@ -91,7 +91,7 @@ async fn set_setting(
     let change = Change::Set(SettingChange { name: spec.name.to_owned(), value });
     context.directory.change(caller.actor.clone(), change).await?;
     if spec.name == key::ACME && context.directory.flag(key::ACME) {
-        tls::record_acme_consent(&context, &caller).await?;
+        record_acme_consent(&context.certificates(), caller.actor).await?;
     }
     Ok(Json(view(&context, spec)))
 }

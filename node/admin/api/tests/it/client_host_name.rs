@@ -1,6 +1,6 @@
 //! Tests that clients are given the client host name and the public URL, and the related findings.
 
-use posthouse_api::AcmeNames;
+use posthouse_certificates::AcmeNames;
 use posthouse_directory::{Change, NodeInfo, Rights, key};
 use serde_json::{Value, json};
 

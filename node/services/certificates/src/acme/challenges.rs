@@ -4,16 +4,17 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, ensure};
-use posthouse_api::{ACME_STATE_SECRET, AcmeState};
 use posthouse_auth::{Authenticator, ServerTls};
 use posthouse_jobs::{Job, NodeState};
 use rcgen::{CertificateParams, CustomExtension, KeyPair};
+
+use crate::{ACME_STATE_SECRET, AcmeState};
 
 /// The interval at which the directory is checked for new challenges.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Keeps this node's challenge responses in sync with the directory until the future is dropped.
-pub(in crate::run) async fn run(parts: NodeState, tls: ServerTls) {
+pub(crate) async fn run(parts: NodeState, tls: ServerTls) {
     let mut seen: Option<Arc<Vec<u8>>> = None;
     let mut installed = Vec::new();
     let mut job = Job::every(POLL_INTERVAL, &parts.env).start_immediately();
@@ -34,13 +35,11 @@ pub(in crate::run) async fn run(parts: NodeState, tls: ServerTls) {
     }
 }
 
-/// Builds the route for http-01, which reads the responses from this node's copy of the directory.
-pub(in crate::run) fn http_router(auth: Authenticator) -> axum::Router {
-    posthouse_http::acme_challenge_router(move |token| {
-        let state = AcmeState::from_bytes(&auth.secret(ACME_STATE_SECRET)?);
-        let found = state.http_challenges.into_iter().find(|(pending, _)| pending == token);
-        found.map(|(_, response)| response)
-    })
+/// Returns the response to the http-01 challenge `token`, from this node's copy of the directory.
+pub fn http_challenge_response(auth: &Authenticator, token: &str) -> Option<String> {
+    let state = AcmeState::from_bytes(&auth.secret(ACME_STATE_SECRET)?);
+    let found = state.http_challenges.into_iter().find(|(pending, _)| pending == token);
+    found.map(|(_, response)| response)
 }
 
 fn install_challenges(tls: &ServerTls, challenges: &[(String, String)]) -> Result<()> {

@@ -9,13 +9,13 @@ use instant_acme::{
     Account, AccountCredentials, AuthorizationStatus, ChallengeType, Error, Identifier, NewAccount,
     NewOrder, Order, OrderStatus, Problem, RetryPolicy,
 };
-use posthouse_api::{AcmeState, KeyPair};
 use rcgen::{CertificateParams, DistinguishedName};
 use ring::digest;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
 use super::{challenges::to_hex, http::AcmeHttpClient, renewal::certificate_id};
+use crate::{AcmeState, KeyPair};
 
 /// How long the CA is polled while it validates the challenges and while it issues the certificate.
 const POLL_POLICY: RetryPolicy =

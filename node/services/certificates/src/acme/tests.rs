@@ -1,9 +1,9 @@
 use posthouse_directory::{Change, SettingChange};
+use posthouse_testkit::TestNode;
 use rcgen::{CertificateParams, KeyPair as Key};
 use time::{Duration as Days, OffsetDateTime};
 
 use super::*;
-use crate::run::testing;
 
 const DAY: u64 = 86_400_000;
 
@@ -164,9 +164,8 @@ fn now() -> Timestamp {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn install_does_not_override_concurrent_changes() {
-    let folder = tempfile::tempdir().unwrap();
-    let open = testing::node(folder.path()).await;
-    let parts = open.parts.clone();
+    let mut node = TestNode::builder().start().await;
+    let parts = node.state();
     let manager = AcmeManager { parts: parts.clone(), propagation_delay: Duration::ZERO };
     let set = async |value: &str| {
         let (name, value) = (key::ACME.to_owned(), Some(value.to_owned()));
@@ -193,5 +192,5 @@ async fn install_does_not_override_concurrent_changes() {
     set("false").await;
     manager.install(&ordered, before().as_ref()).await.unwrap();
     assert!(installed() == Some(uploaded));
-    open.node.shutdown().await.unwrap();
+    node.shutdown().await;
 }

@@ -1,21 +1,20 @@
 //! Certificate signing requests (RFC 2986). The private key is stored as an encrypted secret, so
 //! any node can complete a request, and the API never returns the key.
 
-use std::{process::Stdio, sync::Arc};
+use std::process::Stdio;
 
-use axum::{Json, extract::State, http::StatusCode};
-use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    SignedCertificateInput, SigningRequestInput, SigningRequestView, TlsKeyType, TlsView,
+    InvalidField, SignedCertificateInput, SigningRequestInput, SigningRequestView, TlsKeyType,
+    validate,
 };
-use posthouse_directory::parse_hosts;
+use posthouse_directory::{Actor, parse_hosts};
 use rcgen::{CertificateParams, DistinguishedName, DnType, DnValue, string::PrintableString};
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 use zeroize::Zeroizing;
 
-use super::{chain, check_acme_disabled, install, view};
-use crate::{Caller, HttpContext, Input, Problem, validate};
+use super::{CertificateContext, chain, check_acme_disabled, install};
+use crate::CertificateError;
 
 /// The name of the secret that holds the [`PendingRequest`].
 const REQUEST_SECRET: &str = "tls.request";
@@ -31,90 +30,79 @@ struct PendingRequest {
     key: Zeroizing<String>,
 }
 
-fn load(context: &HttpContext) -> Option<PendingRequest> {
+fn load(context: &CertificateContext) -> Option<PendingRequest> {
     serde_json::from_slice(&context.auth.secret(REQUEST_SECRET)?).ok()
 }
 
-pub(super) fn pending(context: &HttpContext) -> Option<SigningRequestView> {
+pub(super) fn pending(context: &CertificateContext) -> Option<SigningRequestView> {
     load(context).map(|pending| pending.request)
-}
-
-fn no_request() -> Problem {
-    Problem::not_found("certificate signing request")
 }
 
 /// Fails if a request is pending, because replacing its key would make the certificate that a CA
 /// issues for it useless.
-fn check_none_pending(context: &HttpContext) -> Result<(), Problem> {
-    if load(context).is_none() {
-        return Ok(());
-    }
-    let message = "a certificate signing request is already pending";
-    Err(Problem::new(StatusCode::CONFLICT, "exists", message)
-        .remedy("Complete or delete that request first."))
+fn check_none_pending(context: &CertificateContext) -> Result<(), CertificateError> {
+    if load(context).is_none() { Ok(()) } else { Err(CertificateError::RequestPending) }
 }
 
-/// Creates a private key and a certificate signing request (CSR). The current certificate stays in
-/// use until the request is completed.
-#[operation(POST "/tls/request", Full, tag = "settings")]
-async fn create_tls_request(
-    State(context): State<Arc<HttpContext>>,
-    caller: Caller,
-    Input(input): Input<SigningRequestInput>,
-) -> Result<Json<SigningRequestView>, Problem> {
+/// Creates a private key and a signing request.
+pub async fn create_request(
+    context: &CertificateContext,
+    actor: Actor,
+    input: &SigningRequestInput,
+) -> Result<SigningRequestView, CertificateError> {
     let names = validate_names(&input.names)?;
-    let subject = subject(&input, &names)?;
+    let subject = subject(input, &names)?;
     let key = generate_key(input.key_type).await?;
-    let pem = sign(&names, subject, &key).map_err(|error| Problem::internal(&error.to_string()))?;
+    let pem = sign(&names, subject, &key).map_err(CertificateError::internal)?;
     let created = context.env.clock.now().0;
     let request = SigningRequestView { names, key_type: input.key_type, created, pem };
     let pending = PendingRequest { request, key };
     let stored = serde_json::to_vec(&pending);
-    let stored = Zeroizing::new(stored.map_err(|error| Problem::internal(&error.to_string()))?);
+    let stored = Zeroizing::new(stored.map_err(CertificateError::internal)?);
     // The check comes last, because another request can be created while the key is generated.
-    check_none_pending(&context)?;
-    context.auth.put_secret(caller.actor, REQUEST_SECRET, &stored).await?;
-    Ok(Json(pending.request))
+    check_none_pending(context)?;
+    context.auth.put_secret(actor, REQUEST_SECRET, &stored).await?;
+    Ok(pending.request)
 }
 
-/// Completes the pending request: installs the certificate that a CA issued for it. All nodes use
-/// it within seconds.
-#[operation(PUT "/tls/request/certificate", Full, tag = "settings")]
-async fn complete_tls_request(
-    State(context): State<Arc<HttpContext>>,
-    caller: Caller,
-    Input(input): Input<SignedCertificateInput>,
-) -> Result<Json<TlsView>, Problem> {
-    check_acme_disabled(&context)?;
-    let key = load(&context).ok_or_else(no_request)?.key;
-    let invalid = |message: &str| Problem::invalid("certificate", message);
+/// Installs the certificate that a CA issued for the pending request.
+pub async fn complete_request(
+    context: &CertificateContext,
+    actor: Actor,
+    input: &SignedCertificateInput,
+) -> Result<(), CertificateError> {
+    check_acme_disabled(context)?;
+    let key = load(context).ok_or(CertificateError::NoRequest)?.key;
+    let invalid = |message: &str| CertificateError::invalid("certificate", message);
     let certificates = chain::read_certificates(&input.certificate)
         .map_err(|_| invalid("this is neither a certificate nor a PKCS #7 bundle"))?;
     let chain = chain::for_key(&certificates, &key)
         .ok_or_else(|| invalid("the certificate was not issued for the pending request"))?;
-    install(&context, &caller, chain, key, "certificate").await?;
-    context.auth.put_secret(caller.actor, REQUEST_SECRET, b"").await?;
-    view(&context).map(Json)
+    install(context, actor.clone(), chain, key, "certificate").await?;
+    context.auth.put_secret(actor, REQUEST_SECRET, b"").await?;
+    Ok(())
 }
 
 /// Deletes the pending request and its private key.
-#[operation(DELETE "/tls/request", Full, tag = "settings", responses((status = 204)))]
-async fn remove_tls_request(
-    State(context): State<Arc<HttpContext>>,
-    caller: Caller,
-) -> Result<StatusCode, Problem> {
-    if load(&context).is_none() {
-        return Err(no_request());
+pub async fn remove_request(
+    context: &CertificateContext,
+    actor: Actor,
+) -> Result<(), CertificateError> {
+    if load(context).is_none() {
+        return Err(CertificateError::NoRequest);
     }
     // Secrets cannot be removed, so store an empty value.
-    context.auth.put_secret(caller.actor, REQUEST_SECRET, b"").await?;
-    Ok(StatusCode::NO_CONTENT)
+    context.auth.put_secret(actor, REQUEST_SECRET, b"").await?;
+    Ok(())
 }
 
 /// Returns the distinct names in lower-case A-labels. A name may start with `*.`.
-fn validate_names(given: &[String]) -> Result<Vec<String>, Problem> {
+fn validate_names(given: &[String]) -> Result<Vec<String>, CertificateError> {
     if !(1..=MAX_NAMES).contains(&given.len()) {
-        return Err(Problem::invalid("names", format!("enter 1 to {MAX_NAMES} host names")));
+        return Err(CertificateError::invalid(
+            "names",
+            format!("enter 1 to {MAX_NAMES} host names"),
+        ));
     }
     let mut names = Vec::new();
     for name in given {
@@ -124,7 +112,7 @@ fn validate_names(given: &[String]) -> Result<Vec<String>, Problem> {
         let hosts = parse_hosts(host).unwrap_or_default();
         let [host] = hosts.as_slice() else {
             let message = format!("{name:?} is not a host name such as mail.example.com");
-            return Err(Problem::invalid("names", message));
+            return Err(CertificateError::invalid("names", message));
         };
         let name = format!("{wildcard}{host}");
         if !names.contains(&name) {
@@ -134,14 +122,20 @@ fn validate_names(given: &[String]) -> Result<Vec<String>, Problem> {
     Ok(names)
 }
 
-fn subject(input: &SigningRequestInput, names: &[String]) -> Result<DistinguishedName, Problem> {
+fn subject(
+    input: &SigningRequestInput,
+    names: &[String],
+) -> Result<DistinguishedName, CertificateError> {
     let mut subject = DistinguishedName::new();
     let country = input.country.trim().to_ascii_uppercase();
     if !country.is_empty() {
         let is_code = country.len() == 2 && country.bytes().all(|byte| byte.is_ascii_uppercase());
         let code =
             PrintableString::try_from(country).ok().filter(|_| is_code).ok_or_else(|| {
-                Problem::invalid("country", "the country must be a two-letter code such as DE")
+                CertificateError::invalid(
+                    "country",
+                    "the country must be a two-letter code such as DE",
+                )
             })?;
         subject.push(DnType::CountryName, DnValue::PrintableString(code));
     }
@@ -168,28 +162,28 @@ fn sign(names: &[String], subject: DistinguishedName, key: &str) -> Result<Strin
 }
 
 /// Generates a private key in PEM.
-async fn generate_key(key_type: TlsKeyType) -> Result<Zeroizing<String>, Problem> {
+async fn generate_key(key_type: TlsKeyType) -> Result<Zeroizing<String>, CertificateError> {
     match key_type {
         TlsKeyType::Rsa2048 => generate_rsa_key(2048).await,
         TlsKeyType::Rsa4096 => generate_rsa_key(4096).await,
         TlsKeyType::Ecdsa => rcgen::KeyPair::generate()
             .map(|key| Zeroizing::new(key.serialize_pem()))
-            .map_err(|error| Problem::internal(&error.to_string())),
+            .map_err(CertificateError::internal),
     }
 }
 
 /// Runs openssl, as the node does for its own RSA key, because ring cannot generate RSA keys.
-async fn generate_rsa_key(bits: u32) -> Result<Zeroizing<String>, Problem> {
+async fn generate_rsa_key(bits: u32) -> Result<Zeroizing<String>, CertificateError> {
     let mut openssl = Command::new("openssl");
     openssl.args(["genpkey", "-algorithm", "RSA", "-pkeyopt"]);
     openssl.arg(format!("rsa_keygen_bits:{bits}")).stdin(Stdio::null()).kill_on_drop(true);
     let output = openssl.output().await.map_err(|error| {
-        Problem::invalid("key_type", format!("RSA keys require the openssl program: {error}"))
+        InvalidField::new("key_type", format!("RSA keys require the openssl program: {error}"))
             .remedy("Install openssl on this node, or choose an ECDSA key.")
     })?;
     if !output.status.success() {
-        return Err(Problem::internal(&String::from_utf8_lossy(&output.stderr)));
+        return Err(CertificateError::internal(String::from_utf8_lossy(&output.stderr)));
     }
     let key = String::from_utf8(output.stdout).map(Zeroizing::new);
-    key.map_err(|error| Problem::internal(&error.to_string()))
+    key.map_err(CertificateError::internal)
 }

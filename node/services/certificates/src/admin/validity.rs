@@ -4,8 +4,8 @@ use posthouse_alerts::{Finding, kind};
 use posthouse_auth::CertificateInfo;
 use posthouse_mime::utc;
 
-use super::{INTERNAL_CA_SECRET, secret};
-use crate::HttpContext;
+use super::{CertificateContext, secret};
+use crate::INTERNAL_CA_SECRET;
 
 const DAY: i64 = 86_400;
 /// The time that administrators get to distribute the renewed CA certificate.
@@ -17,7 +17,7 @@ fn date(seconds: i64) -> String {
     utc::format(seconds, "%Y-%m-%d").unwrap_or_default()
 }
 
-pub(super) fn not_yet_valid(context: &HttpContext) -> Option<Finding> {
+pub(super) fn not_yet_valid(context: &CertificateContext) -> Option<Finding> {
     let now = context.env.clock.now().seconds() as i64;
     let presented = context.tls.certificate_info().filter(|info| info.validity.0 > now)?;
     let message = format!("the TLS certificate is not valid before {}", date(presented.validity.0));
@@ -27,7 +27,7 @@ pub(super) fn not_yet_valid(context: &HttpContext) -> Option<Finding> {
 }
 
 /// Reports the expiry of a certificate of the built-in CA, if clients depend on that CA.
-pub(super) fn ca_expiry(context: &HttpContext) -> Option<Finding> {
+pub(super) fn ca_expiry(context: &CertificateContext) -> Option<Finding> {
     let ca = secret(context, INTERNAL_CA_SECRET)?;
     let current = CertificateInfo::from_pem(ca.certificate.as_bytes()).ok()?;
     if context.tls.certificate_info()?.issuer != current.issuer {

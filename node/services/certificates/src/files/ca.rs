@@ -35,9 +35,9 @@ pub(super) fn load_or_create(folder: &Path) -> Result<Issuer<'static, KeyPair>> 
 /// Returns the renewed CA if its certificate expires soon or is not valid yet. The name and the key
 /// stay the same, so clients that have the previous certificate accept what the new one issues.
 pub(crate) fn renew_if_due(
-    ca: &posthouse_api::KeyPair,
+    ca: &crate::KeyPair,
     now: OffsetDateTime,
-) -> Result<Option<posthouse_api::KeyPair>> {
+) -> Result<Option<crate::KeyPair>> {
     let (_, pem) = parse_x509_pem(ca.certificate.as_bytes()).ok().context("the CA is damaged")?;
     let current = pem.parse_x509().context("the CA is damaged")?;
     let end = current.validity().not_after.to_datetime();
@@ -84,7 +84,7 @@ mod tests {
             params.not_after = params.not_before + VALIDITY;
             let certificate = params.self_signed(&key).unwrap().pem();
             let old = CertificateInfo::from_pem(certificate.as_bytes()).unwrap();
-            let ca = posthouse_api::KeyPair {
+            let ca = crate::KeyPair {
                 certificate,
                 key: key.serialize_pem().into(),
                 ..Default::default()
