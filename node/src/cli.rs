@@ -15,7 +15,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use posthouse_appliance::ApplianceCommand;
 use posthouse_cli::{ApiCommand, CliSession, ClusterUpdateCommand, say};
 
-use crate::{logging, run::RunArguments};
+use crate::run::RunArguments;
 
 /// Self-hosted mail and groupware server. Source: AGPL-3.0-or-later.
 #[derive(Debug, Parser)]
@@ -124,16 +124,16 @@ pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
     let Arguments { data, json, command } = arguments;
     match command {
         Command::Run(run) => {
-            logging::init(run.log_format, run.log_filter.as_deref())?;
+            posthouse_logging::init(run.log_format, run.log_filter.as_deref())?;
             let outcome = crate::run::run(&data, &run).await;
-            logging::finish(outcome.as_ref().err());
+            posthouse_logging::finish(outcome.as_ref().err());
             outcome
         }
         Command::Setup(setup) => setup::setup(&data, setup).await,
         Command::Join(join) => crate::join::command(&data, join, json).await,
         Command::Ports(ports) => ports::command(&data, &ports),
         Command::AddressService { socket } => {
-            logging::init(logging::LogFormat::Text, None)?;
+            posthouse_logging::init(posthouse_logging::LogFormat::Text, None)?;
             posthouse_floating_address::serve(&socket).await
         }
         Command::Backup(command) => backup::backup(&data, command, json).await,

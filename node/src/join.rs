@@ -11,10 +11,12 @@ use posthouse_cluster::{
     env::BoxFuture,
     join::{Admission, InviteCode, JoinError, JoinRefusal, JoinRequest, request_join},
 };
+use posthouse_control::{
+    identity::{self, TrustStore},
+    listen::advertised_addresses,
+};
 use posthouse_datadir::{DataDirectory, NodeConfig, Port, PortProfile};
 use posthouse_provisioning::{ClusterJoiner, JoinOutcome};
-
-use crate::identity::{self, TrustStore};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The interval at which a node that awaits approval repeats its join request.
@@ -267,49 +269,9 @@ fn save_admission(layout: &DataDirectory, config: NodeConfig, admission: &Admiss
     NodeConfig { id: admission.node.0, ..config }.save(&layout.data)
 }
 
-/// Returns the addresses that this node advertises to other nodes. `bound` is the address that it
-/// actually listens on.
-pub(crate) fn advertised_addresses(config: &NodeConfig, bound: Option<SocketAddr>) -> Vec<String> {
-    if !config.advertise.is_empty() {
-        return config.advertise.clone();
-    }
-    let configured =
-        config.addresses().into_iter().find(|(port, _)| *port == Port::Nodes).map(|(_, at)| at);
-    let Some(configured) = configured else { return Vec::new() };
-    // The bound address is used only for a dynamic port. While a fixed port is busy, `bound` is a
-    // temporary fallback that other nodes must not be given.
-    let at = bound.filter(|_| configured.port() == 0).unwrap_or(configured);
-    if !at.ip().is_unspecified() {
-        // A dynamic port is not known yet. The node reports it when it runs.
-        return if at.port() == 0 { Vec::new() } else { vec![at.to_string()] };
-    }
-    let own = posthouse_floating_address::own_addresses().into_iter();
-    let mut all: Vec<_> = own.map(|ip| SocketAddr::new(ip, at.port()).to_string()).collect();
-    all.push(format!("{}:{}", config.host, at.port()));
-    all
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn advertised_addresses_follow_config_or_bound_address() {
-        let mut config = NodeConfig { host: "b.example.test".into(), ..NodeConfig::default() };
-        let at = |text: &str| Some(text.parse().unwrap());
-        assert!(
-            advertised_addresses(&config, at("[::]:4041"))
-                .contains(&"b.example.test:4041".to_owned())
-        );
-        // The node listens on this fallback address only until its configured port is free.
-        let addresses = advertised_addresses(&config, at("127.0.0.1:7000"));
-        assert!(addresses.contains(&"b.example.test:4041".to_owned()), "{addresses:?}");
-        config.profile = PortProfile::Free;
-        assert_eq!(advertised_addresses(&config, at("127.0.0.1:7000")), ["127.0.0.1:7000"]);
-        assert!(advertised_addresses(&config, None).is_empty());
-        config.advertise = vec!["10.0.0.1:1".into()];
-        assert_eq!(advertised_addresses(&config, at("127.0.0.1:7000")), ["10.0.0.1:1"]);
-    }
 
     #[test]
     fn dynamic_cluster_port_is_fixed_before_joining() {

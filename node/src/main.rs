@@ -2,23 +2,14 @@
 #![forbid(unsafe_code)]
 
 mod cli;
-mod corruption;
-mod diverged_replica;
 #[cfg(test)]
 mod golden;
-mod identity;
 mod join;
-mod keepalive;
-mod listen;
-mod logging;
-mod orphaned_store;
+mod lazy_node;
 mod privileges;
-mod replica_removal;
 mod restore;
 mod run;
 mod setup;
-mod start;
-mod sync_renewal;
 mod text_extraction;
 mod web_ui;
 

@@ -11,6 +11,7 @@ use posthouse_backup::{
     file::{BackupHeader, BackupTotals, FullRestore},
 };
 use posthouse_cluster::{Environment, GroupId, Timestamp, env::BoxFuture};
+use posthouse_control::start;
 use posthouse_datadir::{DataDirectory, NodeConfig, write_file};
 use posthouse_directory::RestoredCluster;
 use posthouse_jobs::NodeState;
@@ -27,13 +28,13 @@ use tokio::{
 use tokio_util::io::StreamReader;
 use zeroize::Zeroizing;
 
-use crate::start::{self, LazyNode};
+use crate::lazy_node::LazyNode;
 
 /// The name of the marker file in the data directory.
 const RESTORE_MARKER: &str = "restoring";
 /// The secrets that are not restored. The CA of the old cluster is discarded so that its nodes are
 /// not trusted.
-const DISCARDED_SECRETS: &[&str] = &[crate::run::CLUSTER_CA_SECRET];
+const DISCARDED_SECRETS: &[&str] = &[posthouse_control::cluster::CLUSTER_CA_SECRET];
 
 /// The time after which a stalled upload is abandoned, on the assumption that the browser page was
 /// closed.

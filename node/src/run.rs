@@ -1,14 +1,10 @@
 //! `posthouse run`: runs set-up if necessary, and then the services until the node is stopped.
 
 mod alerts;
-mod antivirus;
 mod backups;
-mod cluster;
 mod duplicate;
 mod http_proxy;
 mod listeners;
-mod mail;
-mod mailbox_provisioner;
 mod metrics;
 mod push_client;
 mod quarantine;
@@ -16,11 +12,9 @@ mod remote_images;
 mod services;
 mod setup_wizard;
 mod signals;
-mod sources;
 #[cfg(test)]
 mod testing;
 mod unattended_setup;
-mod vm_generation;
 
 use std::{
     path::{Path, PathBuf},
@@ -31,20 +25,23 @@ use std::{
 use anyhow::{Context, Result};
 use clap::Args;
 use posthouse_auth::ServerTls;
+use posthouse_certificates::{CertificateSync, files as certificates};
 use posthouse_cluster::network::Network;
+use posthouse_control::{
+    cluster,
+    start::{OpenNode, open},
+    vm_generation,
+};
 use posthouse_datadir::{DataDirectory, NodeConfig, PortProfile};
 use posthouse_provisioning::Answers;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::cluster::CLUSTER_CA_SECRET;
-use posthouse_certificates::{CertificateSync, files as certificates};
-
 use self::services::NodeResources;
 use crate::{
     join::DataDirJoiner,
-    logging, restore,
+    lazy_node::LazyNode,
+    restore,
     setup::{apply_answers, read_answers},
-    start::{LazyNode, OpenNode, open},
 };
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -72,7 +69,7 @@ pub(crate) struct RunArguments {
     pub(crate) max_level: Option<u32>,
     /// Log format.
     #[arg(long, value_enum, default_value_t)]
-    pub(crate) log_format: logging::LogFormat,
+    pub(crate) log_format: posthouse_logging::LogFormat,
     /// Log filter, such as `info,mail=debug`.
     #[arg(long, env = "POSTHOUSE_LOG")]
     pub(crate) log_filter: Option<String>,
@@ -96,7 +93,7 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     };
     // The log files are opened only now, because set-up writes nothing before its last step, and an
     // open node has the data directory to itself.
-    logging::LOG_BUFFER.persist(layout.server_log());
+    posthouse_logging::LOG_BUFFER.persist(layout.server_log());
     // A killed process may have left the address file behind, which would suggest that this process
     // is already serving.
     let _ = std::fs::remove_file(layout.addresses());
@@ -182,7 +179,7 @@ fn restart_process() -> anyhow::Error {
         Ok(executable) => executable,
         Err(error) => return error.into(),
     };
-    logging::finish(None);
+    posthouse_logging::finish(None);
     let error = std::process::Command::new(executable).args(std::env::args_os().skip(1)).exec();
     anyhow::Error::from(error).context("cannot restart the server process")
 }

@@ -7,7 +7,7 @@ use posthouse_cli::say;
 use posthouse_datadir::{NodeConfig, Port};
 use posthouse_provisioning::{Answers, ClusterJoiner, PreflightChecker, SetupOutcome, apply};
 
-use crate::start::{LazyNode, SetupOpener};
+use crate::lazy_node::{LazyNode, SetupOpener};
 
 /// Returns the set-up checks for a node with this data directory and configuration.
 pub(crate) fn checker(data: &Path, config: &NodeConfig) -> PreflightChecker {

@@ -8,9 +8,8 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
+use posthouse_net::BindDiagnosis;
 use serde::Serialize;
-
-use crate::BindDiagnosis;
 
 /// The outcome of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

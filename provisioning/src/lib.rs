@@ -15,7 +15,6 @@ mod directory;
 mod hostname;
 mod join;
 mod password;
-mod port;
 pub mod terminal;
 pub mod web;
 
@@ -31,5 +30,4 @@ pub use check::{CheckOutcome, PreflightCheck, PreflightChecker};
 pub use directory::{DirectoryJoinError, probe_directory};
 pub use join::{ClusterJoiner, JoinOutcome, join};
 pub use password::Password;
-pub use port::BindDiagnosis;
 pub use posthouse_jobs::NodeState;

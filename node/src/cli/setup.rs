@@ -12,9 +12,9 @@ use posthouse_provisioning::{
 
 use crate::{
     join::DataDirJoiner,
+    lazy_node::{LazyNode, SetupOpener},
     privileges::switch_to_data_dir_owner,
     setup::{checker, print_outcome, read_answers, system_hostname},
-    start::{LazyNode, SetupOpener},
 };
 
 /// Set-up options.

@@ -3,12 +3,10 @@
 use std::{collections::BTreeMap, net::SocketAddr};
 
 use anyhow::{Result, bail};
-use posthouse_api::UnboundPort;
+use posthouse_control::listen::{self, UnboundPort, UnboundPorts};
 use posthouse_datadir::{DataDirectory, NodeConfig, Port, write_file};
-use posthouse_provisioning::BindDiagnosis;
+use posthouse_net::BindDiagnosis;
 use tokio::net::TcpListener;
-
-use crate::listen::{self, UnboundPorts};
 
 /// The listeners of the services.
 pub(super) type Listeners = Vec<(Port, TcpListener)>;

@@ -3,11 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use posthouse_api::HttpContext;
+use posthouse_control::cluster::Cluster;
 use posthouse_jobs::{Job, Leadership, NodeState, fail_run};
 use posthouse_mta::Quarantine;
 use posthouse_retention::catch_up;
-
-use super::cluster::Cluster;
 
 const INTERVAL: Duration = Duration::from_secs(5 * 60);
 

@@ -13,6 +13,7 @@ use std::{sync::Arc, time::Duration};
 use anyhow::{Context, Result};
 use metrics_exporter_prometheus::PrometheusHandle;
 use posthouse_auth::ServerTls;
+use posthouse_control::start::OpenNode;
 use posthouse_datadir::{DataDirectory, NodeConfig, Port};
 use posthouse_directory::key;
 use posthouse_filter::bayes_training::{self, TrainingContext, TrainingQueue};
@@ -25,9 +26,9 @@ use super::{
     VERSION, alerts,
     backups::BackupService,
     listeners::{Listeners, local_addresses, write_address_file},
-    mailbox_provisioner, quarantine, signals,
+    quarantine, signals,
 };
-use crate::{logging, start::OpenNode, text_extraction::ChildProcessExtractor};
+use crate::text_extraction::ChildProcessExtractor;
 
 /// How long services may take to close their connections at shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -140,7 +141,7 @@ pub(super) async fn run(
 #[derive(Clone)]
 struct JobContext {
     parts: NodeState,
-    cluster: Arc<super::cluster::Cluster>,
+    cluster: Arc<posthouse_control::cluster::Cluster>,
     api: Arc<posthouse_api::HttpContext>,
     mta: Arc<posthouse_mta::Mta>,
 }
@@ -160,7 +161,6 @@ fn start_jobs(
         api: api.clone(),
         mta: mta.clone(),
     };
-    tasks.spawn_graceful_job("mailbox-provisioning", parts, mailbox_provisioner::run);
     posthouse_maintenance::start(parts, mta, queue, tasks);
     tasks.spawn_job("attachment-index", &parts.stores, |stores| {
         stores.index_attachments(Arc::new(ChildProcessExtractor))
@@ -168,7 +168,11 @@ fn start_jobs(
     posthouse_certificates::start_acme(parts, node.tls.clone(), tasks);
     let host = node.config.host.clone();
     tasks.spawn_graceful_job("syslog", &parts.directory, move |directory, stop| {
-        logging::forward_to_syslog(host.clone(), move || directory.text(key::SYSLOG), stop)
+        posthouse_logging::forward_to_syslog(
+            host.clone(),
+            move || directory.text(key::SYSLOG),
+            stop,
+        )
     });
     if components.resolver.builtin().is_some() {
         let router = posthouse_mta::DnsRouter::new(&components.resolver, &parts.directory);

@@ -16,9 +16,9 @@ use super::{
 };
 use crate::{
     join::DataDirJoiner,
+    lazy_node::{LazyNode, SetupOpener},
     restore::DataDirRestorer,
     setup::{checker, system_hostname},
-    start::{LazyNode, SetupOpener},
     web_ui::WEB_UI,
 };
 

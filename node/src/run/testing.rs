@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use posthouse_control::start::{OpenNode, open};
 use posthouse_datadir::{DataDirectory, NodeConfig, PortProfile};
 use posthouse_provisioning::{Answers, apply};
 
-use crate::start::{LazyNode, OpenNode, SetupOpener, open};
+use crate::lazy_node::{LazyNode, SetupOpener};
 
 const ANSWERS: &str = "host = 'mail.example.test'\ndomain = 'example.test'\n\
     administrator = { name = 'admin', password = 'a good Passphrase 26' }";

@@ -24,8 +24,8 @@ use tokio_util::sync::CancellationToken;
 use super::signals;
 use crate::{
     join::{self, DataDirJoiner, JoinOptions},
+    lazy_node::LazyNode,
     setup::{apply_answers, read_answers},
-    start::LazyNode,
 };
 
 /// The delays between join attempts.

@@ -35,7 +35,7 @@ mod floating_address;
 mod groups;
 mod http_proxy;
 mod imports;
-pub(crate) mod jobs;
+mod jobs;
 mod keytab;
 mod leavers;
 mod login_failures;
@@ -101,12 +101,10 @@ use crate::{HttpContext, access, operation};
 pub(crate) use archive::authorize_search;
 pub(crate) use bootstrap::BootstrapData;
 pub(crate) use cluster::check_writable;
-pub use connections::NodeConnections;
 pub(crate) use findings::alert_gauge;
 pub use findings::{QueueBacklog, findings, refresh_queue_backlog};
 #[doc(hidden)]
 pub use imports::fuzz_table;
-pub use login_failures::newest_failures;
 pub(crate) use mailing_lists::links::one_click_router;
 pub(crate) use session::login_error;
 

@@ -2,29 +2,29 @@
 
 mod backups;
 mod client_names;
-mod cluster;
-mod mail;
-mod updates;
 mod usage;
 
-use std::{net::SocketAddr, path::PathBuf, sync::Arc};
+use std::{path::PathBuf, sync::Arc};
 
 use posthouse_accounts::AdminContext;
 use posthouse_alerts::Alerts;
-use posthouse_api_types::{LocalToken, SourceEntryPreview, SourcePreview, SourceReport};
+use posthouse_api_types::LocalToken;
 use posthouse_auth::{Authenticator, ServerTls};
 use posthouse_calendar::CalendarService;
 use posthouse_certificates::admin::CertificateContext;
-use posthouse_cluster::{Environment, GroupStatus, Timestamp, env::BoxFuture};
+use posthouse_cluster::{Environment, GroupStatus, Timestamp};
 use posthouse_devices::DeviceService;
-use posthouse_directory::{Directory, SourceId, SourceSpec};
-use posthouse_sources::SourceOptions;
+use posthouse_directory::Directory;
 use posthouse_store::Stores;
 
 pub use backups::{BackupBytes, BackupControl, BackupRequest, Backups, NoBackups};
-pub use cluster::{ClusterControl, ClusterError, ClusterResult, NoCluster, PeerHealth};
-pub use mail::{MailControl, NoMail};
-pub use updates::{NoUpdates, UpdateControl};
+pub use posthouse_control::{
+    interface::{
+        ClusterControl, ClusterError, ClusterResult, MailControl, NoCluster, NoMail, NoUpdates,
+        PeerHealth, SourceControl, UpdateControl,
+    },
+    listen::UnboundPort,
+};
 pub(crate) use usage::UsageByAccount;
 pub use usage::UsageCache;
 
@@ -102,56 +102,4 @@ impl HttpContext {
             caller: caller.administrator(),
         }
     }
-}
-
-/// A port that the node has failed to bind. The node keeps retrying.
-#[derive(Clone, Debug)]
-pub struct UnboundPort {
-    /// The name of the service in `node.toml`.
-    pub service: &'static str,
-    /// The configured listen address.
-    pub address: SocketAddr,
-    /// The reason why binding failed.
-    pub reason: String,
-    /// The suggested remedy.
-    pub remedy: String,
-}
-
-impl UnboundPort {
-    /// Returns whether the node counts as not ready without this port. The NNTP ports do not count,
-    /// because enabling NNTP must not take a node out of service for mail.
-    pub fn is_essential(&self) -> bool {
-        !matches!(self.service, "nntp" | "nntps")
-    }
-}
-
-impl std::fmt::Display for UnboundPort {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} is not listening on {}: {}", self.service, self.address, self.reason)
-    }
-}
-
-/// Operations on a source other than changing its settings.
-pub trait SourceControl: Send + Sync {
-    /// Reads the source that `spec` describes and reports what would be mapped, without changing
-    /// anything. The error message is meant for the administrator.
-    fn preview(
-        &self,
-        spec: SourceSpec,
-        options: SourceOptions,
-        password: String,
-    ) -> BoxFuture<Result<SourcePreview, String>>;
-    /// Reads one entry by login name, address, name or distinguished name and reports how it would
-    /// be mapped, without changing anything. Returns `None` if no such entry would be mapped.
-    fn preview_entry(
-        &self,
-        spec: SourceSpec,
-        options: SourceOptions,
-        password: String,
-        entry: String,
-    ) -> BoxFuture<Result<Option<SourceEntryPreview>, String>>;
-    /// Synchronises the source now.
-    fn sync(&self, id: SourceId) -> BoxFuture<Result<SourceReport, String>>;
-    /// Allows more removals than the threshold for one sync, and synchronises the source now.
-    fn confirm_removals(&self, id: SourceId) -> BoxFuture<Result<SourceReport, String>>;
 }

@@ -21,11 +21,9 @@ mod operation;
 mod problem;
 mod web_ui;
 
-pub use api::NodeConnections;
 #[doc(hidden)]
 pub use api::fuzz_table;
-pub use api::jobs::local_jobs;
-pub use api::{QueueBacklog, findings, newest_failures, refresh_queue_backlog};
+pub use api::{QueueBacklog, findings, refresh_queue_backlog};
 pub use caller::{Caller, Permission};
 pub use context::{
     BackupBytes, BackupControl, BackupRequest, Backups, ClusterControl, ClusterError,

@@ -2,6 +2,7 @@
 //! mail.
 #![forbid(unsafe_code)]
 
+mod bind_diagnosis;
 pub mod dns;
 pub mod fetch;
 pub mod http;
@@ -15,6 +16,7 @@ pub mod xml;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
+pub use bind_diagnosis::BindDiagnosis;
 pub use listener::{ClientSocket, Endpoints, ListenSocket, Listener, Route, ServerFuture};
 #[doc(hidden)]
 pub use proxy_header::fuzz_proxy_header;

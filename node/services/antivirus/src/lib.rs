@@ -1,5 +1,6 @@
 //! Runs the built-in ClamAV while `antivirus.enabled` is set. ClamAV runs in its own systemd units,
 //! under other users, so that it cannot read the data directory.
+#![forbid(unsafe_code)]
 
 mod host;
 mod scanner;
@@ -18,7 +19,7 @@ use posthouse_jobs::{NodeState, ServiceTasks};
 use posthouse_mta::Mta;
 
 /// The supervisor of clamd and freshclam on this node.
-pub(super) struct Antivirus {
+pub struct Antivirus {
     parts: NodeState,
     host: String,
     mta: Arc<Mta>,
@@ -37,11 +38,11 @@ struct State {
 }
 
 impl Antivirus {
-    pub(super) fn new(parts: NodeState, host: String, mta: Arc<Mta>) -> Arc<Self> {
+    pub fn new(parts: NodeState, host: String, mta: Arc<Mta>) -> Arc<Self> {
         Arc::new(Self { parts, host, mta, state: Mutex::default() })
     }
 
-    pub(super) fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
+    pub fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
         tasks.spawn_job("virus-scanner", self, Self::run_scanner);
         tasks.spawn_job("virus-signatures", self, Self::run_updates);
     }
@@ -51,7 +52,7 @@ impl Antivirus {
     }
 
     /// Returns the status of this node. With `update`, it first requests a signature update.
-    pub(super) fn status(&self, update: bool) -> NodeAntivirus {
+    pub fn status(&self, update: bool) -> NodeAntivirus {
         let (is_enabled, unmet_requirement) = (self.is_enabled(), host::unmet_requirement());
         let state = {
             let mut state = self.state.lock();

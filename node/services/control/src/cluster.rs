@@ -22,7 +22,7 @@ mod login_failures;
 mod logs;
 mod mailbox_moves;
 mod mailbox_transfer;
-pub(super) mod message_tracking;
+pub mod message_tracking;
 mod operations;
 mod recovery;
 mod registration;
@@ -47,7 +47,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use posthouse_api::SourceControl;
+use posthouse_antivirus::Antivirus;
 use posthouse_cluster::{
     Node, NodeId, Timestamp,
     link::{Links, Peer},
@@ -61,19 +61,20 @@ use posthouse_mta::tracking::MessageTracker;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use super::antivirus::Antivirus;
 use crate::{
     identity::{NodeIdentity, TrustStore},
+    interface::SourceControl,
+    mailbox_provisioner,
     start::OpenNode,
 };
 use status::NodeStatus;
 
-pub(crate) use ca::CA_SECRET as CLUSTER_CA_SECRET;
-pub(super) use ca::renew_at_startup;
-pub(super) use leave::REMOVED_MESSAGE;
+pub use ca::CA_SECRET as CLUSTER_CA_SECRET;
+pub use ca::renew_at_startup;
+pub use leave::REMOVED_MESSAGE;
 pub(super) use mailbox_moves::DirectoryMoveLedger;
-pub(super) use sources::ClusterSources;
-pub(super) use updates::UpdateManager;
+pub use sources::ClusterSources;
+pub use updates::UpdateManager;
 
 /// Runs blocking disk I/O outside the async worker threads.
 async fn run_blocking<T: Send + 'static>(
@@ -91,7 +92,7 @@ struct CachedStatus {
 }
 
 /// The cluster state and services of this node.
-pub(super) struct Cluster {
+pub struct Cluster {
     node: Node,
     links: Links,
     parts: NodeState,
@@ -122,11 +123,11 @@ pub(super) struct Cluster {
     /// This node's message tracking log.
     tracking: Option<MessageTracker>,
     /// This node's virus scanners. They are set after the MTA has been built.
-    pub(super) antivirus: OnceLock<Arc<Antivirus>>,
+    pub antivirus: OnceLock<Arc<Antivirus>>,
 }
 
 impl Cluster {
-    pub(super) fn new(
+    pub fn new(
         open: &OpenNode,
         layout: &DataDirectory,
         config: &NodeConfig,
@@ -162,7 +163,7 @@ impl Cluster {
     }
 
     /// Starts the cluster's request handlers and background tasks.
-    pub(super) fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
+    pub fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
         let holder = Arc::new(secure_channel::LeaderChannel(Arc::downgrade(self)));
         self.parts.auth.set_netlogon_forwarder(holder);
         self.links.serve_join(Arc::new(join_handler::NodeJoinHandler(self.clone())));
@@ -170,6 +171,7 @@ impl Cluster {
             Service::NODE,
             Arc::new(request_handler::NodeRequestHandler(Arc::downgrade(self))),
         );
+        tasks.spawn_graceful_job("mailbox-provisioning", &self.parts, mailbox_provisioner::run);
         tasks.spawn_job("local-replicas", self, local_state::run);
         tasks.spawn_job("node-registration", self, registration::run);
         tasks.spawn_job("deferred-audit", self, deferred_audit::run);
@@ -200,7 +202,7 @@ impl Cluster {
     }
 
     /// Completes when the process should restart.
-    pub(super) async fn restart_requested(&self) {
+    pub async fn restart_requested(&self) {
         self.restart.cancelled().await;
     }
 
@@ -223,7 +225,7 @@ impl Cluster {
     fn own_peer(&self) -> Option<Peer> {
         let key = self.identity.lock().key.public_key_hash();
         let addresses =
-            crate::join::advertised_addresses(&self.config, Some(self.links.local_addr()));
+            crate::listen::advertised_addresses(&self.config, Some(self.links.local_addr()));
         Some(Peer { node: NodeId(self.parts.node), addresses, key, removed: false })
     }
 

@@ -21,27 +21,27 @@ const PENDING_CA_FILE: &str = "authority.new";
 
 /// The certificates and peers of a node. This contains no secrets.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct TrustStore {
+pub struct TrustStore {
     /// This node's certificate (DER).
-    pub(crate) certificate: Vec<u8>,
+    pub certificate: Vec<u8>,
     /// The trusted CA certificates (DER). There are two during a CA rotation.
-    pub(crate) authorities: Vec<Vec<u8>>,
+    pub authorities: Vec<Vec<u8>>,
     /// The peers at the time this node joined. The directory takes precedence as soon as it is
     /// available.
-    pub(crate) peers: Vec<Peer>,
+    pub peers: Vec<Peer>,
     /// Whether this node joined an existing cluster and therefore must not bootstrap a new one.
-    pub(crate) joined: bool,
+    pub joined: bool,
 }
 
 /// The key and certificates of this node.
 #[derive(Clone, Debug)]
-pub(crate) struct NodeIdentity {
+pub struct NodeIdentity {
     pub(crate) key: NodeKey,
-    pub(crate) trust: TrustStore,
+    pub trust: TrustStore,
 }
 
 /// Loads the node key from `folder`, or generates one if there is none.
-pub(crate) fn key(folder: &Path) -> Result<NodeKey> {
+pub fn key(folder: &Path) -> Result<NodeKey> {
     let path = folder.join(KEY_FILE);
     match fs::read(&path) {
         Ok(bytes) => NodeKey::from_bytes(&Zeroizing::new(bytes))
@@ -83,7 +83,7 @@ impl NodeIdentity {
 
 impl TrustStore {
     /// Loads the trust store from `folder`, if it exists.
-    pub(crate) fn load(folder: &Path) -> Result<Option<Self>> {
+    pub fn load(folder: &Path) -> Result<Option<Self>> {
         let path = folder.join(TRUST_FILE);
         match fs::read(&path) {
             Ok(bytes) => serde_json::from_slice(&bytes)
@@ -95,7 +95,7 @@ impl TrustStore {
     }
 
     /// Replaces the trust store in `folder`.
-    pub(crate) fn save(&self, folder: &Path) -> Result<()> {
+    pub fn save(&self, folder: &Path) -> Result<()> {
         if self.certificate.is_empty() || self.authorities.is_empty() {
             bail!("a node without a certificate cannot be saved");
         }
@@ -127,7 +127,7 @@ pub(crate) fn remove_pending_ca(folder: &Path) -> Result<()> {
 }
 
 /// Discards the state of an incomplete join, so that the node can bootstrap its own cluster.
-pub(crate) fn discard_incomplete_join(folder: &Path) -> Result<()> {
+pub fn discard_incomplete_join(folder: &Path) -> Result<()> {
     match TrustStore::load(folder)? {
         Some(trust) if trust.joined => {
             let path = folder.join(TRUST_FILE);

@@ -5,9 +5,8 @@ use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration}
 
 use anyhow::{Result, bail};
 use parking_lot::Mutex;
-use posthouse_api::UnboundPort;
-use posthouse_datadir::Port;
-use posthouse_provisioning::BindDiagnosis;
+use posthouse_datadir::{NodeConfig, Port};
+use posthouse_net::BindDiagnosis;
 use tokio::net::TcpListener;
 
 use crate::keepalive::enable_keepalive;
@@ -17,7 +16,7 @@ const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Binds a listener with TCP keepalive enabled. All externally reachable listeners are created
 /// here, so that routers do not drop idle connections.
-pub(crate) async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let listener = TcpListener::bind(address).await?;
     if let Err(error) = enable_keepalive(&listener) {
         tracing::warn!(target: "warning", %error, %address, "cannot enable TCP keepalive");
@@ -25,18 +24,41 @@ pub(crate) async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     Ok(listener)
 }
 
+/// A port that the node has failed to bind. The node keeps retrying.
+#[derive(Clone, Debug)]
+pub struct UnboundPort {
+    /// The name of the service in `node.toml`.
+    pub service: &'static str,
+    /// The configured listen address.
+    pub address: SocketAddr,
+    /// The reason why binding failed.
+    pub reason: String,
+    /// The suggested remedy.
+    pub remedy: String,
+}
+
+impl UnboundPort {
+    /// Returns whether the node counts as not ready without this port. The NNTP ports do not count,
+    /// because enabling NNTP must not take a node out of service for mail.
+    pub fn is_essential(&self) -> bool {
+        !matches!(self.service, "nntp" | "nntps")
+    }
+}
+
+impl std::fmt::Display for UnboundPort {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} is not listening on {}: {}", self.service, self.address, self.reason)
+    }
+}
+
 /// The configured ports that this node could not bind, with the reasons.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct UnboundPorts(Arc<Mutex<BTreeMap<(Port, SocketAddr), BindDiagnosis>>>);
+pub struct UnboundPorts(Arc<Mutex<BTreeMap<(Port, SocketAddr), BindDiagnosis>>>);
 
 impl UnboundPorts {
     /// Tries to bind an address. After a transient failure, logs and records the problem and
     /// returns `None`; [`Self::bind_with_retry`] can then retry. A permanent failure is an error.
-    pub(crate) async fn try_bind(
-        &self,
-        port: Port,
-        address: SocketAddr,
-    ) -> Result<Option<TcpListener>> {
+    pub async fn try_bind(&self, port: Port, address: SocketAddr) -> Result<Option<TcpListener>> {
         let error = match bind(address).await {
             Ok(listener) => return Ok(Some(listener)),
             Err(error) => error,
@@ -52,11 +74,7 @@ impl UnboundPorts {
     }
 
     /// Retries binding an address until it succeeds.
-    pub(crate) async fn bind_with_retry(
-        self,
-        port: Port,
-        address: SocketAddr,
-    ) -> (Port, TcpListener) {
+    pub async fn bind_with_retry(self, port: Port, address: SocketAddr) -> (Port, TcpListener) {
         loop {
             tokio::time::sleep(BIND_RETRY_INTERVAL).await;
             match bind(address).await {
@@ -76,22 +94,22 @@ impl UnboundPorts {
     }
 
     /// Returns the addresses that are still unbound.
-    pub(crate) fn addresses(&self) -> Vec<(Port, SocketAddr)> {
+    pub fn addresses(&self) -> Vec<(Port, SocketAddr)> {
         self.0.lock().keys().copied().collect()
     }
 
     /// Forgets the NNTP ports, on which the node no longer tries to listen.
-    pub(crate) fn remove_nntp(&self) {
+    pub fn remove_nntp(&self) {
         self.0.lock().retain(|(port, _), _| !port.is_nntp());
     }
 
     /// Returns an unbound port without which the node is not ready.
-    pub(crate) fn first_essential(&self) -> Option<UnboundPort> {
+    pub fn first_essential(&self) -> Option<UnboundPort> {
         self.problems().into_iter().find(UnboundPort::is_essential)
     }
 
     /// Describes each unbound port for the administrator.
-    pub(crate) fn problems(&self) -> Vec<UnboundPort> {
+    pub fn problems(&self) -> Vec<UnboundPort> {
         let unbound = self.0.lock();
         let problems = unbound.iter().map(|((port, address), problem)| UnboundPort {
             service: port.name(),
@@ -103,9 +121,51 @@ impl UnboundPorts {
     }
 }
 
+/// Returns the addresses that this node advertises to other nodes. `bound` is the address that it
+/// actually listens on.
+pub fn advertised_addresses(config: &NodeConfig, bound: Option<SocketAddr>) -> Vec<String> {
+    if !config.advertise.is_empty() {
+        return config.advertise.clone();
+    }
+    let configured =
+        config.addresses().into_iter().find(|(port, _)| *port == Port::Nodes).map(|(_, at)| at);
+    let Some(configured) = configured else { return Vec::new() };
+    // The bound address is used only for a dynamic port. While a fixed port is busy, `bound` is a
+    // temporary fallback that other nodes must not be given.
+    let at = bound.filter(|_| configured.port() == 0).unwrap_or(configured);
+    if !at.ip().is_unspecified() {
+        // A dynamic port is not known yet. The node reports it when it runs.
+        return if at.port() == 0 { Vec::new() } else { vec![at.to_string()] };
+    }
+    let own = posthouse_floating_address::own_addresses().into_iter();
+    let mut all: Vec<_> = own.map(|ip| SocketAddr::new(ip, at.port()).to_string()).collect();
+    all.push(format!("{}:{}", config.host, at.port()));
+    all
+}
+
 #[cfg(test)]
 mod tests {
+    use posthouse_datadir::PortProfile;
+
     use super::*;
+
+    #[test]
+    fn advertised_addresses_follow_config_or_bound_address() {
+        let mut config = NodeConfig { host: "b.example.test".into(), ..NodeConfig::default() };
+        let at = |text: &str| Some(text.parse().unwrap());
+        assert!(
+            advertised_addresses(&config, at("[::]:4041"))
+                .contains(&"b.example.test:4041".to_owned())
+        );
+        // The node listens on this fallback address only until its configured port is free.
+        let addresses = advertised_addresses(&config, at("127.0.0.1:7000"));
+        assert!(addresses.contains(&"b.example.test:4041".to_owned()), "{addresses:?}");
+        config.profile = PortProfile::Free;
+        assert_eq!(advertised_addresses(&config, at("127.0.0.1:7000")), ["127.0.0.1:7000"]);
+        assert!(advertised_addresses(&config, None).is_empty());
+        config.advertise = vec!["10.0.0.1:1".into()];
+        assert_eq!(advertised_addresses(&config, at("127.0.0.1:7000")), ["10.0.0.1:1"]);
+    }
 
     #[tokio::test]
     async fn busy_port_is_reported_until_it_is_bound() {

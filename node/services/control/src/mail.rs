@@ -7,7 +7,6 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use posthouse_api::MailControl;
 use posthouse_api_types::{
     AntivirusStatus, Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines,
     LogSearch, MailCount, MailReport, MessageList, MessageSearch, NodeAntivirus, RelayTest,
@@ -20,6 +19,7 @@ use posthouse_mta::{DnsRecord, RecordState};
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
+use crate::interface::MailControl;
 
 /// The delay between startup and the first DNS check.
 const INITIAL_DELAY: Duration = Duration::from_secs(120);
@@ -27,10 +27,10 @@ const DNS_CHECK_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
 /// The implementation of `MailControl` for the admin API. It is cheap to clone.
 #[derive(Clone)]
-pub(super) struct MailService {
+pub struct MailService {
     mta: Arc<posthouse_mta::Mta>,
     lists: posthouse_mta::MailingLists,
-    pub(super) collector: Arc<posthouse_collection::Collector>,
+    pub collector: Arc<posthouse_collection::Collector>,
     cluster: Arc<Cluster>,
     /// The warnings from the last DNS check, by domain name.
     missing: Arc<Mutex<BTreeMap<String, String>>>,
@@ -82,7 +82,7 @@ fn are_verified(records: &[DnsRecord]) -> bool {
 }
 
 impl MailService {
-    pub(super) fn new(
+    pub fn new(
         mta: Arc<posthouse_mta::Mta>,
         lists: posthouse_mta::MailingLists,
         cluster: Arc<Cluster>,
@@ -103,7 +103,7 @@ impl MailService {
     }
 
     /// Checks the DNS records of all domains once a day, until `stop` is cancelled.
-    pub(super) async fn check_dns_daily(self, stop: CancellationToken) {
+    pub async fn check_dns_daily(self, stop: CancellationToken) {
         let mut job = Job::every(DNS_CHECK_INTERVAL, self.cluster.directory().environment())
             .start_after(INITIAL_DELAY)
             .stop_between_runs(stop);

@@ -61,7 +61,7 @@ pub(crate) const QUARANTINE_RETENTION: Duration = Duration::from_secs(7 * 24 * 3
 
 /// Marks the state of the group in `folder` to be set aside before the group next starts on this
 /// node. Message bodies are kept, because other replicas may need them.
-pub(crate) async fn mark_for_reset(node: &Node, folder: PathBuf) -> Result<()> {
+pub async fn mark_for_reset(node: &Node, folder: PathBuf) -> Result<()> {
     write_marker(node, folder, RESET_MARKER).await
 }
 

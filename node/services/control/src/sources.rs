@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use posthouse_api::SourceControl;
 use posthouse_api_types::{
     SourceEntryPreview, SourceFieldPreview, SourceFinding, SourcePreview, SourcePreviewEntry,
     SourceReport,
@@ -15,15 +14,17 @@ use posthouse_sources::{
     SyncerOptions, preview, preview_entry,
 };
 
+use crate::interface::SourceControl;
+
 /// The synchronisers of all sources. They stop when this value is dropped.
-pub(super) struct LocalSources {
+pub struct LocalSources {
     parts: NodeState,
     syncer: Syncer,
 }
 
 impl LocalSources {
     /// Starts synchronising the sources that the directory lists.
-    pub(super) fn start(parts: &NodeState) -> Arc<Self> {
+    pub fn start(parts: &NodeState) -> Arc<Self> {
         let auth = parts.auth.clone();
         let unseal = move |spec: &SourceSpec| {
             let secret = auth.unseal(SourceSpec::SECRET_CONTEXT, &spec.bind_secret)?;

@@ -6,20 +6,17 @@ use anyhow::{Context, Result};
 use posthouse_auth::{AuthOptions, Authenticator};
 use posthouse_cluster::{
     Environment, GroupId, Node, NodeId, NodeOptions, OpenError, Timestamp,
-    env::BoxFuture,
     link::{LinkOptions, LinkTiming, Links},
     network::Network,
 };
 use posthouse_datadir::{DataDirectory, NodeConfig, Port};
 use posthouse_directory::{AccountId, Directory, DirectoryOptions, StoreId, StoreInfo};
 use posthouse_jobs::NodeState;
-use posthouse_provisioning::NodeOpener;
 use posthouse_store::{MailboxId, Store, StoreLocator, StoreOptions, Stores};
-use tokio::sync::Mutex;
 
 use crate::{
     corruption,
-    identity::{self, NodeIdentity},
+    identity::NodeIdentity,
     listen::{self, UnboundPorts},
     replica_removal,
 };
@@ -34,21 +31,21 @@ const FIRST_STORE: StoreId = StoreId(1);
 
 /// An open node: its components and the Raft layer that they share.
 #[derive(Clone)]
-pub(crate) struct OpenNode {
+pub struct OpenNode {
     /// The Raft log and groups.
-    pub(crate) node: Node,
+    pub node: Node,
     /// The connections to other nodes.
-    pub(crate) links: Links,
+    pub links: Links,
     /// The key and certificates with which this node authenticates to other nodes.
-    pub(crate) identity: NodeIdentity,
+    pub identity: NodeIdentity,
     /// The components that the services use.
-    pub(crate) parts: NodeState,
+    pub parts: NodeState,
     /// The ports that could not be bound yet.
-    pub(crate) unbound: UnboundPorts,
+    pub unbound: UnboundPorts,
 }
 
 /// Opens the node's components from disk. A new node is bootstrapped as a single-node cluster.
-pub(crate) async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNode> {
+pub async fn open(layout: &DataDirectory, config: &NodeConfig) -> Result<OpenNode> {
     let env = Environment::real();
     let mut identity = NodeIdentity::open(&layout.links(), config.id, &config.host, &env)?;
     if replica_removal::is_marked_for_reset(&layout.domain()) && !identity.trust.joined {
@@ -249,53 +246,5 @@ impl StoreLocator for DirectoryLocator {
         let on_hold = posthouse_archive::MailboxHolds::for_account(&self.0, owner).any()
             || self.0.retention(owner).is_err();
         posthouse_store::DeletedItemRetention { days: self.0.recovery_days(owner), on_hold }
-    }
-}
-
-/// Opens a node during set-up, once its host name is known. Later calls reuse the open node.
-pub(crate) struct LazyNode {
-    layout: DataDirectory,
-    config: NodeConfig,
-    open: Mutex<Option<OpenNode>>,
-}
-
-impl LazyNode {
-    pub(crate) fn new(
-        layout: DataDirectory,
-        config: NodeConfig,
-        open: Option<OpenNode>,
-    ) -> Arc<Self> {
-        Arc::new(Self { layout, config, open: Mutex::new(open) })
-    }
-
-    /// Takes the node, if it has been opened.
-    pub(crate) async fn take(&self) -> Option<OpenNode> {
-        self.open.lock().await.take()
-    }
-
-    async fn get(&self, host: &str, site: &str) -> Result<NodeState> {
-        let mut slot = self.open.lock().await;
-        // The configuration is written first, because a node that is set up must know its host name
-        // after a crash.
-        let host = host.to_ascii_lowercase();
-        let config = NodeConfig { host, site: site.to_owned(), ..self.config.clone() };
-        if slot.is_none() {
-            identity::discard_incomplete_join(&self.layout.links())?;
-        }
-        config.save(&self.layout.data)?;
-        match &*slot {
-            Some(open) => Ok(open.parts.clone()),
-            None => Ok(slot.insert(open(&self.layout, &config).await?).parts.clone()),
-        }
-    }
-}
-
-/// Opens the node for each of the set-up methods.
-pub(crate) struct SetupOpener(pub(crate) Arc<LazyNode>);
-
-impl NodeOpener for SetupOpener {
-    fn open(&self, host: &str, site: &str) -> BoxFuture<Result<NodeState, String>> {
-        let (this, host, site) = (self.0.clone(), host.to_owned(), site.to_owned());
-        Box::pin(async move { this.get(&host, &site).await.map_err(|error| format!("{error:#}")) })
     }
 }

@@ -20,7 +20,7 @@ fn current_id() -> Option<Vec<u8>> {
 }
 
 /// Renews the synchronisation states if the ID has changed. This must run before clients connect.
-pub(super) async fn check(layout: &DataDirectory, parts: &NodeState) -> Result<()> {
+pub async fn check(layout: &DataDirectory, parts: &NodeState) -> Result<()> {
     let Some(current) = current_id() else { return Ok(()) };
     match fs::read(layout.vm_generation()) {
         Ok(known) if known == current => return Ok(()),

@@ -26,14 +26,14 @@ const MAX_LINE_CHARS: usize = 2_000;
 const MAX_SYSLOG_BACKLOG: usize = 1_000;
 
 /// A ring buffer of recent log lines.
-pub(crate) struct LogBuffer {
+pub struct LogBuffer {
     lines: Mutex<VecDeque<Arc<LogLine>>>,
     pub(super) new_lines: broadcast::Sender<Arc<LogLine>>,
     writer: OnceLock<LogWriter>,
 }
 
 /// The log buffer of this process. It is global because the tracing subscriber is global.
-pub(crate) static LOG_BUFFER: LazyLock<LogBuffer> = LazyLock::new(LogBuffer::new);
+pub static LOG_BUFFER: LazyLock<LogBuffer> = LazyLock::new(LogBuffer::new);
 
 #[derive(Default)]
 struct EventText {
@@ -72,7 +72,7 @@ impl LogBuffer {
     }
 
     /// Writes the buffered lines and all later ones to files in `folder`.
-    pub(crate) fn persist(&self, folder: PathBuf) {
+    pub fn persist(&self, folder: PathBuf) {
         match LogWriter::start(folder) {
             Ok(writer) => {
                 // The lock is held until the writer is set, so that each line is written once.
@@ -120,7 +120,7 @@ impl LogBuffer {
 
     /// Returns the most recent matching lines, newest first. This function blocks if it has to read
     /// the log files.
-    pub(crate) fn find(&self, search: &LogSearch) -> Vec<LogLine> {
+    pub fn find(&self, search: &LogSearch) -> Vec<LogLine> {
         let wanted = search.contains.to_lowercase();
         let range = search.since.unwrap_or(0)..search.until.unwrap_or(u64::MAX);
         let is_match = |line: &LogLine| {

@@ -23,20 +23,20 @@ const TOPIC_MODULES: &[(&str, DebugTopic)] = &[
     ("posthouse_auth", DebugTopic::Authentication),
     ("posthouse_sources", DebugTopic::Directories),
     ("posthouse_cluster", DebugTopic::Cluster),
-    ("posthouse::run::cluster", DebugTopic::Cluster),
+    ("posthouse_control::cluster", DebugTopic::Cluster),
 ];
 
 /// The enabled topics and the time at which they expire.
 static ENABLED: Mutex<Option<(Vec<DebugTopic>, Instant)>> = Mutex::new(None);
 
 /// Replaces the enabled topics of this process.
-pub(crate) fn set_debug_topics(input: &DebugLoggingInput) {
+pub fn set_debug_topics(input: &DebugLoggingInput) {
     let expiry = Instant::now() + Duration::from_secs(u64::from(input.minutes) * 60);
     *ENABLED.lock() = Some((input.topics.clone(), expiry));
 }
 
 /// Returns the topics that are enabled in this process, which runs the node `host`.
-pub(crate) fn debug_topics(host: &str) -> NodeDebugLogging {
+pub fn debug_topics(host: &str) -> NodeDebugLogging {
     let now = Instant::now();
     let enabled = ENABLED.lock().clone().filter(|(_, expiry)| *expiry > now);
     let (topics, expiry) = enabled.unwrap_or((Vec::new(), now));

@@ -1,5 +1,6 @@
 //! Writes categorised log lines to standard error, as text or JSON, and to files in the data
 //! directory.
+#![forbid(unsafe_code)]
 
 mod buffer;
 mod debug;
@@ -7,14 +8,14 @@ mod files;
 mod syslog;
 mod writer;
 
-pub(crate) use buffer::LOG_BUFFER;
-pub(crate) use debug::{debug_topics, set_debug_topics};
-pub(crate) use syslog::forward_to_syslog;
+pub use buffer::{LOG_BUFFER, LogBuffer};
+pub use debug::{debug_topics, set_debug_topics};
+pub use syslog::forward_to_syslog;
 use tracing_subscriber::{EnvFilter, fmt, layer::SubscriberExt, util::SubscriberInitExt};
 
 /// The log format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum LogFormat {
+pub enum LogFormat {
     /// Human-readable text.
     #[default]
     Text,
@@ -42,7 +43,7 @@ fn filter(wanted: &str) -> anyhow::Result<EnvFilter> {
 }
 
 /// Initialises logging. `filter` is a tracing filter such as `info,mail=debug`.
-pub(crate) fn init(format: LogFormat, filter: Option<&str>) -> anyhow::Result<()> {
+pub fn init(format: LogFormat, filter: Option<&str>) -> anyhow::Result<()> {
     let filter = debug::TopicFilter(self::filter(filter.unwrap_or(DEFAULT_FILTER))?);
     let registry = tracing_subscriber::registry().with(filter).with(buffer::LogBufferLayer);
     let writer = std::io::stderr;
@@ -72,7 +73,7 @@ fn record_panics() {
 }
 
 /// Records the error that ends the process, if any, and waits briefly for the log files.
-pub(crate) fn finish(error: Option<&anyhow::Error>) {
+pub fn finish(error: Option<&anyhow::Error>) {
     if let Some(error) = error {
         LOG_BUFFER.record("error", "error", &format!("the node has stopped: {error:#}"));
     }

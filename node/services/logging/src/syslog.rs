@@ -24,7 +24,7 @@ fn format_syslog(line: &LogLine, host: &str) -> String {
         "info" => 6,
         _ => 7,
     };
-    let at = posthouse_cli::format_utc(line.at);
+    let at = posthouse_api_types::format_utc(line.at);
     format!(
         "<{}>1 {at} {host} posthouse - {} - {}",
         MAIL_FACILITY + severity,
@@ -75,7 +75,7 @@ impl SyslogConnection {
 
 /// Forwards log lines to the configured syslog server until `stop` is cancelled. Lines logged while
 /// the server is unreachable are not sent later.
-pub(crate) async fn forward_to_syslog(
+pub async fn forward_to_syslog(
     host: String,
     server: impl Fn() -> String + Send,
     stop: CancellationToken,

@@ -3,6 +3,12 @@
 use std::sync::Arc;
 
 use anyhow::Result;
+use posthouse_antivirus::Antivirus;
+use posthouse_control::{
+    cluster::{Cluster, ClusterSources, UpdateManager, message_tracking},
+    mail::MailService,
+    sources::LocalSources,
+};
 use posthouse_datadir::NodeConfig;
 use posthouse_devices::DeviceService;
 use posthouse_filter::bayes_training::TrainingQueue;
@@ -12,12 +18,6 @@ use posthouse_net::dns::{BuiltinResolver, Resolver};
 use tokio_util::sync::CancellationToken;
 
 use super::{NodeResources, port_status::BoundPorts};
-use crate::run::{
-    antivirus::Antivirus,
-    cluster::{Cluster, ClusterSources, UpdateManager, message_tracking},
-    mail::MailService,
-    sources::LocalSources,
-};
 
 /// The components that the protocol servers and the background jobs share.
 pub(super) struct ServiceComponents {

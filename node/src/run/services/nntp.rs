@@ -2,13 +2,13 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
+use posthouse_control::listen::UnboundPorts;
 use posthouse_datadir::{DataDirectory, Port};
 use posthouse_directory::{Directory, key};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::{port_status::BoundPorts, protocols::ProtocolServers};
-use crate::listen::UnboundPorts;
 
 #[derive(Clone)]
 pub(super) struct NntpListeners {

@@ -3,8 +3,8 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use parking_lot::Mutex;
-use posthouse_api::UnboundPort;
 use posthouse_api_types::{ServiceStatus, ServiceTls, UnboundAddress};
+use posthouse_control::listen::UnboundPort;
 use posthouse_datadir::{DataDirectory, Port};
 
 use crate::run::listeners::write_address_file;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use posthouse_certificates::CertificateReloader;
 use posthouse_cluster::{GroupStatus, failpoint, placement::PlacementRules};
+use posthouse_control::replica_removal;
 use posthouse_datadir::notice::publish_not_ready;
 use posthouse_jobs::NodeState;
 
@@ -12,7 +13,7 @@ use super::{
     NodeResources,
     readiness::{groups, ready},
 };
-use crate::{replica_removal, run::signals};
+use crate::run::signals;
 
 /// The interval at which the certificate files and the state of the groups are checked.
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);

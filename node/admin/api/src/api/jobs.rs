@@ -8,10 +8,9 @@ use std::{
 use axum::{Json, extract::State};
 use posthouse_alerts::{Finding, PANICS, kind};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{
-    BackgroundJob, BackgroundJobList, BackgroundJobState, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB,
-};
-use posthouse_cluster::env::{JobRegistry, JobStatus};
+use posthouse_api_types::{BackgroundJobList, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB};
+use posthouse_cluster::env::JobStatus;
+use posthouse_control::diagnostics::local_jobs;
 
 use super::findings::own;
 use crate::HttpContext;
@@ -32,28 +31,6 @@ async fn list_background_jobs(State(context): State<Arc<HttpContext>>) -> Json<B
     list.items.extend(local_jobs(&context.env.jobs, &context.host));
     list.items.sort_by_cached_key(|job| (job.error.is_none(), job.name.clone(), job.node.clone()));
     Json(list)
-}
-
-/// Returns the jobs of this node, whose name is `host`.
-pub fn local_jobs(registry: &JobRegistry, host: &str) -> Vec<BackgroundJob> {
-    let view = |status: JobStatus| BackgroundJob {
-        state: state(&status),
-        name: status.name,
-        node: host.to_owned(),
-        last_run: status.last_run.map(|at| at.0),
-        error: status.failure.map(|failure| failure.error),
-        restarts: status.restarts,
-    };
-    registry.statuses().into_iter().map(view).collect()
-}
-
-fn state(status: &JobStatus) -> BackgroundJobState {
-    match status {
-        JobStatus { failure: Some(_), .. } => BackgroundJobState::Failed,
-        JobStatus { on_standby: true, .. } => BackgroundJobState::Standby,
-        JobStatus { last_run: Some(_), .. } => BackgroundJobState::Completed,
-        _ => BackgroundJobState::Started,
-    }
 }
 
 /// The findings omit the error of a job, which may name a user, because alerts leave the server.

@@ -4,8 +4,8 @@ use std::{cmp::Reverse, sync::Arc};
 
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{FailureList, FailureView};
-use posthouse_auth::{Authenticator, FailureRecord};
+use posthouse_api_types::FailureList;
+use posthouse_control::diagnostics::{MAX_FAILURES, newest_failures};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -23,37 +23,8 @@ pub(crate) struct Filter {
 }
 
 impl Filter {
-    const MAX: usize = 500;
-
     const fn default_limit() -> usize {
         100
-    }
-}
-
-/// Returns the newest failures recorded on the node `host`, optionally only those of `name`.
-/// `limit` is capped.
-pub fn newest_failures(
-    auth: &Authenticator,
-    host: &str,
-    name: Option<&str>,
-    limit: usize,
-) -> Vec<FailureView> {
-    let records = auth.failures(name, limit.min(Filter::MAX)).into_iter();
-    records.map(|record| failure_view(record, host)).collect()
-}
-
-fn failure_view(record: FailureRecord, host: &str) -> FailureView {
-    FailureView {
-        node: host.to_owned(),
-        at: record.at.0,
-        service: record.service,
-        address: record.address.to_string(),
-        mechanism: record.mechanism,
-        name: record.name,
-        reason: record.reason.to_string(),
-        codes: record.codes,
-        findings: record.findings,
-        remedies: record.remedies,
     }
 }
 
@@ -79,6 +50,6 @@ async fn list_failures(
 ) -> Result<Json<FailureList>, Problem> {
     let name = filter.name.map(|name| validate::line("name", &name)).transpose()?;
     let name = name.as_deref().filter(|name| !name.is_empty());
-    let limit = filter.limit.min(Filter::MAX);
+    let limit = filter.limit.min(MAX_FAILURES);
     Ok(Json(from_all_nodes(&context, name, limit).await))
 }

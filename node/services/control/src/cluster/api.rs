@@ -3,7 +3,6 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_alerts::Finding;
-use posthouse_api::{ClusterControl, ClusterError, ClusterResult, PeerHealth};
 use posthouse_api_types::{
     BackgroundJobList, ClusterOrder, ClusterOutcome, ClusterStatus, ConnectionList,
     ConnectionSearch, DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView,
@@ -14,6 +13,7 @@ use posthouse_directory::{Actor, Change, ChangeError, Invite, key};
 use uuid::Uuid;
 
 use super::{Cluster, requests::NodeRequest};
+use crate::interface::{ClusterControl, ClusterError, ClusterResult, PeerHealth};
 
 /// The number of nodes whose addresses are included in an invite code, so that at least one is
 /// likely to respond.
@@ -26,11 +26,11 @@ const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(10);
 const REGISTRATION_POLL: Duration = Duration::from_millis(20);
 
 /// The implementation of `ClusterControl` for the admin API.
-pub(in crate::run) struct ClusterApi(pub(super) Arc<Cluster>);
+pub(crate) struct ClusterApi(pub(super) Arc<Cluster>);
 
 impl Cluster {
     /// Returns the handle for the admin API.
-    pub(in crate::run) fn control(self: &Arc<Self>) -> Arc<dyn ClusterControl> {
+    pub fn control(self: &Arc<Self>) -> Arc<dyn ClusterControl> {
         Arc::new(ClusterApi(self.clone()))
     }
 

@@ -14,7 +14,7 @@ use super::{Cluster, run_blocking};
 use crate::{identity, start::OpenNode};
 
 /// The name of the secret in the directory.
-pub(crate) const CA_SECRET: &str = "cluster.authority";
+pub const CA_SECRET: &str = "cluster.authority";
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
@@ -98,7 +98,7 @@ impl ClusterCas {
 /// Renews this node's certificate if that is due, before startup waits for the other nodes. They
 /// reject an invalid certificate, so the wait would otherwise last until its timeout. The issuer
 /// stays the same, because the local directory may not know the state of a CA rotation yet.
-pub(in crate::run) fn renew_at_startup(open: &mut OpenNode, layout: &DataDirectory) -> Result<()> {
+pub fn renew_at_startup(open: &mut OpenNode, layout: &DataDirectory) -> Result<()> {
     let (now, identity) = (open.parts.env.clock.now(), &mut open.identity);
     let current = &identity.trust.certificate;
     let Some(bytes) = open.parts.auth.secret(CA_SECRET) else { return Ok(()) };

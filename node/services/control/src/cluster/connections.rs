@@ -1,10 +1,10 @@
 //! Lists and ends the client connections of other nodes for administrators.
 
 use bytes::Bytes;
-use posthouse_api::NodeConnections;
 use posthouse_api_types::{ConnectionList, ConnectionSearch, DisconnectOutcome};
 
 use super::{Cluster, message_tracking::encode_response, requests::NodeRequest};
+use crate::connections::NodeConnections;
 
 impl Cluster {
     fn node_connections(&self) -> NodeConnections<'_> {

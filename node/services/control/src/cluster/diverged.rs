@@ -4,16 +4,14 @@
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use posthouse_api::ClusterError;
-use posthouse_api_types::{ClusterOrder, ClusterPlan, DivergedReplica, DivergedState};
-use posthouse_cli::format_utc;
+use posthouse_api_types::{ClusterOrder, ClusterPlan, DivergedReplica, DivergedState, format_utc};
 use posthouse_datadir::DataDirectory;
 use posthouse_directory::{Actor, lost_audit_entries};
 use posthouse_store::Request;
 use serde::{Deserialize, Serialize};
 
 use super::{Cluster, requests::NodeRequest, run_blocking};
-use crate::{diverged_replica::DivergedCopy, sync_renewal};
+use crate::{diverged_replica::DivergedCopy, interface::ClusterError, sync_renewal};
 
 /// Deleting a large copy takes longer than other requests.
 const ACTION_TIMEOUT: Duration = Duration::from_secs(25);

@@ -52,7 +52,7 @@ pub(super) async fn guard_time(cluster: Arc<Cluster>) {
 
 impl Cluster {
     /// Returns the median of the clocks of all responding nodes.
-    pub(in crate::run) fn median_time(&self) -> Timestamp {
+    pub fn median_time(&self) -> Timestamp {
         let nodes = self.parts.directory.nodes().into_iter().filter(|node| node.is_member());
         let times = nodes.filter_map(|node| self.peer_status(node.id)).map(|status| status.now);
         median(times.collect(), self.parts.env.clock.now())

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use posthouse_alerts::{Finding, kind};
-use posthouse_api::ClusterError;
 use posthouse_api_types::{ClusterPlan, FailedLogEntry};
 use posthouse_cluster::{FailedEntry, GroupId, NodeId, SkipError, SkipPlan};
 use posthouse_directory::Actor;
 
 use super::{Cluster, status::NodeStatuses};
+use crate::interface::ClusterError;
 
 const REMEDY: &str = "This is an internal error, not a disk fault. Create a support bundle \
     and report it. If it began with an update, roll the update back. Otherwise skip the entry \

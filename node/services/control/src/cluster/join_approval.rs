@@ -3,7 +3,6 @@
 
 use std::net::SocketAddr;
 
-use posthouse_api::ClusterError;
 use posthouse_api_types::WaitingNode;
 use posthouse_cluster::{
     Timestamp,
@@ -15,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::{Cluster, api::to_cluster_error};
+use crate::interface::ClusterError;
 
 /// The directory's key space for nodes that await approval. It has one entry per invite, which
 /// expires with the invite.

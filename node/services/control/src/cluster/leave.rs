@@ -2,15 +2,15 @@
 
 use std::sync::atomic::Ordering;
 
-use posthouse_api::ClusterError;
 use posthouse_cluster::{NodeId, network::Network, placement};
 use posthouse_datadir::write_file;
 use posthouse_directory::{Actor, Change, MembershipState};
 
 use super::{Cluster, api::to_cluster_error, run_blocking};
+use crate::interface::ClusterError;
 
 /// The message that is logged when this node detects its removal.
-pub(in crate::run) const REMOVED_MESSAGE: &str = "this node was permanently removed from the \
+pub const REMOVED_MESSAGE: &str = "this node was permanently removed from the \
     cluster and is stopping. To join again, empty its data directory first";
 /// The marker file that records, across restarts, that an administrator asked this node to leave.
 const LEAVING_MARKER: &str = "leaving";

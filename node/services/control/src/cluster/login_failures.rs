@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use posthouse_api::newest_failures;
 use posthouse_api_types::{FailureList, FailureView};
 
 use super::{Cluster, requests::NodeRequest};
+use crate::diagnostics::newest_failures;
 
 /// The timeout for another node's response. It is short because the web UI is waiting.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);

@@ -3,9 +3,9 @@
 use posthouse_api_types::{
     DebugLogging, DebugLoggingInput, LogLine, LogLines, LogSearch, NodeDebugLogging,
 };
+use posthouse_logging::LOG_BUFFER;
 
 use super::{Cluster, requests::NodeRequest};
-use crate::logging::{self, LOG_BUFFER};
 
 impl Cluster {
     pub(super) async fn local_log(&self, search: LogSearch) -> Vec<LogLine> {
@@ -14,7 +14,7 @@ impl Cluster {
         lines.map(|line| LogLine { node: self.config.host.clone(), ..line }).collect()
     }
 
-    pub(in crate::run) async fn search_logs(&self, search: LogSearch) -> LogLines {
+    pub(crate) async fn search_logs(&self, search: LogSearch) -> LogLines {
         let limit = search.limit;
         let request = match (search.since, search.until) {
             (None, None) => NodeRequest::Log(search.clone()),
@@ -34,16 +34,13 @@ impl Cluster {
         change: Option<&DebugLoggingInput>,
     ) -> NodeDebugLogging {
         if let Some(change) = change {
-            logging::set_debug_topics(change);
+            posthouse_logging::set_debug_topics(change);
         }
-        logging::debug_topics(&self.config.host)
+        posthouse_logging::debug_topics(&self.config.host)
     }
 
     /// Applies `change`, if there is one, on all nodes and returns their debug topics.
-    pub(in crate::run) async fn debug_logging(
-        &self,
-        change: Option<DebugLoggingInput>,
-    ) -> DebugLogging {
+    pub(crate) async fn debug_logging(&self, change: Option<DebugLoggingInput>) -> DebugLogging {
         let own = self.local_debug_logging(change.as_ref());
         let request = NodeRequest::DebugLogging(change);
         let (mut nodes, silent) = self.query_peers::<NodeDebugLogging>(&request).await;

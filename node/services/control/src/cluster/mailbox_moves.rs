@@ -48,7 +48,7 @@ impl ActiveMoves {
 }
 
 /// Stores the state of mailbox moves in the directory.
-pub(in crate::run) struct DirectoryMoveLedger(pub(in crate::run) Directory);
+pub(crate) struct DirectoryMoveLedger(pub(crate) Directory);
 
 fn standing(state: &StoredState) -> MoveStatus {
     match state {

@@ -60,7 +60,7 @@ impl Cluster {
         self.parts.env.blocking(move || tracking.rule_use()).await.unwrap_or_default()
     }
 
-    pub(in crate::run) async fn rule_use(&self) -> MailRuleUse {
+    pub(crate) async fn rule_use(&self) -> MailRuleUse {
         let request = NodeRequest::MailRuleUse;
         let (own, (others, unresponsive)) =
             tokio::join!(self.local_rule_use(), self.query_peers::<(String, u64)>(&request));
@@ -78,7 +78,7 @@ impl Cluster {
         rows.unwrap_or_default().into_iter().filter_map(convert).collect()
     }
 
-    pub(in crate::run) async fn reports(&self, since: u64) -> Vec<MailReport> {
+    pub(crate) async fn reports(&self, since: u64) -> Vec<MailReport> {
         let request = NodeRequest::MailReports(since);
         let (mut all, (others, _)) =
             tokio::join!(self.local_reports(since), self.query_peers::<MailReport>(&request));
@@ -107,7 +107,7 @@ impl Cluster {
 
     /// Trains the spam filter on whichever node filtered the message. If the sender connected to
     /// several nodes, a successful result takes precedence.
-    pub(in crate::run) async fn reclassify(&self, id: String, is_spam: bool) -> Option<Correction> {
+    pub(crate) async fn reclassify(&self, id: String, is_spam: bool) -> Option<Correction> {
         let request = NodeRequest::Correct { id: id.clone(), is_spam };
         let (own, (others, _)) =
             tokio::join!(self.reclassify_locally(&id, is_spam), self.query_peers(&request));
@@ -147,7 +147,7 @@ impl Cluster {
 
     /// Searches the tracking logs of all nodes. Events are grouped by message, with the newest
     /// message first.
-    pub(in crate::run) async fn search_messages(&self, search: MessageSearch) -> MessageList {
+    pub(crate) async fn search_messages(&self, search: MessageSearch) -> MessageList {
         let request = NodeRequest::Messages(search.clone());
         let (own, (mut all, unresponsive)) =
             tokio::join!(self.local_messages(&search), self.query_peers::<MessageEvent>(&request));
@@ -167,7 +167,7 @@ impl Cluster {
         MessageList { items, silent: unresponsive, partial }
     }
 
-    pub(in crate::run) async fn counts(&self, since: u64) -> Vec<MailCount> {
+    pub(crate) async fn counts(&self, since: u64) -> Vec<MailCount> {
         let request = NodeRequest::MailCounts(since);
         let (mut all, (others, _)) =
             tokio::join!(self.local_counts(since), self.query_peers::<MailCount>(&request));
@@ -213,7 +213,7 @@ pub(super) fn encode_response(value: &impl Serialize) -> Result<Bytes, String> {
 
 /// Opens this node's tracking log. A failure is only logged, because mail flow does not depend on
 /// tracking.
-pub(in crate::run) fn open_tracking_log(
+pub fn open_tracking_log(
     folder: &std::path::Path,
     directory: posthouse_directory::Directory,
 ) -> Option<MessageTracker> {

@@ -1,6 +1,5 @@
 //! Plans and executes the cluster operations that administrators request.
 
-use posthouse_api::ClusterError;
 use posthouse_api_types::{ClusterOrder, ClusterPlan, NewInvite};
 use posthouse_cluster::{GroupId, NodeId, placement};
 use posthouse_directory::{
@@ -12,6 +11,7 @@ use super::{
     Cluster, api::to_cluster_error, diverged::DivergedAction, group_state::GroupState,
     recovery::describe_last_change, requests::NodeRequest,
 };
+use crate::interface::ClusterError;
 
 impl Cluster {
     /// Returns the plan for an operation in the current cluster state: its steps, its warnings and

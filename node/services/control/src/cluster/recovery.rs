@@ -4,9 +4,7 @@
 
 use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
-use posthouse_api::ClusterError;
-use posthouse_api_types::ClusterPlan;
-use posthouse_cli::format_utc;
+use posthouse_api_types::{ClusterPlan, format_utc};
 use posthouse_cluster::{GroupId, NodeId};
 use posthouse_datadir::write_file;
 use posthouse_directory::{Actor, Change, NodeInfo, StoreInfo};
@@ -18,6 +16,7 @@ use super::{
     run_blocking,
     status::NodeStatuses,
 };
+use crate::interface::ClusterError;
 
 /// The file that holds the request until it is completed.
 const RECOVERY_FILE: &str = "recovery.json";

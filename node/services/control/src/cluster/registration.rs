@@ -38,7 +38,7 @@ impl Cluster {
             id: self.parts.node,
             links: own.addresses,
             key: Some(own.key.to_vec()),
-            version: super::super::VERSION.to_owned(),
+            version: crate::VERSION.to_owned(),
             level: self.config.level(),
         };
         self.parts.directory.change(Actor::System("node startup".into()), change).await
@@ -46,8 +46,5 @@ impl Cluster {
 }
 
 fn is_current(info: &NodeInfo, links: &[String], key: &[u8], level: u32) -> bool {
-    info.links == links
-        && info.key == key
-        && info.version == super::super::VERSION
-        && info.level == level
+    info.links == links && info.key == key && info.version == crate::VERSION && info.level == level
 }

@@ -69,10 +69,9 @@ impl RequestHandler for NodeRequestHandler {
                 NodeRequest::DebugLogging(change) => message_tracking::encode_response(&[
                     cluster.local_debug_logging(change.as_ref())
                 ]),
-                NodeRequest::Jobs => message_tracking::encode_response(&posthouse_api::local_jobs(
-                    &cluster.parts.env.jobs,
-                    &cluster.config.host,
-                )),
+                NodeRequest::Jobs => message_tracking::encode_response(
+                    &crate::diagnostics::local_jobs(&cluster.parts.env.jobs, &cluster.config.host),
+                ),
                 NodeRequest::Antivirus { update } => {
                     message_tracking::encode_response(&cluster.local_antivirus(update).as_slice())
                 }

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use posthouse_api::SourceControl;
 use posthouse_api_types::{SourceEntryPreview, SourcePreview, SourceReport};
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{SourceId, SourceSpec};
@@ -11,6 +10,7 @@ use posthouse_sources::SourceOptions;
 use serde::{Deserialize, Serialize};
 
 use super::{Cluster, requests::NodeRequest};
+use crate::interface::SourceControl;
 
 /// How long the leader may take to synchronise a source for another node.
 const SYNC_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(300);
@@ -25,10 +25,10 @@ struct SyncReport {
 }
 
 /// The cluster-wide implementation of `SourceControl` for this node's API.
-pub(in crate::run) struct ClusterSources {
+pub struct ClusterSources {
     /// This node's own synchronisers.
-    pub(in crate::run) local: Arc<dyn SourceControl>,
-    pub(in crate::run) cluster: Arc<Cluster>,
+    pub local: Arc<dyn SourceControl>,
+    pub cluster: Arc<Cluster>,
 }
 
 impl ClusterSources {

@@ -186,7 +186,7 @@ impl Cluster {
         let ends = join_all(without_quorum.map(|(group, _)| LogPosition::from_group(group))).await;
         let (disk_free, disk_total) = self.disk_space();
         NodeStatus {
-            version: super::super::VERSION.to_owned(),
+            version: crate::VERSION.to_owned(),
             level: self.config.level(),
             started: self.started,
             now,

@@ -42,7 +42,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const MAX_QUEUED_CHUNKS: usize = 4;
 
 /// This node's role in rolling updates.
-pub(in crate::run) struct UpdateManager {
+pub struct UpdateManager {
     cluster: Arc<Cluster>,
     host: ApplianceHost,
     checker: ReleaseChecker,
@@ -63,7 +63,7 @@ struct UpdateState {
 
 impl UpdateManager {
     /// Loads the state that was saved before the last restart.
-    pub(in crate::run) fn new(cluster: Arc<Cluster>) -> Arc<Self> {
+    pub fn new(cluster: Arc<Cluster>) -> Arc<Self> {
         let folder = cluster.layout.data.join("update");
         let bytes = std::fs::read(folder.join("round.json")).unwrap_or_default();
         let rollout: Option<Rollout> = serde_json::from_slice(&bytes).ok();
@@ -85,7 +85,7 @@ impl UpdateManager {
     }
 
     /// Starts handling requests from other nodes, coordinating any rollout and checking for releases.
-    pub(in crate::run) fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
+    pub fn start(self: &Arc<Self>, tasks: &mut ServiceTasks) {
         self.cluster
             .links
             .serve(Service::UPDATES, Arc::new(UpdateRequestHandler(Arc::downgrade(self))));

@@ -1,7 +1,7 @@
 //! The interface to the updates and disks of appliances. The node implements it, and the API, the
 //! web UI and the command line use it.
 
-use axum::body::Bytes;
+use bytes::Bytes;
 use posthouse_api_types::{
     MANUAL_UPDATE_NOTE, NodeDisks, OfferedUpdate, UpdateCheck, UpdateRound, UpdateStatus,
 };

@@ -3,14 +3,13 @@
 use std::{net::IpAddr, time::Duration};
 
 use futures_util::future::join_all;
-use posthouse_api::ClusterError;
 use posthouse_api_types::{FailoverTest, FloatingAddressNode, FloatingAddressView};
 use posthouse_directory::{FloatingAddresses, NodeInfo};
 use posthouse_floating_address::{AddressError, Probe};
 use serde::{Deserialize, Serialize};
 
 use super::{FloatingRequest, HolderState};
-use crate::run::cluster::Cluster;
+use crate::{cluster::Cluster, interface::ClusterError};
 
 const STATE_TIMEOUT: Duration = Duration::from_secs(1);
 /// This timeout exceeds that of the address service's client.
@@ -29,7 +28,7 @@ pub(super) enum ProbeOutcome {
 }
 
 impl Cluster {
-    pub(in crate::run::cluster) async fn floating_address_views(&self) -> Vec<FloatingAddressView> {
+    pub(in crate::cluster) async fn floating_address_views(&self) -> Vec<FloatingAddressView> {
         let sites = self.parts.directory.get_all::<FloatingAddresses>().into_iter();
         join_all(sites.map(|(site, config)| self.site_view(site, config))).await
     }
@@ -87,7 +86,7 @@ impl Cluster {
 
     /// Probes the addresses that `site` does not use yet, from all its nodes. A node that cannot
     /// probe does not prevent the change, provided that another node can.
-    pub(in crate::run::cluster) async fn probe_site(
+    pub(in crate::cluster) async fn probe_site(
         &self,
         site: &str,
         mut addresses: Vec<IpAddr>,
@@ -125,7 +124,7 @@ impl Cluster {
         Err(ClusterError::Unavailable(format!("no node could probe {address}; {reason}")))
     }
 
-    pub(in crate::run::cluster) async fn request_failover_test(
+    pub(in crate::cluster) async fn request_failover_test(
         &self,
         holder: u64,
     ) -> Result<FailoverTest, ClusterError> {

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use posthouse_cluster::GroupId;
 use posthouse_datadir::Port;
 
-use crate::run::cluster::Cluster;
+use crate::cluster::Cluster;
 
 impl Cluster {
     /// Returns the reason why a service would not accept connections to one of `addresses`.

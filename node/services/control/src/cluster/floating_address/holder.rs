@@ -9,7 +9,7 @@ use super::{
     lease::{Fitness, LEASE_DURATION, Lease, REPORT_INTERVAL, Verdict},
     sockets,
 };
-use crate::run::cluster::{Cluster, run_blocking};
+use crate::cluster::{Cluster, run_blocking};
 
 /// The polling interval while the site has no floating address.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 const HANDOVER_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Takes part in the lease protocol of this node's site until the future is dropped.
-pub(in crate::run::cluster) async fn run(cluster: Arc<Cluster>) {
+pub(in crate::cluster) async fn run(cluster: Arc<Cluster>) {
     let mut holder = Holder::new(&cluster, String::new(), Vec::new());
     loop {
         let node = cluster.own_info().filter(NodeInfo::is_member).unwrap_or_default();
@@ -218,7 +218,7 @@ impl<'a> Holder<'a> {
 impl Cluster {
     /// Waits until another node has taken over the floating addresses, if one can. The node must be
     /// stopping, which makes it unfit, and its services must still be running.
-    pub(in crate::run) async fn hand_over_floating_addresses(&self) {
+    pub async fn hand_over_floating_addresses(&self) {
         let clock = &self.parts.env.clock;
         let started = clock.monotonic();
         let is_pending = || {
@@ -232,7 +232,7 @@ impl Cluster {
     }
 
     /// Closes the connections to the floating addresses, and removes the addresses.
-    pub(in crate::run) async fn release_floating_addresses(&self) {
+    pub async fn release_floating_addresses(&self) {
         self.release_all_except(&[]).await;
     }
 

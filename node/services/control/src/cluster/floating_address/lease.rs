@@ -47,7 +47,7 @@ enum Claim {
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(in crate::run::cluster) struct Report {
+pub(in crate::cluster) struct Report {
     fitness: Fitness,
     claim: Claim,
 }

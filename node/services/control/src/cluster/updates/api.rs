@@ -4,7 +4,6 @@ use std::{io::Read, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use posthouse_api::{ClusterError, ClusterResult, UpdateControl};
 use posthouse_api_types::{
     InstalledRelease, MANUAL_UPDATE_NOTE, NodeDisks, NodeUpdate, OfferedUpdate, RoundState,
     UpdateCheck, UpdateRound, UpdateStatus,
@@ -25,6 +24,7 @@ use super::{
     run_blocking,
     staging::{CHUNK_BYTES, MAX_UPDATE_BYTES},
 };
+use crate::interface::{ClusterError, ClusterResult, UpdateControl};
 
 /// The number of bytes at the start of an update that are needed to verify its signature.
 const SIGNED_HEADER_BYTES: u64 = 80 << 10;
@@ -34,7 +34,7 @@ struct UpdateApi(Arc<UpdateManager>);
 
 impl UpdateManager {
     /// Returns the handle for the admin API.
-    pub(in crate::run) fn control(self: &Arc<Self>) -> Arc<dyn UpdateControl> {
+    pub fn control(self: &Arc<Self>) -> Arc<dyn UpdateControl> {
         Arc::new(UpdateApi(self.clone()))
     }
 

@@ -2,7 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_api::ClusterError;
 use posthouse_api_types::UpdateCheck;
 use posthouse_cluster::{Backoff, Timestamp};
 use posthouse_directory::{DirectoryUpdate, DocumentSpace, NodeInfo, UpdateConfig};
@@ -10,6 +9,7 @@ use posthouse_jobs::{Job, fail_run};
 use posthouse_releases::{Release, compare_versions};
 
 use super::{UpdateManager, peers::NodeUpdateState};
+use crate::interface::ClusterError;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 /// The delays after a failed check or download.

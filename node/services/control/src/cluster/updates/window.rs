@@ -2,7 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_api::ClusterError;
 use posthouse_api_types::RoundState;
 use posthouse_directory::{Actor, Change};
 use posthouse_jobs::{Job, fail_run};
@@ -13,6 +12,7 @@ use super::{
     peers::NodeUpdateState,
     releases::{RETRY, is_config_change, outdated_appliances, require_responses},
 };
+use crate::interface::ClusterError;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 
