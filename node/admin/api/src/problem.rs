@@ -331,3 +331,28 @@ pub(crate) struct PathParams<T>(pub(crate) T);
 #[derive(axum::extract::FromRequestParts)]
 #[from_request(via(axum::extract::Query), rejection(Problem))]
 pub(crate) struct Params<T>(pub(crate) T);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn account_conflicts_keep_their_public_codes() {
+        for (kind, code, field) in [
+            (Conflict::Mapped, "mapped", None),
+            (Conflict::BeingRemoved, "being_removed", None),
+            (Conflict::TransferTarget, "is_successor", None),
+            (Conflict::OverQuota, "over_quota", Some("mail_to")),
+            (Conflict::HasAccessRule, "has_access_rule", None),
+        ] {
+            let error =
+                AccountError::Conflict { kind, message: "cause".into(), remedy: "remedy".into() };
+            let problem = Problem::from(error);
+            assert_eq!(
+                (problem.status, &*problem.code, problem.field.as_deref()),
+                (409, code, field)
+            );
+            assert_eq!((&*problem.message, &*problem.remedy), ("cause", "remedy"));
+        }
+    }
+}

@@ -110,3 +110,40 @@ impl RsaKeygen {
         false
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use posthouse_api_types::TlsInput;
+    use posthouse_testkit::{HOST, TestNode, actor, dated_certificate};
+
+    use super::*;
+    use crate::admin::{self, CertificateContext};
+
+    #[tokio::test]
+    async fn listeners_follow_an_installation_and_a_reset() {
+        let node = TestNode::builder().start().await;
+        let folder = tempfile::tempdir().unwrap();
+        let tls = files::prepare(folder.path(), HOST).unwrap();
+        let mut reloader =
+            CertificateReloader::new(node.state(), folder.path().into(), HOST.into(), tls.clone());
+        let context = CertificateContext {
+            directory: node.directory.clone(),
+            auth: node.auth.clone(),
+            tls: tls.clone(),
+            env: node.env.clone(),
+            host: HOST.into(),
+        };
+        let presents = |name: &str| tls.certificate_info().unwrap().matches_host(name);
+
+        let (certificate, key) = dated_certificate(&["other.example.test"], 1, 90);
+        let input =
+            TlsInput { certificate, key: key.into(), second_certificate: None, second_key: None };
+        admin::install_pem(&context, actor(), input).await.unwrap();
+        reloader.poll(false).await;
+        assert!(presents("other.example.test"));
+
+        admin::reset(&context, actor()).await.unwrap();
+        reloader.poll(false).await;
+        assert!(presents(HOST) && !presents("other.example.test"));
+    }
+}
