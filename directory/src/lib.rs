@@ -100,7 +100,7 @@ pub use retention::{RetentionPolicy, RetentionScope};
 pub use send_as::SendAs;
 pub use settings::*;
 pub use sharee::{ShareeError, ShareeScope};
-pub use shares::{MailboxAccess, Share, ShareAccess};
+pub use shares::{MailboxAccess, Share, ShareAccess, ShareChange};
 pub use sid::Sid;
 pub use source_attributes::{Forward, ForwardTo, SenderRestrictions, SourceAttributes};
 pub use time_range::{LocalTime, TimeRange, TimeSchedule};

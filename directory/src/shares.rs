@@ -39,6 +39,9 @@ pub struct Share {
     pub access: ShareAccess,
 }
 
+/// A grantee with the new access to a folder. `None` revokes the share.
+pub type ShareChange = (AccountId, Option<ShareAccess>);
+
 impl Share {
     /// The maximum number of grantees of one folder.
     pub const MAX: usize = 500;

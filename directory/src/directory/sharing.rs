@@ -3,6 +3,7 @@
 use super::Directory;
 use crate::{
     Account, AccountId, BookingPolicy, Change, MailboxAccess, Publication, Share, ShareAccess,
+    ShareChange,
     shares::{key_prefix, parse_key},
 };
 
@@ -47,6 +48,33 @@ impl Directory {
             None if owner.is_public() => vec![set(Share::domain(owner.domain), ShareAccess::Read)],
             None => Vec::new(),
         }
+    }
+
+    /// Returns the changes that grant and revoke access to a folder of any kind, or `None` if the
+    /// folder would have more than [`Share::MAX`] shares.
+    pub fn share_changes(
+        &self,
+        owner: AccountId,
+        folder: u64,
+        requested: &[ShareChange],
+    ) -> Option<Vec<Change>> {
+        let before: Vec<AccountId> =
+            self.folder_shares(owner, folder).iter().map(|share| share.grantee).collect();
+        let mut grantees = before.clone();
+        let mut changes = Vec::new();
+        for &(id, access) in requested {
+            grantees.retain(|other| *other != id);
+            grantees.extend(access.map(|_| id));
+            changes.push(Share::set(owner, folder, id, access));
+            // A newly invited user sees the folder again, even after unsubscribing from it earlier.
+            let is_new = access.is_some() && !before.contains(&id);
+            if is_new && folder != Share::ALL && self.account(id).is_some() {
+                changes.push(Share::subscribe(id, owner, folder, None));
+            }
+        }
+        // A folder that already exceeds the limit can still lose shares.
+        let limit = before.len().max(Share::MAX);
+        (grantees.len() <= limit && requested.len() <= 2 * limit).then_some(changes)
     }
 
     /// Returns the changes that remove the shares and the publication of a folder that is being

@@ -134,40 +134,10 @@ impl CalendarService {
         view: &CollectionView,
         rights: &[(AccountId, Option<ShareAccess>)],
     ) -> Result<(), CalendarError> {
-        let changes = self.share_changes(view, rights)?;
-        Ok(self.directory.change(Actor::Account(viewer.id), Change::All(changes)).await?)
-    }
-
-    /// Returns the changes of [`Self::share`], for a caller that applies them together with an audit
-    /// entry.
-    pub fn share_changes(
-        &self,
-        view: &CollectionView,
-        rights: &[(AccountId, Option<ShareAccess>)],
-    ) -> Result<Vec<Change>, CalendarError> {
         view.check_access(ShareAccess::Own)?;
-        let (owner, folder) = (view.owner, view.folder.id.0);
-        let before: Vec<AccountId> = self
-            .directory
-            .folder_shares(owner, folder)
-            .into_iter()
-            .map(|share| share.grantee)
-            .collect();
-        let (mut grantees, mut changes) = (before.clone(), Vec::new());
-        for &(id, access) in rights {
-            grantees.retain(|other| *other != id);
-            grantees.extend(access.map(|_| id));
-            changes.push(Share::set(owner, folder, id, access));
-            // A newly invited user sees the folder again, even after unsubscribing from it earlier.
-            if access.is_some() && !before.contains(&id) && self.directory.account(id).is_some() {
-                changes.push(Share::subscribe(id, owner, folder, None));
-            }
-        }
-        // A folder that already exceeds the limit can still lose shares.
-        if grantees.len() > before.len().max(Share::MAX) || rights.len() > 2 * Share::MAX {
-            return Err(CalendarError::LimitExceeded);
-        }
-        Ok(changes)
+        let changes = self.directory.share_changes(view.owner, view.folder.id.0, rights);
+        let changes = changes.ok_or(CalendarError::LimitExceeded)?;
+        Ok(self.directory.change(Actor::Account(viewer.id), Change::All(changes)).await?)
     }
 
     /// Shows or hides another account's folder in the viewer's clients. The viewer's own folders

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{AccessLevel, ColleagueView, ShareInput, ShareView};
-use posthouse_calendar::CollectionView;
-use posthouse_directory::{AccountId, Change, Share, ShareAccess};
+use posthouse_directory::{AccountId, Share};
 use uuid::Uuid;
 
 use super::mailbox_access::MailboxAccess;
@@ -55,22 +54,6 @@ pub(crate) fn shares(context: &HttpContext, owner: AccountId, folder: u64) -> Ve
     all.into_iter().filter_map(view).collect()
 }
 
-/// Returns the changes that grant access to a folder of any kind.
-async fn grant(
-    context: &HttpContext,
-    home: &MailboxAccess,
-    folder: u64,
-    who: AccountId,
-    access: ShareAccess,
-) -> Result<Vec<Change>, Problem> {
-    let all = if folder == Share::ALL { Vec::new() } else { home.folders(context).await? };
-    let Some(found) = all.iter().find(|one| one.id.0 == folder) else {
-        return Ok(vec![Share::set(home.owner.id, folder, who, Some(access))]);
-    };
-    let view = CollectionView::for_owner(home.owner.id, found, &all);
-    Ok(context.calendar.share_changes(&view, &[(who, Some(access))])?)
-}
-
 async fn share(
     context: &HttpContext,
     home: &MailboxAccess,
@@ -82,16 +65,15 @@ async fn share(
         return Err(Problem::invalid("access", "free/busy access applies only to calendars"));
     }
     let (owner, who) = (home.owner.id, home.resolve_sharee(context, &input.who)?);
-    let known = context.directory.folder_shares(owner, folder);
-    if known.len() >= Share::MAX && !known.iter().any(|share| share.grantee == who) {
+    let requested = [(who, Some(input.access.into()))];
+    let Some(changes) = context.directory.share_changes(owner, folder, &requested) else {
         let text = format!(
             "the folder is already shared with the maximum of {} users and groups",
             Share::MAX
         );
         return Err(Problem::invalid("who", text)
             .remedy("Share it with a group instead of individual users."));
-    }
-    let changes = grant(context, home, folder, who, input.access.into()).await?;
+    };
     let note = format!("{} {} {what}", colleague_view(context, who).name, verb(input.access));
     home.apply(context, changes, note).await?;
     Ok(Json(shares(context, owner, folder)))
