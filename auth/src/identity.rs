@@ -108,6 +108,11 @@ pub struct Identity {
 }
 
 impl Identity {
+    /// Returns the user who authenticated, to whom the actions of the session are attributed.
+    pub fn authenticated_user(&self) -> &Arc<Account> {
+        self.proxy_user.as_ref().unwrap_or(&self.account)
+    }
+
     /// Returns the app password or registered certificate that was used to authenticate.
     pub fn credential(&self) -> Option<CredentialId> {
         self.grant.credential

@@ -1,20 +1,21 @@
 //! The activity log of a shared mailbox, in which the members can read each other's actions. This
-//! module builds the entries, and [`posthouse_store::Stores::record_audit_entry`] writes them.
+//! module builds the entries, and [`crate::MailboxWriter`] writes them.
 
 use std::{collections::BTreeMap, fmt};
 
 use posthouse_directory::{Account, Directory};
+use posthouse_mime::decode_words;
 use posthouse_store::{
-    EditResult, Email, EmailEdit, EmailId, EmailLocation, FlagChange, Flags,
+    EditResult, Email, EmailEdit, EmailId, EmailLocation, FlagChange, Flags, Folder, FolderUse,
     SharedMailboxAuditEntry,
 };
 
 /// The text that an entry lists for a message without a Subject header field.
-pub const NO_SUBJECT: &str = "(no subject)";
+const NO_SUBJECT: &str = "(no subject)";
 
 /// An action that the activity log records. Reading a message is not recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ActivityLogAction<'a> {
+pub(crate) enum ActivityLogAction<'a> {
     Answered,
     Forwarded,
     Deleted,
@@ -45,13 +46,13 @@ impl fmt::Display for ActivityLogAction<'_> {
 
 impl ActivityLogAction<'_> {
     /// Returns the actions that a client indicates with this flag change.
-    pub fn for_flag_change(change: FlagChange, flags: &Flags) -> Vec<Self> {
+    pub(crate) fn for_flag_change(change: FlagChange, flags: &Flags) -> Vec<Self> {
         let all = [Self::Answered, Self::Forwarded, Self::Deleted].into_iter();
         all.filter(|action| change != FlagChange::Remove && action.is_flagged_in(flags)).collect()
     }
 
     /// Returns whether `flags` contains the flag that indicates this action.
-    pub fn is_flagged_in(self, flags: &Flags) -> bool {
+    pub(crate) fn is_flagged_in(self, flags: &Flags) -> bool {
         match self {
             Self::Answered => flags.system & Flags::ANSWERED != 0,
             Self::Deleted => flags.system & Flags::DELETED != 0,
@@ -63,18 +64,29 @@ impl ActivityLogAction<'_> {
     }
 
     /// Returns a log entry for this action. The caller adds the messages and the acting user.
-    pub fn entry(self) -> SharedMailboxAuditEntry {
+    pub(crate) fn entry(self) -> SharedMailboxAuditEntry {
         SharedMailboxAuditEntry { what: self.to_string(), ..SharedMailboxAuditEntry::default() }
     }
 }
 
 /// Returns whether the mailbox of `owner` has an activity log.
-pub fn is_enabled(owner: &Account) -> bool {
+pub(crate) fn is_enabled(owner: &Account) -> bool {
     owner.is_shared_mailbox()
 }
 
+/// Returns whether actions on the messages of a folder are recorded. Drafts is omitted, because every
+/// save replaces a draft. The `\Draft` flag does not count, since a member could set it unrecorded.
+pub(crate) fn covers(owner: &Account, folder: &Folder) -> bool {
+    is_enabled(owner) && folder.purpose != FolderUse::Drafts
+}
+
+/// Returns the text that an entry lists for a message with this Subject header field.
+pub(crate) fn subject(field: Option<&str>) -> String {
+    field.map_or_else(|| NO_SUBJECT.to_owned(), |text| decode_words(text).trim().to_owned())
+}
+
 /// Adds the name and address of the user who acted to an entry.
-pub fn attribute_to(
+pub(crate) fn attribute_to(
     directory: &Directory,
     user: &Account,
     entry: SharedMailboxAuditEntry,
@@ -84,26 +96,24 @@ pub fn attribute_to(
     SharedMailboxAuditEntry { name, address, ..entry }
 }
 
-/// Returns one entry for each action in a batch of edits. `before` holds the edited emails with
-/// their MIME structure. Changes to drafts are not recorded, because every save replaces a draft.
-pub fn entries_for_edits(
+/// Returns one entry for each action in a batch of edits. `before` holds those of the edited emails
+/// that the log [covers], with their MIME structure.
+pub(crate) fn entries_for_edits(
     before: &[Email],
     edits: &[(EmailId, EmailEdit)],
     result: &EditResult,
-    decode_subject: fn(&str) -> String,
 ) -> Vec<SharedMailboxAuditEntry> {
     let mut entries = BTreeMap::new();
     for ((id, edit), outcome) in edits.iter().zip(&result.outcomes) {
-        let email =
-            before.iter().find(|email| email.id == *id && email.flags.system & Flags::DRAFT == 0);
+        let email = before.iter().find(|email| email.id == *id);
         let (Some(email), Ok(location)) = (email, outcome) else { continue };
-        let subject =
+        let field =
             email.structure.as_ref().and_then(|structure| structure.envelope.subject.as_deref());
         for action in actions_of_edit(&email.flags, edit, *location, result) {
             let entry = entries.entry(action.to_string()).or_insert_with(|| action.entry());
             entry.count += 1;
             if entry.subjects.len() < SharedMailboxAuditEntry::MAX_SUBJECTS {
-                entry.subjects.push(subject.map_or_else(|| NO_SUBJECT.to_owned(), decode_subject));
+                entry.subjects.push(subject(field));
             }
         }
     }

@@ -1,24 +1,30 @@
 //! A viewer's rights to all folders of a mailbox, in the form in which the store enforces them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use posthouse_directory::{Share, ShareAccess};
-use posthouse_store::{EmailRights, Folder, FolderId, FolderScope, Stores};
+use posthouse_store::{EmailRights, Folder, FolderId, FolderScope, Refusal, Stores};
 
-use crate::{MailboxError, MailboxView, activity_log};
+use crate::{MailboxError, MailboxView, activity_log, error::require};
 
 /// The access to each folder, by folder id.
 pub struct FolderRights {
     /// The visible folders. `None` means unrestricted access.
     folders: Option<BTreeMap<FolderId, ShareAccess>>,
     read_scope: FolderScope,
+    /// The folders that the activity log covers.
+    logged: BTreeSet<FolderId>,
 }
 
 impl FolderRights {
     /// Computes the rights. A user's own mailbox needs no request to the store.
     pub async fn load(view: &MailboxView, stores: &Stores) -> Result<Self, MailboxError> {
         if view.is_own() && !activity_log::is_enabled(&view.owner) {
-            return Ok(Self { folders: None, read_scope: FolderScope::All });
+            return Ok(Self {
+                folders: None,
+                read_scope: FolderScope::All,
+                logged: BTreeSet::new(),
+            });
         }
         Ok(Self::from_folders(view, &view.all_folders(stores).await?))
     }
@@ -32,12 +38,22 @@ impl FolderRights {
             true => FolderScope::All,
             false => FolderScope::Only(folders.keys().copied().collect()),
         };
-        Self { folders: Some(folders), read_scope }
+        let logged = all.iter().filter(|one| activity_log::covers(&view.owner, one));
+        Self { folders: Some(folders), read_scope, logged: logged.map(|one| one.id).collect() }
     }
 
     /// Returns the viewer's access to a folder, or `None` if the folder is hidden.
     pub fn access(&self, folder: FolderId) -> Option<ShareAccess> {
         self.folders.as_ref().map_or(Some(ShareAccess::Own), |all| all.get(&folder).copied())
+    }
+
+    /// Checks that the viewer may add messages to a folder.
+    pub fn check_writable(&self, folder: FolderId) -> Result<(), MailboxError> {
+        require(self.access(folder).ok_or(Refusal::NoSuchFolder)? >= ShareAccess::Write)
+    }
+
+    pub(crate) fn is_logged(&self, folder: FolderId) -> bool {
+        self.logged.contains(&folder)
     }
 
     /// Returns the folders whose messages the viewer may read.
@@ -46,7 +62,7 @@ impl FolderRights {
     }
 
     /// Returns the rights that the store must enforce when the viewer edits messages.
-    pub fn email_rights(&self) -> EmailRights {
+    pub(crate) fn email_rights(&self) -> EmailRights {
         let Some(folders) = &self.folders else { return EmailRights::default() };
         let writable = folders.iter().filter(|(_, access)| **access >= ShareAccess::Write);
         let writable = FolderScope::Only(writable.map(|(id, _)| *id).collect());

@@ -1,23 +1,18 @@
-//! The mailbox service: decides what a user may do in own, shared and public mail folders, for
-//! every protocol that serves mail.
+//! The mailbox service: decides what a user may do in own, shared and public mail folders, and makes
+//! the changes, for every protocol, Sieve and the admin API.
 //!
 //! A [`MailboxView`] is one mailbox as one user sees it, and makes the decisions about single
 //! folders. [`FolderRights`] holds its decisions for all folders, for protocols that address
-//! messages by id. [`activity_log`] defines what is recorded about the members of a shared mailbox.
+//! messages by id. A [`MailboxWriter`] changes folders and messages with the rights of a view, and
+//! maintains shares, subscriptions, mail rules and the activity log of a shared mailbox. Decision 47
+//! lists its rules.
+//!
 //! [`news`] presents public mail folders as newsgroups, and [`snooze`] returns snoozed messages to
 //! the INBOX.
-//!
-//! The following rules differ between IMAP and JMAP, so each protocol applies its own:
-//!
-//! | rule | IMAP | JMAP |
-//! | --- | --- | --- |
-//! | renaming the INBOX | the owner | nobody |
-//! | assigning a special use | the owner | anyone who may create the folder, unless it is public |
-//! | reading the quota | the owner | anyone with [full access](MailboxView::has_full_access) |
-//! | activity log entries for drafts | recorded | not recorded |
 #![forbid(unsafe_code)]
 
-pub mod activity_log;
+mod activity_log;
+mod backend;
 mod error;
 mod folder_name;
 mod folder_rights;
@@ -26,8 +21,11 @@ pub mod snooze;
 #[cfg(test)]
 mod tests;
 mod view;
+mod writer;
 
+pub use backend::MailboxBackend;
 pub use error::MailboxError;
 pub use folder_name::{ancestors, is_descendant};
 pub use folder_rights::FolderRights;
 pub use view::MailboxView;
+pub use writer::{CreatedFolder, Destination, FlagUpdate, MailboxWriter, NewFolder, Subscriptions};

@@ -11,7 +11,7 @@ use posthouse_directory::{
     ShareAccess,
 };
 use posthouse_store::{
-    Folder, Item, ItemParts, MailboxId, Query, Refusal, Request, Response, Stores, Uid, UidSet,
+    CallError, Folder, Item, ItemParts, MailboxId, Query, Refusal, Stores, Uid, UidSet,
 };
 
 pub use article::{Article, is_message_id};
@@ -162,31 +162,21 @@ impl NewsService {
 
     /// Returns the numbers of a group's articles.
     pub async fn numbers(&self, group: &Newsgroup) -> Result<UidSet, MailboxError> {
-        let request = Request::Uids { mailbox: group.mailbox(), folder: group.folder.id };
-        match self.request(request).await? {
-            Response::Uids { uids, .. } => Ok(servable(&uids)),
-            _ => Err(MailboxError::UnexpectedResponse),
-        }
+        Ok(servable(&self.stores.mailbox(group.mailbox()).uids(group.folder.id).await?.uids))
     }
 
-    /// Returns the first [`Request::MAX_ITEMS`] items that have one of these numbers.
+    /// Returns the first [`posthouse_store::Request::MAX_ITEMS`] items that have one of these numbers.
     pub async fn items(
         &self,
         group: &Newsgroup,
         numbers: &UidSet,
     ) -> Result<Vec<Item>, MailboxError> {
-        let (mailbox, folder, uids) = (group.mailbox(), group.folder.id, servable(numbers));
+        let uids = servable(numbers);
         if uids.is_empty() {
             return Ok(Vec::new());
         }
-        let parts = ItemParts::default();
-        match self
-            .request(Request::Items { mailbox, folder, uids, parts, changed_since: 0 })
-            .await?
-        {
-            Response::Items { items, .. } => Ok(items),
-            _ => Err(MailboxError::UnexpectedResponse),
-        }
+        let client = self.stores.mailbox(group.mailbox());
+        Ok(client.items_page(group.folder.id, uids, ItemParts::default(), 0).await?.items)
     }
 
     /// Reads the article of an item. Returns `None` if it has been deleted in the meantime.
@@ -195,11 +185,10 @@ impl NewsService {
         group: &Newsgroup,
         item: &Item,
     ) -> Result<Option<Article>, MailboxError> {
-        match self.request(Request::Body { mailbox: group.mailbox(), body: item.body }).await {
-            Ok(Response::Body(message)) => Ok(Some(Article::new(group, item, &message))),
-            Ok(_) => Err(MailboxError::UnexpectedResponse),
-            Err(MailboxError::Refused(Refusal::NotFound)) => Ok(None),
-            Err(error) => Err(error),
+        match self.stores.mailbox(group.mailbox()).body(item.body).await {
+            Ok(message) => Ok(Some(Article::new(group, item, &message))),
+            Err(CallError::Refused(Refusal::NotFound)) => Ok(None),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -226,18 +215,8 @@ impl NewsService {
             return Ok(UidSet::from_uids([number]));
         }
         let query = Query::Header("message-id".to_owned(), id.to_owned());
-        let request = Request::Search { mailbox: group.mailbox(), folder: group.folder.id, query };
-        match self.request(request).await? {
-            Response::Found { uids, .. } => Ok(UidSet::from_uids(uids.iter().take(MAX_CANDIDATES))),
-            _ => Err(MailboxError::UnexpectedResponse),
-        }
-    }
-
-    async fn request(&self, request: Request) -> Result<Response, MailboxError> {
-        match self.stores.request(request).await.map_err(MailboxError::Failed)? {
-            Response::Refused(refusal) => Err(MailboxError::Refused(refusal)),
-            response => Ok(response),
-        }
+        let found = self.stores.mailbox(group.mailbox()).search(group.folder.id, query).await?;
+        Ok(UidSet::from_uids(found.uids.iter().take(MAX_CANDIDATES)))
     }
 }
 

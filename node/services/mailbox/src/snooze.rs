@@ -9,7 +9,7 @@ mod schedule;
 use posthouse_cluster::Timestamp;
 use posthouse_store::{
     CallError, Email, EmailEdit, EmailFilter, EmailId, EmailQuery, EmailRights, FlagChange, Flags,
-    Folder, FolderId, FolderScope, MailboxId, QueryStart, Refusal, Request, Response, Stores,
+    Folder, FolderId, FolderScope, MailboxId, QueryStart, Refusal, Stores,
 };
 
 pub use schedule::SnoozeSchedule;
@@ -47,11 +47,9 @@ async fn find_folder(
     mailbox: MailboxId,
     name: &str,
 ) -> Result<Option<Folder>, CallError> {
-    match stores.request(Request::Folder { mailbox, name: name.to_owned() }).await? {
-        Response::Folder(folder) => Ok(Some(folder)),
-        Response::Refused(Refusal::NoSuchFolder | Refusal::NoSuchMailbox(_)) => Ok(None),
-        Response::Refused(refusal) => Err(refusal.into()),
-        _ => Ok(None),
+    match stores.mailbox(mailbox).folder(name).await {
+        Err(CallError::Refused(Refusal::NoSuchFolder | Refusal::NoSuchMailbox(_))) => Ok(None),
+        found => found.map(Some),
     }
 }
 

@@ -6,10 +6,10 @@ use posthouse_directory::{
     Account, AccountId, Change, Directory, MailboxAccess, Share, ShareAccess,
 };
 use posthouse_store::{
-    Folder, FolderId, MailboxId, PUBLIC_FOLDERS, Request, Response, SharedMailboxAuditEntry, Stores,
+    Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, SharedMailboxAuditEntry, Stores,
 };
 
-use crate::{MailboxError, activity_log, is_descendant};
+use crate::{MailboxError, activity_log, error::require, is_descendant};
 
 /// A mailbox, together with one viewer's access to it. The view is a snapshot of the directory, so
 /// it must not outlive the request for which it was created.
@@ -62,12 +62,8 @@ impl MailboxView {
 
     /// Returns all existing mail folders, including those that are hidden from the viewer.
     pub async fn all_folders(&self, stores: &Stores) -> Result<Vec<Folder>, MailboxError> {
-        let request = Request::Folders { mailbox: self.mailbox() };
-        match stores.request(request).await.map_err(MailboxError::Failed)? {
-            Response::Folders(all) => Ok(all.into_iter().filter(Folder::is_present).collect()),
-            Response::Refused(refusal) => Err(MailboxError::Refused(refusal)),
-            _ => Err(MailboxError::UnexpectedResponse),
-        }
+        let all = stores.mailbox(self.mailbox()).folders().await?;
+        Ok(all.into_iter().filter(Folder::is_present).collect())
     }
 
     /// Returns the access that the directory grants to a mail folder. Free/busy access counts as
@@ -83,6 +79,17 @@ impl MailboxView {
         self.granted_access(FolderId(Share::ALL)) == Some(ShareAccess::Own)
     }
 
+    /// Returns whether the viewer may see the quota. Usage reveals information about all folders.
+    pub fn may_read_quota(&self) -> bool {
+        self.has_full_access()
+    }
+
+    /// Returns whether the viewer may give a new folder a special use, which decides where the
+    /// owner's sent, deleted and junk mail goes.
+    pub fn may_assign_special_use(&self) -> bool {
+        self.has_full_access() && !self.owner.is_public()
+    }
+
     /// Returns whether a folder with this name can be visible at all. The mailbox that holds a
     /// domain's public folders exposes only those below [`PUBLIC_FOLDERS`].
     pub fn exposes(&self, name: &str) -> bool {
@@ -91,7 +98,7 @@ impl MailboxView {
 
     /// Returns whether `name` is the activity log folder or one of its descendants. These folders
     /// are read-only for all users, and no user may create them.
-    pub fn is_activity_log_folder(&self, name: &str) -> bool {
+    pub(crate) fn is_activity_log_folder(&self, name: &str) -> bool {
         let activity_log_folder = SharedMailboxAuditEntry::FOLDER;
         activity_log::is_enabled(&self.owner)
             && (name == activity_log_folder || is_descendant(name, activity_log_folder))
@@ -107,14 +114,24 @@ impl MailboxView {
         Some(if self.is_activity_log_folder(&folder.name) { ShareAccess::Read } else { granted })
     }
 
+    /// Returns whether the viewer may add, change and delete the messages of a folder.
+    pub fn may_write(&self, folder: &Folder) -> bool {
+        self.folder_access(folder) >= Some(ShareAccess::Write)
+    }
+
     /// Returns whether the viewer may share and delete a folder.
     pub fn may_manage(&self, folder: &Folder) -> bool {
         self.folder_access(folder) == Some(ShareAccess::Own)
     }
 
+    /// Checks that the viewer manages a folder, and that it is not the INBOX.
+    pub fn check_deletable(&self, folder: &Folder) -> Result<(), MailboxError> {
+        require(self.may_manage(folder))?;
+        if folder.purpose == FolderUse::Inbox { Err(MailboxError::Protected) } else { Ok(()) }
+    }
+
     /// Returns whether the viewer may create a folder in `parent`, or at the top level for `None`
-    /// (RFC 4314 §4). The caller must also check the new name with
-    /// [`Self::is_activity_log_folder`].
+    /// (RFC 4314 §4).
     pub fn may_create_in(&self, parent: Option<&Folder>) -> bool {
         let Some(parent) = parent else { return self.has_full_access() };
         // The parent need not be visible, because the root of the public folders never is.
@@ -123,10 +140,10 @@ impl MailboxView {
     }
 
     /// Returns whether the viewer manages a folder and its descendants, which a rename moves too.
-    /// `all` must list all folders of the mailbox, including the hidden ones.
-    pub fn may_rename(&self, folder: &Folder, all: &[Folder]) -> bool {
-        let moves = |one: &&Folder| one.id == folder.id || is_descendant(&one.name, &folder.name);
-        all.iter().filter(|one| one.is_present()).filter(moves).all(|one| self.may_manage(one))
+    /// `all` must include all descendants, even the hidden ones.
+    pub(crate) fn may_rename(&self, folder: &Folder, all: &[Folder]) -> bool {
+        let moves = |one: &&Folder| one.is_present() && is_descendant(&one.name, &folder.name);
+        self.may_manage(folder) && all.iter().filter(moves).all(|one| self.may_manage(one))
     }
 
     /// Returns whether the viewer subscribes to a folder. Each user has separate subscriptions, and
@@ -138,7 +155,7 @@ impl MailboxView {
 
     /// Returns the directory change, if one is needed, that sets the viewer's subscription to a
     /// shared folder. The owner's subscriptions are in the store instead.
-    pub fn subscription_change(&self, folder: FolderId, subscribed: bool) -> Option<Change> {
+    pub(crate) fn subscription_change(&self, folder: FolderId, subscribed: bool) -> Option<Change> {
         let differs = self.shared_access.as_ref()?.is_subscribed(folder.0) != subscribed;
         let setting = (!subscribed).then_some(false);
         differs.then(|| Share::subscribe(self.viewer, self.owner.id, folder.0, setting))

@@ -1,0 +1,251 @@
+//! Creates, moves and deletes folders, and updates the shares, subscriptions and mail rules that
+//! refer to them.
+
+use futures_util::future::BoxFuture;
+use posthouse_directory::{ShareAccess, ShareChange};
+use posthouse_filter::rules::follow_folder_rename;
+use posthouse_store::{CallError, Folder, FolderId, FolderUse, Refusal};
+
+use super::MailboxWriter;
+use crate::{
+    MailboxError,
+    activity_log::ActivityLogAction,
+    ancestors,
+    error::{Result, require},
+    is_descendant,
+};
+
+/// The maximum number of ancestors that are looked up. The store refuses names with more levels.
+const MAX_ANCESTORS: usize = 64;
+
+/// The effect of creating or deleting a folder on the owner's subscriptions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Subscriptions {
+    /// The owner subscribes to the folders that the owner creates, and a deleted folder loses its
+    /// subscription.
+    #[default]
+    Automatic,
+    /// The client manages subscriptions, which outlive their folders (RFC 9051 §6.3.7).
+    Manual,
+}
+
+/// The optional properties of a folder to be created.
+#[derive(Debug, Default)]
+pub struct NewFolder {
+    /// The special use. It is ignored unless [`crate::MailboxView::may_assign_special_use`] holds.
+    pub purpose: FolderUse,
+    pub subscriptions: Subscriptions,
+    /// Changes to the shares that the folder inherits.
+    pub shares: Vec<ShareChange>,
+}
+
+/// A folder that has been created.
+#[derive(Debug)]
+pub struct CreatedFolder {
+    pub folder: Folder,
+    /// The reason why the new folders did not receive their shares. It has been logged.
+    pub sharing_error: Option<MailboxError>,
+}
+
+/// The position of a new name in the hierarchy.
+struct Placement<'a> {
+    /// The nearest existing ancestor, other than the root of the public folders.
+    parent: Option<FolderId>,
+    /// The ancestors that the store will create.
+    missing: Vec<&'a str>,
+}
+
+impl MailboxWriter<'_> {
+    /// Creates a folder and its missing ancestors, which all inherit the shares of the nearest
+    /// existing ancestor. The writer's view does not know these shares.
+    pub fn add_folder<'a>(
+        &'a self,
+        name: &'a str,
+        new: NewFolder,
+    ) -> BoxFuture<'a, Result<CreatedFolder>> {
+        Box::pin(async move {
+            let placement = self.place(name).await?;
+            let may_assign = self.view.may_assign_special_use();
+            let purpose = if may_assign { new.purpose } else { FolderUse::None };
+            let folder = self.client().create_folder(name, purpose).await?;
+            let shared = self.share_new_folders(&placement, Some(folder.id), &new.shares).await;
+            // Other users subscribe to a shared folder by default.
+            if new.subscriptions == Subscriptions::Automatic && self.view.is_own() {
+                let mut created = placement.missing;
+                created.push(name);
+                for name in created {
+                    let subscribed = self.client().subscribe(name, true).await;
+                    self.log_failure(subscribed.map_err(MailboxError::from));
+                }
+            }
+            Ok(CreatedFolder { folder, sharing_error: self.log_failure(shared) })
+        })
+    }
+
+    /// Gives a folder other than the INBOX a new full name. Its subfolders move with it, and all
+    /// keep their shares. Returns the [`CreatedFolder::sharing_error`] of its new ancestors.
+    pub fn move_folder<'a>(
+        &'a self,
+        id: FolderId,
+        to: &'a str,
+    ) -> BoxFuture<'a, Result<Option<MailboxError>>> {
+        Box::pin(async move {
+            let (folder, descendants) = self.subtree(id).await?;
+            if folder.purpose == FolderUse::Inbox {
+                return Err(MailboxError::Protected);
+            }
+            if is_descendant(to, &folder.name) {
+                return Err(MailboxError::InvalidParent);
+            }
+            require(self.view.may_rename(&folder, &descendants))?;
+            self.rename(&folder.name, to).await
+        })
+    }
+
+    /// Moves all messages of the INBOX to a new folder, which is the meaning of `RENAME INBOX`
+    /// (RFC 9051 §6.3.6). The new folder has no shares, so only the owner may do this. The result is
+    /// that of [`Self::move_folder`].
+    pub fn move_inbox_content<'a>(
+        &'a self,
+        to: &'a str,
+    ) -> BoxFuture<'a, Result<Option<MailboxError>>> {
+        Box::pin(async move {
+            require(self.view.is_own())?;
+            self.rename("INBOX", to).await
+        })
+    }
+
+    /// Deletes a folder other than the INBOX, with its messages. A folder that has subfolders is
+    /// refused with [`Refusal::FolderInUse`].
+    pub fn delete_folder(
+        &self,
+        id: FolderId,
+        subscriptions: Subscriptions,
+    ) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let (folder, _) = self.subtree(id).await?;
+            self.view.check_deletable(&folder)?;
+            self.discard_folder(&folder, subscriptions).await
+        })
+    }
+
+    /// Deletes a folder with its descendants. Nothing is deleted if they include a default folder.
+    pub fn delete_tree(&self, id: FolderId) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let (folder, mut all) = self.subtree(id).await?;
+            all.push(folder);
+            self.delete_all(all).await
+        })
+    }
+
+    /// Like [`Self::delete_tree`], but keeps the folder itself.
+    pub fn delete_subfolders(&self, id: FolderId) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async move {
+            let (_, descendants) = self.subtree(id).await?;
+            self.delete_all(descendants).await
+        })
+    }
+
+    /// Reads a visible folder and its descendants, including the hidden ones. The store addresses
+    /// folders by name, and the name that the caller knows may be outdated.
+    async fn subtree(&self, id: FolderId) -> Result<(Folder, Vec<Folder>)> {
+        let mut all = self.client().folders().await?;
+        let folder = all.iter().find(|one| one.id == id).cloned().ok_or(Refusal::NoSuchFolder)?;
+        self.check_access(&folder, ShareAccess::Read)?;
+        all.retain(|one| one.is_present() && is_descendant(&one.name, &folder.name));
+        Ok((folder, all))
+    }
+
+    /// Checks that the user may create a folder with this name.
+    async fn place<'a>(&self, name: &'a str) -> Result<Placement<'a>> {
+        let view = self.view;
+        require(view.has_mail() && view.exposes(name) && !view.is_activity_log_folder(name))?;
+        let names: Vec<&str> = ancestors(name).take(MAX_ANCESTORS).collect();
+        let mut missing = Vec::new();
+        let mut parent = None;
+        for ancestor in names {
+            match self.client().folder(ancestor).await {
+                Err(CallError::Refused(Refusal::NoSuchFolder)) => missing.push(ancestor),
+                found => {
+                    parent = Some(found?);
+                    break;
+                }
+            }
+        }
+        require(view.may_create_in(parent.as_ref()))?;
+        missing.retain(|name| view.exposes(name));
+        let parent = parent.filter(|parent| view.exposes(&parent.name)).map(|parent| parent.id);
+        Ok(Placement { parent, missing })
+    }
+
+    /// Shares the new ancestors of `placement` and the folder `created`, to which `requested` applies.
+    async fn share_new_folders(
+        &self,
+        placement: &Placement<'_>,
+        created: Option<FolderId>,
+        requested: &[ShareChange],
+    ) -> Result<()> {
+        let Some(directory) = self.backend.directory() else { return Ok(()) };
+        let owner = &self.view.owner;
+        let parent = placement.parent.map(|id| id.0);
+        let mut changes = Vec::new();
+        for name in &placement.missing {
+            let ancestor = self.client().folder(name).await?;
+            changes.extend(directory.initial_shares(owner, parent, ancestor.id.0));
+        }
+        if let Some(id) = created {
+            changes.extend(directory.initial_shares(owner, parent, id.0));
+            changes.extend(self.share_changes(id, requested)?);
+        }
+        self.change_directory(changes).await
+    }
+
+    async fn rename(&self, from: &str, to: &str) -> Result<Option<MailboxError>> {
+        let placement = self.place(to).await?;
+        self.client().rename_folder(from, to).await?;
+        self.record(ActivityLogAction::FolderRenamed { from, to }.entry()).await;
+        if let Some(directory) = self.backend.directory() {
+            let rules = follow_folder_rename(directory, self.view.owner.id, from, to);
+            self.log_failure(self.change_directory(rules).await);
+        }
+        Ok(self.log_failure(self.share_new_folders(&placement, None, &[]).await))
+    }
+
+    async fn delete_all(&self, mut folders: Vec<Folder>) -> Result<()> {
+        for folder in &folders {
+            self.view.check_deletable(folder)?;
+            if matches!(folder.purpose, FolderUse::Drafts | FolderUse::Sent | FolderUse::Trash) {
+                return Err(MailboxError::Protected);
+            }
+        }
+        // In descending order of names, each folder precedes its parent.
+        folders.sort_by(|one, other| other.name.cmp(&one.name));
+        for folder in &folders {
+            self.discard_folder(folder, Subscriptions::Automatic).await?;
+        }
+        Ok(())
+    }
+
+    async fn discard_folder(&self, folder: &Folder, subscriptions: Subscriptions) -> Result<()> {
+        self.client().remove_folder(&folder.name).await?;
+        self.record(ActivityLogAction::FolderDeleted(&folder.name).entry()).await;
+        if subscriptions == Subscriptions::Automatic && folder.subscribed {
+            self.log_failure(self.set_owner_subscription(&folder.name, false).await);
+        }
+        // Folder ids are never reused, so a share that remains after a failure grants nothing.
+        if let Some(directory) = self.backend.directory() {
+            let shares = directory.unshare(self.view.owner.id, folder.id.0);
+            self.log_failure(self.change_directory(shares).await);
+        }
+        Ok(())
+    }
+
+    /// Logs and returns the error of a step that follows a change of folders. The operation still
+    /// succeeds, because a client could not repeat it.
+    fn log_failure(&self, result: Result<()>) -> Option<MailboxError> {
+        let error = result.err()?;
+        tracing::warn!(target: "warning", user = %self.view.owner.name, %error,
+            "cannot update the shares, subscription or mail rules of a folder");
+        Some(error)
+    }
+}

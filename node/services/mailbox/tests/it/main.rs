@@ -1,0 +1,6 @@
+//! Tests the writer against a real directory and store.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod folders;
+mod messages;
+mod support;
