@@ -5,11 +5,9 @@
 //! Tests substitute an in-memory store and a vector.
 
 mod acl;
-mod activity_log;
 mod append;
 mod condstore_qresync;
 mod copy_move;
-mod cross_mailbox;
 mod expunge;
 mod fetch;
 mod fetch_content;
@@ -34,12 +32,13 @@ mod tests;
 mod thread;
 mod view;
 
-use std::future::Future;
+use std::{future::Future, sync::Arc};
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, Directory};
+use posthouse_directory::{Account, AccountId, Directory};
+use posthouse_mailbox::{MailboxView, MailboxWriter};
 use posthouse_store::{
-    FolderId, MailboxId, Request, Response, SharedMailboxAuditEntry, StoreError,
+    FolderId, MailboxClient, MailboxId, Request, Response, StoreError, StoreTransport,
 };
 
 pub use output::{ClosedError, ResponseOutput, ResponseStream};
@@ -55,13 +54,10 @@ use crate::{
 /// The mailbox that always exists. Its name is case-insensitive.
 const INBOX: &str = "INBOX";
 
-/// The number of items that the store changes in one request.
-const WRITE_BATCH_SIZE: u32 = Request::MAX_ITEMS_PER_WRITE as u32;
-
-/// The services that a session depends on.
-pub trait SessionBackend: Send + Sync {
-    /// Sends a request to the store.
-    fn call(&self, request: Request) -> impl Future<Output = Result<Response, StoreError>> + Send;
+/// The services that a session depends on. The session reads through the [`StoreTransport`].
+pub trait SessionBackend: StoreTransport + Send {
+    /// Returns the writer through which the authenticated user changes a mailbox.
+    fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a>;
     /// Returns the current time, for INTERNALDATE.
     fn now(&self) -> Timestamp;
     /// Sends an optional request, whose failure does not stop the session. If the store has no
@@ -70,16 +66,7 @@ pub trait SessionBackend: Send + Sync {
         &self,
         request: Request,
     ) -> impl Future<Output = Result<Response, StoreError>> + Send {
-        self.call(request)
-    }
-    /// Sends a request that removes messages which were just copied to the named folder of another
-    /// mailbox.
-    fn remove_after_move(
-        &self,
-        request: Request,
-        _to: String,
-    ) -> impl Future<Output = Result<Response, StoreError>> + Send {
-        self.call(request)
+        self.send(request)
     }
     /// Records the client name and version from the ID command.
     fn set_client_id(&self, _client_id: String) {}
@@ -88,13 +75,9 @@ pub trait SessionBackend: Send + Sync {
     fn directory(&self) -> Option<&Directory> {
         None
     }
-    /// Records an action by a member of a shared mailbox.
-    fn record_audit_entry(
-        &self,
-        _: MailboxId,
-        _: SharedMailboxAuditEntry,
-    ) -> impl Future<Output = ()> + Send {
-        async {}
+    /// Returns the account that owns a mailbox.
+    fn owner_of(&self, mailbox: MailboxId) -> Option<Arc<Account>> {
+        self.directory()?.account(AccountId(mailbox.0))
     }
 }
 
@@ -150,8 +133,6 @@ pub struct ImapSession<P> {
     backend: P,
     server_info: ServerInfo,
     mailbox: Option<MailboxId>,
-    /// The user who logged in, if the mailbox belongs to another account.
-    acting_user: Option<AccountId>,
     selected: Option<FolderView>,
     enabled: EnabledExtensions,
     compressed: bool,
@@ -216,15 +197,7 @@ impl<P: SessionBackend> ImapSession<P> {
     /// Creates a session in the not authenticated state.
     pub fn new(backend: P, server_info: ServerInfo) -> Self {
         let enabled = EnabledExtensions::default();
-        Self {
-            backend,
-            server_info,
-            mailbox: None,
-            acting_user: None,
-            selected: None,
-            enabled,
-            compressed: false,
-        }
+        Self { backend, server_info, mailbox: None, selected: None, enabled, compressed: false }
     }
 
     /// Returns the capabilities, which the connection keeps up to date.
@@ -257,11 +230,6 @@ impl<P: SessionBackend> ImapSession<P> {
     pub fn set_authenticated(&mut self, mailbox: MailboxId) {
         self.mailbox = Some(mailbox);
         self.server_info.capabilities.authenticated = true;
-    }
-
-    /// Records that a user other than the owner logged in to this mailbox.
-    pub fn set_acting_user(&mut self, user: AccountId) {
-        self.acting_user = Some(user);
     }
 
     /// Executes a command and writes its response, unless the returned action leaves the response
@@ -492,11 +460,6 @@ impl<P: SessionBackend> ImapSession<P> {
         self.mailbox.ok_or(CommandError::bad("log in first"))
     }
 
-    /// Returns the account of the user who logged in.
-    fn authenticated_user(&self) -> Result<AccountId, CommandError> {
-        Ok(self.acting_user.unwrap_or(AccountId(self.own_mailbox()?.0)))
-    }
-
     fn view(&mut self) -> Result<&mut FolderView, CommandError> {
         self.selected.as_mut().ok_or(CommandError::bad("select a mailbox first"))
     }
@@ -506,8 +469,12 @@ impl<P: SessionBackend> ImapSession<P> {
         self.selected().ok_or(CommandError::bad("select a mailbox first"))
     }
 
+    pub(crate) fn client(&self, mailbox: MailboxId) -> MailboxClient<'_> {
+        MailboxClient::new(&self.backend, mailbox)
+    }
+
     async fn call_store(&self, request: Request) -> Result<Response, CommandError> {
-        check_refusal(self.backend.call(request).await?)
+        check_refusal(self.backend.send(request).await?)
     }
 
     /// Sends a request for which the store may have to read the whole folder. Repeats the request
@@ -518,7 +485,7 @@ impl<P: SessionBackend> ImapSession<P> {
         out: &mut ResponseOutput<W>,
     ) -> Result<Response, CommandError> {
         loop {
-            match self.backend.call(request.clone()).await? {
+            match self.backend.send(request.clone()).await? {
                 Response::Refused(refusal) if refusal.is_unfinished() => {}
                 response => return Ok(response),
             }

@@ -1,11 +1,13 @@
 //! Connects a session to the store and the directory.
 
-use std::{sync::Arc, time::Duration};
+use std::{future::ready, sync::Arc, time::Duration};
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::Directory;
-use posthouse_store::{Actor, MailboxId, Request, Response, SharedMailboxAuditEntry, StoreError};
+use posthouse_directory::{AccountId, Directory};
+use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter};
+use posthouse_store::{Actor, Request, Response, StoreError, StoreTransport};
 
 use super::ImapContext;
 use crate::session::SessionBackend;
@@ -29,38 +31,33 @@ impl StoreBackend {
         *current = Actor { user_agent: std::mem::take(&mut current.user_agent), ..actor };
     }
 
-    async fn call_as_actor(
-        &self,
-        request: Request,
-        moved_to: Option<String>,
-    ) -> Result<Response, StoreError> {
-        let actor = Actor { copied_to: moved_to, ..self.1.lock().clone() };
-        actor.scope(self.0.services.stores.request(request)).await
+    /// Returns the actor in whose scope the connection must run each command.
+    pub(crate) fn actor(&self) -> Actor {
+        self.1.lock().clone()
+    }
+}
+
+impl StoreTransport for StoreBackend {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, StoreError>> {
+        let stores = &self.0.services.stores;
+        if matches!(request, Request::Keywords { .. }) && stores.level() < Request::FOLDERS_LEVEL {
+            return Box::pin(ready(Ok(Response::Keywords(Vec::new()))));
+        }
+        if matches!(request, Request::Bodies { .. }) && stores.level() < Request::COMPRESSION_LEVEL
+        {
+            return Box::pin(ready(Ok(Response::Bodies(Vec::new()))));
+        }
+        stores.call(stores.new_call(request))
     }
 }
 
 impl SessionBackend for StoreBackend {
-    async fn call(&self, request: Request) -> Result<Response, StoreError> {
-        let stores = &self.0.services.stores;
-        if matches!(request, Request::Keywords { .. }) && stores.level() < Request::FOLDERS_LEVEL {
-            return Ok(Response::Keywords(Vec::new()));
-        }
-        if matches!(request, Request::Bodies { .. }) && stores.level() < Request::COMPRESSION_LEVEL
-        {
-            return Ok(Response::Bodies(Vec::new()));
-        }
-        if request.is_write() {
-            return Box::pin(self.call_as_actor(request, None)).await;
-        }
-        stores.request(request).await
-    }
-
-    async fn remove_after_move(
-        &self,
-        request: Request,
-        to: String,
-    ) -> Result<Response, StoreError> {
-        Box::pin(self.call_as_actor(request, Some(to))).await
+    fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a> {
+        let services = &self.0.services;
+        let backend =
+            MailboxBackend::Node { directory: &services.directory, stores: &services.stores };
+        let user = self.1.lock().account.unwrap_or(view.mailbox());
+        MailboxWriter::new(backend, view, posthouse_directory::Actor::Account(AccountId(user.0)))
     }
 
     fn set_client_id(&self, client_id: String) {
@@ -77,10 +74,5 @@ impl SessionBackend for StoreBackend {
 
     fn directory(&self) -> Option<&Directory> {
         Some(&self.0.services.directory)
-    }
-
-    async fn record_audit_entry(&self, mailbox: MailboxId, entry: SharedMailboxAuditEntry) {
-        let stores = self.0.services.stores.with_timeout(SHORT_STORE_TIMEOUT);
-        Box::pin(stores.record_audit_entry(mailbox, &entry, self.now())).await;
     }
 }

@@ -323,7 +323,8 @@ impl ImapConnection {
         }
         metrics::counter!("posthouse_imap_commands_total", "command" => tagged.command.name())
             .increment(1);
-        let flow = self.session.run(tagged, &mut self.out).await?;
+        let actor = self.session.backend().actor();
+        let flow = actor.scope(self.session.run(tagged, &mut self.out)).await?;
         self.watch_selected_folder();
         match flow {
             NextAction::ReadCommand => Ok(true),

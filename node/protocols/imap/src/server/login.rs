@@ -2,14 +2,14 @@
 
 use posthouse_auth::{AuthError, Base64Driver, Base64Step, Identity, SaslProfile};
 use posthouse_directory::key;
-use posthouse_store::{MailboxId, Quota, Refusal, Request, Response};
+use posthouse_store::{CallError, MailboxId, Quota, Refusal};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::connection::ImapConnection;
 use crate::{
     codec::{ResponseCode, limits},
-    session::{ClosedError, CommandError, LoginRequest, SessionBackend as _},
+    session::{ClosedError, CommandError, LoginRequest},
 };
 
 /// The SASL profile of IMAP (RFC 9051 §6.2.2).
@@ -102,7 +102,7 @@ impl ImapConnection {
         self.session_watch = Some(self.context.services.auth.watch_session(identity, &self.origin));
         self.registered.set_user(Some(identity.account.id));
         self.session.set_authenticated(mailbox);
-        let user = identity.proxy_user.as_ref().unwrap_or(&identity.account);
+        let user = identity.authenticated_user();
         let name = self.context.services.directory.address_of(user);
         let (id, name) = (MailboxId(user.id.0), name.unwrap_or_else(|| user.name.clone()));
         self.session.backend().set_actor(posthouse_store::Actor::client(
@@ -111,9 +111,6 @@ impl ImapConnection {
             "IMAP",
             self.origin.address,
         ));
-        if let Some(user) = &identity.proxy_user {
-            self.session.set_acting_user(user.id);
-        }
         self.refresh_capabilities();
         tracing::info!(target: "security", account = ?mailbox.0, address = %self.origin.address,
             mechanism = ?identity.mechanism, "IMAP login succeeded");
@@ -129,28 +126,20 @@ impl ImapConnection {
         mailbox: MailboxId,
         identity: &Identity,
     ) -> Result<(), CommandError> {
-        let to_error = |response| match response {
-            Response::Refused(refusal) => CommandError::from(refusal),
-            _ => CommandError::unexpected_response(),
-        };
         if identity.account.user().is_none() {
             return Err(CommandError::no(
                 ResponseCode::Unavailable,
                 "the mailbox is not available",
             ));
         }
-        let port = self.session.backend();
-        match port.call(Request::Quota { mailbox }).await? {
-            Response::Refused(Refusal::NoSuchMailbox(_)) => {}
-            Response::Quota { .. } => return Ok(()),
-            other => return Err(to_error(other)),
+        let client = self.session.client(mailbox);
+        match client.quota().await {
+            Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => {}
+            Err(error) => return Err(error.into()),
+            Ok(_) => return Ok(()),
         }
         let (bytes, items) = self.context.services.directory.quota(&identity.account);
-        let quota = Quota { bytes, items };
-        match port.call(Request::CreateMailbox { mailbox, quota }).await? {
-            refused @ Response::Refused(_) => Err(to_error(refused)),
-            _ => Ok(()),
-        }
+        Ok(client.create(Quota { bytes, items }).await?)
     }
 
     fn reject_login(&mut self, tag: &str, reason: &AuthError) -> bool {

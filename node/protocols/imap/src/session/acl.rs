@@ -1,12 +1,10 @@
-//! GETACL, SETACL, DELETEACL, LISTRIGHTS and MYRIGHTS (RFC 4314), and the initial rights of new
-//! folders.
+//! GETACL, SETACL, DELETEACL, LISTRIGHTS and MYRIGHTS (RFC 4314).
 
-use posthouse_directory::{AccountId, Actor, Change, Directory, Share, ShareAccess};
-use posthouse_store::{Folder, PUBLIC_FOLDERS};
+use posthouse_directory::{AccountId, Directory, Share, ShareAccess};
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
-    namespaces::{FolderLocation, OpenFolder},
+    namespaces::OpenFolder,
 };
 use crate::codec::{
     ResponseCode,
@@ -20,20 +18,6 @@ impl<P: SessionBackend> ImapSession<P> {
             ResponseCode::Cannot,
             "folder sharing is not available until all nodes are updated",
         ))
-    }
-
-    /// Applies changes to the directory on behalf of the authenticated user.
-    pub(super) async fn apply_directory_changes(
-        &self,
-        changes: Vec<Change>,
-    ) -> Result<(), CommandError> {
-        if changes.is_empty() {
-            return Ok(());
-        }
-        let actor = Actor::Account(self.authenticated_user()?);
-        let changed = Box::pin(self.directory()?.change(actor, Change::All(changes))).await;
-        changed
-            .map_err(|error| CommandError::No(Some(ResponseCode::Unavailable), error.to_string()))
     }
 
     pub(super) async fn acl<W: ResponseStream>(
@@ -65,7 +49,7 @@ impl<P: SessionBackend> ImapSession<P> {
             }
         };
         out.writer.text("* ").text(response_name).text(" ");
-        out.writer.mailbox(&opened.folder.name);
+        out.writer.mailbox(&opened.client_name());
         for value in values {
             out.writer.text(" ");
             out.writer.string(&value);
@@ -140,74 +124,10 @@ impl<P: SessionBackend> ImapSession<P> {
                 "rights are granted in levels: lr (read), lrswite (edit), lrswitekxa (manage)";
             return Err(CommandError::no(ResponseCode::Cannot, text));
         }
-        if before.is_none() && after.is_some() && shares.len() >= Share::MAX {
-            return Err(CommandError::no(
-                ResponseCode::Limit,
-                "the folder is shared with too many users: share it with a group",
-            ));
-        }
         if after != before {
-            self.apply_directory_changes(vec![Share::set(owner, folder, identifier, after)])
-                .await?;
+            let writer = self.backend.writer(opened.location.view()?);
+            writer.change_shares(&opened.folder, &[(identifier, after)]).await?;
         }
         Ok(OkResponse::text(&format!("the rights are \"{}\"", letters(after))))
-    }
-
-    /// Returns the folder from which a new folder inherits its rights, if anything in the mailbox
-    /// is shared.
-    pub(super) async fn acl_parent(
-        &self,
-        location: &FolderLocation,
-    ) -> Result<Option<Folder>, CommandError> {
-        let shares = self.backend.directory().map(|all| all.shares_of(location.owner()));
-        match shares.is_some_and(|shares| !shares.is_empty()) {
-            true => self.nearest_ancestor(location).await,
-            false => Ok(None),
-        }
-    }
-
-    /// Grants the inherited rights to newly created folders, which are the entries of `names` that
-    /// lie below `parent`.
-    pub(super) async fn inherit_acl(
-        &self,
-        location: &FolderLocation,
-        names: Vec<&str>,
-        parent: Option<&Folder>,
-    ) -> Result<OkResponse, CommandError> {
-        match self.grant_initial_rights(location, names, parent).await {
-            Err(CommandError::No(_, reason)) => {
-                Ok(OkResponse::text(&format!("completed, but the folder was not shared: {reason}")))
-            }
-            done => done.map(|()| OkResponse::ok()),
-        }
-    }
-
-    async fn grant_initial_rights(
-        &self,
-        location: &FolderLocation,
-        mut created: Vec<&str>,
-        parent: Option<&Folder>,
-    ) -> Result<(), CommandError> {
-        let parent = parent.filter(|parent| !location.is_public() || parent.name != PUBLIC_FOLDERS);
-        let top = match parent {
-            Some(parent) => &parent.name,
-            None if location.is_public() => PUBLIC_FOLDERS,
-            None => return Ok(()),
-        };
-        let depth = |name: &str| name.matches('/').count();
-        created.retain(|name| depth(name) > depth(top));
-        let directory = self.directory()?;
-        let owner =
-            directory.account(location.owner()).ok_or_else(CommandError::unexpected_response)?;
-        let mut changes = Vec::new();
-        for name in created {
-            let Some(folder) = self.find_folder(location.mailbox, name).await? else { continue };
-            changes.extend(directory.initial_shares(
-                &owner,
-                parent.map(|one| one.id.0),
-                folder.id.0,
-            ));
-        }
-        self.apply_directory_changes(changes).await
     }
 }

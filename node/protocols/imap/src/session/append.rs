@@ -2,8 +2,7 @@
 
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::ShareAccess;
-use posthouse_store::{Message, NewItem, Request, Response};
+use posthouse_store::{Appended, Message, NewItem};
 
 use super::{CommandError, ImapSession, OkResponse, SessionBackend, flags};
 
@@ -15,24 +14,18 @@ impl<P: SessionBackend> ImapSession<P> {
         date: Option<Timestamp>,
         message: Bytes,
     ) -> Result<OkResponse, CommandError> {
-        let location = self
-            .locate_with_access(raw_name, ShareAccess::Write)
-            .await
-            .map_err(CommandError::into_trycreate)?;
-        let (mailbox, folder) = (location.mailbox, location.name);
+        let location = self.locate(raw_name, false).await?;
         let flags = flags::parse(names)?;
         let received = date.unwrap_or_else(|| self.backend.now());
         let messages = vec![NewItem { message: Message(message), flags, received }];
-        let request = Request::Append { mailbox, folder, messages };
-        match self.call_store(request).await.map_err(CommandError::into_trycreate)? {
-            Response::Appended { folder, uid_validity, uids } => {
-                if self.selected() == Some((mailbox, folder)) {
-                    self.mark_dirty();
-                }
-                let uid = uids.first().copied().unwrap_or_default();
-                Ok(OkResponse::code(format!("APPENDUID {uid_validity} {uid}")))
-            }
-            _ => Err(CommandError::unexpected_response()),
+        let writer = self.backend.writer(location.view()?);
+        let result = writer.add_messages(&location.name, messages, None).await;
+        let Appended { folder, uid_validity, uids } =
+            result.map_err(CommandError::for_destination)?;
+        if self.selected() == Some((location.mailbox, folder)) {
+            self.mark_dirty();
         }
+        let uid = uids.first().copied().unwrap_or_default();
+        Ok(OkResponse::code(format!("APPENDUID {uid_validity} {uid}")))
     }
 }

@@ -30,7 +30,7 @@ impl<P: SessionBackend> ImapSession<P> {
         let mut items = BTreeMap::new();
         loop {
             let request = Request::Changes { mailbox, folder, since: all.modseq };
-            let (changed, vanished, modseq) = match self.backend.call(request).await? {
+            let (changed, vanished, modseq) = match self.backend.send(request).await? {
                 Response::Changes { changed, vanished, modseq } => (changed, vanished, modseq),
                 Response::Refused(_) => {
                     return Err(CommandError::Bye("the selected mailbox no longer exists"));

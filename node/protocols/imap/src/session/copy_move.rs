@@ -1,14 +1,12 @@
 //! The COPY and MOVE commands (RFC 9051 §6.4.7, §6.4.8), with COPYUID (RFC 4315).
 
-use posthouse_directory::ShareAccess;
-use posthouse_mailbox::activity_log::ActivityLogAction;
-use posthouse_store::{Request, Response, Uid};
+use posthouse_mailbox::Destination;
+use posthouse_store::Uid;
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
-    WRITE_BATCH_SIZE, cross_mailbox::CopyResult,
 };
-use crate::codec::{RangeSet, SequenceSet};
+use crate::codec::SequenceSet;
 
 fn is_successor(before: Uid, uid: Uid) -> bool {
     before.checked_add(1) == Some(uid)
@@ -47,62 +45,18 @@ impl<P: SessionBackend> ImapSession<P> {
         raw_name: &str,
         is_move: bool,
     ) -> Result<Option<String>, CommandError> {
-        let to = self
-            .locate_with_access(raw_name, ShareAccess::Write)
-            .await
-            .map_err(CommandError::into_trycreate)?;
-        let uids = self.resolve_uids(uid, set).await?;
-        let (mailbox, _) = self.require_selected()?;
-        let same_mailbox = to.mailbox == mailbox;
-        let audit_entry = match (is_move, same_mailbox) {
-            (false, _) => None,
-            (true, true) => {
-                self.audit_entry_for_move(&uids, ActivityLogAction::MovedTo(&to.name)).await?
-            }
-            (true, false) => self.audit_entry_for_move(&uids, ActivityLogAction::MovedOut).await?,
+        let location = self.locate(raw_name, false).await?;
+        let to = Destination { view: location.view()?, name: &location.name };
+        let uids: Vec<Uid> = self.resolve_uids(uid, set).await?.iter().collect();
+        let (folder, view) = self.selected_with_view()?;
+        self.mark_dirty();
+        let writer = self.backend.writer(&view);
+        let result = match is_move {
+            true => writer.move_messages(&folder, &uids, to).await,
+            false => writer.copy_messages(&folder, &uids, to).await,
         };
-        let copied = match same_mailbox {
-            true => self.transfer_within_mailbox(uids, to.name, is_move).await,
-            false => Box::pin(self.transfer_across_mailboxes(uids, &to, is_move)).await,
-        };
-        let CopyResult { uid_validity, uids } = copied.map_err(CommandError::into_trycreate)?;
-        if let Some(audit_entry) = audit_entry {
-            self.record_audit_entry(mailbox, audit_entry).await;
-        }
-        Ok(copy_uid(uid_validity, &uids))
-    }
-
-    /// Copies or moves messages within one mailbox, in batches that the store accepts.
-    async fn transfer_within_mailbox(
-        &mut self,
-        uids: RangeSet,
-        to: String,
-        is_move: bool,
-    ) -> Result<CopyResult, CommandError> {
-        let (mailbox, folder) = self.require_selected()?;
-        let mut chunks = uids.chunks(WRITE_BATCH_SIZE);
-        if chunks.is_empty() {
-            // An empty request still verifies that the target folder exists.
-            chunks.push(RangeSet::default());
-        }
-        let mut all = CopyResult::default();
-        for chunk in chunks {
-            let (uids, to) = (chunk.into(), to.clone());
-            let request = if is_move {
-                Request::Move { mailbox, folder, uids, to }
-            } else {
-                Request::Copy { mailbox, folder, uids, to }
-            };
-            match self.call_store(request).await? {
-                Response::Copied { uid_validity, uids } => {
-                    all.uid_validity = uid_validity;
-                    all.uids.extend(uids);
-                }
-                _ => return Err(CommandError::unexpected_response()),
-            }
-            self.mark_dirty();
-        }
-        Ok(all)
+        let copied = result.map_err(CommandError::for_destination)?;
+        Ok(copy_uid(copied.uid_validity, &copied.uids))
     }
 
     pub(super) async fn copy(

@@ -4,7 +4,8 @@ use std::fmt::Write as _;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
-use posthouse_store::{FlagChange, Flags, Item, ItemParts, MessageStructure, Request, Response};
+use posthouse_mailbox::FlagUpdate;
+use posthouse_store::{FlagChange, Flags, Item, ItemParts, MessageStructure};
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
@@ -167,20 +168,9 @@ impl<P: SessionBackend> ImapSession<P> {
         }
         let unseen = items.iter().filter(|item| item.flags.system & Flags::SEEN == 0);
         let uids: RangeSet = unseen.map(|item| item.uid).collect();
-        if uids.is_empty() {
-            return Ok(uids);
-        }
-        let (mailbox, folder) = self.require_selected()?;
-        let request = Request::SetFlags {
-            mailbox,
-            folder,
-            uids: uids.into(),
-            change: FlagChange::Add,
-            flags: Flags { system: Flags::SEEN, keywords: Vec::new() },
-            unchanged_since: None,
-        };
-        let changed = match self.call_store(request).await {
-            Ok(Response::Flagged { changed, .. }) => changed,
+        let seen = Flags { system: Flags::SEEN, keywords: Vec::new() };
+        let changed = match self.update_flags(&uids, FlagUpdate::new(FlagChange::Add, seen)).await {
+            Ok((changed, _)) => changed,
             // A failure to set \Seen is only logged, so that messages remain readable when the disk
             // is full or the store has no quorum.
             Err(CommandError::No(_, reason)) => {
@@ -188,11 +178,8 @@ impl<P: SessionBackend> ImapSession<P> {
                 return Ok(RangeSet::default());
             }
             Err(error) => return Err(error),
-            Ok(_) => return Err(CommandError::unexpected_response()),
         };
-        self.mark_dirty();
         for updated in &changed {
-            self.view()?.own_modseqs.insert(updated.modseq);
             if let Some(item) = items.iter_mut().find(|item| item.uid == updated.uid) {
                 (item.flags, item.modseq) = (updated.flags.clone(), updated.modseq);
             }

@@ -84,7 +84,7 @@ impl<P: SessionBackend> ImapSession<P> {
     async fn load_together(&self, group: &[Item]) -> Option<Vec<Option<Bytes>>> {
         let (mailbox, _) = self.require_selected().ok().filter(|_| group.len() > 1)?;
         let bodies = group.iter().map(|item| item.body).collect();
-        match self.backend.call(Request::Bodies { mailbox, bodies }).await {
+        match self.backend.send(Request::Bodies { mailbox, bodies }).await {
             Ok(Response::Bodies(found)) => Some(found),
             _ => None,
         }
@@ -99,7 +99,7 @@ impl<P: SessionBackend> ImapSession<P> {
             true => Request::Header { mailbox, body },
             false => Request::Body { mailbox, body },
         };
-        match Box::pin(self.backend.call(request)).await? {
+        match self.backend.send(request).await? {
             Response::Body(message) => Ok(Some(message)),
             Response::Refused(Refusal::NotFound) => Ok(None),
             Response::Refused(refusal) => Err(refusal.into()),

@@ -4,17 +4,16 @@
 //! A folder that the user may not read is treated as nonexistent. If the user has a personal folder
 //! with the same name, the name refers to the personal folder.
 
-use std::{collections::HashSet, sync::Arc};
+use std::collections::HashSet;
 
 use futures_util::{StreamExt as _, stream};
 use posthouse_directory::{Account, AccountId, Directory, ShareAccess};
-use posthouse_mailbox::{MailboxView, ancestors, is_descendant};
+use posthouse_mailbox::{MailboxError, MailboxView, ancestors, is_descendant};
 use posthouse_store::{
-    Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, Refusal, Request, Response,
+    CallError, Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, Refusal, Request, Response,
 };
 
 use super::{CommandError, ImapSession, ResponseOutput, ResponseStream, SessionBackend};
-use crate::codec::ResponseCode;
 
 /// The namespace of the folders of other users and of shared mailboxes.
 pub(super) const SHARED_NAMESPACE: &str = "Shared";
@@ -47,6 +46,11 @@ impl SharedMount {
     }
 }
 
+/// The quota root of another account is named after the place where its folders appear.
+fn shared_quota_root<'a>(view: &MailboxView, prefix: &'a str) -> Option<&'a str> {
+    view.may_read_quota().then(|| prefix.strip_suffix('/').unwrap_or(PUBLIC_FOLDERS))
+}
+
 /// The mailbox and folder name that a client-supplied name resolves to. The folder may not exist.
 pub(super) struct FolderLocation {
     pub(super) mailbox: MailboxId,
@@ -60,23 +64,23 @@ pub(super) struct FolderLocation {
 }
 
 impl FolderLocation {
+    pub(super) fn view(&self) -> Result<&MailboxView, CommandError> {
+        Ok(self.view.as_ref().ok_or(Refusal::NoSuchMailbox(self.mailbox))?)
+    }
+
+    /// Returns the name of the mailbox's quota root, if the user may read its quota.
+    pub(super) fn quota_root(&self) -> Option<&str> {
+        self.shared_view().map_or(Some(""), |view| shared_quota_root(view, &self.prefix))
+    }
+
     /// Returns the user's view of the mailbox if it belongs to another account.
     fn shared_view(&self) -> Option<&MailboxView> {
         self.view.as_ref().filter(|view| !view.is_own())
     }
 
-    /// Returns whether the location is in the session's own mailbox.
-    pub(super) fn is_own(&self) -> bool {
-        self.shared_view().is_none()
-    }
-
     /// Returns whether the location is among the public folders of a domain.
     pub(super) fn is_public(&self) -> bool {
         self.shared_view().is_some_and(|view| view.owner.is_public())
-    }
-
-    fn is_activity_log_folder(&self) -> bool {
-        self.view.as_ref().is_some_and(|view| view.is_activity_log_folder(&self.name))
     }
 
     /// Returns the account that owns the mailbox.
@@ -88,23 +92,21 @@ impl FolderLocation {
 /// A folder that the session may read.
 pub(super) struct OpenFolder {
     pub(super) location: FolderLocation,
-    /// The folder, under the name by which the client knows it.
+    /// The folder, under its name in the store.
     pub(super) folder: Folder,
     pub(super) access: ShareAccess,
 }
 
 impl OpenFolder {
+    /// Returns the name by which the client knows the folder.
+    pub(super) fn client_name(&self) -> String {
+        format!("{}{}", self.location.prefix, self.folder.name)
+    }
+
     /// Fails with NOPERM unless the user has at least this access level.
     pub(super) fn require(self, access: ShareAccess) -> Result<Self, CommandError> {
-        if self.access >= access { Ok(self) } else { Err(permission_denied()) }
+        if self.access >= access { Ok(self) } else { Err(MailboxError::Denied.into()) }
     }
-}
-
-fn permission_denied() -> CommandError {
-    CommandError::no(
-        ResponseCode::NoPerm,
-        "permission denied: ask the folder's owner or manager for access",
-    )
 }
 
 impl<P: SessionBackend> ImapSession<P> {
@@ -128,16 +130,24 @@ impl<P: SessionBackend> ImapSession<P> {
         all.into_iter().filter_map(mount).collect()
     }
 
-    pub(super) async fn find_folder(
+    /// Returns the mailbox of a quota root that the user may read.
+    pub(super) fn find_quota_root(&self, root: &str) -> Option<MailboxId> {
+        if root.is_empty() {
+            return self.mailbox;
+        }
+        let is_root =
+            |mount: &SharedMount| shared_quota_root(&mount.view, &mount.prefix) == Some(root);
+        self.mounts().into_iter().find(is_root).map(|mount| mount.view.mailbox())
+    }
+
+    async fn find_folder(
         &self,
         mailbox: MailboxId,
         name: &str,
     ) -> Result<Option<Folder>, CommandError> {
-        match self.backend.call(Request::Folder { mailbox, name: name.to_owned() }).await? {
-            Response::Folder(folder) => Ok(Some(folder)),
-            Response::Refused(Refusal::NoSuchFolder) => Ok(None),
-            Response::Refused(refusal) => Err(refusal.into()),
-            _ => Err(CommandError::unexpected_response()),
+        match self.client(mailbox).folder(name).await {
+            Err(CallError::Refused(Refusal::NoSuchFolder)) => Ok(None),
+            found => Ok(Some(found?)),
         }
     }
 
@@ -151,7 +161,7 @@ impl<P: SessionBackend> ImapSession<P> {
         let own = FolderLocation {
             mailbox,
             name: self.decode_mailbox_name(raw_name)?,
-            view: self.owner_of(mailbox).map(MailboxView::for_owner),
+            view: self.backend.owner_of(mailbox).map(MailboxView::for_owner),
             prefix: String::new(),
         };
         if ![SHARED_NAMESPACE, PUBLIC_FOLDERS].iter().any(|root| is_descendant(&own.name, root)) {
@@ -192,91 +202,28 @@ impl<P: SessionBackend> ImapSession<P> {
         Ok(folder.is_some_and(|folder| view.folder_access(&folder).is_some()))
     }
 
-    /// Fails unless the user manages all descendants of the folder, because a rename moves them
-    /// too.
-    pub(super) async fn require_own_on_descendants(
-        &self,
-        open: &OpenFolder,
-    ) -> Result<(), CommandError> {
-        let Some(view) = open.location.shared_view() else { return Ok(()) };
-        let Response::Folders(all) =
-            self.call_store(Request::Folders { mailbox: open.location.mailbox }).await?
-        else {
-            return Err(CommandError::unexpected_response());
-        };
-        let stored_name = open.folder.name.strip_prefix(&open.location.prefix);
-        let name = stored_name.ok_or_else(permission_denied)?.to_owned();
-        match view.may_rename(&Folder { name, ..open.folder }, &all) {
-            true => Ok(()),
-            false => Err(permission_denied()),
-        }
-    }
-
-    /// Returns the account that owns a mailbox.
-    pub(super) fn owner_of(&self, mailbox: MailboxId) -> Option<Arc<Account>> {
-        self.backend.directory()?.account(AccountId(mailbox.0))
-    }
-
-    async fn open_at(&self, location: FolderLocation) -> Result<OpenFolder, CommandError> {
+    /// Resolves a name and looks up its folder.
+    pub(super) async fn open(&self, raw_name: &str) -> Result<OpenFolder, CommandError> {
+        let location = self.locate(raw_name, false).await?;
         let missing = || CommandError::from(Refusal::NoSuchFolder);
-        let mut folder =
+        let folder =
             self.find_folder(location.mailbox, &location.name).await?.ok_or_else(missing)?;
         let access = match &location.view {
             Some(view) => view.folder_access(&folder).ok_or_else(missing)?,
             None => ShareAccess::Own,
         };
-        folder.name.insert_str(0, &location.prefix);
         Ok(OpenFolder { location, folder, access })
     }
 
-    /// Resolves a name and looks up its folder.
-    pub(super) async fn open(&self, raw_name: &str) -> Result<OpenFolder, CommandError> {
-        self.open_at(self.locate(raw_name, false).await?).await
-    }
-
-    /// Resolves a name and requires this access level. For a personal folder, the store is not
-    /// asked whether the folder exists.
-    pub(super) async fn locate_with_access(
-        &self,
-        raw_name: &str,
-        access: ShareAccess,
-    ) -> Result<FolderLocation, CommandError> {
-        let location = self.locate(raw_name, false).await?;
-        if location.is_own() && !location.is_activity_log_folder() {
-            return Ok(location);
-        }
-        Ok(self.open_at(location).await?.require(access)?.location)
-    }
-
-    /// Returns the nearest existing ancestor of a location.
-    pub(super) async fn nearest_ancestor(
-        &self,
-        location: &FolderLocation,
-    ) -> Result<Option<Folder>, CommandError> {
-        for name in ancestors(&location.name) {
-            if let Some(folder) = self.find_folder(location.mailbox, name).await? {
-                return Ok(Some(folder));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Resolves the name of a folder to be created. In another account's mailbox, the user must
-    /// manage the parent folder (RFC 4314 §4).
-    pub(super) async fn locate_for_create(
-        &self,
-        raw_name: &str,
-    ) -> Result<FolderLocation, CommandError> {
-        let location = self.locate(raw_name, true).await?;
-        if location.is_activity_log_folder() {
-            return Err(permission_denied());
-        }
-        let Some(view) = location.shared_view() else { return Ok(location) };
-        if view.may_create_in(self.nearest_ancestor(&location).await?.as_ref()) {
-            Ok(location)
-        } else {
-            Err(permission_denied())
-        }
+    /// Returns the selected folder, with the user's current view of its mailbox.
+    pub(super) fn selected_with_view(&mut self) -> Result<(Folder, MailboxView), CommandError> {
+        let own = self.own_mailbox()?;
+        let (mailbox, _) = self.require_selected()?;
+        let view = match mailbox == own {
+            true => self.backend.owner_of(own).map(MailboxView::for_owner),
+            false => MailboxView::shared(self.directory()?, AccountId(own.0), AccountId(mailbox.0)),
+        };
+        Ok((self.view()?.folder.clone(), view.ok_or(MailboxError::Denied)?))
     }
 
     /// Checks the rights to the selected folder again, because they can be revoked while it is

@@ -1,6 +1,6 @@
 //! The GETQUOTA and GETQUOTAROOT commands (RFC 9208).
 
-use posthouse_store::{Request, Response};
+use posthouse_store::{MailboxId, QuotaUsage};
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
@@ -13,14 +13,19 @@ impl<P: SessionBackend> ImapSession<P> {
         root: &str,
         out: &mut ResponseOutput<W>,
     ) -> Result<OkResponse, CommandError> {
-        if !root.is_empty() {
+        let Some(mailbox) = self.find_quota_root(root) else {
             return Err(CommandError::no(ResponseCode::NonExistent, "no such quota root"));
-        }
-        let mailbox = self.own_mailbox()?;
-        let Response::Quota { usage, quota } = self.call_store(Request::Quota { mailbox }).await?
-        else {
-            return Err(CommandError::unexpected_response());
         };
+        self.report_quota(root, mailbox, out).await
+    }
+
+    async fn report_quota<W: ResponseStream>(
+        &self,
+        root: &str,
+        mailbox: MailboxId,
+        out: &mut ResponseOutput<W>,
+    ) -> Result<OkResponse, CommandError> {
+        let QuotaUsage { usage, quota } = self.client(mailbox).quota().await?;
         let mut resources = Vec::new();
         if let Some(limit) = quota.bytes {
             // STORAGE is measured in units of 1,024 bytes.
@@ -29,7 +34,9 @@ impl<P: SessionBackend> ImapSession<P> {
         if let Some(limit) = quota.items {
             resources.push(format!("MESSAGE {} {limit}", usage.items));
         }
-        out.writer.untagged(format_args!("QUOTA \"\" ({})", resources.join(" ")));
+        out.writer.text("* QUOTA ");
+        out.writer.string(root);
+        out.writer.text(format_args!(" ({})\r\n", resources.join(" ")));
         Ok(OkResponse::ok())
     }
 
@@ -41,12 +48,13 @@ impl<P: SessionBackend> ImapSession<P> {
         let opened = self.open(raw_name).await?;
         out.writer.text("* QUOTAROOT ");
         out.writer.mailbox(&self.decode_mailbox_name(raw_name)?);
-        // The quota usage of another account's mailbox is not disclosed.
-        if !opened.location.is_own() {
+        let Some(root) = opened.location.quota_root() else {
             out.writer.text("\r\n");
             return Ok(OkResponse::ok());
-        }
-        out.writer.text(" \"\"\r\n");
-        self.quota("", out).await
+        };
+        out.writer.text(" ");
+        out.writer.string(root);
+        out.writer.text("\r\n");
+        self.report_quota(root, opened.location.mailbox, out).await
     }
 }

@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-use posthouse_store::{Refusal, StoreError};
+use posthouse_mailbox::MailboxError;
+use posthouse_store::{CallError, Refusal, StoreError};
 
 use super::output::ClosedError;
 use crate::codec::{ResponseCode, ResponseWriter};
@@ -51,8 +52,8 @@ impl CommandError {
     }
 
     /// Replaces NONEXISTENT with TRYCREATE, for commands whose target folder is missing.
-    pub(crate) fn into_trycreate(self) -> Self {
-        match self {
+    pub(crate) fn for_destination(error: MailboxError) -> Self {
+        match Self::from(error) {
             Self::No(Some(ResponseCode::NonExistent), text) => {
                 Self::No(Some(ResponseCode::TryCreate), text)
             }
@@ -122,5 +123,25 @@ impl From<StoreError> for CommandError {
             StoreError::Storage(_) => Self::no(ResponseCode::Unavailable, "storage error"),
             StoreError::Damaged(_) => Self::no(ResponseCode::Corruption, "stored data is damaged"),
         }
+    }
+}
+
+impl From<MailboxError> for CommandError {
+    fn from(error: MailboxError) -> Self {
+        let code = match error {
+            MailboxError::Refused(refusal) => return refusal.into(),
+            MailboxError::Failed(error) => return error.into(),
+            MailboxError::Directory(_) => ResponseCode::Unavailable,
+            MailboxError::Denied => ResponseCode::NoPerm,
+            MailboxError::Protected | MailboxError::InvalidParent => ResponseCode::Cannot,
+            MailboxError::TooManyShares => ResponseCode::Limit,
+        };
+        Self::No(Some(code), error.to_string())
+    }
+}
+
+impl From<CallError> for CommandError {
+    fn from(error: CallError) -> Self {
+        MailboxError::from(error).into()
     }
 }

@@ -1,7 +1,7 @@
 //! The SELECT, EXAMINE, CLOSE and UNSELECT commands.
 
 use posthouse_directory::ShareAccess;
-use posthouse_store::{ItemParts, Request, Response};
+use posthouse_store::{ItemPage, ItemParts};
 
 use super::{
     CommandError, FolderView, ImapSession, OkResponse, ResponseOutput, ResponseStream,
@@ -23,15 +23,13 @@ impl<P: SessionBackend> ImapSession<P> {
             return Err(CommandError::bad("enable QRESYNC first"));
         }
         self.enabled.condstore |= select.condstore;
-        let OpenFolder { location, folder, access } = self.open(&select.mailbox).await?;
+        let opened = self.open(&select.mailbox).await?;
+        let name = opened.client_name();
+        let OpenFolder { location, folder, access } = opened;
         let (mailbox, read_only) =
             (location.mailbox, select.read_only || access < ShareAccess::Write);
         // A failure to load the keywords is ignored, because the mailbox can be read without them.
-        let response = self.backend.call(Request::Keywords { mailbox, folder: folder.id }).await;
-        let keywords = match response {
-            Ok(Response::Keywords(keywords)) => keywords,
-            _ => Vec::new(),
-        };
+        let keywords = self.client(mailbox).keywords(folder.id).await.unwrap_or_default();
         self.selected = Some(FolderView::new(mailbox, folder.clone(), keywords, read_only));
         self.report_keywords(out)?;
         let w = &mut out.writer;
@@ -45,7 +43,7 @@ impl<P: SessionBackend> ImapSession<P> {
         w.untagged(format_args!("OK [HIGHESTMODSEQ {modseq}] highest modseq"));
         if self.enabled.rev2 {
             w.text("* LIST () \"/\" ");
-            w.mailbox(&folder.name);
+            w.mailbox(&name);
             w.text("\r\n");
         }
         if let Some(qresync) = select.qresync.filter(|q| q.uid_validity == folder.uid_validity) {
@@ -56,13 +54,10 @@ impl<P: SessionBackend> ImapSession<P> {
     }
 
     pub(super) async fn close(&mut self, expunge: bool) -> Result<OkResponse, CommandError> {
-        let (mailbox, folder) = self.require_selected()?;
         let should_expunge = expunge && !self.view()?.read_only;
+        let result = if should_expunge { self.expunge(None).await } else { Ok(OkResponse::ok()) };
         self.selected = None;
-        if should_expunge {
-            self.expunge_all(mailbox, folder).await?;
-        }
-        Ok(OkResponse::ok())
+        result
     }
 
     /// Loads one page of items from the selected folder, and also returns the UIDs that remain to
@@ -75,10 +70,8 @@ impl<P: SessionBackend> ImapSession<P> {
     ) -> Result<(Vec<posthouse_store::Item>, RangeSet), CommandError> {
         let (mailbox, folder) = self.require_selected()?;
         let uid_set = uids.clone().into();
-        let request = Request::Items { mailbox, folder, uids: uid_set, parts, changed_since };
-        let Response::Items { items, more } = self.call_store(request).await? else {
-            return Err(CommandError::unexpected_response());
-        };
+        let ItemPage { items, more } =
+            self.client(mailbox).items_page(folder, uid_set, parts, changed_since).await?;
         let next = items.last().filter(|_| more).and_then(|item| item.uid.checked_add(1));
         let rest = next.map(|next| uids.intersect(&RangeSet::span(next, u32::MAX)));
         Ok((items, rest.unwrap_or_default()))

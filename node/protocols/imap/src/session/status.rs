@@ -15,7 +15,8 @@ impl<P: SessionBackend> ImapSession<P> {
         out: &mut ResponseOutput<W>,
     ) -> Result<OkResponse, CommandError> {
         self.enabled.condstore |= items.contains(&StatusItem::HighestModSeq);
-        self.write_status(&self.open(raw_name).await?.folder, items, out);
+        let opened = self.open(raw_name).await?;
+        self.write_status(&Folder { name: opened.client_name(), ..opened.folder }, items, out);
         Ok(OkResponse::ok())
     }
 

@@ -1,6 +1,7 @@
 //! The STORE command (RFC 9051 §6.4.6), with UNCHANGEDSINCE (RFC 7162 §3.1.3).
 
-use posthouse_store::{Flags, Item, ItemParts, ModSeq, Request, Response};
+use posthouse_mailbox::FlagUpdate;
+use posthouse_store::{Flagged, Flags, Item, ItemParts, ModSeq, Uid};
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend, flags,
@@ -22,14 +23,10 @@ impl<P: SessionBackend> ImapSession<P> {
         self.enabled.condstore |= store.unchanged_since.is_some();
         let flags = flags::parse(&store.flags)?;
         let uids = self.resolve_uids(uid, set).await?;
-        let audit_entries = self.audit_entries_for_flags(&uids, store.change, &flags).await?;
         let mut conflicting = RangeSet::default();
         for chunk in uids.chunks(STORE_BATCH_SIZE) {
             let conflict = self.store_chunk(&chunk, &store, &flags, out).await?;
             conflicting = conflicting.union(&conflict);
-        }
-        for entry in audit_entries.into_iter().filter(|_| conflicting != uids) {
-            self.record_audit_entry(self.require_selected()?.0, entry).await;
         }
         if conflicting.is_empty() {
             return Ok(OkResponse::ok());
@@ -118,21 +115,23 @@ impl<P: SessionBackend> ImapSession<P> {
         flags: &Flags,
         since: Option<ModSeq>,
     ) -> Result<(Vec<Item>, RangeSet), CommandError> {
+        let update = FlagUpdate::new(store.change, flags.clone());
+        self.update_flags(uids, FlagUpdate { unchanged_since: since, ..update }).await
+    }
+
+    /// Changes flags in the selected folder, and notes that the caller reports these changes.
+    pub(super) async fn update_flags(
+        &mut self,
+        uids: &RangeSet,
+        update: FlagUpdate,
+    ) -> Result<(Vec<Item>, RangeSet), CommandError> {
         if uids.is_empty() {
             return Ok((Vec::new(), RangeSet::default()));
         }
-        let (mailbox, folder) = self.require_selected()?;
-        let request = Request::SetFlags {
-            mailbox,
-            folder,
-            uids: uids.clone().into(),
-            change: store.change,
-            flags: flags.clone(),
-            unchanged_since: since,
-        };
-        let Response::Flagged { changed, conflicting } = self.call_store(request).await? else {
-            return Err(CommandError::unexpected_response());
-        };
+        let (folder, view) = self.selected_with_view()?;
+        let uids: Vec<Uid> = uids.iter().collect();
+        let Flagged { changed, conflicting } =
+            self.backend.writer(&view).change_flags(&folder, &uids, update).await?;
         self.mark_dirty();
         let reported = changed.iter().map(|item| item.modseq);
         self.view()?.own_modseqs.extend(reported);

@@ -1,8 +1,11 @@
 //! Session tests without I/O, using an in-memory folder and a vector for output.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, future::ready};
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
+use posthouse_directory::{AccountKind, Actor, DomainId, User};
+use posthouse_mailbox::MailboxBackend;
 use posthouse_store::{Flags, Folder, FolderUse, Item, MailboxId, Refusal, UidSet};
 use proptest::prelude::*;
 
@@ -115,7 +118,7 @@ impl FakeFolder {
             }
             Request::Expunge { .. } => {
                 self.remove(0);
-                Response::Done
+                Response::Expunged { uids: UidSet::from_uids([1]), modseq: self.modseq }
             }
             Request::Move { .. } => {
                 self.remove(0);
@@ -127,14 +130,27 @@ impl FakeFolder {
     }
 }
 
-impl SessionBackend for &FakeStore {
-    async fn call(&self, request: Request) -> Result<Response, StoreError> {
+impl StoreTransport for &FakeStore {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, StoreError>> {
         let mut state = self.0.lock();
         let name = format!("{request:?}");
         if state.failing.iter().any(|failing| name.starts_with(failing)) {
-            return Err(StoreError::Storage("the disk is full".into()));
+            return Box::pin(ready(Err(StoreError::Storage("the disk is full".into()))));
         }
-        Ok(state.handle(request))
+        Box::pin(ready(Ok(state.handle(request))))
+    }
+}
+
+impl SessionBackend for &FakeStore {
+    fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a> {
+        let backend = MailboxBackend::Simulated { store: self, level: u32::MAX };
+        MailboxWriter::new(backend, view, Actor::Account(view.owner.id))
+    }
+
+    fn owner_of(&self, mailbox: MailboxId) -> Option<Arc<Account>> {
+        let kind = AccountKind::User(User::default());
+        let account = posthouse_testkit::account(DomainId::default(), "ada", kind);
+        Some(Arc::new(Account { id: AccountId(mailbox.0), ..account }))
     }
 
     fn now(&self) -> Timestamp {

@@ -104,7 +104,7 @@ impl SequenceMap {
 pub(crate) struct FolderView {
     /// The mailbox that contains the folder.
     pub(crate) mailbox: MailboxId,
-    /// The folder as it was when it was selected.
+    /// The folder as it was in the store when it was selected.
     pub(crate) folder: Folder,
     pub(crate) read_only: bool,
     /// All changes up to this modseq have been reported.

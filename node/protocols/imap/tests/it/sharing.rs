@@ -282,3 +282,21 @@ async fn managers_create_public_folders_without_hiding_personal_ones() {
     )
     .await;
 }
+
+#[tokio::test]
+async fn quota_of_another_mailbox_needs_full_access() {
+    let (server, _ada, mut bob) = setup_team_folder().await;
+    let ada = AccountId(server.ada.0);
+    let grant = |access| Share::set(ada, Share::ALL, AccountId(server.bob.0), Some(access));
+    server.create_mailbox(ada, Some(10 * 1024)).await;
+    server.change(grant(ShareAccess::Write)).await;
+    let hidden =
+        [("GETQUOTAROOT Shared/ada/Team", "!STORAGE"), ("GETQUOTA Shared/ada", "[NONEXISTENT]")];
+    run_script(&mut bob, &hidden).await;
+    server.change(grant(ShareAccess::Own)).await;
+    let visible = [
+        ("GETQUOTAROOT Shared/ada/Team", r#"* QUOTAROOT "Shared/ada/Team" "Shared/ada""#),
+        ("GETQUOTA Shared/ada", r#"* QUOTA "Shared/ada" (STORAGE 1 10)"#),
+    ];
+    run_script(&mut bob, &visible).await;
+}

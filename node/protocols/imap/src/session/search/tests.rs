@@ -1,9 +1,11 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use posthouse_cluster::Timestamp;
+use posthouse_mailbox::{MailboxView, MailboxWriter};
 use posthouse_store::{
-    Folder, FolderId, FolderUse, MailboxId, StoreError, ThreadAlgorithm, UidSet,
+    Folder, FolderId, FolderUse, MailboxId, StoreError, StoreTransport, ThreadAlgorithm, UidSet,
 };
 
 use super::*;
@@ -35,9 +37,7 @@ impl SlowStore {
         }
         remaining == 0
     }
-}
 
-impl SessionBackend for SlowStore {
     async fn call(&self, request: Request) -> Result<Response, StoreError> {
         let all = UidSet(vec![(1, MESSAGES)]);
         Ok(match request {
@@ -84,6 +84,18 @@ impl SessionBackend for SlowStore {
             // Other requests are irrelevant to these tests.
             _ => Response::Done,
         })
+    }
+}
+
+impl StoreTransport for SlowStore {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, StoreError>> {
+        Box::pin(self.call(request))
+    }
+}
+
+impl SessionBackend for SlowStore {
+    fn writer<'a>(&'a self, _: &'a MailboxView) -> MailboxWriter<'a> {
+        panic!("a search must not write")
     }
 
     fn now(&self) -> Timestamp {
