@@ -13,8 +13,8 @@ mod tests;
 use std::future::Future;
 
 use bytes::Bytes;
-use posthouse_mailbox::MailboxView;
-use posthouse_store::{Request, Response, StoreError};
+use posthouse_mailbox::{MailboxView, MailboxWriter};
+use posthouse_store::StoreTransport;
 
 use maildrop::{Maildrop, MaildropMessage};
 pub use output::{ClosedError, ResponseOutput, ResponseStream};
@@ -25,17 +25,15 @@ use crate::{
     codec::{Command, DotStuffer, ResponseCode, limits::WRITE_CHUNK, top},
 };
 
-/// The services that a session depends on.
-pub trait SessionBackend: Send + Sync {
+/// The services that a session depends on. The session reads through the [`StoreTransport`].
+pub trait SessionBackend: StoreTransport + Send {
     /// A reservation of memory for a message, which is released when dropped.
     type MemoryPermit: Send;
-    /// Sends a request to the store.
-    fn call(&self, request: Request) -> impl Future<Output = Result<Response, StoreError>> + Send;
+    /// Returns the writer through which the authenticated user changes a mailbox.
+    fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a>;
     /// Waits until `bytes` of memory are available. Returns `None` on timeout.
     fn reserve_memory(&self, bytes: u32)
     -> impl Future<Output = Option<Self::MemoryPermit>> + Send;
-    /// Returns whether all nodes support [`Request::Remove`].
-    fn supports_remove(&self) -> bool;
 }
 
 /// The arguments of a login attempt.

@@ -2,8 +2,11 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use posthouse_store::{Actor, Request, Response, StoreError};
+use posthouse_directory::AccountId;
+use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter};
+use posthouse_store::{Actor, Request, Response, StoreError, StoreTransport};
 use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 
 use super::{MEMORY_UNIT, Pop3Context};
@@ -21,14 +24,29 @@ impl StoreBackend {
     pub(crate) fn set_actor(&self, actor: Actor) {
         *self.1.lock() = actor;
     }
+
+    /// Returns the actor in whose scope the connection must run each command.
+    pub(crate) fn actor(&self) -> Actor {
+        self.1.lock().clone()
+    }
+}
+
+impl StoreTransport for StoreBackend {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, StoreError>> {
+        let stores = &self.0.services.stores;
+        stores.call(stores.new_call(request))
+    }
 }
 
 impl SessionBackend for StoreBackend {
     type MemoryPermit = OwnedSemaphorePermit;
 
-    async fn call(&self, request: Request) -> Result<Response, StoreError> {
-        let actor = self.1.lock().clone();
-        actor.scope(self.0.services.stores.request(request)).await
+    fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a> {
+        let services = &self.0.services;
+        let backend =
+            MailboxBackend::Node { directory: &services.directory, stores: &services.stores };
+        let user = self.1.lock().account.unwrap_or(view.mailbox());
+        MailboxWriter::new(backend, view, posthouse_directory::Actor::Account(AccountId(user.0)))
     }
 
     async fn reserve_memory(&self, bytes: u32) -> Option<Self::MemoryPermit> {
@@ -36,9 +54,5 @@ impl SessionBackend for StoreBackend {
             (bytes as usize).div_ceil(MEMORY_UNIT).min(limits::MAX_MESSAGE_MEMORY / MEMORY_UNIT);
         let memory = self.0.message_memory.clone().acquire_many_owned(u32::try_from(units).ok()?);
         timeout(limits::MEMORY_TIMEOUT, memory).await.ok()?.ok()
-    }
-
-    fn supports_remove(&self) -> bool {
-        self.0.services.stores.level() >= Request::REMOVE_LEVEL
     }
 }

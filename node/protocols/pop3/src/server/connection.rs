@@ -233,7 +233,9 @@ impl Pop3Connection {
             let offered = self.context.services.auth.offered_mechanisms(&self.origin);
             self.session.capabilities.mechanisms = offered;
         }
-        match self.session.run(command, &mut self.out).await? {
+        let actor = self.session.backend().actor();
+        let action = actor.scope(self.session.run(command, &mut self.out)).await?;
+        match action {
             NextAction::ReadCommand => {}
             NextAction::Close => return Ok(false),
             NextAction::StartTls => self.start_tls().await?,

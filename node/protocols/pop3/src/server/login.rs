@@ -106,7 +106,7 @@ impl Pop3Connection {
         let session_watch = self.context.services.auth.watch_session(identity, &self.origin);
         self.registered.set_user(Some(account));
         self.authenticated = Some(AuthenticatedState { account, lock, session_watch });
-        let user = identity.proxy_user.as_ref().unwrap_or(&identity.account);
+        let user = identity.authenticated_user();
         let name = self.context.services.directory.address_of(user);
         let (id, name) = (MailboxId(user.id.0), name.unwrap_or_else(|| user.name.clone()));
         self.session.backend().set_actor(posthouse_store::Actor::client(

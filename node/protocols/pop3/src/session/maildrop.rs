@@ -1,11 +1,9 @@
 //! The maildrop (RFC 1939 §5): the contents of the INBOX at the start of the session.
 
 use bytes::Bytes;
-use posthouse_directory::ShareAccess;
-use posthouse_mailbox::MailboxView;
+use posthouse_mailbox::{MailboxError, MailboxView};
 use posthouse_store::{
-    FlagChange, Flags, Folder, FolderId, Item, ItemParts, MailboxId, Refusal, Request, Response,
-    Uid, UidSet,
+    CallError, Flags, Folder, ItemPage, ItemParts, MailboxClient, Refusal, Uid, UidSet,
 };
 
 use super::{CommandError, SessionBackend};
@@ -23,11 +21,9 @@ pub(super) struct MaildropMessage {
 
 /// The messages, indexed by message number. A number refers to the same message for the whole
 /// session, even if other clients change the folder.
-#[derive(Debug)]
 pub(super) struct Maildrop {
-    mailbox: MailboxId,
-    folder: FolderId,
-    uid_validity: u32,
+    view: MailboxView,
+    folder: Folder,
     messages: Vec<MaildropMessage>,
 }
 
@@ -38,18 +34,16 @@ impl Maildrop {
         backend: &P,
         view: &MailboxView,
     ) -> Result<Self, CommandError> {
-        let mailbox = view.mailbox();
-        let folder = find_inbox(backend, mailbox).await?;
+        let folder = MailboxClient::new(backend, view.mailbox()).folder(INBOX).await?;
         // POP3 has no read-only mode, so a session needs the right to delete messages.
-        if view.folder_access(&folder) < Some(ShareAccess::Write) {
+        if !view.may_write(&folder) {
             return Err(Refusal::NoSuchFolder.into());
         }
-        let (folder, uid_validity) = (folder.id, folder.uid_validity);
-        let mut maildrop = Self { mailbox, folder, uid_validity, messages: Vec::new() };
+        let mut maildrop = Self { view: view.clone(), folder, messages: Vec::new() };
         let mut from = 1;
         loop {
             let uids = UidSet(vec![(from, Uid::MAX)]);
-            let (items, more) = maildrop.load_items(backend, uids).await?;
+            let ItemPage { items, more } = maildrop.load_items(backend, uids).await?;
             let last = items.last().map_or(Uid::MAX, |item| item.uid);
             let visible = items.iter().filter(|item| item.flags.system & Flags::DELETED == 0);
             let capacity_left = MAX_MESSAGES - maildrop.messages.len();
@@ -86,7 +80,7 @@ impl Maildrop {
     /// Returns the unique id for UIDL. The id survives a move of the mailbox to another store and
     /// is never reused.
     pub(super) fn unique_id(&self, message: &MaildropMessage) -> String {
-        format!("{:08x}{:08x}", self.uid_validity, message.uid)
+        format!("{:08x}{:08x}", self.folder.uid_validity, message.uid)
     }
 
     pub(super) fn mark_deleted(&mut self, number: u32) -> Result<(), CommandError> {
@@ -107,119 +101,54 @@ impl Maildrop {
         backend: &P,
         message: MaildropMessage,
     ) -> Result<Bytes, CommandError> {
-        let (items, _) = self.load_items(backend, UidSet(vec![(message.uid, message.uid)])).await?;
-        let Some(item) = items.first() else { return Err(Refusal::NotFound.into()) };
-        let (mailbox, body) = (self.mailbox, item.body);
-        match backend.call(Request::Body { mailbox, body }).await? {
-            Response::Body(bytes) => Ok(bytes),
-            Response::Refused(refusal) => Err(refusal.into()),
-            _ => Err(CommandError::unexpected_response()),
-        }
+        let page = self.load_items(backend, UidSet(vec![(message.uid, message.uid)])).await?;
+        let Some(item) = page.items.first() else { return Err(Refusal::NotFound.into()) };
+        Ok(MailboxClient::new(backend, self.view.mailbox()).body(item.body).await?)
     }
 
-    /// Removes the messages that are marked as deleted and returns their number. Each batch of up
-    /// to [`Request::MAX_ITEMS_PER_WRITE`] messages is removed in one request.
+    /// Removes the messages that are marked as deleted and returns their number.
     pub(super) async fn update<P: SessionBackend>(
         mut self,
         backend: &P,
     ) -> Result<usize, CommandError> {
         let deleted = self.messages.iter().filter(|message| message.is_deleted);
         let uids: Vec<Uid> = deleted.map(|message| message.uid).collect();
-        for chunk in uids.chunks(Request::MAX_ITEMS_PER_WRITE) {
-            let uids = UidSet::from_uids(chunk.iter().copied());
-            self.remove(backend, uids).await?;
+        let mut result = backend.writer(&self.view).delete_messages(&self.folder, &uids).await;
+        if matches!(result, Err(MailboxError::Refused(Refusal::NoSuchFolder))) {
+            self.reopen(backend).await?;
+            result = backend.writer(&self.view).delete_messages(&self.folder, &uids).await;
         }
+        result?;
         Ok(uids.len())
-    }
-
-    async fn remove<P: SessionBackend>(
-        &mut self,
-        backend: &P,
-        uids: UidSet,
-    ) -> Result<(), CommandError> {
-        let mailbox = self.mailbox;
-        let response = if backend.supports_remove() {
-            let request = |folder| Request::Remove { mailbox, folder, uids: uids.clone() };
-            self.call_store(backend, request).await?
-        } else {
-            // Nodes that run an older release need two requests: one to flag the messages as
-            // \Deleted and one to expunge them. A crash between the two leaves the messages
-            // flagged, and POP3 does not list such messages.
-            let mark = |folder| Request::SetFlags {
-                mailbox,
-                folder,
-                uids: uids.clone(),
-                change: FlagChange::Add,
-                flags: Flags { system: Flags::DELETED, keywords: Vec::new() },
-                unchanged_since: None,
-            };
-            self.call_store(backend, mark).await?;
-            let request = |folder| Request::Expunge { mailbox, folder, uids: Some(uids.clone()) };
-            self.call_store(backend, request).await?
-        };
-        match response {
-            Response::Expunged { .. } => Ok(()),
-            _ => Err(CommandError::unexpected_response()),
-        }
     }
 
     async fn load_items<P: SessionBackend>(
         &mut self,
         backend: &P,
         uids: UidSet,
-    ) -> Result<(Vec<Item>, bool), CommandError> {
-        let mailbox = self.mailbox;
-        let request = |folder| Request::Items {
-            mailbox,
-            folder,
-            uids: uids.clone(),
-            parts: ItemParts::default(),
-            changed_since: 0,
-        };
-        match self.call_store(backend, request).await? {
-            Response::Items { items, more } => Ok((items, more)),
-            _ => Err(CommandError::unexpected_response()),
+    ) -> Result<ItemPage, CommandError> {
+        let client = MailboxClient::new(backend, self.view.mailbox());
+        let parts = ItemParts::default();
+        let mut result = client.items_page(self.folder.id, uids.clone(), parts, 0).await;
+        if matches!(result, Err(CallError::Refused(Refusal::NoSuchFolder))) {
+            self.reopen(backend).await?;
+            result = client.items_page(self.folder.id, uids, parts, 0).await;
         }
+        Ok(result?)
     }
 
-    /// Sends a request about the INBOX. After the mailbox moves to another store, the folder has a
-    /// new id but the same UIDVALIDITY, so the request is retried with that id.
-    async fn call_store<P: SessionBackend>(
-        &mut self,
-        backend: &P,
-        request: impl Fn(FolderId) -> Request,
-    ) -> Result<Response, CommandError> {
-        let response = backend.call(request(self.folder)).await?;
-        let response = match response {
-            Response::Refused(Refusal::NoSuchFolder) => {
-                let folder = find_inbox(backend, self.mailbox).await?;
-                if folder.uid_validity != self.uid_validity {
-                    return Err(Refusal::NotFound.into());
-                }
-                self.folder = folder.id;
-                backend.call(request(self.folder)).await?
-            }
-            response => response,
-        };
-        match response {
-            Response::Refused(refusal) => Err(refusal.into()),
-            response => Ok(response),
+    /// Looks up the INBOX again. After the mailbox moves to another store, the folder has a new id
+    /// but the same UIDVALIDITY.
+    async fn reopen<P: SessionBackend>(&mut self, backend: &P) -> Result<(), CommandError> {
+        let folder = MailboxClient::new(backend, self.view.mailbox()).folder(INBOX).await?;
+        if folder.uid_validity != self.folder.uid_validity {
+            return Err(Refusal::NotFound.into());
         }
+        self.folder = folder;
+        Ok(())
     }
 }
 
 fn index(number: u32) -> Option<usize> {
     usize::try_from(number).ok()?.checked_sub(1)
-}
-
-async fn find_inbox<P: SessionBackend>(
-    backend: &P,
-    mailbox: MailboxId,
-) -> Result<Folder, CommandError> {
-    let name = INBOX.to_owned();
-    match backend.call(Request::Folder { mailbox, name }).await? {
-        Response::Folder(folder) => Ok(folder),
-        Response::Refused(refusal) => Err(refusal.into()),
-        _ => Err(CommandError::unexpected_response()),
-    }
 }

@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-use posthouse_store::{Refusal, StoreError};
+use posthouse_mailbox::MailboxError;
+use posthouse_store::{CallError, Refusal, StoreError};
 
 use super::output::ClosedError;
 use crate::codec::{ResponseCode, ResponseWriter};
@@ -20,12 +21,6 @@ impl CommandError {
     /// Returns an error without a response code.
     pub(crate) const fn new(text: &'static str) -> Self {
         Self::Refused(None, Cow::Borrowed(text))
-    }
-
-    /// Logs and returns the error for a store response that does not match the request.
-    pub(crate) fn unexpected_response() -> Self {
-        tracing::error!(target: "error", "unexpected response from the store");
-        Self::Refused(Some(ResponseCode::SysPerm), "internal error".into())
     }
 
     /// Writes the error response.
@@ -80,5 +75,21 @@ impl From<StoreError> for CommandError {
                 Self::Refused(Some(ResponseCode::SysPerm), "stored data is damaged".into())
             }
         }
+    }
+}
+
+impl From<MailboxError> for CommandError {
+    fn from(error: MailboxError) -> Self {
+        match error {
+            MailboxError::Refused(refusal) => refusal.into(),
+            MailboxError::Failed(error) => error.into(),
+            other => Self::Refused(Some(ResponseCode::SysPerm), other.to_string().into()),
+        }
+    }
+}
+
+impl From<CallError> for CommandError {
+    fn from(error: CallError) -> Self {
+        MailboxError::from(error).into()
     }
 }

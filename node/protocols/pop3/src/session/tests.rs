@@ -1,14 +1,19 @@
 //! Session tests without I/O, using an in-memory folder and a vector for output.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, future::ready, sync::Arc};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, AccountState, DomainId, User,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, DomainId, User,
 };
-use posthouse_store::{BodyHash, Flags, Folder, FolderId, FolderUse, Item, Refusal, UidSet};
+use posthouse_mailbox::MailboxBackend;
+use posthouse_store::{
+    BodyHash, Flags, Folder, FolderId, FolderUse, Item, Refusal, Request, Response, StoreError,
+    UidSet,
+};
 
 use super::*;
 use crate::codec::parse;
@@ -133,23 +138,27 @@ impl FakeInbox {
     }
 }
 
+impl StoreTransport for &FakeStore {
+    fn send(&self, request: Request) -> BoxFuture<'_, Result<Response, StoreError>> {
+        let mut state = self.state.lock();
+        Box::pin(ready(match state.is_down {
+            true => Err(StoreError::Unavailable("no leader".into())),
+            false => Ok(state.handle(request)),
+        }))
+    }
+}
+
 impl SessionBackend for &FakeStore {
     type MemoryPermit = ();
 
-    async fn call(&self, request: Request) -> Result<Response, StoreError> {
-        let mut state = self.state.lock();
-        match state.is_down {
-            true => Err(StoreError::Unavailable("no leader".into())),
-            false => Ok(state.handle(request)),
-        }
+    fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a> {
+        let level = if self.supports_remove { Request::REMOVE_LEVEL } else { 1 };
+        let backend = MailboxBackend::Simulated { store: self, level };
+        MailboxWriter::new(backend, view, Actor::Account(view.owner.id))
     }
 
     async fn reserve_memory(&self, bytes: u32) -> Option<()> {
         (bytes <= self.state.lock().free_memory).then_some(())
-    }
-
-    fn supports_remove(&self) -> bool {
-        self.supports_remove
     }
 }
 

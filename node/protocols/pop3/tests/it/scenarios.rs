@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use posthouse_directory::DirectoryUpdate;
+use posthouse_directory::{AccountId, AccountKind, AccountState, Delegate, DirectoryUpdate, User};
 use posthouse_pop3::{codec::limits::Timeouts, server::LockConfig};
+use posthouse_store::SharedMailboxAuditEntry;
 use posthouse_testkit::eventually;
 
 use crate::support;
@@ -187,4 +188,20 @@ async fn disabled_account_is_disconnected_whether_active_or_idle() {
     assert_eq!(active.command("QUIT").await, expected);
     assert_eq!(silent.read_to_end().await.trim_end(), expected);
     assert_eq!(server.uids(server.ada).await, [1], "nothing was deleted");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deletion_in_a_shared_mailbox_is_recorded_under_the_member() {
+    let server = TestServer::start().await;
+    let state = AccountState::Disabled(AccountState::SHARED.into());
+    let info = server.add_account("info", AccountKind::User(User::default()), state).await;
+    server.create_mailbox(info, None).await;
+    server.change(Delegate { owner: info, delegate: AccountId(server.bob.0) }.set(true)).await;
+    server.fill(server.mailbox("info"), "INBOX", 1).await;
+    let mut client = server.login("bob/info").await;
+    for command in ["DELE 1", "QUIT"] {
+        assert!(client.command(command).await.starts_with("+OK"), "{command}");
+    }
+    let log = server.folder("info", SharedMailboxAuditEntry::FOLDER).await.concat();
+    assert!(log.contains("bob@example.test") && log.contains("Deleted: x"), "{log}");
 }
