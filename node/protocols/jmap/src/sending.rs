@@ -117,7 +117,7 @@ fn account_capabilities(
             json!({ "maxDelayedSend": max_delay, "submissionExtensions": extensions }),
         ));
     }
-    if has_quota(account) {
+    if account.may_read_quota() {
         all.push((QUOTA, json!({})));
     }
     if account.is_own() {
@@ -136,12 +136,6 @@ fn may_send_from(context: &JmapContext, viewer: &Viewer, account: &JmapAccount) 
     account.is_own() || context.directory.acts_for(viewer.id(), account.owner.id)
 }
 
-/// Returns whether the viewer may see the quota. Usage reveals information about all folders, so it
-/// requires full access to the mailbox.
-fn has_quota(account: &JmapAccount) -> bool {
-    account.has_full_access()
-}
-
 async fn states(
     context: &Arc<JmapContext>,
     viewer: &Viewer,
@@ -156,7 +150,7 @@ async fn states(
     if may_send && wants("EmailSubmission") {
         all.push(("EmailSubmission", submission::state(context, viewer).await?));
     }
-    if has_quota(account) && wants("Quota") {
+    if account.may_read_quota() && wants("Quota") {
         all.push(("Quota", state_of(&quota::records(context, account).await?)));
     }
     if account.is_own() && wants("Preferences") {

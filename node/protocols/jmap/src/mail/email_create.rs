@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use axum::body::Bytes;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::ShareAccess;
+use posthouse_mailbox::MailboxError;
 use posthouse_mime::{Date, Header};
-use posthouse_store::{CallError, FolderId, Message, ModSeq, NewEmail, Refusal};
+use posthouse_store::{FolderId, Message, ModSeq, NewEmail, Refusal};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -106,15 +106,8 @@ impl EmailSetOperation {
     ) -> Result<NewEmail, SetError> {
         let given = |name: &str| email.get(name).unwrap_or(&Value::Null);
         let folder = parse_single_folder(call, given("mailboxIds"))?;
-        match self.mail.rights.access(folder) {
-            None => return Err(no_such_folder()),
-            Some(access) if access < ShareAccess::Write => {
-                return Err(SetError::forbidden(
-                    "you do not have permission to add messages to this folder",
-                ));
-            }
-            Some(_) => {}
-        }
+        // A message that cannot be stored is not composed.
+        self.mail.rights.check_writable(folder).map_err(creation_error)?;
         let received = match given("receivedAt") {
             Value::Null => received.unwrap_or_else(|| call.context.env.clock.now()),
             date => parse_timestamp(date).ok_or_else(|| {
@@ -130,15 +123,10 @@ impl EmailSetOperation {
     }
 
     async fn add(&mut self, new: NewEmail, bytes: Bytes) -> Result<Value, SetError> {
-        let created = match self
-            .mail
-            .emails
-            .create(NewEmail { message: Message(bytes), ..new }, self.required_state)
-            .await
-        {
-            Err(CallError::Refused(Refusal::NoSuchFolder)) => return Err(no_such_folder()),
-            created => created?,
-        };
+        let new = NewEmail { message: Message(bytes), ..new };
+        let created =
+            self.mail.writer().add_email(&self.mail.rights, new, self.required_state).await;
+        let created = created.map_err(creation_error)?;
         self.record_change(created.state);
         let new = created.value;
         Ok(json!({
@@ -243,6 +231,16 @@ fn check_properties(email: &Object, source: &str) -> Result<(), SetError> {
         .keys()
         .find(|name| ![source, "mailboxIds", "keywords", "receivedAt"].contains(&name.as_str()));
     other.map_or(Ok(()), |name| Err(SetError::invalid_property(name, "the property cannot be set")))
+}
+
+fn creation_error(error: MailboxError) -> SetError {
+    match error {
+        MailboxError::Refused(Refusal::NoSuchFolder) => no_such_folder(),
+        MailboxError::Denied => {
+            SetError::forbidden("you do not have permission to add messages to this folder")
+        }
+        other => other.into(),
+    }
 }
 
 pub(super) fn no_such_folder() -> SetError {

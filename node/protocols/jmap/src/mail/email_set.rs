@@ -2,15 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use posthouse_mailbox::activity_log;
 use posthouse_store::{EditError, Email, EmailEdit, EmailId, FlagChange, Flags, FolderId};
 use serde_json::Value;
 
 use super::{
     email_create::{EmailSetOperation, no_such_folder, parse_single_folder, too_many_folders},
-    ids, keywords,
-    message::headers::decode_text,
-    snoozed,
+    ids, keywords, snoozed,
 };
 use crate::{
     codec::{MethodError, Object, SetError, SetRequest, parse_patch},
@@ -31,16 +28,13 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     let updates = update.iter().map(|(id, patch)| (call.resolve_id(id), Some(patch)));
     let requested: Vec<_> = updates.chain(destroy.iter().map(|id| (*id, None))).collect();
 
-    let has_activity_log = activity_log::is_enabled(&operation.mail.account.owner);
     let snoozes = update.values().any(|patch| patch.contains_key(snoozed::PROPERTY));
     let snoozed_folder = snoozed::folder(&operation.mail, snoozes).await?;
     let mut before = Vec::new();
-    if has_activity_log
-        || snoozes
-        || update.values().flat_map(Object::keys).any(|path| path.starts_with("mailboxIds/"))
+    if snoozes || update.values().flat_map(Object::keys).any(|path| path.starts_with("mailboxIds/"))
     {
         let wanted = requested.iter().filter_map(|(id, _)| ids::parse_email(id)).collect();
-        before = operation.mail.emails.get(wanted, has_activity_log).await?.value;
+        before = operation.mail.emails.get(wanted, false).await?.value;
     }
     let (mut edits, mut outcomes) = (Vec::new(), Vec::new());
     for (id, patch) in &requested {
@@ -52,7 +46,7 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
         outcomes.push(edit.map(|edit| edits.push(edit)));
     }
     if !edits.is_empty() {
-        apply_edits(&mut operation, &edits, &before, &mut outcomes).await?;
+        apply_edits(&mut operation, &edits, &mut outcomes).await?;
     }
     for ((id, patch), outcome) in requested.into_iter().zip(outcomes) {
         match patch {
@@ -63,17 +57,15 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     Ok(operation.finish())
 }
 
-/// Applies the edits and records them in the activity log. `outcomes` has one `Ok` element for each
-/// edit, which is replaced with the result of that edit.
+/// Applies the edits. `outcomes` has one `Ok` element for each edit, which is replaced with the
+/// result of that edit.
 async fn apply_edits(
     operation: &mut EmailSetOperation,
     edits: &[(EmailId, EmailEdit)],
-    before: &[Email],
     outcomes: &mut [Result<(), SetError>],
 ) -> Result<(), MethodError> {
     let mail = &operation.mail;
-    let rights = mail.rights.email_rights();
-    let edited = mail.emails.edit(edits.to_vec(), operation.required_state, rights).await;
+    let edited = mail.writer().edit_emails(&mail.rights, edits, operation.required_state).await;
     let pending = outcomes.iter_mut().filter(|outcome| outcome.is_ok());
     let edited = match operation.escalate_error(edited.map_err(SetError::from))? {
         Ok(edited) => edited,
@@ -84,11 +76,6 @@ async fn apply_edits(
     };
     for (outcome, done) in pending.zip(&edited.value.outcomes) {
         *outcome = done.map(drop).map_err(to_set_error);
-    }
-    if activity_log::is_enabled(&mail.account.owner) {
-        for entry in activity_log::entries_for_edits(before, edits, &edited.value, decode_text) {
-            mail.record_activity_log_entry(entry).await;
-        }
     }
     operation.record_change(edited.state);
     Ok(())

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use axum::body::Bytes;
-use posthouse_directory::{Share, ShareAccess, key};
-use posthouse_mailbox::{FolderRights, MailboxError, activity_log};
+use posthouse_directory::{Actor, Share, ShareAccess, key};
+use posthouse_mailbox::{FolderRights, MailboxBackend, MailboxError, MailboxWriter};
 use posthouse_store::{
     BodyHash, CallError, ChangeCursor, Email, EmailId, Emails, FolderId, FolderScope, MailboxId,
-    ModSeq, Refusal, Request, Response, SharedMailboxAuditEntry,
+    ModSeq, Refusal,
 };
 
 use super::{ids, view::MessageLocation};
@@ -30,9 +30,18 @@ impl From<MailboxError> for MethodError {
         match error {
             MailboxError::Refused(refusal) => refusal.into(),
             MailboxError::Failed(error) => error.into(),
-            MailboxError::UnexpectedResponse => {
-                Self::new("serverFail", "unexpected response from the store")
-            }
+            MailboxError::Directory(error) => Self::new("serverUnavailable", error.to_string()),
+            other => Self::new("forbidden", other.to_string()),
+        }
+    }
+}
+
+impl From<MailboxError> for SetError {
+    fn from(error: MailboxError) -> Self {
+        match error {
+            MailboxError::Refused(refusal) => refusal.into(),
+            MailboxError::Failed(error) => error.into(),
+            other => MethodError::from(other).into(),
         }
     }
 }
@@ -87,14 +96,12 @@ impl MailAccount {
         Ok(Self { context, viewer, account, emails, rights })
     }
 
-    /// Writes an activity log entry in the viewer's name if the mailbox has an activity log.
-    pub(super) async fn record_activity_log_entry(&self, entry: SharedMailboxAuditEntry) {
-        if activity_log::is_enabled(&self.account.owner) {
-            let (context, user) = (&self.context, &self.viewer.identity.account);
-            let entry = activity_log::attribute_to(&context.directory, user, entry);
-            let now = context.env.clock.now();
-            context.stores.record_audit_entry(self.account.mailbox(), &entry, now).await;
-        }
+    pub(super) fn writer(&self) -> MailboxWriter<'_> {
+        let context = &self.context;
+        let backend =
+            MailboxBackend::Node { directory: &context.directory, stores: &context.stores };
+        let actor = Actor::Account(self.viewer.identity.authenticated_user().id);
+        MailboxWriter::new(backend, &self.account, actor)
     }
 
     /// Returns a suffix that invalidates state strings when the set of visible folders changes. The
@@ -168,10 +175,9 @@ impl MailAccount {
         mailbox: MailboxId,
         body: BodyHash,
     ) -> Result<Option<Bytes>, MethodError> {
-        match self.context.stores.request(Request::Body { mailbox, body }).await? {
-            Response::Body(bytes) => Ok(Some(bytes)),
-            Response::Refused(refusal) if refusal != Refusal::NotFound => Err(refusal.into()),
-            _ => Ok(None),
+        match self.context.stores.mailbox(mailbox).body(body).await {
+            Err(CallError::Refused(Refusal::NotFound)) => Ok(None),
+            found => Ok(Some(found?)),
         }
     }
 

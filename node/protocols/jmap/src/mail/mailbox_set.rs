@@ -1,11 +1,7 @@
 //! `Mailbox/set` (RFC 8621 §2.5).
 
-use posthouse_directory::{AccountId, Change};
-use posthouse_filter::rules::follow_folder_rename;
-use posthouse_mailbox::{activity_log::ActivityLogAction, is_descendant};
-use posthouse_store::{
-    EmailFolder, Folder, FolderId, FolderUse, ModSeq, PUBLIC_FOLDERS, Refusal, Request, Response,
-};
+use posthouse_mailbox::{MailboxError, NewFolder, Subscriptions, ancestors, is_descendant};
+use posthouse_store::{EmailFolder, Folder, FolderId, FolderUse, ModSeq, PUBLIC_FOLDERS, Refusal};
 use serde_json::{Value, json};
 use unicode_normalization::UnicodeNormalization;
 
@@ -76,12 +72,20 @@ pub(super) async fn set(call: &mut MethodCall, all: Object) -> MethodResult {
     Ok(response.finish(&tree.mail.folders_state(tree.state)))
 }
 
-fn forbidden() -> SetError {
-    SetError::forbidden("permission denied: ask the folder's owner or manager for access")
-}
-
-fn require(is_allowed: bool) -> Result<(), SetError> {
-    if is_allowed { Ok(()) } else { Err(forbidden()) }
+fn folder_error(error: MailboxError) -> SetError {
+    match error {
+        MailboxError::Refused(Refusal::FolderExists) => already_exists(),
+        MailboxError::Refused(Refusal::FolderInUse) => has_child_error(),
+        MailboxError::Refused(Refusal::BadName) => {
+            SetError::invalid_property("name", error.to_string())
+        }
+        MailboxError::InvalidParent => SetError::invalid_property("parentId", error.to_string()),
+        MailboxError::TooManyShares => SetError::invalid_property("shareWith", error.to_string()),
+        MailboxError::Protected => {
+            SetError::forbidden("the Inbox cannot be renamed, moved or deleted")
+        }
+        other => other.into(),
+    }
 }
 
 impl FolderTree {
@@ -117,13 +121,13 @@ impl FolderTree {
         found?.as_object().cloned()
     }
 
-    /// Returns the folder that `parentId` specifies, or `None` for the top level. The viewer must
-    /// be allowed to create a folder there.
-    fn parent(&self, call: &MethodCall, id: &Value) -> Result<Option<&Folder>, SetError> {
-        let missing = || SetError::invalid_property("parentId", "the folder does not exist");
-        let find = || id.as_str().and_then(|id| self.folder(call.resolve_id(id)));
-        let parent = if id.is_null() { None } else { Some(find().ok_or_else(missing)?) };
-        require(self.mail.account.may_create_in(parent)).map(|()| parent)
+    /// Returns the full name of the folder that `parentId` specifies, or `None` for the top level.
+    fn parent(&self, call: &MethodCall, id: &Value) -> Result<Option<&str>, SetError> {
+        match id.as_str().and_then(|id| self.folder(call.resolve_id(id))) {
+            Some(parent) => Ok(Some(parent.name.as_str())),
+            None if id.is_null() => Ok(None),
+            None => Err(SetError::invalid_property("parentId", "the folder does not exist")),
+        }
     }
 
     /// Validates a folder name and returns the full name for the store. `parent` is the full name
@@ -151,50 +155,8 @@ impl FolderTree {
             Some(one) => {
                 Err(already_exists().with("existingId", json!(ids::folder(one.folder.id))))
             }
-            None if self.mail.account.is_activity_log_folder(&name) => Err(forbidden()),
             None => Ok(name),
         }
-    }
-
-    async fn store_request(&self, request: Request) -> Result<Response, SetError> {
-        match self.mail.context.stores.request(request).await? {
-            Response::Refused(Refusal::FolderExists) => Err(already_exists()),
-            Response::Refused(Refusal::FolderInUse) => Err(has_child_error()),
-            Response::Refused(refusal @ Refusal::BadName) => {
-                Err(SetError::invalid_property("name", refusal.to_string()))
-            }
-            Response::Refused(refusal) => Err(refusal.into()),
-            response => Ok(response),
-        }
-    }
-
-    async fn change_directory(&self, changes: Vec<Change>) -> Result<(), SetError> {
-        if changes.is_empty() {
-            return Ok(());
-        }
-        let changed = self
-            .mail
-            .context
-            .directory
-            .change(self.mail.viewer.actor(), Change::All(changes))
-            .await;
-        changed.map_err(|error| SetError::new("serverUnavailable", error.to_string()))
-    }
-
-    /// Sets the subscription of a folder. Other users' folders are subscribed by default, and each
-    /// viewer has a separate setting.
-    async fn subscribe(
-        &self,
-        folder: FolderId,
-        name: String,
-        subscribed: bool,
-    ) -> Result<(), SetError> {
-        let account = &self.mail.account;
-        if account.is_own() {
-            let request = Request::Subscribe { mailbox: account.mailbox(), name, subscribed };
-            return self.store_request(request).await.map(drop);
-        }
-        self.change_directory(Vec::from_iter(account.subscription_change(folder, subscribed))).await
     }
 
     async fn create(&self, call: &MethodCall, new: &Object) -> Result<FolderId, SetError> {
@@ -204,9 +166,9 @@ impl FolderTree {
         }
         let (mail, given) = (&self.mail, |name: &str| new.get(name).unwrap_or(&Value::Null));
         let parent = self.parent(call, given("parentId"))?;
-        let name = self.full_name(parent.map(|parent| &*parent.name), given("name"))?;
+        let name = self.full_name(parent, given("name"))?;
         let is_free = |purpose| {
-            !mail.account.owner.is_public()
+            mail.account.may_assign_special_use()
                 && self.folders.iter().all(|one| one.folder.purpose != purpose)
         };
         let purpose =
@@ -222,21 +184,14 @@ impl FolderTree {
             };
         let subscribed = parse_subscribed(given("isSubscribed"))?;
         let wanted = sharing::parse_share_with(mail, &[], given("shareWith"))?;
-        let request =
-            Request::CreateFolder { mailbox: mail.account.mailbox(), name: name.clone(), purpose };
-        let Response::Folder(Folder { id, .. }) = self.store_request(request).await? else {
-            return Err(SetError::not_found());
-        };
-        let mut changes = mail.context.directory.initial_shares(
-            &mail.account.owner,
-            parent.map(|parent| parent.id.0),
-            id.0,
-        );
-        changes.extend(sharing::share_changes(mail, id, &[], &wanted));
-        // Errors from sharing and subscribing are ignored. The folder has already been created, and
-        // the response reports its actual state.
-        let _ = (self.change_directory(changes).await, self.subscribe(id, name, subscribed).await);
-        Ok(id)
+        let shares = sharing::share_changes(&[], &wanted);
+        let new = NewFolder { purpose, subscriptions: Subscriptions::Automatic, shares };
+        let folder = mail.writer().add_folder(&name, new).await.map_err(folder_error)?.folder;
+        if !subscribed {
+            // An error is ignored, because the response reports the folder's actual state.
+            let _ = unsubscribe_new(call, &folder.name).await;
+        }
+        Ok(folder.id)
     }
 
     async fn update(
@@ -267,22 +222,32 @@ impl FolderTree {
         let subscribed = parse_subscribed(now("isSubscribed"))?;
         let mut shares = Vec::new();
         if is_changed("shareWith") {
-            require(mail.account.may_manage(folder))?;
+            // The check comes first, so that a refused update changes nothing.
+            if !mail.account.may_manage(folder) {
+                return Err(MailboxError::Denied.into());
+            }
             let known = mail.context.directory.folder_shares(mail.account.owner.id, folder.id.0);
             shares = sharing::share_changes(
-                mail,
-                folder.id,
                 &known,
                 &sharing::parse_share_with(mail, &known, now("shareWith"))?,
             );
         }
+        let writer = mail.writer();
         let mut name = folder.name.clone();
         if is_changed("name") || is_changed("parentId") {
-            name = self.rename(folder, self.parent(call, now("parentId"))?, now("name")).await?;
+            // An unchanged `parentId` is the nearest visible ancestor, which may not be the parent.
+            let parent = match is_changed("parentId") {
+                true => self.parent(call, now("parentId"))?,
+                false => ancestors(&folder.name).next(),
+            };
+            name = self.full_name(parent, now("name"))?;
+            writer.move_folder(folder.id, &name).await.map_err(folder_error)?;
         }
-        self.change_directory(shares).await?;
+        if !shares.is_empty() {
+            writer.change_shares(folder, &shares).await.map_err(folder_error)?;
+        }
         if is_changed("isSubscribed") {
-            self.subscribe(folder.id, name, subscribed).await?;
+            writer.set_subscription(&name, subscribed).await?;
         }
         // The sort order is derived from the role and cannot be set. If the client tried to change
         // it, the response reports the unchanged value.
@@ -293,71 +258,27 @@ impl FolderTree {
         })
     }
 
-    async fn rename(
-        &self,
-        folder: &Folder,
-        parent: Option<&Folder>,
-        name: &Value,
-    ) -> Result<String, SetError> {
-        if folder.purpose == FolderUse::Inbox {
-            return Err(SetError::forbidden("the Inbox cannot be renamed, moved or deleted"));
-        }
-        if parent.is_some_and(|parent| {
-            parent.id == folder.id || is_descendant(&parent.name, &folder.name)
-        }) {
-            return Err(SetError::invalid_property(
-                "parentId",
-                "a folder cannot be moved into itself or its subfolders",
-            ));
-        }
-        let MailAccount { account, context, .. } = &self.mail;
-        let all = account.all_folders(&context.stores).await.map_err(MethodError::from)?;
-        require(account.may_rename(folder, &all))?;
-        let (from, to) =
-            (folder.name.clone(), self.full_name(parent.map(|parent| &*parent.name), name)?);
-        let entry = ActivityLogAction::FolderRenamed { from: &from, to: &to }.entry();
-        let request = Request::RenameFolder { mailbox: account.mailbox(), from, to: to.clone() };
-        self.store_request(request).await?;
-        self.mail.record_activity_log_entry(entry).await;
-        let owner = AccountId(account.mailbox().0);
-        let rules = follow_folder_rename(&context.directory, owner, &folder.name, &to);
-        if !rules.is_empty() {
-            // The folder has been renamed, so a failure to update the mail rules is ignored.
-            let _ = context.directory.change(self.mail.viewer.actor(), Change::All(rules)).await;
-        }
-        Ok(to)
-    }
-
     async fn destroy(&self, id: &str, remove_emails: bool) -> Result<(), SetError> {
         let (mail, folder) = (&self.mail, self.folder(id).ok_or_else(SetError::not_found)?);
-        require(mail.account.may_manage(folder))?;
-        if folder.purpose == FolderUse::Inbox {
-            return Err(SetError::forbidden("the Inbox cannot be renamed, moved or deleted"));
-        }
+        mail.account.check_deletable(folder).map_err(folder_error)?;
         if self.folders.iter().any(|one| is_descendant(&one.folder.name, &folder.name)) {
             return Err(has_child_error());
         }
-        // The folder is read again, because the store deletes it by name and because the check for
-        // remaining messages needs current counts.
+        // The folder is read again, because the check for remaining messages needs current counts.
         let now = mail.emails.folders().await?.value;
         let now = now.iter().map(|one| &one.folder).find(|now| now.id == folder.id);
         let folder = now.ok_or_else(SetError::not_found)?;
         if folder.exists > folder.deleted && !remove_emails {
             return Err(SetError::new("mailboxHasEmail", "the folder contains messages"));
         }
-        let (mailbox, name) = (mail.account.mailbox(), folder.name.clone());
-        self.store_request(Request::RemoveFolder { mailbox, name: name.clone() }).await?;
-        // The store keeps the subscription of a deleted folder, as IMAP requires, so it is removed
-        // explicitly. A failure to remove the shares is ignored, because folder ids are never
-        // reused and a leftover share grants nothing.
-        let _ = self.store_request(Request::Subscribe { mailbox, name, subscribed: false }).await;
-        let _ = self
-            .change_directory(mail.context.directory.unshare(mail.account.owner.id, folder.id.0))
-            .await;
-        mail.record_activity_log_entry(ActivityLogAction::FolderDeleted(&folder.name).entry())
-            .await;
-        Ok(())
+        mail.writer().delete_folder(folder.id, Subscriptions::Automatic).await.map_err(folder_error)
     }
+}
+
+/// Opens the account again, because the rights that the call started with omit the new folder.
+async fn unsubscribe_new(call: &MethodCall, name: &str) -> Result<(), MethodError> {
+    let mail = MailAccount::from_id(&call.context, &call.viewer, &call.account.id()).await?;
+    Ok(mail.writer().set_subscription(name, false).await?)
 }
 
 fn parse_subscribed(value: &Value) -> Result<bool, SetError> {

@@ -206,8 +206,8 @@ async fn change_keyword(
     change: FlagChange,
 ) -> Result<bool, SetError> {
     let flags = vec![(change, Flags { system: 0, keywords: vec![KEYWORD.to_owned()] })];
-    let edits = vec![(email.id, EmailEdit::Update { flags, to: None })];
-    let mut edited = mail.emails.edit(edits, None, mail.rights.email_rights()).await?;
+    let edits = [(email.id, EmailEdit::Update { flags, to: None })];
+    let mut edited = mail.writer().edit_emails(&mail.rights, &edits, None).await?;
     let location = edited.value.outcomes.pop().transpose().map_err(email_set::to_set_error)?;
     Ok(location.flatten().is_some_and(|location| location.flags_changed))
 }

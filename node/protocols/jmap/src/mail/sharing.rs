@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use posthouse_directory::{AccountId, Change, Share, ShareAccess};
+use posthouse_directory::{AccountId, Share, ShareAccess, ShareChange};
 use posthouse_store::FolderId;
 use serde_json::Value;
 
@@ -86,18 +86,15 @@ pub(super) fn parse_share_with(
 }
 
 pub(super) fn share_changes(
-    mail: &MailAccount,
-    folder: FolderId,
     existing: &[Share],
     requested: &BTreeMap<AccountId, ShareAccess>,
-) -> Vec<Change> {
-    let set = |sharee, access| Share::set(mail.account.owner.id, folder.0, sharee, access);
+) -> Vec<ShareChange> {
     let removed = existing
         .iter()
         .filter(|share| !requested.contains_key(&share.grantee))
-        .map(|share| set(share.grantee, None));
+        .map(|share| (share.grantee, None));
     let new = requested.iter().filter(|(sharee, access)| {
         !existing.iter().any(|share| share.grantee == **sharee && share.access == **access)
     });
-    removed.chain(new.map(|(sharee, access)| set(*sharee, Some(*access)))).collect()
+    removed.chain(new.map(|(sharee, access)| (*sharee, Some(*access)))).collect()
 }

@@ -271,3 +271,29 @@ async fn shared_mailbox_keeps_activity_log_and_public_folders_have_no_inbox() {
     );
     assert_eq!(all[1]["shareWith"][format!("a{}", server.domain.0.simple())]["mayReadItems"], true);
 }
+
+#[tokio::test]
+async fn manager_of_one_folder_assigns_no_role_and_moves_nothing_by_renaming() {
+    let server = TestServer::new().await;
+    let store = server.stores.mailbox(MailboxId(server.anna.id.0));
+    let archive = server.anna.folder_with_role("archive").await;
+    let deep = store.create_folder("Archive/Hidden/Deep", FolderUse::None).await.unwrap();
+    let deep = format!("f{}", deep.id.0);
+    for folder in [&archive, &deep] {
+        server.share_folder(folder, Some(ShareAccess::Own)).await;
+    }
+    let arguments = json!({
+        "accountId": server.anna.account_id(),
+        "create": {
+            "role": { "name": "A", "parentId": archive, "role": "sent" },
+            "quiet": { "name": "B", "parentId": archive, "isSubscribed": false },
+        },
+        "update": { &deep: { "name": "Renamed" } },
+    });
+    let response = server.ben.call("Mailbox/set", arguments).await;
+    assert_eq!(response["notCreated"]["role"]["properties"], json!(["role"]), "{response}");
+    assert_eq!(response["notUpdated"][&deep]["type"], "forbidden", "{response}");
+    // The response lists only the properties that differ from the request.
+    let created = response["created"]["quiet"].as_object().unwrap();
+    assert!(!created.contains_key("isSubscribed"), "{response}");
+}
