@@ -5,6 +5,7 @@ use posthouse_calendar::CalendarError;
 use posthouse_directory::ChangeError;
 use posthouse_exchange::appointment::AppointmentError;
 use posthouse_items::ItemError;
+use posthouse_mailbox::MailboxError;
 
 use crate::{
     commands::{folder_edit, send_mail::submission},
@@ -93,4 +94,4 @@ macro_rules! from_item_error {
     )*};
 }
 
-from_item_error!(AppointmentError, CalendarError, ChangeError);
+from_item_error!(AppointmentError, CalendarError, ChangeError, MailboxError);

@@ -101,7 +101,10 @@ impl From<MailboxError> for ItemError {
         match error {
             MailboxError::Refused(refusal) => refusal.into(),
             MailboxError::Failed(error) => error.into(),
-            MailboxError::UnexpectedResponse => Self::unexpected_response(),
+            MailboxError::Directory(error) => error.into(),
+            MailboxError::Denied | MailboxError::Protected => Self::Denied,
+            MailboxError::InvalidParent => Self::InvalidParent,
+            MailboxError::TooManyShares => Self::conversion(error),
         }
     }
 }

@@ -2,10 +2,8 @@
 //! folders, a parent of `None` is the top level of the mailbox or of the public folders.
 
 use posthouse_calendar::{FolderActor, NewFolder, NotifyScope, property};
-use posthouse_directory::{Actor, Change};
-use posthouse_filter::rules::follow_folder_rename;
-use posthouse_mailbox::{MailboxView, activity_log::ActivityLogAction, ancestors, is_descendant};
-use posthouse_store::{Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, Request, Response};
+use posthouse_mailbox::{MailboxView, NewFolder as NewMailFolder, ancestors};
+use posthouse_store::{Folder, FolderId, FolderUse, PUBLIC_FOLDERS};
 
 use crate::{Class, ItemError, ItemSession, MailFolder, ObjectFolder, Result, mail};
 
@@ -36,12 +34,14 @@ pub fn use_of(one: &MailFolder, all: &[MailFolder]) -> FolderUse {
 /// Creates one of the [`DEFAULT_FOLDERS`] in the user's own mailbox.
 pub async fn create_default(session: &ItemSession, purpose: FolderUse) -> Result<()> {
     let row = DEFAULT_FOLDERS.into_iter().find(|(one, _)| *one == purpose);
-    let (mailbox, (_, name)) =
-        (MailboxId(session.account().id.0), row.ok_or(ItemError::NoSuchFolder)?);
+    let (_, name) = row.ok_or(ItemError::NoSuchFolder)?;
     if !purpose.is_mail() {
         return create_default_objects(session, purpose, name).await;
     }
-    session.request(Request::CreateFolder { mailbox, name: name.into(), purpose }).await.map(drop)
+    let view = MailboxView::for_owner(session.account().clone());
+    let new = NewMailFolder { purpose, ..NewMailFolder::default() };
+    session.mail_writer(&view).add_folder(name, new).await?;
+    Ok(())
 }
 
 /// Checks the display name of a folder.
@@ -50,17 +50,6 @@ pub fn check_name(name: &str, class: Class) -> Result<()> {
     let is_valid =
         !name.trim().is_empty() && name.chars().count() <= MAX_NAME_CHARS && !has_separator;
     is_valid.then_some(()).ok_or(ItemError::Malformed)
-}
-
-/// Updates shares or mail rules. The folder has already changed, so a failure is only logged.
-async fn follow_in_directory(session: &ItemSession, changes: Vec<Change>) {
-    let actor = Actor::Account(session.account().id);
-    if !changes.is_empty()
-        && let Err(error) = session.service.directory.change(actor, Change::All(changes)).await
-    {
-        tracing::warn!(target: "warning", user = %session.account().name, %error,
-            "cannot update the shares or mail rules of a folder");
-    }
 }
 
 /// The current mail folders of a mailbox, including the hidden ones. The store addresses folders by
@@ -92,36 +81,10 @@ impl<'a> Tree<'a> {
         }
     }
 
-    /// Checks that the user may create a folder with this full name.
-    fn check_creatable(&self, name: &str) -> Result<()> {
-        let parent = ancestors(name).find_map(|name| self.all.iter().find(|one| one.name == name));
-        let is_allowed = self.view.has_mail()
-            && self.view.may_create_in(parent)
-            && !self.view.is_activity_log_folder(name);
-        is_allowed.then_some(()).ok_or(ItemError::Denied)
-    }
-
     async fn rename(&self, session: &ItemSession, folder: &MailFolder, to: &str) -> Result<()> {
-        let current = self.current(folder)?;
-        let from = &current.name;
-        if is_descendant(to, from) {
-            return Err(ItemError::InvalidParent);
+        if self.current(folder)?.name != to {
+            session.mail_writer(self.view).move_folder(folder.folder.id, to).await?;
         }
-        if from == to {
-            return Ok(());
-        }
-        if current.purpose == FolderUse::Inbox || !self.view.may_rename(current, &self.all) {
-            return Err(ItemError::Denied);
-        }
-        self.check_creatable(to)?;
-        let mailbox = self.view.mailbox();
-        session
-            .request(Request::RenameFolder { mailbox, from: from.clone(), to: to.into() })
-            .await?;
-        let rules = follow_folder_rename(&session.service.directory, self.view.owner.id, from, to);
-        follow_in_directory(session, rules).await;
-        let entry = ActivityLogAction::FolderRenamed { from, to }.entry();
-        mail::record_activity(session, folder, Some(entry)).await;
         Ok(())
     }
 }
@@ -135,20 +98,8 @@ pub async fn create_mail(
     name: &str,
 ) -> Result<FolderId> {
     let tree = Tree::read(session, view).await?;
-    let (mailbox, name) = (view.mailbox(), tree.full_name(parent, name)?);
-    tree.check_creatable(&name)?;
-    let request = Request::CreateFolder { mailbox, name: name.clone(), purpose: FolderUse::None };
-    let Response::Folder(folder) = session.request(request).await? else {
-        return Err(ItemError::unexpected_response());
-    };
-    let parent = parent.map(|parent| parent.folder.id.0);
-    let shares = session.service.directory.initial_shares(&view.owner, parent, folder.id.0);
-    follow_in_directory(session, shares).await;
-    // Other users subscribe to a shared folder by default.
-    if view.is_own() {
-        session.request(Request::Subscribe { mailbox, name, subscribed: true }).await?;
-    }
-    Ok(folder.id)
+    let name = tree.full_name(parent, name)?;
+    Ok(session.mail_writer(view).add_folder(&name, NewMailFolder::default()).await?.folder.id)
 }
 
 /// Renames a mail folder below its current parent, which may be hidden from the user.
@@ -171,30 +122,9 @@ pub async fn move_mail(
     tree.rename(session, folder, &tree.full_name(parent, name)?).await
 }
 
-/// Deletes a mail folder with its subfolders, the deepest first.
+/// Deletes a mail folder with its subfolders.
 pub async fn delete_mail(session: &ItemSession, folder: &MailFolder) -> Result<()> {
-    use FolderUse::{Drafts, Inbox, Sent, Trash};
-    let tree = Tree::read(session, &folder.view).await?;
-    let top = tree.current(folder)?.clone();
-    let Tree { view, mut all } = tree;
-    all.retain(|one| one.id == top.id || is_descendant(&one.name, &top.name));
-    let is_protected = |one: &Folder| {
-        matches!(one.purpose, Inbox | Drafts | Sent | Trash) || !view.may_manage(one)
-    };
-    if all.iter().any(is_protected) {
-        return Err(ItemError::Denied);
-    }
-    all.sort_by(|one, other| other.name.cmp(&one.name));
-    let mailbox = view.mailbox();
-    for Folder { id, name, .. } in all {
-        let entry = ActivityLogAction::FolderDeleted(&name).entry();
-        session.request(Request::RemoveFolder { mailbox, name: name.clone() }).await?;
-        // The store keeps the subscription of a deleted folder, as IMAP requires. There may be none.
-        let _ = session.request(Request::Subscribe { mailbox, name, subscribed: false }).await;
-        follow_in_directory(session, session.service.directory.unshare(view.owner.id, id.0)).await;
-        mail::record_activity(session, folder, Some(entry)).await;
-    }
-    Ok(())
+    Ok(session.mail_writer(&folder.view).delete_tree(folder.folder.id).await?)
 }
 
 /// Deletes the messages of a folder as [`mail::delete`] does. Subfolders never go to Trash.
@@ -205,24 +135,10 @@ pub async fn empty_mail(
     as_moves: bool,
 ) -> Result<()> {
     folder.check_writable()?;
-    let mut subfolders = Vec::new();
     if with_subfolders {
-        subfolders = folder.view.all_folders(&session.service.stores).await?;
-        subfolders.retain(|one| is_descendant(&one.name, &folder.folder.name));
+        session.mail_writer(&folder.view).delete_subfolders(folder.folder.id).await?;
     }
-    if !subfolders.iter().all(|one| folder.view.may_manage(one)) {
-        return Err(ItemError::Denied);
-    }
-    mail::delete(session, folder, &mail::all_uids(session, folder).await?, as_moves).await?;
-    // The list is sorted by name, so in reverse each folder precedes its parent.
-    for subfolder in subfolders.into_iter().rev() {
-        let entry = ActivityLogAction::FolderDeleted(&subfolder.name).entry();
-        session
-            .request(Request::RemoveFolder { mailbox: folder.mailbox(), name: subfolder.name })
-            .await?;
-        mail::record_activity(session, folder, Some(entry)).await;
-    }
-    Ok(())
+    mail::delete(session, folder, &mail::all_uids(session, folder).await?, as_moves).await
 }
 
 async fn create_default_objects(

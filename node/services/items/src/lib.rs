@@ -2,8 +2,9 @@
 //!
 //! A node has one [`ItemService`], and each request has an [`ItemSession`]. The session lists the
 //! folders that its user may read, as [`MailFolder`] and [`ObjectFolder`]. The modules act on these
-//! folders, and check the right to write. A write with an [operation id](ItemSession::operation_id)
-//! takes effect once, even if the client repeats its request on another node.
+//! folders through the mailbox and calendar services. A write with an
+//! [operation id](ItemSession::operation_id) takes effect once, even if the client repeats its
+//! request on another node.
 #![forbid(unsafe_code)]
 
 pub mod availability;

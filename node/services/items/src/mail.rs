@@ -1,6 +1,5 @@
 //! Reads, flags, moves and deletes messages.
 
-mod activity_log;
 pub mod conversation;
 pub mod draft;
 pub mod junk;
@@ -8,13 +7,10 @@ mod state;
 mod transfer;
 
 use bytes::Bytes;
-use posthouse_store::{
-    Flags, FolderUse, Item, ItemParts, MessageStructure, Request, Response, Uid, UidSet,
-};
+use posthouse_store::{Flags, FolderUse, Item, ItemParts, MessageStructure, Uid, UidSet};
 
-pub use activity_log::record as record_activity;
 pub use state::{change_flags, change_state, mark_responded, patched_flags, state_of, to_flags};
-pub use transfer::{append, copy_to, delete, move_one, move_to, removal};
+pub use transfer::{append, copy_to, delete, move_one, move_to};
 
 use crate::{ItemError, ItemSession, MailFolder, Result};
 
@@ -24,10 +20,7 @@ const MAX_INLINE_BYTES: usize = 64 << 10;
 
 /// Reads the bytes of a message.
 pub async fn read(session: &ItemSession, folder: &MailFolder, item: &Item) -> Result<Bytes> {
-    match session.request(Request::Body { mailbox: folder.mailbox(), body: item.body }).await? {
-        Response::Body(bytes) => Ok(bytes),
-        _ => Err(ItemError::unexpected_response()),
-    }
+    Ok(session.service.stores.mailbox(folder.mailbox()).body(item.body).await?)
 }
 
 /// Runs `work` on a message, on a blocking thread if the message is large.
@@ -50,11 +43,8 @@ pub async fn compute<T: Send + 'static>(
 
 /// Returns the UIDs of all messages in a folder, in ascending order.
 pub async fn all_uids(session: &ItemSession, folder: &MailFolder) -> Result<Vec<Uid>> {
-    let request = Request::Uids { mailbox: folder.mailbox(), folder: folder.folder.id };
-    match session.request(request).await? {
-        Response::Uids { uids, .. } => Ok(uids.iter().collect()),
-        _ => Err(ItemError::unexpected_response()),
-    }
+    let found = session.service.stores.mailbox(folder.mailbox()).uids(folder.folder.id).await?;
+    Ok(found.uids.iter().collect())
 }
 
 pub fn is_draft(folder: &MailFolder, item: &Item) -> bool {
@@ -67,20 +57,12 @@ pub async fn with_structure(
     folder: &MailFolder,
     uids: &[Uid],
 ) -> Result<Vec<(Item, MessageStructure)>> {
-    let (mailbox, parts) = (folder.mailbox(), ItemParts { structure: true });
-    let (mut remaining, mut all) = (UidSet::from_uids(uids.iter().copied()), Vec::new());
-    while !remaining.is_empty() {
-        let (folder, uids) = (folder.folder.id, remaining.clone());
-        let request = Request::Items { mailbox, folder, uids, parts, changed_since: 0 };
-        let Response::Items { items, more } = session.request(request).await? else {
-            return Err(ItemError::unexpected_response());
-        };
-        let last = items.last().filter(|_| more).map_or(Uid::MAX, |item| item.uid);
-        remaining = remaining.minus(&UidSet::from_ranges([(1, last)]));
-        all.extend(items.into_iter().map(|mut item| {
-            let stored = item.structure.take().unwrap_or_default();
-            (item, postcard::from_bytes(&stored).unwrap_or_default())
-        }));
-    }
-    Ok(all)
+    let client = session.service.stores.mailbox(folder.mailbox());
+    let uids = UidSet::from_uids(uids.iter().copied());
+    let items = client.items(folder.folder.id, uids, ItemParts { structure: true }).await?;
+    let decode = |mut item: Item| {
+        let stored = item.structure.take().unwrap_or_default();
+        (item, postcard::from_bytes::<MessageStructure>(&stored).unwrap_or_default())
+    };
+    Ok(items.into_iter().map(decode).collect())
 }

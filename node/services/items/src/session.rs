@@ -3,9 +3,9 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::Identity;
-use posthouse_directory::{Account, MailboxAccess};
-use posthouse_mailbox::MailboxView;
-use posthouse_store::{Call, Request, RequestId, Response};
+use posthouse_directory::{Account, Actor, MailboxAccess};
+use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter};
+use posthouse_store::{Request, Response};
 use uuid::Uuid;
 
 use crate::{ItemError, ItemService, MailFolder, ObjectFolder, Result};
@@ -55,17 +55,17 @@ impl ItemSession {
 
     /// Sends a request to a mailbox's store, and converts a refusal into an error.
     pub async fn request(&self, request: Request) -> Result<Response> {
-        self.request_once(self.service.env.random.u128(), request).await
-    }
-
-    /// Like [`Self::request`], but a write with a known [id](Self::operation_id) returns its first
-    /// response and has no further effect.
-    pub async fn request_once(&self, id: u128, request: Request) -> Result<Response> {
-        let call = Call { id: RequestId(id), ..self.service.stores.new_call(request) };
-        match self.service.stores.call(call).await? {
+        match self.service.stores.request(request).await? {
             Response::Refused(refusal) => Err(refusal.into()),
             response => Ok(response),
         }
+    }
+
+    /// Returns the writer through which the user changes the mail in a mailbox.
+    pub fn mail_writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a> {
+        let ItemService { directory, stores, .. } = &*self.service;
+        let actor = Actor::Account(self.identity.authenticated_user().id);
+        MailboxWriter::new(MailboxBackend::Node { directory, stores }, view, actor)
     }
 
     /// Returns the visible mail folders of a mailbox, sorted by name.

@@ -123,7 +123,7 @@ async fn move_conversation(session: &Session, operation: &Element) -> Result<()>
         let items = conversation::find(session, &folder, id).await?;
         let uids: Vec<_> = items.iter().map(|item| item.uid).collect();
         exists |= !uids.is_empty();
-        mail::move_to(session, &folder, &uids, &target, session.server.env.random.u128()).await?;
+        mail::move_to(session, &folder, &uids, &target).await?;
     }
     if exists { Ok(()) } else { Err(Error::NoSuchItem) }
 }

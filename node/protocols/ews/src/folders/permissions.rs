@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use posthouse_directory::{
-    AccountId, Actor, Change, Directory, Share,
+    AccountId, Directory, Share,
     ShareAccess::{self, Busy, Own, Read, Write},
 };
 use posthouse_items::Class;
@@ -220,9 +220,8 @@ pub(super) fn parse(
     if requested.len() > Share::MAX { Err(too_many()) } else { Ok(requested) }
 }
 
-/// Replaces the shares of a folder. The caller must check that the user manages it.
+/// Replaces the shares of a folder.
 pub(super) async fn store(session: &Session, folder: &Folder, requested: &Shares) -> Result<()> {
-    let Some((owner, id)) = share_key(folder) else { return Ok(()) };
     let existing = shares(session, folder);
     let added = requested.keys().filter(|grantee| !existing.contains_key(grantee));
     let rights: Vec<_> = (existing.keys().chain(added))
@@ -232,15 +231,14 @@ pub(super) async fn store(session: &Session, folder: &Folder, requested: &Shares
     if rights.is_empty() {
         return Ok(());
     }
-    if let Folder::Objects(one) = folder {
-        session.service.calendar.share(session.account(), &one.view, &rights).await?;
-    } else {
-        let changes = rights
-            .into_iter()
-            .map(|(grantee, access)| Share::set(owner, id, grantee, access))
-            .collect();
-        let actor = Actor::Account(session.account().id);
-        session.service.directory.change(actor, Change::All(changes)).await?;
+    match folder {
+        Folder::Mail(one) => {
+            session.mail_writer(&one.view).change_shares(&one.folder, &rights).await?;
+        }
+        Folder::Objects(one) => {
+            session.service.calendar.share(session.account(), &one.view, &rights).await?;
+        }
+        Folder::Virtual(..) => {}
     }
     session.forget_folders();
     Ok(())

@@ -177,9 +177,7 @@ impl Transfer<'_> {
         from.check_writable()?;
         let pairs = match (from.mailbox(), from.folder.id) == (to.mailbox(), to.folder.id) {
             true => uids.iter().map(|uid| (*uid, *uid)).collect(),
-            false => {
-                mail::move_to(self.session, from, uids, to, self.session.new_operation()).await?
-            }
+            false => mail::move_to(self.session, from, uids, to).await?,
         };
         self.read_new(to, pairs).await
     }

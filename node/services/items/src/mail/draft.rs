@@ -4,9 +4,9 @@
 
 use bytes::Bytes;
 use posthouse_exchange::message::{DraftPatch, Message, complete_header};
-use posthouse_store::{Flags, NewItem, Response, Uid};
+use posthouse_store::{Flags, NewItem, RequestId, Uid};
 
-use super::{append, removal};
+use super::append;
 use crate::{ItemError, ItemSession, MailFolder, Result, send::origin};
 
 /// Applies a patch to a draft, which is empty if it is new, and adds the header fields that it lacks.
@@ -60,10 +60,7 @@ pub async fn remove(
     uid: Uid,
     operation: u128,
 ) -> Result<()> {
-    folder.check_writable()?;
-    let id = session.step_id(operation, "remove");
-    match session.request_once(id, removal(folder, &[uid])).await? {
-        Response::Expunged { uids, .. } if uids.is_empty() => Err(ItemError::NoSuchItem),
-        _ => Ok(()),
-    }
+    let id = Some(RequestId(session.step_id(operation, "remove")));
+    let existed = session.mail_writer(&folder.view).discard_draft(&folder.folder, uid, id).await?;
+    if existed { Ok(()) } else { Err(ItemError::NoSuchItem) }
 }

@@ -1,10 +1,9 @@
 //! The read state, follow-up flag, categories and last verb of a message.
 
 use posthouse_exchange::message::{MessageState, ResponseKind, StatePatch};
-use posthouse_mailbox::activity_log::ActivityLogAction;
-use posthouse_store::{FlagChange, Flags, Request, Response, Uid, UidSet};
+use posthouse_mailbox::FlagUpdate;
+use posthouse_store::{FlagChange, Flags, Request, RequestId, Uid};
 
-use super::activity_log;
 use crate::{ItemSession, MailFolder, Result};
 
 pub fn state_of(flags: &Flags) -> MessageState {
@@ -57,8 +56,9 @@ pub async fn change_state(
         [("clear", FlagChange::Remove, clear), ("set", FlagChange::Add, set)]
     {
         if flags != Flags::default() {
-            let request = set_flags(folder, &[uid], change, flags);
-            session.request_once(session.step_id(operation, step), request).await?;
+            let request_id = Some(RequestId(session.step_id(operation, step)));
+            let update = FlagUpdate { request_id, ..FlagUpdate::new(change, flags) };
+            session.mail_writer(&folder.view).change_flags(&folder.folder, &[uid], update).await?;
         }
     }
     Ok(())
@@ -74,7 +74,8 @@ pub async fn change_flags(
 ) -> Result<()> {
     folder.check_writable()?;
     for batch in uids.chunks(Request::MAX_ITEMS_PER_WRITE) {
-        session.request(set_flags(folder, batch, change, flags.clone())).await?;
+        let update = FlagUpdate::new(change, flags.clone());
+        session.mail_writer(&folder.view).change_flags(&folder.folder, batch, update).await?;
     }
     Ok(())
 }
@@ -89,24 +90,11 @@ pub async fn mark_responded(
     if folder.check_writable().is_err() {
         return Ok(());
     }
-    let (action, system, keywords) = match kind {
-        ResponseKind::Reply => (ActivityLogAction::Answered, Flags::ANSWERED, Vec::new()),
+    let flags = match kind {
+        ResponseKind::Reply => Flags { system: Flags::ANSWERED, keywords: Vec::new() },
         ResponseKind::Forward => {
-            (ActivityLogAction::Forwarded, 0, vec![MessageState::FORWARDED.into()])
+            Flags { system: 0, keywords: vec![MessageState::FORWARDED.into()] }
         }
     };
-    let entry = activity_log::prepare(session, folder, &[uid], action).await?;
-    let request = set_flags(folder, &[uid], FlagChange::Add, Flags { system, keywords });
-    if let Response::Flagged { changed, .. } = session.request(request).await?
-        && !changed.is_empty()
-    {
-        activity_log::record(session, folder, entry).await;
-    }
-    Ok(())
-}
-
-fn set_flags(folder: &MailFolder, uids: &[Uid], change: FlagChange, flags: Flags) -> Request {
-    let uids = UidSet::from_uids(uids.iter().copied());
-    let (mailbox, folder) = (folder.mailbox(), folder.folder.id);
-    Request::SetFlags { mailbox, folder, uids, change, flags, unchanged_since: None }
+    change_flags(session, folder, &[uid], FlagChange::Add, flags).await
 }

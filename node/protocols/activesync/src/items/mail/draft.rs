@@ -10,7 +10,7 @@ use posthouse_items::{
     mail::{
         compute,
         draft::{compose, remove, replace, store},
-        is_draft, read, removal,
+        is_draft, read,
     },
     send::Attempt,
 };
@@ -101,7 +101,7 @@ pub(crate) async fn add(
     let uid = store(session, folder, draft.clone(), flags, operation).await?;
     if is_send(command) {
         send(session, draft.clone(), operation).await?;
-        session.request(removal(folder, &[uid])).await?;
+        session.mail_writer(&folder.view).discard_draft(&folder.folder, uid, None).await?;
     }
     let (server_id, now) = (folder.server_id(uid), session.server.env.clock.now().seconds());
     let data = compute(session, &draft, move |draft| {
