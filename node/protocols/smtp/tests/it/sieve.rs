@@ -2,8 +2,12 @@
 
 use std::time::Duration;
 
-use posthouse_directory::{Appearance, Relay, RelayTls, UserPermissions};
+use posthouse_directory::{
+    AccountId, AccountState, Appearance, Change, Relay, RelayTls, Share, ShareAccess,
+    UserPermissions,
+};
 use posthouse_filter::rules::{OutOfOffice, StoredScript, UserRules};
+use posthouse_store::{FolderUse, SharedMailboxAuditEntry};
 
 use crate::support::{
     NextHop, Script, TestServer,
@@ -213,4 +217,39 @@ async fn a_malformed_header_cannot_mark_a_message_as_internal() {
             "{message}"
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn folder_that_a_script_creates_is_shared_and_subscribed() {
+    let site = TestServer::new().await;
+    let anna = AccountId(site.mailbox("anna").0);
+    let ben = AccountId(site.mailbox("ben").0);
+    site.create_mailbox(anna, None).await;
+    let store = site.stores.mailbox(site.mailbox("anna"));
+    let parent = store.folder("Archive").await.unwrap();
+    site.change(Share::set(anna, parent.id.0, ben, Some(ShareAccess::Read))).await;
+    let script = r#"require ["fileinto", "mailbox"]; fileinto :create "Archive/New"; keep;"#;
+    rules(&site, "anna", script).await;
+    site.transfer().await.mail("pal@far.test", &["anna@example.test"], &mail("plan")).await;
+    site.wait_for_inbox("anna", 1).await;
+    let created = store.folder("Archive/New").await.unwrap();
+    assert!(created.subscribed);
+    let access = site.directory.mailbox_access(ben, anna).unwrap();
+    assert_eq!(access.access(created.id.0), Some(ShareAccess::Read));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn script_cannot_file_into_the_activity_log() {
+    let site = TestServer::new().await;
+    let account = AccountId(site.mailbox("ben").0);
+    site.create_mailbox(account, None).await;
+    let log = SharedMailboxAuditEntry::FOLDER;
+    site.stores.mailbox(site.mailbox("ben")).create_folder(log, FolderUse::None).await.unwrap();
+    let script = format!(r#"require ["fileinto", "mailbox"]; fileinto :create "{log}"; keep;"#);
+    rules(&site, "ben", &script).await;
+    let state = AccountState::Disabled(AccountState::SHARED.into());
+    site.change(Change::SetState { account, state }).await;
+    site.transfer().await.mail("pal@far.test", &["ben@example.test"], &mail("forged")).await;
+    site.wait_for_inbox("ben", 1).await;
+    assert!(site.folder("ben", log).await.is_empty());
 }
