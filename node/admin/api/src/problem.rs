@@ -14,6 +14,7 @@ use axum::{
 use posthouse_accounts::{AccountError, Conflict};
 use posthouse_api_types::{API_PREFIX, InvalidField};
 use posthouse_directory::{ChangeError, ChangeRefusedError, UnreadableDocument};
+use posthouse_mailbox::MailboxError;
 use posthouse_store::{CallError, Refusal, StoreError};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -208,6 +209,22 @@ impl From<ChangeRefusedError> for Problem {
             ChangeRefusedError::InvalidMoveTransition { .. } => conflict("move_step"),
             ChangeRefusedError::ConcurrentModification => {
                 conflict("changed_meanwhile").remedy("Reload the item and repeat your change.")
+            }
+        }
+    }
+}
+
+impl From<MailboxError> for Problem {
+    fn from(error: MailboxError) -> Self {
+        match error {
+            MailboxError::Refused(refusal) => refusal.into(),
+            MailboxError::Failed(error) => error.into(),
+            MailboxError::Directory(error) => error.into(),
+            MailboxError::Denied | MailboxError::Protected => {
+                Self::new(StatusCode::FORBIDDEN, "forbidden", error.to_string())
+            }
+            MailboxError::InvalidParent | MailboxError::TooManyShares => {
+                Self::new(StatusCode::UNPROCESSABLE_ENTITY, "refused", error.to_string())
             }
         }
     }

@@ -12,13 +12,14 @@ use axum::{
 use posthouse_accounts::users;
 use posthouse_api_macros::operation;
 use posthouse_auth::NewPassword;
-use posthouse_cluster::{GroupId, Timestamp};
+use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountFilter, AccountId, AccountKind, AccountOrigin, AccountState, Change, Domain,
     Person, StoreId, User, new_id,
 };
+use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter};
 use posthouse_mime::{compose::MimeWriter, format_date};
-use posthouse_store::{Flags, MailboxId, Message, NewItem, Request, Response as StoreResponse};
+use posthouse_store::{Flags, MailboxId, Message, NewItem, Request};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -169,18 +170,23 @@ impl DemoGenerator {
 
     async fn create_users(&self, from: u32, to: u32) -> Result<(), Problem> {
         let now = self.context.env.clock.now();
-        let (mut changes, mut mailboxes) = (Vec::new(), Vec::new());
+        let mut changes = Vec::new();
+        let mut accounts = Vec::new();
         for number in from..to {
             let mut account = self.account(self.free_number(number), now);
             let password_changes = self.new_password.apply_to(&mut account);
             users::create_mailbox(&self.context.admin(&self.caller), &account).await?;
-            self.add_messages(&account, now).await?;
-            mailboxes.push(MailboxId(account.id.0));
+            accounts.push(Arc::new(account.clone()));
             changes.push(Change::PutAccount(Box::new(account)));
             changes.extend(password_changes);
         }
         let change = Change::All(changes);
         self.context.directory.change(self.caller.actor.clone(), change).await?;
+        let mut mailboxes = Vec::new();
+        for account in accounts {
+            mailboxes.push(MailboxId(account.id.0));
+            self.add_messages(account, now).await?;
+        }
         self.templates.store(&self.context.calendar, mailboxes).await
     }
 
@@ -224,7 +230,7 @@ impl DemoGenerator {
         }
     }
 
-    async fn add_messages(&self, account: &Account, now: Timestamp) -> Result<(), Problem> {
+    async fn add_messages(&self, account: Arc<Account>, now: Timestamp) -> Result<(), Problem> {
         let address = format!("{}@{}", account.name, self.domain.name);
         let messages = MESSAGES
             .iter()
@@ -235,16 +241,13 @@ impl DemoGenerator {
                 received: now,
             })
             .collect();
-        let request = Request::Append {
-            mailbox: MailboxId(account.id.0),
-            folder: "INBOX".to_owned(),
-            messages,
-        };
-        let store = GroupId(self.store.0);
-        match self.context.stores.request_in(store, request).await? {
-            StoreResponse::Refused(refusal) => Err(refusal.into()),
-            _ => Ok(()),
-        }
+        let context = &self.context;
+        let backend =
+            MailboxBackend::Node { directory: &context.directory, stores: &context.stores };
+        let view = MailboxView::for_owner(account);
+        let writer = MailboxWriter::new(backend, &view, self.caller.actor.clone());
+        writer.add_messages("INBOX", messages, None).await?;
+        Ok(())
     }
 }
 

@@ -6,20 +6,13 @@ use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{NewsgroupInput, NewsgroupList, NewsgroupView};
 use posthouse_directory::{Change, key};
-use posthouse_mailbox::{
-    MailboxError,
-    news::{NewsService, Newsgroup},
-};
+use posthouse_mailbox::news::{NewsService, Newsgroup};
 
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 async fn groups(context: &HttpContext) -> Result<Vec<Newsgroup>, Problem> {
     let news = NewsService { directory: context.directory.clone(), stores: context.stores.clone() };
-    news.all_groups().await.map_err(|error| match error {
-        MailboxError::Refused(refusal) => refusal.into(),
-        MailboxError::Failed(error) => error.into(),
-        MailboxError::UnexpectedResponse => Problem::internal("unexpected response from the store"),
-    })
+    Ok(news.all_groups().await?)
 }
 
 fn view(group: &Newsgroup) -> NewsgroupView {

@@ -7,7 +7,10 @@ use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{MailFolderList, MailFolderName, MailFolderView};
 use posthouse_directory::Share;
-use posthouse_store::{Folder, FolderUse, PUBLIC_FOLDERS, Refusal, Request, Response};
+use posthouse_mailbox::{
+    MailboxBackend, MailboxError, MailboxView, MailboxWriter, NewFolder, Subscriptions,
+};
+use posthouse_store::{Folder, FolderId, PUBLIC_FOLDERS, Refusal};
 use uuid::Uuid;
 
 use super::{delegates::delegates, mailbox_access::MailboxAccess, shares::shares};
@@ -43,44 +46,29 @@ async fn list(
     }))
 }
 
+/// Opens the public folders of a domain, in which an administrator has the rights of the owner.
 fn open_public_folders(
     context: &HttpContext,
     caller: &Caller,
     id: Uuid,
-) -> Result<MailboxAccess, Problem> {
+) -> Result<(MailboxAccess, MailboxView), Problem> {
     let home = MailboxAccess::for_update(context, caller, id)?;
+    let mailbox = MailboxView::for_owner(home.owner.clone());
     match home.owner.is_public() {
-        true => Ok(home),
+        true => Ok((home, mailbox)),
         false => Err(Problem::forbidden(
             "this operation can create, rename and delete only public folders",
         )),
     }
 }
 
-/// Creates or renames a folder. Any folders that this creates inherit the rights of their parent,
-/// as they do when a mail client creates them.
-async fn create_or_rename(
-    context: &HttpContext,
-    home: &MailboxAccess,
-    request: Request,
-    note: String,
-) -> Result<(), Problem> {
-    let before = home.mail_folders(context).await?;
-    home.send_request(context, request).await?;
-    let after = home.mail_folders(context).await?;
-    let is_old = |folder: &&Folder| before.iter().any(|old| old.id == folder.id);
-    let mut changes = Vec::new();
-    for new in after.iter().filter(|folder| !is_old(folder)) {
-        let is_ancestor = |old: &&Folder| new.name.starts_with(&format!("{}/", old.name));
-        let parent =
-            after.iter().filter(is_old).filter(is_ancestor).max_by_key(|old| old.name.len());
-        changes.extend(context.directory.initial_shares(
-            &home.owner,
-            parent.map(|one| one.id.0),
-            new.id.0,
-        ));
-    }
-    home.apply(context, changes, note).await
+fn writer<'a>(
+    context: &'a HttpContext,
+    caller: &Caller,
+    mailbox: &'a MailboxView,
+) -> MailboxWriter<'a> {
+    let backend = MailboxBackend::Node { directory: &context.directory, stores: &context.stores };
+    MailboxWriter::new(backend, mailbox, caller.actor.clone())
 }
 
 /// Lists the caller's mail folders, their shares and the caller's delegates.
@@ -113,10 +101,14 @@ async fn make_public_folder(
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<MailFolderName>,
 ) -> Result<(StatusCode, Json<MailFolderList>), Problem> {
-    let (home, name) = (open_public_folders(&context, &caller, id)?, stored_name(&input)?);
-    let note = format!("created the folder {name}");
-    let request = Request::CreateFolder { mailbox: home.mailbox(), name, purpose: FolderUse::None };
-    create_or_rename(&context, &home, request, note).await?;
+    let (home, mailbox) = open_public_folders(&context, &caller, id)?;
+    let name = stored_name(&input)?;
+    let writer = writer(&context, &caller, &mailbox);
+    let created = writer.add_folder(&name, NewFolder::default()).await?;
+    home.audit(&context, format!("created the folder {name}")).await?;
+    if let Some(error) = created.sharing_error {
+        return Err(error.into());
+    }
     Ok((StatusCode::CREATED, list(&context, &home).await?))
 }
 
@@ -128,12 +120,16 @@ async fn rename_public_folder(
     PathParams((id, folder)): PathParams<(Uuid, u64)>,
     Input(input): Input<MailFolderName>,
 ) -> Result<Json<MailFolderList>, Problem> {
-    let (home, to) = (open_public_folders(&context, &caller, id)?, stored_name(&input)?);
+    let (home, mailbox) = open_public_folders(&context, &caller, id)?;
+    let to = stored_name(&input)?;
     let from = home.mail_folder(&context, folder).await?.name;
     if from != to {
-        let note = format!("renamed the folder {from} to {to}");
-        let request = Request::RenameFolder { mailbox: home.mailbox(), from, to };
-        create_or_rename(&context, &home, request, note).await?;
+        let writer = writer(&context, &caller, &mailbox);
+        let sharing_error = writer.move_folder(FolderId(folder), &to).await?;
+        home.audit(&context, format!("renamed the folder {from} to {to}")).await?;
+        if let Some(error) = sharing_error {
+            return Err(error.into());
+        }
     }
     list(&context, &home).await
 }
@@ -146,16 +142,15 @@ async fn remove_public_folder(
     caller: Caller,
     PathParams((id, folder)): PathParams<(Uuid, u64)>,
 ) -> Result<StatusCode, Problem> {
-    let home = open_public_folders(&context, &caller, id)?;
+    let (home, mailbox) = open_public_folders(&context, &caller, id)?;
     let name = home.mail_folder(&context, folder).await?.name;
-    let note = format!("deleted the folder {name}");
-    match context.stores.request(Request::RemoveFolder { mailbox: home.mailbox(), name }).await? {
-        Response::Refused(refusal @ Refusal::FolderInUse) => {
+    let writer = writer(&context, &caller, &mailbox);
+    match writer.delete_folder(FolderId(folder), Subscriptions::Automatic).await {
+        Err(MailboxError::Refused(refusal @ Refusal::FolderInUse)) => {
             return Err(Problem::from(refusal).remedy("Delete its subfolders first."));
         }
-        Response::Refused(refusal) => return Err(refusal.into()),
-        _ => {}
+        result => result?,
     }
-    home.apply(&context, context.directory.unshare(home.owner.id, folder), note).await?;
+    home.audit(&context, format!("deleted the folder {name}")).await?;
     Ok(StatusCode::NO_CONTENT)
 }
