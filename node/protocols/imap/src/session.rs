@@ -38,7 +38,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountId, Directory};
 use posthouse_mailbox::{MailboxView, MailboxWriter};
 use posthouse_store::{
-    FolderId, MailboxClient, MailboxId, Request, Response, StoreError, StoreTransport,
+    CallError, CallResult, Folder, FolderId, MailboxClient, MailboxId, StoreTransport,
 };
 
 pub use output::{ClosedError, ResponseOutput, ResponseStream};
@@ -55,18 +55,18 @@ use crate::{
 const INBOX: &str = "INBOX";
 
 /// The services that a session depends on. The session reads through the [`StoreTransport`].
-pub trait SessionBackend: StoreTransport + Send {
+pub trait SessionBackend: StoreTransport + Send + Sized {
     /// Returns the writer through which the authenticated user changes a mailbox.
     fn writer<'a>(&'a self, view: &'a MailboxView) -> MailboxWriter<'a>;
     /// Returns the current time, for INTERNALDATE.
     fn now(&self) -> Timestamp;
-    /// Sends an optional request, whose failure does not stop the session. If the store has no
-    /// leader, this waits only briefly for a new one.
-    fn call_with_short_timeout(
+    /// Lists the folders of another mailbox. The session can do without them, so if the store has
+    /// no leader, this waits only briefly for a new one.
+    fn shared_folders(
         &self,
-        request: Request,
-    ) -> impl Future<Output = Result<Response, StoreError>> + Send {
-        self.send(request)
+        mailbox: MailboxId,
+    ) -> impl Future<Output = CallResult<Vec<Folder>>> + Send {
+        MailboxClient::new(self, mailbox).folders()
     }
     /// Records the client name and version from the ID command.
     fn set_client_id(&self, _client_id: String) {}
@@ -185,11 +185,22 @@ const fn allows_updates(command: &Command) -> bool {
     )
 }
 
-/// Converts a refusal by the store into an error.
-fn check_refusal(response: Response) -> Result<Response, CommandError> {
-    match response {
-        Response::Refused(refusal) => Err(refusal.into()),
-        response => Ok(response),
+/// Makes a call for which the store may have to read the whole folder. Repeats the call until it
+/// completes or the client disconnects, which is the outer error.
+async fn call_until_complete<T, F: Future<Output = CallResult<T>>, W: ResponseStream>(
+    call: impl Fn() -> F,
+    out: &mut ResponseOutput<W>,
+) -> Result<CallResult<T>, CommandError> {
+    loop {
+        match call().await {
+            Err(CallError::Refused(refusal)) if refusal.is_unfinished() => {}
+            result => return Ok(result),
+        }
+        if out.stream.is_disconnected().await {
+            return Err(CommandError::Closed);
+        }
+        out.writer.untagged("OK still reading the folder");
+        out.flush().await?;
     }
 }
 
@@ -471,30 +482,6 @@ impl<P: SessionBackend> ImapSession<P> {
 
     pub(crate) fn client(&self, mailbox: MailboxId) -> MailboxClient<'_> {
         MailboxClient::new(&self.backend, mailbox)
-    }
-
-    async fn call_store(&self, request: Request) -> Result<Response, CommandError> {
-        check_refusal(self.backend.send(request).await?)
-    }
-
-    /// Sends a request for which the store may have to read the whole folder. Repeats the request
-    /// until it completes or the client disconnects.
-    async fn call_until_complete<W: ResponseStream>(
-        &self,
-        request: &Request,
-        out: &mut ResponseOutput<W>,
-    ) -> Result<Response, CommandError> {
-        loop {
-            match self.backend.send(request.clone()).await? {
-                Response::Refused(refusal) if refusal.is_unfinished() => {}
-                response => return Ok(response),
-            }
-            if out.stream.is_disconnected().await {
-                return Err(CommandError::Closed);
-            }
-            out.writer.untagged("OK still reading the folder");
-            out.flush().await?;
-        }
     }
 
     /// Converts a mailbox name to the form that the store uses. Leading, trailing and repeated

@@ -3,12 +3,12 @@
 use bytes::Bytes;
 
 use super::{
-    Appended, CallError, CallResult, Copied, Expunged, Flagged, FolderUids, ItemChanges, ItemPage,
-    MailboxClient, QuotaUsage, SearchMatches, call,
+    Appended, CallError, CallResult, Copied, Expunged, Flagged, FlagsPage, FolderUids, ItemChanges,
+    ItemPage, MailboxClient, QuotaUsage, SearchMatches, call,
 };
 use crate::{
     BodyHash, FlagChange, Flags, Folder, FolderId, FolderUse, Item, ItemParts, ModSeq, NewItem,
-    Query, Quota, RecoverableChange, Request, Response, SortKey, Uid, UidSet,
+    Query, Quota, RecoverableChange, Request, Response, SortKey, ThreadAlgorithm, Uid, UidSet,
 };
 
 impl MailboxClient<'_> {
@@ -117,6 +117,19 @@ impl MailboxClient<'_> {
         Ok(all)
     }
 
+    /// Sends [`Request::FetchFlags`].
+    pub async fn flags_page(self, folder: FolderId, uids: UidSet) -> CallResult<FlagsPage> {
+        let request = Request::FetchFlags { mailbox: self.mailbox, folder, uids };
+        match self.route.send(request).await? {
+            Response::Flags { items, keyword_sets, more } => {
+                Ok(FlagsPage { items, keyword_sets, more })
+            }
+            // Below `Request::SORT_LEVEL`, the store returns whole items.
+            Response::Items { items, more } => Ok(FlagsPage::from_items(items, more)),
+            other => Err(CallError::from_response(other)),
+        }
+    }
+
     /// Sends [`Request::Changes`].
     pub async fn changes(self, folder: FolderId, since: ModSeq) -> CallResult<ItemChanges> {
         let request = Request::Changes { mailbox: self.mailbox, folder, since };
@@ -129,6 +142,18 @@ impl MailboxClient<'_> {
     pub async fn body(self, body: BodyHash) -> CallResult<Bytes> {
         let request = Request::Body { mailbox: self.mailbox, body };
         call!(self, request, Response::Body(bytes) => bytes)
+    }
+
+    /// Sends [`Request::Header`].
+    pub async fn header(self, body: BodyHash) -> CallResult<Bytes> {
+        let request = Request::Header { mailbox: self.mailbox, body };
+        call!(self, request, Response::Body(bytes) => bytes)
+    }
+
+    /// Sends [`Request::Bodies`].
+    pub async fn bodies(self, bodies: Vec<BodyHash>) -> CallResult<Vec<Option<Bytes>>> {
+        let request = Request::Bodies { mailbox: self.mailbox, bodies };
+        call!(self, request, Response::Bodies(found) => found)
     }
 
     /// Sends [`Request::Search`].
@@ -146,6 +171,17 @@ impl MailboxClient<'_> {
     ) -> CallResult<Vec<Uid>> {
         let request = Request::Sort { mailbox: self.mailbox, folder, uids, keys };
         call!(self, request, Response::Sorted(sorted) => sorted)
+    }
+
+    /// Sends [`Request::Thread`].
+    pub async fn thread(
+        self,
+        folder: FolderId,
+        uids: UidSet,
+        algorithm: ThreadAlgorithm,
+    ) -> CallResult<Vec<(Uid, u32)>> {
+        let request = Request::Thread { mailbox: self.mailbox, folder, uids, algorithm };
+        call!(self, request, Response::Threads(threads) => threads)
     }
 
     /// Sends [`Request::Keywords`].

@@ -1,6 +1,8 @@
 //! The results of the typed client. The variants of [`crate::Response`] document their fields.
 
-use crate::{FolderId, Item, ModSeq, Object, ObjectId, Quota, Uid, UidSet, Usage};
+use std::sync::Arc;
+
+use crate::{FolderId, Item, ItemFlags, ModSeq, Object, ObjectId, Quota, Uid, UidSet, Usage};
 
 /// The content of [`crate::Response::Quota`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +29,28 @@ impl ItemPage {
     /// Returns the UID after which the next page starts, or `None` on the last page.
     pub fn continues_after(&self) -> Option<Uid> {
         self.items.last().filter(|_| self.more).map(|item| item.uid)
+    }
+}
+
+/// The content of [`crate::Response::Flags`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FlagsPage {
+    pub items: Vec<ItemFlags>,
+    pub keyword_sets: Arc<Vec<Vec<String>>>,
+    pub more: bool,
+}
+
+impl FlagsPage {
+    pub(super) fn from_items(whole: Vec<Item>, more: bool) -> Self {
+        let flags = whole.iter().enumerate().map(|(index, item)| ItemFlags {
+            uid: item.uid,
+            keyword_set: index as u32,
+            modseq: item.modseq,
+            system: item.flags.system,
+        });
+        let items = flags.collect();
+        let keyword_sets = Arc::new(whole.into_iter().map(|item| item.flags.keywords).collect());
+        Self { items, keyword_sets, more }
     }
 }
 

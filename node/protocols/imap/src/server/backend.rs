@@ -7,7 +7,9 @@ use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Directory};
 use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter};
-use posthouse_store::{Actor, Request, Response, StoreError, StoreTransport};
+use posthouse_store::{
+    Actor, CallResult, Folder, MailboxId, Request, Response, StoreError, StoreTransport,
+};
 
 use super::ImapContext;
 use crate::session::SessionBackend;
@@ -68,8 +70,9 @@ impl SessionBackend for StoreBackend {
         self.0.services.env.clock.now()
     }
 
-    async fn call_with_short_timeout(&self, request: Request) -> Result<Response, StoreError> {
-        Box::pin(self.0.services.stores.with_timeout(SHORT_STORE_TIMEOUT).request(request)).await
+    async fn shared_folders(&self, mailbox: MailboxId) -> CallResult<Vec<Folder>> {
+        let stores = self.0.services.stores.with_timeout(SHORT_STORE_TIMEOUT);
+        stores.mailbox(mailbox).folders().await
     }
 
     fn directory(&self) -> Option<&Directory> {

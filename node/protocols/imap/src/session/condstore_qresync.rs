@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use posthouse_store::{Item, Request, Response};
+use posthouse_store::{CallError, Item, ItemChanges, Request};
 
 use super::{CommandError, ImapSession, ResponseOutput, ResponseStream, SessionBackend};
 use crate::codec::{QresyncArgs, RangeSet, SequenceSet};
@@ -29,14 +29,13 @@ impl<P: SessionBackend> ImapSession<P> {
         let mut all = FolderChanges { modseq: since, ..FolderChanges::default() };
         let mut items = BTreeMap::new();
         loop {
-            let request = Request::Changes { mailbox, folder, since: all.modseq };
-            let (changed, vanished, modseq) = match self.backend.send(request).await? {
-                Response::Changes { changed, vanished, modseq } => (changed, vanished, modseq),
-                Response::Refused(_) => {
-                    return Err(CommandError::Bye("the selected mailbox no longer exists"));
-                }
-                _ => return Err(CommandError::unexpected_response()),
-            };
+            let ItemChanges { changed, vanished, modseq } =
+                match self.client(mailbox).changes(folder, all.modseq).await {
+                    Err(CallError::Refused(_)) => {
+                        return Err(CommandError::Bye("the selected mailbox no longer exists"));
+                    }
+                    result => result?,
+                };
             let is_last = changed.len() < Request::MAX_CHANGES || modseq <= all.modseq;
             all.modseq = modseq;
             all.vanished = all.vanished.union(&vanished.into());

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, future::join_all, stream};
-use posthouse_store::{Item, Message, Refusal, Request, Response};
+use posthouse_store::{CallError, Item, Message, Refusal, Request};
 
 use super::{CommandError, ImapSession, SessionBackend};
 
@@ -84,26 +84,21 @@ impl<P: SessionBackend> ImapSession<P> {
     async fn load_together(&self, group: &[Item]) -> Option<Vec<Option<Bytes>>> {
         let (mailbox, _) = self.require_selected().ok().filter(|_| group.len() > 1)?;
         let bodies = group.iter().map(|item| item.body).collect();
-        match self.backend.send(Request::Bodies { mailbox, bodies }).await {
-            Ok(Response::Bodies(found)) => Some(found),
-            _ => None,
-        }
+        self.client(mailbox).bodies(bodies).await.ok()
     }
 
     async fn load_one(&self, content: Content, item: &Item, found: Option<Bytes>) -> Loaded {
         if found.is_some() {
             return Ok(found);
         }
-        let (mailbox, body) = (self.require_selected()?.0, item.body);
-        let request = match content == Content::Header && content.is_large(item) {
-            true => Request::Header { mailbox, body },
-            false => Request::Body { mailbox, body },
+        let client = self.client(self.require_selected()?.0);
+        let loaded = match content == Content::Header && content.is_large(item) {
+            true => client.header(item.body).await,
+            false => client.body(item.body).await,
         };
-        match self.backend.send(request).await? {
-            Response::Body(message) => Ok(Some(message)),
-            Response::Refused(Refusal::NotFound) => Ok(None),
-            Response::Refused(refusal) => Err(refusal.into()),
-            _ => Err(CommandError::unexpected_response()),
+        match loaded {
+            Err(CallError::Refused(Refusal::NotFound)) => Ok(None),
+            result => Ok(Some(result?)),
         }
     }
 }

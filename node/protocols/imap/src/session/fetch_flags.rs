@@ -1,7 +1,7 @@
 //! The fast path for a FETCH of flags only, which clients send for whole folders. Responses are
 //! written directly from the store's in-memory data.
 
-use posthouse_store::{Flags, ItemFlags, Request, Response};
+use posthouse_store::{Flags, FlagsPage, ItemFlags};
 
 use super::{
     CommandError, ImapSession, ResponseOutput, ResponseStream, SessionBackend, view::SequenceMap,
@@ -46,19 +46,8 @@ impl<P: SessionBackend> ImapSession<P> {
         let (mailbox, folder) = self.require_selected()?;
         let mut cache = EncodedFlagsCache::default();
         while !uids.is_empty() {
-            let request = Request::FetchFlags { mailbox, folder, uids: uids.clone().into() };
-            let (entries, keyword_sets, more) = match self.call_store(request).await? {
-                Response::Flags { items: entries, keyword_sets, more } => {
-                    (entries, keyword_sets, more)
-                }
-                // A node that runs an older release responds with full items, so the flags are
-                // extracted from them.
-                Response::Items { items, more } => {
-                    let (entries, keyword_sets) = from_items(items);
-                    (entries, keyword_sets.into(), more)
-                }
-                _ => return Err(CommandError::unexpected_response()),
-            };
+            let FlagsPage { items: entries, keyword_sets, more } =
+                self.client(mailbox).flags_page(folder, uids.clone().into()).await?;
             let seq_map = self.load_seq_map().await?;
             for entry in &entries {
                 write_fetch_response(
@@ -78,16 +67,6 @@ impl<P: SessionBackend> ImapSession<P> {
         }
         Ok(())
     }
-}
-
-fn from_items(items: Vec<posthouse_store::Item>) -> (Vec<ItemFlags>, Vec<Vec<String>>) {
-    let entries = items.iter().enumerate().map(|(at, item)| ItemFlags {
-        uid: item.uid,
-        keyword_set: at as u32,
-        modseq: item.modseq,
-        system: item.flags.system,
-    });
-    (entries.collect(), items.iter().map(|item| item.flags.keywords.clone()).collect())
 }
 
 fn write_fetch_response(

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use posthouse_store::{Folder, Request, Response};
+use posthouse_store::Folder;
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
@@ -111,11 +111,7 @@ impl<P: SessionBackend> ImapSession<P> {
     /// Returns the user's folders, the remaining subscriptions of deleted folders, and shared
     /// folders.
     async fn list_folders(&self) -> Result<Vec<Folder>, CommandError> {
-        let Response::Folders(mut folders) =
-            self.call_store(Request::Folders { mailbox: self.own_mailbox()? }).await?
-        else {
-            return Err(CommandError::unexpected_response());
-        };
+        let mut folders = self.client(self.own_mailbox()?).folders().await?;
         self.add_shared_folders(&mut folders).await;
         Ok(folders)
     }

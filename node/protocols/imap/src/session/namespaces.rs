@@ -9,9 +9,7 @@ use std::collections::HashSet;
 use futures_util::{StreamExt as _, stream};
 use posthouse_directory::{Account, AccountId, Directory, ShareAccess};
 use posthouse_mailbox::{MailboxError, MailboxView, ancestors, is_descendant};
-use posthouse_store::{
-    CallError, Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, Refusal, Request, Response,
-};
+use posthouse_store::{CallError, Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, Refusal};
 
 use super::{CommandError, ImapSession, ResponseOutput, ResponseStream, SessionBackend};
 
@@ -246,15 +244,14 @@ impl<P: SessionBackend> ImapSession<P> {
     /// not respond are skipped, so that they cannot block access to the user's own mail.
     pub(super) async fn add_shared_folders(&self, folders: &mut Vec<Folder>) {
         let list_mount = async |mount: SharedMount| {
-            let request = Request::Folders { mailbox: mount.view.mailbox() };
-            (self.backend.call_with_short_timeout(request).await, mount)
+            (self.backend.shared_folders(mount.view.mailbox()).await, mount)
         };
         let requests: Vec<_> = self.mounts().into_iter().map(list_mount).collect();
         let mut mounted = Vec::new();
         for (response, mount) in
             stream::iter(requests).buffered(LIST_CONCURRENCY).collect::<Vec<_>>().await
         {
-            let Ok(Response::Folders(all)) = response else { continue };
+            let Ok(all) = response else { continue };
             let visible =
                 all.into_iter().filter(|folder| mount.view.folder_access(folder).is_some());
             mounted.extend(visible.map(|folder| Folder {

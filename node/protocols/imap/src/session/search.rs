@@ -1,9 +1,10 @@
 //! The SEARCH command, with plain, extended (RFC 4731) and saved (RFC 5182) results.
 
-use posthouse_store::{ItemParts, Query, Refusal, Request, Response};
+use posthouse_store::{CallError, ItemParts, Query, Refusal};
 
 use super::{
-    CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend, query,
+    CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
+    call_until_complete, query,
 };
 use crate::codec::{RangeSet, SearchArgs, SearchOptions};
 
@@ -88,14 +89,14 @@ impl<P: SessionBackend> ImapSession<P> {
             return self.search_in_batches(query, out).await;
         }
         let (mailbox, folder) = self.require_selected()?;
-        let request = Request::Search { mailbox, folder, query: query.clone() };
-        match self.call_until_complete(&request, out).await? {
-            Response::Found { uids, modseq } => Ok((uids.into(), modseq)),
+        let client = self.client(mailbox);
+        let result = call_until_complete(|| client.search(folder, query.clone()), out).await?;
+        match result {
+            Ok(found) => Ok((found.uids.into(), found.modseq)),
             // The store would have to read too many messages for one request, so the search is
             // split into batches.
-            Response::Refused(Refusal::Limit(_)) => self.search_in_batches(query, out).await,
-            Response::Refused(refusal) => Err(refusal.into()),
-            _ => Err(CommandError::unexpected_response()),
+            Err(CallError::Refused(Refusal::Limit(_))) => self.search_in_batches(query, out).await,
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -126,19 +127,18 @@ impl<P: SessionBackend> ImapSession<P> {
             let last = batch_end_uid(&known, from, size);
             let batch_query = Query::Uids(RangeSet::span(from, last.unwrap_or(u32::MAX)).into());
             let batch_query = Query::And(vec![batch_query, query.clone()]);
-            let request = Request::Search { mailbox, folder, query: batch_query };
-            let (uids, modseq) = match self.call_until_complete(&request, out).await? {
-                Response::Found { uids, modseq } => (uids, modseq),
+            let client = self.client(mailbox);
+            let search = || client.search(folder, batch_query.clone());
+            let batch = match call_until_complete(search, out).await? {
                 // The batch exceeded the store's time limit, so it is retried with fewer messages.
-                Response::Refused(Refusal::Limit(_)) if size > 1 => {
+                Err(CallError::Refused(Refusal::Limit(_))) if size > 1 => {
                     size = (size / 8).max(1);
                     continue;
                 }
-                Response::Refused(refusal) => return Err(refusal.into()),
-                _ => return Err(CommandError::unexpected_response()),
+                result => result?,
             };
-            found = found.union(&uids.into());
-            highest = highest.max(modseq);
+            found = found.union(&batch.uids.into());
+            highest = highest.max(batch.modseq);
             let Some(next) = last.and_then(|last| last.checked_add(1)) else { break };
             from = next;
             size = match self.backend.now().0.saturating_sub(started) {

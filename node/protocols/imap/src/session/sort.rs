@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use posthouse_store::{Request, Response, SortKey};
+use posthouse_store::SortKey;
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
-    check_refusal,
+    call_until_complete,
     search::{EsearchResponse, SearchMatches, saved_result, write_numbers},
 };
 use crate::codec::{ResponseCode, SearchArgs};
@@ -23,13 +23,9 @@ impl<P: SessionBackend> ImapSession<P> {
         self.require_sort_support()?;
         let SearchMatches { uids, modseq } = self.find(uid, &search, out).await?;
         let (mailbox, folder) = self.require_selected()?;
-        let uid_set = uids.clone().into();
-        let request = Request::Sort { mailbox, folder, uids: uid_set, keys };
-        let Response::Sorted(sorted) =
-            check_refusal(self.call_until_complete(&request, out).await?)?
-        else {
-            return Err(CommandError::unexpected_response());
-        };
+        let client = self.client(mailbox);
+        let sort = || client.sort(folder, uids.clone().into(), keys.clone());
+        let sorted = call_until_complete(sort, out).await??;
         let options = search.options.unwrap_or_default();
         // MIN and MAX are the first and the last message in sort order (RFC 5267 §3.1).
         let min_max = [sorted.first().copied(), sorted.last().copied()];

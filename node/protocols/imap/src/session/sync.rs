@@ -1,7 +1,7 @@
 //! Reports changes in the selected folder to the client, at the points where the protocol allows
 //! it.
 
-use posthouse_store::{Item, Request, Response};
+use posthouse_store::{Item, Request};
 
 use super::{
     CommandError, ImapSession, ResponseOutput, ResponseStream, SessionBackend,
@@ -24,10 +24,7 @@ impl<P: SessionBackend> ImapSession<P> {
     async fn check_uid_validity(&mut self) -> Result<(), CommandError> {
         let (mailbox, id) = self.require_selected()?;
         let known = self.view()?.folder.uid_validity;
-        let Response::Folders(folders) = self.call_store(Request::Folders { mailbox }).await?
-        else {
-            return Err(CommandError::unexpected_response());
-        };
+        let folders = self.client(mailbox).folders().await?;
         if folders.iter().any(|folder| folder.id == id && folder.uid_validity != known) {
             return Err(CommandError::Bye("UIDVALIDITY has changed, select the mailbox again"));
         }
@@ -38,11 +35,7 @@ impl<P: SessionBackend> ImapSession<P> {
     pub(super) async fn load_seq_map(&mut self) -> Result<&SequenceMap, CommandError> {
         if self.view()?.seq_map.is_none() {
             let (mailbox, folder) = self.require_selected()?;
-            let Response::Uids { uids, .. } =
-                self.call_store(Request::Uids { mailbox, folder }).await?
-            else {
-                return Err(CommandError::unexpected_response());
-            };
+            let uids = self.client(mailbox).uids(folder).await?.uids;
             // The changes are requested after the UIDs, so that no expunge between the two requests
             // is missed.
             let vanished = self.unreported_changes().await?.vanished;

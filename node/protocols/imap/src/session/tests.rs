@@ -6,7 +6,9 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use posthouse_directory::{AccountKind, Actor, DomainId, User};
 use posthouse_mailbox::MailboxBackend;
-use posthouse_store::{Flags, Folder, FolderUse, Item, MailboxId, Refusal, UidSet};
+use posthouse_store::{
+    Flags, Folder, FolderUse, Item, MailboxId, Refusal, Request, Response, StoreError, UidSet,
+};
 use proptest::prelude::*;
 
 use super::*;

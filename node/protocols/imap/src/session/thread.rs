@@ -1,10 +1,10 @@
 //! The THREAD command (RFC 5256). The store computes the threads.
 
-use posthouse_store::{Request, Response, ThreadAlgorithm, Uid};
+use posthouse_store::{ThreadAlgorithm, Uid};
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
-    check_refusal, view::SequenceMap,
+    call_until_complete, view::SequenceMap,
 };
 use crate::codec::SearchArgs;
 
@@ -17,14 +17,11 @@ impl<P: SessionBackend> ImapSession<P> {
         out: &mut ResponseOutput<W>,
     ) -> Result<OkResponse, CommandError> {
         self.require_sort_support()?;
-        let uids = self.find(uid, search, out).await?.uids.into();
+        let uids = self.find(uid, search, out).await?.uids;
         let (mailbox, folder) = self.require_selected()?;
-        let request = Request::Thread { mailbox, folder, uids, algorithm };
-        let Response::Threads(threads) =
-            check_refusal(self.call_until_complete(&request, out).await?)?
-        else {
-            return Err(CommandError::unexpected_response());
-        };
+        let client = self.client(mailbox);
+        let thread = || client.thread(folder, uids.clone().into(), algorithm);
+        let threads = call_until_complete(thread, out).await??;
         let seq_map = if uid { None } else { Some(self.load_seq_map().await?) };
         out.writer.text("* THREAD");
         write_threads(&threads, seq_map, out).await?;

@@ -5,7 +5,8 @@ use futures_util::future::BoxFuture;
 use posthouse_cluster::Timestamp;
 use posthouse_mailbox::{MailboxView, MailboxWriter};
 use posthouse_store::{
-    Folder, FolderId, FolderUse, MailboxId, StoreError, StoreTransport, ThreadAlgorithm, UidSet,
+    Folder, FolderId, FolderUse, MailboxId, Request, Response, StoreError, StoreTransport,
+    ThreadAlgorithm, UidSet,
 };
 
 use super::*;
