@@ -56,10 +56,6 @@ pub enum CalendarDenial {
 }
 
 impl ItemError {
-    pub fn unexpected_response() -> Self {
-        Self::Unavailable("unexpected response from the store".into())
-    }
-
     pub fn conversion(reason: impl ToString) -> Self {
         Self::Conversion(reason.to_string())
     }

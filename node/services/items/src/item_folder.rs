@@ -7,7 +7,7 @@ use posthouse_directory::ShareAccess;
 use posthouse_mailbox::MailboxView;
 use posthouse_store::{
     Folder, FolderId, FolderUse, Item, ItemParts, MailboxId, ModSeq, Object, ObjectId, ObjectKind,
-    ObjectSelector, Property, Request, Response, Uid, UidSet,
+    ObjectSelector, Property, Uid, UidSet,
 };
 
 use crate::{ItemError, ItemSession, Result};
@@ -72,17 +72,11 @@ impl MailFolder {
         (self.access >= ShareAccess::Write).then_some(()).ok_or(ItemError::Denied)
     }
 
-    /// Returns those of up to [`Request::MAX_ITEMS`] items that exist, in ascending order and
-    /// without their structure.
+    /// Returns those of the items that exist, in ascending order and without their structure. It
+    /// returns at most [`posthouse_store::Request::MAX_ITEMS`].
     pub async fn items(&self, session: &ItemSession, uids: UidSet) -> Result<Vec<Item>> {
-        let (mailbox, folder, parts) = (self.mailbox(), self.folder.id, ItemParts::default());
-        match session
-            .request(Request::Items { mailbox, folder, uids, parts, changed_since: 0 })
-            .await?
-        {
-            Response::Items { items, .. } => Ok(items),
-            _ => Err(ItemError::unexpected_response()),
-        }
+        let client = session.store_client(self.mailbox());
+        Ok(client.items_page(self.folder.id, uids, ItemParts::default(), 0).await?.items)
     }
 
     pub async fn item(&self, session: &ItemSession, uid: Uid) -> Result<Item> {

@@ -7,7 +7,7 @@
 use std::ops::Range;
 
 use posthouse_cluster::Timestamp;
-use posthouse_store::{Folder, Item, ModSeq, Query, Request, Response, Uid, UidSet};
+use posthouse_store::{Folder, Item, ItemChanges, ModSeq, Query, Uid, UidSet};
 use serde::{Deserialize, Serialize};
 
 use crate::{ItemError, ItemSession, MailFolder, Result};
@@ -200,26 +200,15 @@ impl Planner<'_> {
         let mut criteria = vec![Query::Uids(uids)];
         criteria.extend((first_day > 0).then(|| Query::ReceivedSince(start_of(first_day))));
         criteria.extend((end_day > 0).then(|| Query::ReceivedBefore(start_of(end_day))));
-        let (mailbox, folder) = (self.folder.mailbox(), self.folder.folder.id);
-        match self
-            .session
-            .request(Request::Search { mailbox, folder, query: Query::And(criteria) })
-            .await?
-        {
-            Response::Found { uids, .. } => Ok(uids),
-            _ => Err(ItemError::unexpected_response()),
-        }
+        let client = self.session.store_client(self.folder.mailbox());
+        Ok(client.search(self.folder.folder.id, Query::And(criteria)).await?.uids)
     }
 
     async fn changes(&mut self) -> Result<()> {
         let (mailbox, folder) = (self.folder.mailbox(), self.folder.folder.id);
         while self.room() > 0 && self.at.modseq < self.folder.folder.highest_modseq {
-            let request = Request::Changes { mailbox, folder, since: self.at.modseq };
-            let Response::Changes { changed, vanished, modseq } =
-                self.session.request(request).await?
-            else {
-                return Err(ItemError::unexpected_response());
-            };
+            let ItemChanges { changed, vanished, modseq } =
+                self.session.store_client(mailbox).changes(folder, self.at.modseq).await?;
             let (modseq, after) = match self.at.round {
                 Round::Changes { modseq, after } => (modseq, after),
                 _ => (modseq, 0),

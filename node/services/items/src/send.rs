@@ -12,9 +12,9 @@ use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::MoveState;
 use posthouse_exchange::message::{Mailbox, Message, Origin, complete_header};
 use posthouse_store::{
-    DeliveryFolder, DeliveryId, Envelope, EnvelopeAddress, Flags, FolderDelivery, FolderUse,
-    LocalRecipient, MailboxId, Refusal, Request, Response, Submission, SubmissionOptions,
-    SubmissionQuery, SubmissionRequest,
+    CallError, DeliveryFolder, DeliveryId, Envelope, EnvelopeAddress, Flags, FolderDelivery,
+    FolderUse, LocalRecipient, MailboxId, NewDelivery, Refusal, Submission, SubmissionOptions,
+    SubmissionRequest,
 };
 
 use self::repetition::{Earlier, Note, Verdict, classify, recent_client_id};
@@ -185,11 +185,7 @@ async fn submissions(session: &ItemSession, key: u128) -> Result<Vec<Submission>
         {
             continue;
         }
-        let query = SubmissionQuery::ByOwner { owner, key: Some(key), notes: true };
-        match service.stores.request_in(store, Request::Submissions(query)).await? {
-            Response::Submissions(more) => all.extend(more),
-            _ => return Err(ItemError::unexpected_response()),
-        }
+        all.extend(service.stores.in_store(store).submissions(owner, Some(key), true).await?);
     }
     all.sort_by_key(|one| (one.send_at, one.created));
     all.dedup_by_key(|one| one.id);
@@ -231,21 +227,21 @@ async fn save_copy(
         flags: Flags { system: Flags::SEEN, keywords: Vec::new() },
     };
     let (eight_bit, utf8) = (!message.is_ascii(), !sender.is_ascii());
-    let request = Request::DeliverTo {
+    let new = NewDelivery {
         delivery: DeliveryId(session.operation_id(&[b"sent copy", &submission.0.to_be_bytes()])),
         envelope: Envelope { sender, envelope_id: None, return_full: false, eight_bit, utf8 },
         local: vec![copy],
         relay: Vec::new(),
         message: posthouse_store::Message(message),
     };
-    match session.service.stores.without_archiving().request(request).await? {
-        Response::Refused(refusal @ (Refusal::OverQuota(_) | Refusal::Limit(_))) => {
+    match session.service.stores.without_archiving().by_recipient().deliver_to(new).await {
+        Err(CallError::Refused(refusal @ (Refusal::OverQuota(_) | Refusal::Limit(_)))) => {
             // An error would make the user send the message again.
             tracing::warn!(target: "warning", user = ?session.account().name, %refusal,
                 "a message was sent, but its copy cannot be saved in Sent");
             Ok(())
         }
-        Response::Refused(refusal) => Err(ItemError::Unavailable(refusal.to_string())),
-        _ => Ok(()),
+        Err(CallError::Refused(refusal)) => Err(ItemError::Unavailable(refusal.to_string())),
+        result => Ok(result?),
     }
 }

@@ -5,7 +5,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use posthouse_auth::Identity;
 use posthouse_directory::{Account, Actor, MailboxAccess};
 use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter};
-use posthouse_store::{Request, Response};
+use posthouse_store::{MailboxClient, MailboxId};
 use uuid::Uuid;
 
 use crate::{ItemError, ItemService, MailFolder, ObjectFolder, Result};
@@ -53,12 +53,9 @@ impl ItemSession {
         self.operation_id(&[&operation.to_be_bytes(), step.as_bytes()])
     }
 
-    /// Sends a request to a mailbox's store, and converts a refusal into an error.
-    pub async fn request(&self, request: Request) -> Result<Response> {
-        match self.service.stores.request(request).await? {
-            Response::Refused(refusal) => Err(refusal.into()),
-            response => Ok(response),
-        }
+    /// Returns a client for reading a mailbox. It checks no rights.
+    pub fn store_client(&self, mailbox: MailboxId) -> MailboxClient<'_> {
+        self.service.stores.mailbox(mailbox)
     }
 
     /// Returns the writer through which the user changes the mail in a mailbox.

@@ -8,8 +8,8 @@ use std::{
 use posthouse_exchange::message::MessageState;
 use posthouse_items::{ItemError, MailFolder, search::run_query};
 use posthouse_store::{
-    Email, EmailComparator, EmailFilter, EmailQuery, EmailSortProperty, Flags, Query, QueryStart,
-    Request, Response, SortBy, SortKey, Uid,
+    CallResult, Email, EmailComparator, EmailFilter, EmailQuery, EmailSortProperty, Flags, Query,
+    QueryStart, SortBy, SortKey, Uid,
 };
 
 use super::{
@@ -232,8 +232,8 @@ pub(super) fn can_sort(order: &[Order]) -> bool {
     sort_keys(order).is_some()
 }
 
-async fn request(session: &Session, request: Request) -> Result<Response> {
-    session.request(request).await.map_err(|error| match error {
+fn check_time_limit<T>(result: CallResult<T>) -> Result<T> {
+    result.map_err(|error| match ItemError::from(error) {
         // The search has exceeded the time limit of the store.
         ItemError::Conversion(_) => TOO_MANY,
         error => error.into(),
@@ -247,25 +247,19 @@ pub(super) async fn search(
     restriction: &Restriction,
     order: &[Order],
 ) -> Result<(Vec<Uid>, bool)> {
-    let (mailbox, folder) = (folder.mailbox(), folder.folder.id);
+    let client = session.store_client(folder.mailbox());
+    let folder = folder.folder.id;
     let mut superset = Superset::of(restriction, None);
-    if !superset.is_exact
-        && let Response::Keywords(all) =
-            request(session, Request::Keywords { mailbox, folder }).await?
-        && all.len() < MAX_LISTED_KEYWORDS
-    {
-        superset = Superset::of(restriction, Some(&all));
+    if !superset.is_exact {
+        let all = check_time_limit(client.keywords(folder).await)?;
+        if all.len() < MAX_LISTED_KEYWORDS {
+            superset = Superset::of(restriction, Some(&all));
+        }
     }
-    let search = Request::Search { mailbox, folder, query: superset.query };
-    let Response::Found { uids, .. } = request(session, search).await? else {
-        return Err(ItemError::unexpected_response().into());
-    };
+    let uids = check_time_limit(client.search(folder, superset.query).await)?.uids;
     let keys = sort_keys(order).or(sort_keys(&[])).into_iter().flatten();
     let keys = keys.map(|(key, _)| key).collect();
-    match request(session, Request::Sort { mailbox, folder, uids, keys }).await? {
-        Response::Sorted(uids) => Ok((uids, superset.is_exact)),
-        _ => Err(ItemError::unexpected_response().into()),
-    }
+    Ok((check_time_limit(client.sort(folder, uids, keys).await)?, superset.is_exact))
 }
 
 /// Returns a range of the messages that match a query string, sorted if [`can_sort`] holds, and the

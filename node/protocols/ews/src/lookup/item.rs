@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use posthouse_items::{ItemError, MailFolder, ObjectFolder};
-use posthouse_store::{Object, ObjectKind, ObjectSelector, Request, Response, Uid, UidSet};
+use posthouse_store::{Object, ObjectKind, ObjectSelector, Uid, UidSet};
 
 use super::{Folder, folder_by_ref};
 use crate::{
@@ -119,11 +119,8 @@ async fn object_named(
     name: &str,
 ) -> Result<Option<Object>> {
     let (mailbox, folder, _) = from.state();
-    let (selector, after) = (ObjectSelector::Names(vec![name.to_owned()]), String::new());
-    let request = Request::Objects { mailbox, folder, selector, after, content: true };
-    let Response::Objects { objects, .. } = session.request(request).await? else {
-        return Err(ItemError::unexpected_response().into());
-    };
+    let selector = ObjectSelector::Names(vec![name.to_owned()]);
+    let objects = session.store_client(mailbox).objects(folder, selector, true).await?;
     let objects = session.service.calendar.with_current_addresses(objects).await;
     let objects = objects.map_err(ItemError::from)?;
     let is_item = |kind| from.class().includes(kind) || kind == ObjectKind::Group;

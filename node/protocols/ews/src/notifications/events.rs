@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use posthouse_directory::AccountId;
-use posthouse_items::{ItemError, MailFolder, ObjectFolder};
+use posthouse_items::{MailFolder, ObjectFolder};
 use posthouse_mailbox::ancestors;
-use posthouse_store::{Flags, FolderUse, ModSeq, ObjectKind, Request, Response, Uid};
+use posthouse_store::{Flags, FolderUse, ItemChanges, ModSeq, ObjectChangePage, ObjectKind, Uid};
 
 use super::Watermark;
 use crate::{
@@ -226,12 +226,9 @@ impl<'a> Round<'a> {
         current: &mut Position,
     ) -> Result<()> {
         use FolderUse::{Drafts, Junk, Sent, Trash};
-        let (mailbox, since) = (folder.mailbox(), known.modseq);
-        let request = Request::Changes { mailbox, folder: folder.folder.id, since };
-        let Response::Changes { changed, vanished, modseq } = self.session.request(request).await?
-        else {
-            return Err(ItemError::unexpected_response().into());
-        };
+        let client = self.session.store_client(folder.mailbox());
+        let ItemChanges { changed, vanished, modseq } =
+            client.changes(folder.folder.id, known.modseq).await?;
         current.modseq = current.modseq.max(modseq);
         let last_uid = changed.last().map_or(0, |item| item.uid);
         current.uid_next = current.uid_next.max(last_uid.saturating_add(1));
@@ -261,12 +258,8 @@ impl<'a> Round<'a> {
         // The store refuses a position whose tombstones it has pruned.
         let since = if known.modseq < stored.horizon { 0 } else { known.modseq };
         let limit = 3 * MAX_ITEM_EVENTS as u32;
-        let request = Request::ObjectChanges { mailbox, folder: stored.id, since, limit };
-        let Response::ObjectChanges { changed, removed, modseq, .. } =
-            self.session.request(request).await?
-        else {
-            return Err(ItemError::unexpected_response().into());
-        };
+        let ObjectChangePage { changed, removed, modseq, .. } =
+            self.session.store_client(mailbox).object_changes(stored.id, since, limit).await?;
         current.modseq = current.modseq.max(modseq);
         let is_item = |kind| folder.class().includes(kind) || kind == ObjectKind::Group;
         let rows = changed.iter().map(|one| &one.row).filter(|row| is_item(row.facts.kind));

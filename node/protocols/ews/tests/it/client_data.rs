@@ -3,7 +3,7 @@
 use posthouse_directory::{DocumentSpace, Share, ShareAccess};
 use posthouse_items::Class;
 use posthouse_net::xml::Element;
-use posthouse_store::{FolderUse, MailboxId, Request, Response};
+use posthouse_store::{FolderUse, MailboxId};
 
 use crate::{
     find::{ANNAS_CALENDAR, compare, path, restriction, share_calendar, subjects},
@@ -297,8 +297,8 @@ async fn configuration_objects_are_limited_and_those_of_deleted_folders_make_roo
     use base64::{Engine, engine::general_purpose::STANDARD};
     let server = TestServer::new().await;
     let (anna, mailbox) = (&server.anna, MailboxId(server.anna.id.0));
-    let create = Request::CreateFolder { mailbox, name: "Old".into(), purpose: FolderUse::None };
-    let Ok(Response::Folder(old)) = anna.session.request(create).await else { panic!() };
+    let client = anna.session.store_client(mailbox);
+    let old = client.create_folder("Old", FolderUse::None).await.unwrap();
     let id = STANDARD.encode(postcard::to_allocvec(&(1_u8, anna.id, 0_u8, old.id)).unwrap());
     let old = format!("<t:FolderId Id='{id}'/>");
     let data = |size| format!("<t:BinaryData>{}</t:BinaryData>", "A".repeat(size));
@@ -310,7 +310,7 @@ async fn configuration_objects_are_limited_and_those_of_deleted_folders_make_roo
         assert_eq!(code(anna, "Create", (&old, name), &data(250_000)).await, "NoError");
     }
     assert_eq!(code(anna, "Create", (INBOX, "a"), &data(250_000)).await, "ErrorQuotaExceeded");
-    anna.session.request(Request::RemoveFolder { mailbox, name: "Old".into() }).await.unwrap();
+    client.remove_folder("Old").await.unwrap();
     assert_eq!(code(anna, "Create", (INBOX, "a"), &data(250_000)).await, "NoError");
     assert_eq!(documents(&server).len(), 1);
 }

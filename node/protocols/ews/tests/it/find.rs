@@ -4,7 +4,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{Share, ShareAccess};
 use posthouse_items::Class;
 use posthouse_net::xml::Element;
-use posthouse_store::{Flags, MailboxId, Message, NewItem, Request};
+use posthouse_store::{Flags, MailboxId, Message, NewItem};
 use proptest::{prelude::*, sample::select, strategy::ValueTree, test_runner::TestRunner};
 
 use crate::support::{Descendants, TestServer, TestUser};
@@ -76,9 +76,7 @@ fn initials(response: &Element) -> String {
 }
 
 async fn append(user: &TestUser, messages: Vec<NewItem>) {
-    let request =
-        Request::Append { mailbox: MailboxId(user.id.0), folder: "INBOX".into(), messages };
-    user.session.request(request).await.unwrap();
+    user.session.store_client(MailboxId(user.id.0)).append("INBOX", messages).await.unwrap();
 }
 
 /// Stores the messages A to F, which are received in this order at intervals of 1.5 seconds.

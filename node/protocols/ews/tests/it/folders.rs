@@ -7,7 +7,7 @@ use posthouse_directory::{
 };
 use posthouse_items::Class;
 use posthouse_net::xml::Element;
-use posthouse_store::{FolderUse, MailboxId, Quota, Request, Response};
+use posthouse_store::{FolderUse, MailboxId, Quota};
 
 use crate::support::{Descendants, TestServer, TestUser, account};
 
@@ -242,10 +242,9 @@ async fn folders_are_deleted_and_emptied() {
     anna.ok(&remove("Empty", &named("contacts"), "HardDelete")).await;
     assert!(anna.objects(Class::Contacts).await.is_empty());
     let trips = anna.ok(&create(&top, "CalendarFolder", "Trips", "")).await.id("FolderId");
-    let (from, to) = ("Sent".into(), "Group/Sent".into());
     let group = new_folder(anna, &top, "Group").await;
-    let rename = Request::RenameFolder { mailbox: MailboxId(anna.id.0), from, to };
-    anna.session.request(rename).await.unwrap();
+    let client = anna.session.store_client(MailboxId(anna.id.0));
+    client.rename_folder("Sent", "Group/Sent").await.unwrap();
     for (request, code) in [
         (remove("Delete", &trips, soft), "NoError"),
         (get(&trips), "ErrorFolderNotFound"),
@@ -347,10 +346,9 @@ async fn public_folders_are_below_their_own_root() {
     let public = Account { state: AccountState::Disabled(AccountState::PUBLIC.into()), ..public };
     let (owner, mailbox, session) = (public.id, MailboxId(public.id.0), &server.anna.session);
     server.change(Change::PutAccount(Box::new(public))).await;
-    session.request(Request::CreateMailbox { mailbox, quota: Quota::default() }).await.unwrap();
-    let news =
-        Request::CreateFolder { mailbox, name: "Public/News".into(), purpose: FolderUse::None };
-    let Ok(Response::Folder(news)) = session.request(news).await else { panic!() };
+    let client = session.store_client(mailbox);
+    client.create(Quota::default()).await.unwrap();
+    let news = client.create_folder("Public/News", FolderUse::None).await.unwrap();
     server.change(Share::set(owner, news.id.0, Share::domain(server.domain), Some(Read))).await;
     server.change(Share::set(owner, Share::ALL, server.anna.id, Some(Own))).await;
 

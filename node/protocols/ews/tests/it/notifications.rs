@@ -13,7 +13,7 @@ use posthouse_directory::{AccountState, Change, SettingChange, Share, ShareAcces
 use posthouse_ews::Ews;
 use posthouse_items::{Class, ItemService, MailFolder, folders, mail};
 use posthouse_net::xml::Element;
-use posthouse_store::{FlagChange, Flags, Message, NewItem, ObjectSelector, Request, UidSet};
+use posthouse_store::{FlagChange, Flags, Message, NewItem, ObjectSelector, UidSet};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -204,15 +204,10 @@ async fn message_events_name_the_item_and_its_folder() {
     assert_eq!(response.get("UnreadCount"), "2");
     assert_eq!(events(&only_new.next().await), ["NewMail Item"]);
 
-    let request = Request::SetFlags {
-        mailbox: inbox.mailbox(),
-        folder: inbox.folder.id,
-        uids: UidSet::from_uids([uid]),
-        change: FlagChange::Add,
-        flags: Flags { system: Flags::SEEN, keywords: Vec::new() },
-        unchanged_since: None,
-    };
-    anna.session.request(request).await.unwrap();
+    let client = anna.session.store_client(inbox.mailbox());
+    let uids = UidSet::from_uids([uid]);
+    let seen = Flags { system: Flags::SEEN, keywords: Vec::new() };
+    client.set_flags(inbox.folder.id, uids, FlagChange::Add, seen, None).await.unwrap();
     assert_eq!(events(&pull.next().await), ["Modified Item", "Modified Folder"]);
     mail::delete(&anna.session, &inbox, &[uid], false).await.unwrap();
     let deleted = pull.next().await;
@@ -278,8 +273,7 @@ async fn bulk_change_gives_bounded_responses_that_name_every_folder() {
             received: Timestamp(0),
         };
         let messages = (0..210).map(message).collect();
-        let request = Request::Append { mailbox: inbox.mailbox(), folder: name.into(), messages };
-        session.request(request).await.unwrap();
+        session.store_client(inbox.mailbox()).append(name, messages).await.unwrap();
     }
     for (folders, more) in [(2, "true"), (1, "false"), (0, "false")] {
         let response = pull.next().await;

@@ -5,7 +5,7 @@ mod sync;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_items::Class;
 use posthouse_net::xml::Element;
-use posthouse_store::{FlagChange, Flags, MailboxId, Request, Uid, UidSet};
+use posthouse_store::{FlagChange, Flags, MailboxId, Uid, UidSet};
 
 use crate::support::{Descendants, TestServer, TestUser};
 
@@ -57,15 +57,10 @@ async fn store(user: &TestUser, message: &str) -> String {
 async fn set_flags(user: &TestUser, uid: Uid, system: u8, keywords: &[&str]) {
     let all = user.session.own_mail_folders().await.unwrap();
     let folder = all.iter().find(|one| one.folder.name == "INBOX").unwrap().folder.id;
-    let request = Request::SetFlags {
-        mailbox: MailboxId(user.id.0),
-        folder,
-        uids: UidSet::from_uids([uid]),
-        change: FlagChange::Replace,
-        flags: Flags { system, keywords: keywords.iter().map(|one| one.to_string()).collect() },
-        unchanged_since: None,
-    };
-    user.session.request(request).await.unwrap();
+    let client = user.session.store_client(MailboxId(user.id.0));
+    let uids = UidSet::from_uids([uid]);
+    let flags = Flags { system, keywords: keywords.iter().map(|one| one.to_string()).collect() };
+    client.set_flags(folder, uids, FlagChange::Replace, flags, None).await.unwrap();
 }
 
 async fn get_attachments(user: &TestUser, ids: &[&Element]) -> Element {

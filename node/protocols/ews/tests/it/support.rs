@@ -195,11 +195,7 @@ impl TestUser {
             (Message(message.to_owned().into()), Timestamp(1_800_000_000_000));
         let messages = vec![NewItem { message, flags: Flags::default(), received }];
         let mailbox = MailboxId(self.id.0);
-        let request = Request::Append { mailbox, folder: folder.into(), messages };
-        match self.session.request(request).await {
-            Ok(Response::Appended { uids, .. }) => uids[0],
-            other => panic!("{other:?}"),
-        }
+        self.session.store_client(mailbox).append(folder, messages).await.unwrap().uids[0]
     }
 
     /// Returns the user's default folder of a class.

@@ -3,10 +3,10 @@
 use std::collections::{HashMap, HashSet};
 
 use posthouse_items::{
-    ItemError, MailFolder, ObjectFolder,
+    MailFolder, ObjectFolder,
     mail_sync::{self, Action, MailPosition},
 };
-use posthouse_store::{ModSeq, Object, ObjectSelector, Request, Response, UidSet};
+use posthouse_store::{ModSeq, Object, ObjectChangePage, ObjectSelector, UidSet};
 use serde::{Deserialize, Serialize};
 
 use super::MAX_CHANGES;
@@ -204,11 +204,8 @@ async fn read_round(
         return Ok(Round { until: highest, entries: Vec::new(), is_last: true });
     }
     let (since, limit) = (at.modseq, MAX_CHANGES as u32);
-    let Response::ObjectChanges { changed, removed, modseq, more } =
-        session.request(Request::ObjectChanges { mailbox, folder, since, limit }).await?
-    else {
-        return Err(ItemError::unexpected_response().into());
-    };
+    let ObjectChangePage { changed, removed, modseq, more } =
+        session.store_client(mailbox).object_changes(folder, since, limit).await?;
     let (until, after) = at.round.clone().unwrap_or((modseq, String::new()));
     let changed = changed.into_iter().filter(|object| object.row.modseq <= until);
     let removed = removed.into_iter().filter(|_| modseq > at.started);
@@ -226,10 +223,7 @@ async fn moved_since(
     folder: &ObjectFolder,
     since: ModSeq,
 ) -> Result<HashSet<ModSeq>> {
-    let request = Request::ObjectFolders { mailbox: folder.view.mailbox(), viewer: None };
-    let Response::ObjectFolders(all) = session.request(request).await? else {
-        return Err(ItemError::unexpected_response().into());
-    };
+    let all = session.store_client(folder.view.mailbox()).object_folders(None).await?;
     let (mut source, mut moved) = (folder.clone(), HashSet::new());
     for one in all {
         if one.purpose == folder.view.folder.purpose && one.modseq > since {

@@ -149,8 +149,7 @@ async fn client_of_a_changing_object_folder_ends_equal_to_the_server() {
     let (anna, session, mut below) = (&server.anna, &server.anna.session, generator(2));
     let book = anna.object_folder(Class::Contacts).await;
     let (mailbox, purpose) = (book.view.mailbox(), FolderUse::Contacts);
-    let change = ObjectChange::CreateFolder { purpose, slug: "other".into(), properties: vec![] };
-    session.request(Request::ChangeObjects { mailbox, change }).await.unwrap();
+    session.store_client(mailbox).create_object_folder(purpose, "other", vec![]).await.unwrap();
     let all = session.own_object_folders().await.unwrap();
     let other = all.iter().find(|one| one.view.slug == "other").unwrap();
     for _ in 0..6 {
