@@ -3,7 +3,6 @@
 mod archive;
 mod events;
 mod locate;
-mod object_folders;
 mod recent_copies;
 mod recoverable_items;
 mod renewal;

@@ -11,7 +11,7 @@ use posthouse_groupware::{
 };
 use posthouse_import::contact_csv::{self, ContactProperty};
 use posthouse_store::{
-    BodyHash, FolderId, Message, Object, ObjectChange, ObjectMetadata, ObjectPut, Precondition,
+    BodyHash, FolderId, Message, Object, ObjectMetadata, ObjectPut, Precondition,
 };
 use uuid::Builder;
 
@@ -45,26 +45,6 @@ impl ParsedObject {
             by: None,
             precondition,
             mail: Vec::new(),
-        }
-    }
-
-    /// Returns the change that stores the object without sending any mail.
-    pub fn into_change(
-        self,
-        folder: FolderId,
-        name: String,
-        precondition: Precondition,
-    ) -> ObjectChange {
-        let (object, metadata, mail) = (Message(self.text.into()), self.metadata, Vec::new());
-        ObjectChange::Put {
-            folder,
-            name,
-            object,
-            facts: metadata,
-            keep_schedule_tag: true,
-            by: None,
-            precondition,
-            mail,
         }
     }
 }

@@ -17,7 +17,7 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::{MailboxPurpose, PersonView, RemovalView, UserInput, UserPage, UserView};
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountFilter, AccountId, MailLimits, User};
-use posthouse_store::{MailboxId, Request, Response as StoreResponse};
+use posthouse_store::{MailboxId, QuotaUsage};
 use serde::Deserialize;
 use utoipa::IntoParams;
 use uuid::Uuid;
@@ -84,8 +84,8 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
 
 async fn user_view_with_usage(context: &HttpContext, account: &Account) -> UserView {
     let mut view = user_view(context, account);
-    let request = Request::Quota { mailbox: MailboxId(account.id.0) };
-    if let Ok(StoreResponse::Quota { usage, .. }) = context.stores.request(request).await {
+    let mailbox = context.stores.mailbox(MailboxId(account.id.0));
+    if let Ok(QuotaUsage { usage, .. }) = mailbox.quota().await {
         view.used_bytes = Some(usage.bytes);
         view.used_items = Some(usage.items);
     }

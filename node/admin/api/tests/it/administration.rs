@@ -374,7 +374,8 @@ async fn demo_users_have_mail_and_can_log_in() {
     let form = json!({"name": one["name"], "password": last["password"]});
     expect(node.client().send("POST", "/api/v1/session", Some(form)).await, 200);
     let objects = async |mailbox| {
-        let folders = node.context.stores.object_folders(mailbox, None).await.unwrap().unwrap();
+        let folders =
+            node.context.stores.mailbox(mailbox).object_folders_with_defaults(None).await.unwrap();
         ["calendar", "contacts"]
             .map(|slug| folders.iter().find(|one| one.slug == slug).unwrap().exists)
     };

@@ -98,7 +98,12 @@ impl TestServer {
 
     /// Returns the ID of a default folder.
     pub async fn folder_id(&self, owner: AccountId, purpose: FolderUse) -> u64 {
-        let all = self.stores.object_folders(MailboxId(owner.0), None).await.unwrap().unwrap();
+        let all = self
+            .stores
+            .mailbox(MailboxId(owner.0))
+            .object_folders_with_defaults(None)
+            .await
+            .unwrap();
         all.iter().find(|folder| folder.purpose == purpose).unwrap().id.0
     }
 

@@ -9,7 +9,8 @@ use posthouse_directory::{
 use posthouse_groupware::{Calendar, TimeZones, extract_metadata};
 use posthouse_mta::tracking::{EventKind, TrackingQuery};
 use posthouse_store::{
-    FolderUse, MailboxId, Message, ObjectChange, ObjectSelector, Precondition, Request, Response,
+    CallError, FolderUse, MailboxId, Message, ObjectChange, ObjectSelector, Precondition, Request,
+    Response,
 };
 use posthouse_testkit::eventually;
 
@@ -63,8 +64,9 @@ async fn submit(site: &TestServer, who: &str, to: &str, message: &str) {
 /// Returns the unfolded event from the owner's calendar, or an empty string if there is none.
 async fn stored_event(site: &TestServer, owner: AccountId, uid: &str) -> String {
     let mailbox = MailboxId(owner.0);
-    let Ok(folders) = site.stores.object_folders(mailbox, None).await.unwrap() else {
-        return String::new();
+    let folders = match site.stores.mailbox(mailbox).object_folders_with_defaults(None).await {
+        Err(CallError::Refused(_)) => return String::new(),
+        result => result.unwrap(),
     };
     let folder = folders.iter().find(|one| one.purpose == FolderUse::Calendar).unwrap().id;
     let (selector, after) = (ObjectSelector::Uid(uid.into()), String::new());
@@ -196,7 +198,7 @@ async fn store_event(site: &TestServer, owner: AccountId, uid: &str, lines: &str
     let (mailbox, message) = (MailboxId(owner.0), mail("", "", uid, lines));
     let text = message.split_once("\r\n\r\n").unwrap().1.replace("METHOD:\r\n", "");
     let calendar = Calendar::parse(text.as_bytes()).unwrap();
-    let folders = site.stores.object_folders(mailbox, None).await.unwrap().unwrap();
+    let folders = site.stores.mailbox(mailbox).object_folders_with_defaults(None).await.unwrap();
     let change = ObjectChange::Put {
         folder: folders.iter().find(|one| one.purpose == FolderUse::Calendar).unwrap().id,
         name: format!("{uid}.ics"),

@@ -173,7 +173,7 @@ async fn held_mail_is_archived_on_release_and_dsns_on_creation() {
 async fn invitation_is_archived_with_the_user_who_changed_the_event() {
     let fixture = ArchiveFixture::enabled().await;
     let mailbox = MailboxId(ANNA.0);
-    let folders = fixture.stores.object_folders(mailbox, None).await.unwrap().unwrap();
+    let folders = fixture.stores.mailbox(mailbox).object_folders_with_defaults(None).await.unwrap();
     let change = ObjectChange::Put {
         folder: folders.iter().find(|folder| folder.slug == "calendar").unwrap().id,
         facts: ObjectMetadata {

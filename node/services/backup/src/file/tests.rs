@@ -114,7 +114,7 @@ async fn calendar(
     parts: &NodeState,
     mailbox: MailboxId,
 ) -> (ObjectFolder, Vec<(String, ObjectMetadata)>) {
-    let folders = parts.stores.object_folders(mailbox, None).await.unwrap().unwrap();
+    let folders = parts.stores.mailbox(mailbox).object_folders_with_defaults(None).await.unwrap();
     let folder = folders.into_iter().find(|one| one.slug == "calendar").unwrap();
     let (id, selector, after) = (folder.id, ObjectSelector::All, String::new());
     let request = Request::Objects { mailbox, folder: id, selector, after, content: true };

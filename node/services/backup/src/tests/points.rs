@@ -69,7 +69,7 @@ async fn incremental_backup_reads_and_uploads_only_changes() {
 }
 
 async fn put_event(parts: &NodeState, mailbox: MailboxId, name: &str, title: &str) {
-    let all = parts.stores.object_folders(mailbox, None).await.unwrap().unwrap();
+    let all = parts.stores.mailbox(mailbox).object_folders_with_defaults(None).await.unwrap();
     let change = ObjectChange::Put {
         folder: all.iter().find(|one| one.slug == "calendar").unwrap().id,
         name: name.into(),

@@ -76,7 +76,7 @@ async fn populated_store(folder: &Path) -> (Node, Stores, MailByFolder) {
         })
         .await;
     }
-    for folder in stores.object_folders(ANNA, None).await.unwrap().unwrap() {
+    for folder in stores.mailbox(ANNA).object_folders_with_defaults(None).await.unwrap() {
         let (text, facts) = match folder.purpose {
             FolderUse::Calendar => {
                 (EVENT, crate::entries::parse_single_object(EVENT.into()).ok().unwrap().metadata)

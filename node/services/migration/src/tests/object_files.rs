@@ -35,7 +35,13 @@ async fn migrate_file(site: &TestNode, name: &str, content: &[u8]) -> (u64, Migr
 }
 
 async fn folder(site: &TestNode, purpose: FolderUse) -> ObjectFolder {
-    let all = site.target.stores.object_folders(site.target.mailbox, None).await.unwrap().unwrap();
+    let all = site
+        .target
+        .stores
+        .mailbox(site.target.mailbox)
+        .object_folders_with_defaults(None)
+        .await
+        .unwrap();
     all.into_iter().find(|folder| folder.purpose == purpose).unwrap()
 }
 

@@ -25,8 +25,13 @@ fn rewrite(source: &MockSource, key: &str, text: String) {
 /// Returns all local objects, by folder name and UID.
 pub(super) async fn objects(site: &TestNode) -> BTreeMap<String, (FolderId, Object)> {
     let mut all = BTreeMap::new();
-    for local in
-        site.target.stores.object_folders(site.target.mailbox, None).await.unwrap().unwrap()
+    for local in site
+        .target
+        .stores
+        .mailbox(site.target.mailbox)
+        .object_folders_with_defaults(None)
+        .await
+        .unwrap()
     {
         let (folder, selector, after) = (local.id, ObjectSelector::All, String::new());
         let found = site

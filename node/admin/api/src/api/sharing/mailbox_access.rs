@@ -7,7 +7,6 @@ use axum::http::StatusCode;
 use posthouse_directory::{Account, AccountId, Actor, Change, Share, ShareeError, ShareeScope};
 use posthouse_store::{
     Folder, FolderUse, MailboxId, Object, ObjectFolder, ObjectSelector, PUBLIC_FOLDERS, Request,
-    Response,
 };
 use uuid::Uuid;
 
@@ -70,19 +69,11 @@ impl MailboxAccess {
         &self,
         context: &HttpContext,
     ) -> Result<Vec<ObjectFolder>, Problem> {
-        let mailbox = self.mailbox();
+        let client = context.stores.mailbox(self.mailbox());
         let mut folders = match self.owner.is_public() || self.owner.user().is_none() {
             // Public folders and resources have no default folders.
-            true => {
-                match self
-                    .send_request(context, Request::ObjectFolders { mailbox, viewer: None })
-                    .await?
-                {
-                    Response::ObjectFolders(folders) => folders,
-                    _ => Vec::new(),
-                }
-            }
-            false => context.stores.object_folders(mailbox, Some(mailbox)).await??,
+            true => client.object_folders(None).await?,
+            false => client.object_folders_with_defaults(Some(self.mailbox())).await?,
         };
         // Ids ascend in order of creation.
         folders.sort_by_key(|folder| folder.id);
@@ -100,11 +91,7 @@ impl MailboxAccess {
 
     /// Returns the mail folders, sorted by name.
     pub(super) async fn mail_folders(&self, context: &HttpContext) -> Result<Vec<Folder>, Problem> {
-        let Response::Folders(mut folders) =
-            self.send_request(context, Request::Folders { mailbox: self.mailbox() }).await?
-        else {
-            return Err(Problem::internal("the store returned an unexpected response"));
-        };
+        let mut folders = context.stores.mailbox(self.mailbox()).folders().await?;
         let is_shown =
             |folder: &Folder| !self.owner.is_public() || self.display_name(folder) != folder.name;
         folders.retain(|folder| folder.is_present() && is_shown(folder));
@@ -186,33 +173,14 @@ impl MailboxAccess {
         (selection, content): (ObjectSelector, bool),
         mut each: impl FnMut(Object),
     ) -> Result<(), Problem> {
-        let (mailbox, folder, mut after) = (self.mailbox(), folder.id, String::new());
-        loop {
-            let selection = selection.clone();
-            let request = Request::Objects { mailbox, folder, selector: selection, after, content };
-            let (objects, more) = match context.stores.request(request).await? {
-                Response::Objects { objects, more } => (objects, more),
-                Response::Refused(refusal) => return Err(refusal.into()),
-                _ => return Err(Problem::internal("the store returned an unexpected response")),
-            };
-            let Some(last) = objects.last() else { return Ok(()) };
-            after = last.row.name.clone();
-            objects.into_iter().for_each(&mut each);
-            if !more {
-                return Ok(());
-            }
+        let client = context.stores.mailbox(self.mailbox());
+        let mut next = Some(String::new());
+        while let Some(after) = next {
+            let page = client.objects_page(folder.id, selection.clone(), after, content).await?;
+            next = page.continues_after();
+            page.objects.into_iter().for_each(&mut each);
         }
-    }
-
-    pub(super) async fn send_request(
-        &self,
-        context: &HttpContext,
-        request: Request,
-    ) -> Result<Response, Problem> {
-        match context.stores.request(request).await? {
-            Response::Refused(refusal) => Err(refusal.into()),
-            response => Ok(response),
-        }
+        Ok(())
     }
 
     /// Applies directory changes. An administrator's action is recorded in the audit log, while

@@ -78,7 +78,8 @@ async fn invitation_reaches_the_members_calendars_unless_the_list_hides_authors(
 /// Returns the event with the UID 1 in a user's default calendar.
 async fn event_of(site: &Site, user: &str) -> String {
     let mailbox = MailboxId(site.server.directory.user_by_login(user).unwrap().id.0);
-    let folders = site.server.stores.object_folders(mailbox, None).await.unwrap().unwrap();
+    let folders =
+        site.server.stores.mailbox(mailbox).object_folders_with_defaults(None).await.unwrap();
     let folder = folders.iter().find(|folder| folder.slug == "calendar").unwrap().id;
     let selector = ObjectSelector::Uid("1".into());
     let request =

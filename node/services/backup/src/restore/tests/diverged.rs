@@ -39,8 +39,7 @@ async fn restores_lost_messages_but_not_those_that_were_moved_or_deleted_since()
     current.add(mailbox, "INBOX", &["deleted"]).await;
     current.add(mailbox, "Work", &["moved"]).await;
     let folder = current.folder(mailbox, "INBOX").await;
-    let remove = Request::Remove { mailbox, folder, uids: UidSet::from_uids([1]) };
-    current.live(mailbox).request(remove).await.unwrap();
+    current.live(mailbox).client().remove_items(folder, UidSet::from_uids([1])).await.unwrap();
     assert_restores_once(&copy, &current, 2).await;
 
     copy.remove(mailbox, "INBOX", (1, 2)).await;
@@ -53,7 +52,7 @@ async fn restores_objects_and_keeps_the_later_version() {
     const CALENDAR: &str = "/cal/calendar";
     let (copy, current) = replicas().await;
     for side in [&copy, &current] {
-        side.restores.stores.object_folders(side.anna, None).await.unwrap().unwrap();
+        side.restores.stores.mailbox(side.anna).object_folders_with_defaults(None).await.unwrap();
     }
     put(&current, CALENDAR, "a.ics", ("edit lost", "outdated")).await;
     put(&copy, CALENDAR, "b.ics", ("edited since", "outdated")).await;

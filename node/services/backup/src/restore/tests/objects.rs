@@ -54,7 +54,7 @@ async fn restores_calendars_and_contacts_without_sending_invitations() {
     const CALENDAR: &str = "/cal/calendar";
     const BOOK: &str = "/card/contacts";
     let fixture = RestoreFixture::new().await;
-    fixture.restores.stores.object_folders(fixture.anna, None).await.unwrap().unwrap();
+    fixture.restores.stores.mailbox(fixture.anna).object_folders_with_defaults(None).await.unwrap();
     for ident in ["stays", "changes", "goes"] {
         put(&fixture, CALENDAR, &format!("{ident}.ics"), (ident, "then")).await;
     }
@@ -92,7 +92,13 @@ async fn restores_calendars_and_contacts_without_sending_invitations() {
             .await,
         [3, 0, 0]
     );
-    let all = fixture.restores.stores.object_folders(fixture.anna, None).await.unwrap().unwrap();
+    let all = fixture
+        .restores
+        .stores
+        .mailbox(fixture.anna)
+        .object_folders_with_defaults(None)
+        .await
+        .unwrap();
     let copy = all.iter().rfind(|one| one.purpose == FolderUse::Calendar).unwrap();
     assert_eq!((copy.property(Property::NAME), copy.exists), (Some("Calendar (of May)"), 3));
     assert!(format!("{:?}", copy.properties).contains("<transparent/>"), "it keeps nobody busy");

@@ -36,7 +36,7 @@ fn hash(what: &str, number: u64) -> BodyHash {
 }
 
 async fn calendar(stores: &Stores) -> Option<FolderId> {
-    let folders = stores.object_folders(DELETION_MAILBOX, None).await.ok()?.ok()?;
+    let folders = stores.mailbox(DELETION_MAILBOX).object_folders_with_defaults(None).await.ok()?;
     folders.iter().find(|folder| folder.slug == "calendar").map(|folder| folder.id)
 }
 
