@@ -109,7 +109,7 @@ impl TraceRecorder {
                 if origin.is_managesieve { "ManageSieve" } else { origin.service.title() };
             format!(
                 "{service} login from {} with {}: {outcome}\n",
-                origin.address,
+                origin.address.to_canonical(),
                 mechanism.name()
             )
         });
