@@ -411,7 +411,7 @@ impl Index {
                 let access = text.as_ref().and_then(|text| self.decode(&key, text).ok());
                 self.sharing.set_share(&key, access);
             }
-            DocumentSpace::Delegate => self.sharing.set_delegate(&key, text.is_some()),
+            DocumentSpace::Delegate => self.sharing.set_delegate(&key, text.as_deref()),
             _ => {}
         }
         let documents = self.documents.entry(space).or_default();

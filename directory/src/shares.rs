@@ -108,6 +108,7 @@ pub struct MailboxAccess {
     pub owner: AccountId,
     pub(crate) folders: BTreeMap<u64, ShareAccess>,
     pub(crate) unsubscribed: BTreeSet<u64>,
+    pub(crate) sees_private: bool,
 }
 
 impl MailboxAccess {
@@ -115,6 +116,11 @@ impl MailboxAccess {
     /// applies to all folders.
     pub fn access(&self, folder: u64) -> Option<ShareAccess> {
         self.folders.get(&folder).max(self.folders.get(&Share::ALL)).copied()
+    }
+
+    /// See [`crate::Directory::sees_private_items`].
+    pub fn sees_private(&self) -> bool {
+        self.sees_private
     }
 
     pub fn is_subscribed(&self, folder: u64) -> bool {

@@ -98,6 +98,22 @@ impl Directory {
         self.read(|index| index.delegates(owner))
     }
 
+    /// Returns those of [`Self::delegates_of`] that may see private items.
+    pub fn private_item_delegates(&self, owner: AccountId) -> Vec<AccountId> {
+        self.read(|index| {
+            let all = index.delegates(owner).into_iter();
+            all.filter(|one| index.permits_private(owner, *one)).collect()
+        })
+    }
+
+    /// Returns whether `owner` has permitted `user`, directly or through a group, to see private
+    /// mail, events, tasks and notes. The permission opens no folder by itself.
+    pub fn sees_private_items(&self, user: AccountId, owner: AccountId) -> bool {
+        self.read(|index| {
+            index.principals_of(user).into_iter().any(|one| index.permits_private(owner, one))
+        })
+    }
+
     /// Returns the users and groups that can open a shared mailbox, whether defined by its source
     /// or configured locally.
     pub fn shared_mailbox_members(&self, account: AccountId) -> Vec<AccountId> {

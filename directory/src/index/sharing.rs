@@ -22,6 +22,8 @@ pub(super) struct SharingIndex {
     shares: BTreeMap<(AccountId, AccountId, u64), ShareAccess>,
     /// Locally configured pairs of delegate and owner.
     delegates: BTreeSet<(AccountId, AccountId)>,
+    /// Those of `delegates` in which the delegate may see private items.
+    private_item_delegates: BTreeSet<(AccountId, AccountId)>,
     /// Pairs of delegate and owner that a source defines.
     source_delegates: BTreeSet<(AccountId, AccountId)>,
     /// Pairs of manager and resource.
@@ -38,9 +40,13 @@ impl SharingIndex {
         };
     }
 
-    pub(super) fn set_delegate(&mut self, key: &[u8], granted: bool) {
+    pub(super) fn set_delegate(&mut self, key: &[u8], document: Option<&str>) {
         let Some(Delegate { owner, delegate }) = Delegate::from_key(key) else { return };
-        match granted {
+        match document.is_some_and(Delegate::permits_private_items) {
+            true => self.private_item_delegates.insert((delegate, owner)),
+            false => self.private_item_delegates.remove(&(delegate, owner)),
+        };
+        match document.is_some() {
             true => self.delegates.insert((delegate, owner)),
             false => self.delegates.remove(&(delegate, owner)),
         };
@@ -129,7 +135,15 @@ impl Index {
             }
         }
         found.retain(|owner, _| *owner != user && self.entry(*owner).is_some());
+        for (owner, mailbox) in &mut found {
+            mailbox.sees_private = principals.iter().any(|one| self.permits_private(*owner, *one));
+        }
         found.into_values().collect()
+    }
+
+    /// Returns whether `owner` has permitted exactly this user or group to see private items.
+    pub(crate) fn permits_private(&self, owner: AccountId, delegate: AccountId) -> bool {
+        self.sharing.private_item_delegates.contains(&(delegate, owner))
     }
 
     /// Returns the existing users and groups that are configured locally as delegates of `owner`.

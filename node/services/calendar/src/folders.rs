@@ -76,7 +76,9 @@ impl CalendarService {
             may_send: self.directory.acts_for(viewer.id, owner.id),
             // Shared mailboxes, resources and public folders have no personal owner, so users with
             // `Own` access may read their private events.
-            sees_private: access == ShareAccess::Own && (has_no_login(owner) || owner.is_public()),
+            sees_private: (access == ShareAccess::Own
+                && (has_no_login(owner) || owner.is_public()))
+                || (access >= ShareAccess::Read && opened.sees_private()),
             ..self.shared_view(CollectionView::for_owner(owner.id, folder, all), access)
         })
     }

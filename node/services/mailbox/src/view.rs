@@ -79,6 +79,14 @@ impl MailboxView {
         self.granted_access(FolderId(Share::ALL)) == Some(ShareAccess::Own)
     }
 
+    /// Returns whether the viewer may see private messages. The members of a shared mailbox do, and
+    /// nothing in a public folder is private.
+    pub fn sees_private(&self) -> bool {
+        self.shared_access.as_ref().is_none_or(MailboxAccess::sees_private)
+            || self.owner.is_public()
+            || (self.owner.is_shared_mailbox() && self.has_full_access())
+    }
+
     /// Returns whether the viewer may see the quota. Usage reveals information about all folders.
     pub fn may_read_quota(&self) -> bool {
         self.has_full_access()

@@ -155,9 +155,10 @@ impl SettingsPlanner<'_> {
             true => self.check_has_none(DocumentSpace::Delegate),
             false => Err("the account type has changed".to_owned()),
         };
-        for (key, _) in self.documents(DocumentSpace::Delegate) {
+        for (key, text) in self.documents(DocumentSpace::Delegate) {
             let Ok(delegate) = Uuid::from_slice(key).map(AccountId) else { continue };
-            let change = Delegate { owner: self.owner.id, delegate }.set(true);
+            let sees_private = Delegate::permits_private_items(text);
+            let change = Delegate { owner: self.owner.id, delegate }.grant(sees_private);
             let outcome = self.check_grantee(delegate).and(is_allowed.clone());
             let what = format!("the delegate {}", self.name(delegate));
             plan.add(&what, outcome.map(|()| vec![change]));
