@@ -14,7 +14,7 @@ use axum::{
 use posthouse_accounts::{AccountError, Conflict};
 use posthouse_api_types::{API_PREFIX, InvalidField};
 use posthouse_directory::{ChangeError, ChangeRefusedError, UnreadableDocument};
-use posthouse_mailbox::MailboxError;
+use posthouse_mailbox::{AccessError, MailboxError};
 use posthouse_store::{CallError, Refusal, StoreError};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -227,6 +227,19 @@ impl From<MailboxError> for Problem {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, "refused", error.to_string())
             }
         }
+    }
+}
+
+impl From<AccessError> for Problem {
+    fn from(error: AccessError) -> Self {
+        let remedy = match error {
+            AccessError::NotDelegate => return Self::not_found("delegate or member"),
+            AccessError::Owner => "",
+            AccessError::NotAnAccount => "Specify individual users or groups.",
+            AccessError::TooManyShares => "Share it with a group instead of individual users.",
+            AccessError::TooManyDelegates => "Add a group instead of individual users.",
+        };
+        Self::invalid("who", error.to_string()).remedy(remedy)
     }
 }
 

@@ -1,12 +1,13 @@
 //! GetDelegate, AddDelegate, UpdateDelegate and RemoveDelegate, for the user's own mailbox.
 //!
-//! A delegate of Exchange is a [`Delegate`] together with shares of the default folders. The
+//! A delegate of Exchange is a delegation together with shares of the default folders. The
 //! response of each operation is itself a response message, which contains one for each delegate.
 
 use posthouse_directory::{
-    AccountId, Actor, Change, Delegate, Directory, Share,
+    AccountId, Actor, Directory, Share,
     ShareAccess::{self, Read, Write},
 };
+use posthouse_mailbox::{AccessError, AccessUpdate};
 
 use crate::{
     error::{Error, Result},
@@ -77,6 +78,15 @@ fn entries<'a>(request: &'a Element, list: &str) -> Result<Vec<&'a Element>> {
 
 fn no_user(text: String) -> Error {
     Error::new(NO_USER.code, text)
+}
+
+fn refused(error: AccessError) -> Error {
+    match error {
+        AccessError::Owner => SELF,
+        AccessError::NotAnAccount => NO_USER,
+        AccessError::NotDelegate => NOT_DELEGATE,
+        AccessError::TooManyShares | AccessError::TooManyDelegates => TOO_MANY,
+    }
 }
 
 async fn get(session: &Session, request: &Element) -> Result<Vec<Xml>> {
@@ -186,24 +196,32 @@ impl<'a> Mailbox<'a> {
         entry: &Element,
         action: Action,
     ) -> Result<Vec<Xml>> {
-        let (owner, all) = (self.owner, &self.delegates);
-        let revoke = |folder: &DefaultFolder| Share::set(owner, folder.id, delegate, None);
-        let mut changes = match (action, all.contains(&delegate)) {
+        let mut update = AccessUpdate::new(self.directory, self.owner, delegate);
+        let shares = match (action, self.delegates.contains(&delegate)) {
             (Action::Add, true) => return Err(EXISTS),
-            (Action::Add, _) if delegate == owner => return Err(SELF),
-            (Action::Add, _) if self.directory.account(delegate).is_none() => return Err(NO_USER),
-            (Action::Add, _) if all.len() >= Delegate::MAX => return Err(TOO_MANY),
-            (Action::Update | Action::Remove, false) => return Err(NOT_DELEGATE),
-            (Action::Remove, _) => self.folders.iter().map(revoke).collect(),
-            _ => self.requested_shares(delegate, entry)?,
+            (Action::Update, false) => return Err(NOT_DELEGATE),
+            (Action::Add | Action::Update, _) => {
+                update.add_delegate().map_err(refused)?;
+                self.requested_shares(delegate, entry)?
+            }
+            (Action::Remove, _) => {
+                update.remove_delegate().map_err(refused)?;
+                self.folders.iter().map(|folder| (folder.id, None)).collect()
+            }
         };
-        changes.push(Delegate { owner, delegate }.set(action != Action::Remove));
-        self.directory.change(Actor::Account(owner), Change::All(changes)).await?;
+        for (folder, access) in shares {
+            update.share(folder, access).map_err(refused)?;
+        }
+        update.apply(Actor::Account(self.owner), None).await?;
         if action == Action::Remove { Ok(Vec::new()) } else { self.render(delegate, false) }
     }
 
-    /// Returns the changes of shares that a `DelegateUser` requests.
-    fn requested_shares(&self, delegate: AccountId, user: &Element) -> Result<Vec<Change>> {
+    /// Returns the folders whose share a `DelegateUser` changes, with the new access.
+    fn requested_shares(
+        &self,
+        delegate: AccountId,
+        user: &Element,
+    ) -> Result<Vec<(u64, Option<ShareAccess>)>> {
         let flag = |name| user.text_of(name).and_then(|text| parse_bool(&text));
         if flag("ViewPrivateItems") == Some(true) {
             return Err(PRIVATE);
@@ -223,8 +241,11 @@ impl<'a> Mailbox<'a> {
             };
             let has_meetings = name.starts_with("Calendar") || name.starts_with("Inbox");
             sees_meetings |= has_meetings && access >= Some(Read);
+            if access < self.whole.get(&delegate).copied() {
+                return Err(WHOLE_MAILBOX);
+            }
             if access != current {
-                changes.push(self.share_change(folder, delegate, access)?);
+                changes.push((folder.id, access));
             }
         }
         // The copies disclose nothing to a delegate who can read the meetings anyway.
@@ -232,20 +253,5 @@ impl<'a> Mailbox<'a> {
             return Err(COPIES);
         }
         Ok(changes)
-    }
-
-    fn share_change(
-        &self,
-        folder: &DefaultFolder,
-        delegate: AccountId,
-        access: Option<ShareAccess>,
-    ) -> Result<Change> {
-        if access < self.whole.get(&delegate).copied() {
-            Err(WHOLE_MAILBOX)
-        } else if folder.shares.len() >= Share::MAX && !folder.shares.contains_key(&delegate) {
-            Err(TOO_MANY)
-        } else {
-            Ok(Share::set(self.owner, folder.id, delegate, access))
-        }
     }
 }

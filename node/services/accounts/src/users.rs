@@ -8,8 +8,8 @@ use std::{
 use posthouse_api_types::UserInput;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, Change, Directory, DomainId, MailLimits,
-    Rights, StoreId, User,
+    Account, AccountId, AccountKind, AccountOrigin, Change, Delegate, Directory, DomainId,
+    MailLimits, Rights, StoreId, User,
 };
 use posthouse_store::{MailboxId, Quota};
 use uuid::Uuid;
@@ -235,6 +235,17 @@ pub async fn put_new(
             Err(error)
         }
     }
+}
+
+/// Stores a new shared mailbox together with its members.
+pub async fn put_shared_mailbox(
+    context: &AdminContext,
+    account: Account,
+    members: &[AccountId],
+) -> Result<Arc<Account>, AccountError> {
+    let owner = account.id;
+    let changes = members.iter().map(|&delegate| Delegate { owner, delegate }.set(true)).collect();
+    put_new(context, account, changes).await
 }
 
 /// Replaces the editable fields of a user.

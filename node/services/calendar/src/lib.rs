@@ -25,6 +25,7 @@ mod read;
 mod room_booking;
 mod scheduling;
 mod stamps;
+mod subscriptions;
 mod transfer;
 mod uid;
 mod update;

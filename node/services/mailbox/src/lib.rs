@@ -5,12 +5,13 @@
 //! folders. [`FolderRights`] holds its decisions for all folders, for protocols that address
 //! messages by id. A [`MailboxWriter`] changes folders and messages with the rights of a view, and
 //! maintains shares, subscriptions, mail rules and the activity log of a shared mailbox. Decision 47
-//! lists its rules.
+//! lists its rules. An [`AccessUpdate`] changes the shares and the delegation of one grantee.
 //!
 //! [`news`] presents public mail folders as newsgroups, and [`snooze`] returns snoozed messages to
 //! the INBOX.
 #![forbid(unsafe_code)]
 
+mod access_update;
 mod activity_log;
 mod backend;
 mod error;
@@ -23,6 +24,7 @@ mod tests;
 mod view;
 mod writer;
 
+pub use access_update::{AccessError, AccessUpdate};
 pub use backend::MailboxBackend;
 pub use error::MailboxError;
 pub use folder_name::{ancestors, is_descendant};

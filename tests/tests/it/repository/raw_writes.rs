@@ -1,5 +1,6 @@
-//! Checks that code which acts for a user leaves the writing of folders, messages and objects to the
-//! mailbox and calendar services (decision 47). The check reads the source text.
+//! Checks that code which acts for a user leaves the writing of folders, messages, objects, shares,
+//! subscriptions and delegations to the mailbox and calendar services (decision 47). The check
+//! reads the source text.
 
 use std::{
     fs,
@@ -62,6 +63,16 @@ const WRITE_CALLS: &[&str] = &[
     "emails.create(",
 ];
 
+/// The code that builds the directory's changes of shares, subscriptions and delegations.
+const ACCESS_NAMES: &[&str] = &[
+    "Delegate { owner",
+    "Share::set",
+    "Share::subscribe",
+    "directory.share_changes",
+    "directory.unshare",
+    "initial_shares",
+];
+
 /// The receivers that have methods with the same names, but are not clients of the store.
 const OTHER_RECEIVERS: &[&str] = &["self", "calendar", "service"];
 
@@ -113,7 +124,7 @@ fn calls(code: &str, call: &str) -> bool {
 
 fn raw_writes(source: &str) -> Vec<&'static str> {
     let code = production_code(source);
-    let names = WRITE_NAMES.iter().filter(|name| mentions(&code, name));
+    let names = WRITE_NAMES.iter().chain(ACCESS_NAMES).filter(|name| mentions(&code, name));
     names.chain(WRITE_CALLS.iter().filter(|call| calls(&code, call))).copied().collect()
 }
 
@@ -130,7 +141,10 @@ fn only_services_write_folders_messages_and_objects() {
             }
         }
     }
-    assert!(found.is_empty(), "use MailboxWriter or CalendarService instead: {found:#?}");
+    assert!(
+        found.is_empty(),
+        "use MailboxWriter, AccessUpdate or CalendarService instead: {found:#?}"
+    );
 }
 
 #[test]
@@ -141,6 +155,11 @@ fn raw_writes_are_told_from_similar_code() {
         ("let removal = client.remove_object(folder, name);", true),
         ("client.put_object(ObjectPut { folder })", true),
         ("mod tests;\nmail.emails.create(new, None)", true),
+        ("vec![Share::set(owner, folder, who, None)]", true),
+        ("Share::subscribe(user, owner, folder, None)", true),
+        ("context\n    .directory\n    .share_changes(owner, folder, &all)", true),
+        ("Delegate { owner, delegate }.set(true)", true),
+        ("rights::share_changes(old, new); Delegate::MAX", false),
         ("Request::Moving(step); PeerRequest::Remove", false),
         ("list.append(&mut read().await); other().await", false),
         ("self.expunge(None).await", false),

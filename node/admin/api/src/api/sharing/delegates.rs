@@ -5,7 +5,8 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ColleagueView, DelegateInput};
-use posthouse_directory::{AccountId, Delegate};
+use posthouse_directory::AccountId;
+use posthouse_mailbox::{AccessError, AccessUpdate};
 use uuid::Uuid;
 
 use super::{
@@ -27,8 +28,7 @@ pub(super) fn find_delegate(
     let who = home.resolve_sharee(context, who)?;
     match context.directory.account(who) {
         Some(_) => Ok(who),
-        None => Err(Problem::invalid("who", "a delegate cannot be everyone or a whole domain")
-            .remedy("Specify individual users or groups.")),
+        None => Err(AccessError::NotAnAccount.into()),
     }
 }
 
@@ -38,14 +38,10 @@ async fn add_delegate(
     input: DelegateInput,
 ) -> Result<Json<Vec<ColleagueView>>, Problem> {
     let (owner, delegate) = (home.owner.id, find_delegate(context, home, &input.who)?);
-    if context.directory.delegates_of(owner).len() >= Delegate::MAX {
-        let text = format!("the limit of {} delegates or members is reached", Delegate::MAX);
-        return Err(
-            Problem::invalid("who", text).remedy("Add a group instead of individual users.")
-        );
-    }
+    let mut update = AccessUpdate::new(&context.directory, owner, delegate);
+    update.add_delegate()?;
     let note = format!("added the delegate {}", colleague_view(context, delegate).name);
-    home.apply(context, vec![Delegate { owner, delegate }.set(true)], note).await?;
+    update.apply(home.actor.clone(), home.audit_entry(context, &note)).await?;
     Ok(Json(delegates(context, owner)))
 }
 
@@ -55,11 +51,10 @@ async fn remove_delegate(
     delegate: Uuid,
 ) -> Result<StatusCode, Problem> {
     let (owner, delegate) = (home.owner.id, AccountId(delegate));
-    if !context.directory.delegates_of(owner).contains(&delegate) {
-        return Err(Problem::not_found("delegate or member"));
-    }
+    let mut update = AccessUpdate::new(&context.directory, owner, delegate);
+    update.remove_delegate()?;
     let note = format!("removed the delegate {}", colleague_view(context, delegate).name);
-    home.apply(context, vec![Delegate { owner, delegate }.set(false)], note).await?;
+    update.apply(home.actor.clone(), home.audit_entry(context, &note)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

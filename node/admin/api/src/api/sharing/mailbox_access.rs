@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use posthouse_directory::{Account, AccountId, Actor, Change, Share, ShareeError, ShareeScope};
+use posthouse_mailbox::AccessError;
 use posthouse_store::{
     Folder, FolderUse, MailboxId, Object, ObjectFolder, ObjectSelector, PUBLIC_FOLDERS, Request,
 };
@@ -151,9 +152,7 @@ impl MailboxAccess {
             };
         }
         match context.directory.resolve_sharee(&who, visibility) {
-            Ok(who) if who == self.owner.id => {
-                Err(Problem::invalid("who", "a user cannot share with their own account"))
-            }
+            Ok(who) if who == self.owner.id => Err(AccessError::Owner.into()),
             Ok(who) => Ok(who),
             Err(error) => Err(Problem::invalid("who", error.to_string()).remedy(match error {
                 ShareeError::NoMailbox(_) => "Specify individual users or groups.",
@@ -183,18 +182,21 @@ impl MailboxAccess {
         Ok(())
     }
 
-    /// Applies directory changes. An administrator's action is recorded in the audit log, while
-    /// users' changes to their own folders are private.
+    /// Returns the audit entry for an administrator's action. Users' changes to their own folders
+    /// are private.
+    pub(super) fn audit_entry(&self, context: &HttpContext, what: &str) -> Option<String> {
+        let owner_name = accounts::qualified_name(context, &self.owner);
+        self.administrator.is_some().then(|| format!("folders of {owner_name}: {what}"))
+    }
+
+    /// Applies directory changes together with their audit entry.
     pub(in crate::api) async fn apply(
         &self,
         context: &HttpContext,
         mut changes: Vec<Change>,
         what: String,
     ) -> Result<(), Problem> {
-        if self.administrator.is_some() {
-            let owner_name = accounts::qualified_name(context, &self.owner);
-            changes.push(Change::Audit(format!("folders of {owner_name}: {what}")));
-        }
+        changes.extend(self.audit_entry(context, &what).map(Change::Audit));
         if changes.is_empty() {
             return Ok(());
         }

@@ -84,10 +84,10 @@ async fn create_shared_mailbox(
     for delegate in &input.members {
         let delegate =
             find_delegate(&context, &home, delegate).map_err(|problem| problem.field("members"))?;
-        members.push(Delegate { owner: home.owner.id, delegate }.set(true));
+        members.push(delegate);
     }
-    let created =
-        users::put_new(&context.admin(&caller), Account::clone(&home.owner), members).await?;
+    let account = Account::clone(&home.owner);
+    let created = users::put_shared_mailbox(&context.admin(&caller), account, &members).await?;
     Ok((StatusCode::CREATED, Json(view(&context, &created))))
 }
 

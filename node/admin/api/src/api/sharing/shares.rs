@@ -6,6 +6,7 @@ use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{AccessLevel, ColleagueView, ShareInput, ShareView};
 use posthouse_directory::{AccountId, Share};
+use posthouse_mailbox::AccessUpdate;
 use uuid::Uuid;
 
 use super::mailbox_access::MailboxAccess;
@@ -65,17 +66,10 @@ async fn share(
         return Err(Problem::invalid("access", "free/busy access applies only to calendars"));
     }
     let (owner, who) = (home.owner.id, home.resolve_sharee(context, &input.who)?);
-    let requested = [(who, Some(input.access.into()))];
-    let Some(changes) = context.directory.share_changes(owner, folder, &requested) else {
-        let text = format!(
-            "the folder is already shared with the maximum of {} users and groups",
-            Share::MAX
-        );
-        return Err(Problem::invalid("who", text)
-            .remedy("Share it with a group instead of individual users."));
-    };
+    let mut update = AccessUpdate::new(&context.directory, owner, who);
+    update.share(folder, Some(input.access.into()))?;
     let note = format!("{} {} {what}", colleague_view(context, who).name, verb(input.access));
-    home.apply(context, changes, note).await?;
+    update.apply(home.actor.clone(), home.audit_entry(context, &note)).await?;
     Ok(Json(shares(context, owner, folder)))
 }
 
@@ -91,7 +85,9 @@ async fn unshare(
         return Err(Problem::not_found("share for this user or group"));
     }
     let note = format!("{} no longer has access to {what}", colleague_view(context, who).name);
-    home.apply(context, vec![Share::set(owner, folder, who, None)], note).await?;
+    let mut update = AccessUpdate::new(&context.directory, owner, who);
+    update.share(folder, None)?;
+    update.apply(home.actor.clone(), home.audit_entry(context, &note)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

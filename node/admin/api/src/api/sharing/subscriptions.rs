@@ -5,7 +5,9 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::ColleagueView;
-use posthouse_directory::{Account, AccountId, Share, ShareAccess};
+use posthouse_calendar::CalendarError;
+use posthouse_directory::{AccountId, Share, ShareAccess};
+use posthouse_store::Refusal;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -32,16 +34,6 @@ pub(crate) struct SubscriptionInput {
     subscribed: bool,
 }
 
-/// Returns whether the user can see the room in the address book and may book it.
-fn is_bookable(context: &HttpContext, user: &Account, room: AccountId) -> bool {
-    let only = context.directory.sharee_scope(user.domain).only_domain;
-    let is_visible = context.directory.entry(room).is_some_and(|entry| {
-        let room = entry.view();
-        room.is_in_address_book() && only.is_none_or(|only| only == room.domain)
-    });
-    is_visible && context.directory.may_book(user.id, room)
-}
-
 /// Lists the rooms and equipment that the caller may book, and whose calendars the caller may
 /// therefore see.
 #[operation(GET "/session/rooms", Authenticated, tag = "session")]
@@ -52,7 +44,7 @@ async fn own_rooms(
     let user = MailboxAccess::for_owner(&context, &caller)?.owner;
     let opened = context.directory.shared_with(user.id);
     let rooms = context.directory.rooms().into_iter();
-    let rooms = rooms.filter(|room| is_bookable(&context, &user, *room));
+    let rooms = rooms.filter(|room| context.calendar.is_bookable(&user, *room));
     let view = |room: ColleagueView| {
         let opened = opened.iter().find(|one| one.owner.0 == room.id);
         let access = opened.and_then(|opened| opened.access(Share::ALL));
@@ -76,25 +68,14 @@ async fn subscribe(
     PathParams((owner, folder)): PathParams<(Uuid, u64)>,
     Input(SubscriptionInput { subscribed }): Input<SubscriptionInput>,
 ) -> Result<StatusCode, Problem> {
-    let (user, owner) = (MailboxAccess::for_owner(&context, &caller)?.owner, AccountId(owner));
-    let missing = || Problem::not_found("folder or room");
-    // Shared folders are subscribed by default, and rooms are not. Store only deviations from these
-    // defaults, and only for folders that exist.
-    let setting = match (folder, subscribed) {
-        (Share::ALL, true) if is_bookable(&context, &user, owner) => Some(true),
-        (Share::ALL, true) => return Err(missing()),
-        (Share::ALL, false) | (_, true) => None,
-        (_, false) => {
-            let opened = context.directory.mailbox_access(user.id, owner);
-            opened.and_then(|opened| opened.access(folder)).ok_or_else(missing)?;
-            let owner_account = context.directory.account(owner).ok_or_else(missing)?;
-            MailboxAccess::for_administrator(&context, &caller, owner_account)?
-                .describe_folder(&context, folder)
-                .await?;
-            Some(false)
+    let user = MailboxAccess::for_owner(&context, &caller)?.owner;
+    let folder = (AccountId(owner), folder);
+    let actor = caller.actor.clone();
+    match context.calendar.set_subscribed_by_id(&user, actor, folder, subscribed).await {
+        Ok(()) => Ok(StatusCode::NO_CONTENT),
+        Err(CalendarError::Refused(Refusal::NoSuchFolder)) => {
+            Err(Problem::not_found("folder or room"))
         }
-    };
-    let change = Share::subscribe(user.id, owner, folder, setting);
-    context.directory.change(caller.actor.clone(), change).await?;
-    Ok(StatusCode::NO_CONTENT)
+        Err(error) => Err(error.into()),
+    }
 }
