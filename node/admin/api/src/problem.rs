@@ -364,7 +364,25 @@ pub(crate) struct Params<T>(pub(crate) T);
 
 #[cfg(test)]
 mod tests {
+    use posthouse_calendar::CalendarError;
+
     use super::*;
+
+    #[test]
+    fn calendar_failures_keep_the_codes_of_their_causes() {
+        let cases: [(CalendarError, u16, &str); 6] = [
+            (StoreError::Storage("full".into()).into(), 507, "storage"),
+            (StoreError::Damaged("checksum".into()).into(), 500, "internal"),
+            (StoreError::Unreachable("node 2".into()).into(), 503, "unavailable"),
+            (ChangeError::DiskFull.into(), 507, "storage"),
+            (ChangeError::NoQuorum(String::new()).into(), 503, "read_only"),
+            (CalendarError::contended(), 503, "unavailable"),
+        ];
+        for (error, status, code) in cases {
+            let problem = Problem::from(error);
+            assert_eq!((problem.status, &*problem.code), (status, code));
+        }
+    }
 
     #[test]
     fn account_conflicts_keep_their_public_codes() {

@@ -162,7 +162,9 @@ impl From<CalendarError> for SetError {
             CalendarError::LimitExceeded => {
                 Self::new("tooLarge", "The item exceeds a storage limit.")
             }
-            later @ CalendarError::Transient(_) => MethodError::from(later).into(),
+            later @ (CalendarError::Failed(_)
+            | CalendarError::Directory(_)
+            | CalendarError::Transient(_)) => MethodError::from(later).into(),
         }
     }
 }

@@ -39,6 +39,12 @@ pub enum CalendarError {
     /// The request or its response exceeds a limit.
     #[error("the request exceeds a limit")]
     LimitExceeded,
+    /// The store could not execute the request. A retry may succeed.
+    #[error(transparent)]
+    Failed(#[from] StoreError),
+    /// The directory did not accept a change of shares or subscriptions. A retry may succeed.
+    #[error(transparent)]
+    Directory(#[from] ChangeError),
     /// A retry may succeed. The reason is intended for the log.
     #[error("{0}")]
     Transient(String),
@@ -75,23 +81,11 @@ impl From<itip::SchedulingError> for CalendarError {
     }
 }
 
-impl From<StoreError> for CalendarError {
-    fn from(error: StoreError) -> Self {
-        Self::Transient(error.to_string())
-    }
-}
-
 impl From<CallError> for CalendarError {
     fn from(error: CallError) -> Self {
         match error {
             CallError::Refused(refusal) => refusal.into(),
             CallError::Failed(error) => error.into(),
         }
-    }
-}
-
-impl From<ChangeError> for CalendarError {
-    fn from(error: ChangeError) -> Self {
-        Self::Transient(error.to_string())
     }
 }

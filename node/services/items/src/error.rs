@@ -109,6 +109,8 @@ impl From<CalendarError> for ItemError {
     fn from(error: CalendarError) -> Self {
         match error {
             CalendarError::Refused(refusal) => refusal.into(),
+            CalendarError::Failed(error) => Self::Unavailable(error.to_string()),
+            CalendarError::Directory(error) => error.into(),
             CalendarError::Transient(reason) => Self::Unavailable(reason),
             CalendarError::Invalid(_) => Self::conversion("the item is not valid"),
             CalendarError::UnsupportedKind => Self::conversion("the folder is for another class"),

@@ -56,6 +56,8 @@ impl From<CalendarError> for Problem {
     fn from(error: CalendarError) -> Self {
         match error {
             CalendarError::Refused(refusal) => refusal.into(),
+            CalendarError::Failed(error) => error.into(),
+            CalendarError::Directory(error) => error.into(),
             CalendarError::Transient(text) => {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", text)
                     .remedy("Check whether the change was applied, and try again if it was not.")

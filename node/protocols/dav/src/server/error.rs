@@ -86,6 +86,8 @@ impl From<CalendarError> for DavError {
                 Self::RejectedWithReason((CALDAV, "valid-calendar-object-resource").into(), error)
             }
             CalendarError::LimitExceeded => Self::ResponseTooLarge,
+            CalendarError::Failed(error) => Self::Transient(error.to_string()),
+            CalendarError::Directory(error) => error.into(),
             CalendarError::Transient(error) => Self::Transient(error),
         }
     }
