@@ -55,7 +55,8 @@
 /// 38. The built-in DNS resolver.
 /// 39. The ACME challenge http-01.
 /// 40. Stored addresses that follow their accounts.
-pub const LEVEL: u32 = 40;
+/// 41. Drafts that keep their ids.
+pub const LEVEL: u32 = 41;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
