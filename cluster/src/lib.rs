@@ -56,7 +56,8 @@
 /// 39. The ACME challenge http-01.
 /// 40. Stored addresses that follow their accounts.
 /// 41. Drafts that keep their ids.
-pub const LEVEL: u32 = 41;
+/// 42. Invitations that carry attachments as MIME parts.
+pub const LEVEL: u32 = 42;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
