@@ -57,7 +57,8 @@
 /// 40. Stored addresses that follow their accounts.
 /// 41. Drafts that keep their ids.
 /// 42. Invitations that carry attachments as MIME parts.
-pub const LEVEL: u32 = 42;
+/// 43. Earlier versions of objects, for merging concurrent edits.
+pub const LEVEL: u32 = 43;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
