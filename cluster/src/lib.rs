@@ -58,7 +58,8 @@
 /// 41. Drafts that keep their ids.
 /// 42. Invitations that carry attachments as MIME parts.
 /// 43. Earlier versions of objects, for merging concurrent edits.
-pub const LEVEL: u32 = 43;
+/// 44. Reading a mailbox without its private messages.
+pub const LEVEL: u32 = 44;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
