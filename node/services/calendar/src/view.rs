@@ -84,9 +84,22 @@ impl CollectionView {
             None => "",
             Some(ShareAccess::Busy) => "-b",
             Some(ShareAccess::Read) => "-r",
+            Some(ShareAccess::Write) if self.shares_alarms() => "-wa",
             Some(ShareAccess::Write) => "-w",
+            Some(ShareAccess::Own) if self.shares_alarms() => "-oa",
             Some(ShareAccess::Own) => "-o",
         }
+    }
+
+    /// Returns whether the viewer sees and sets the alarms, which always remind the owner.
+    pub fn manages_alarms(&self) -> bool {
+        self.may_send && self.allows(ShareAccess::Write)
+    }
+
+    /// Returns whether the viewer manages the alarms of another account. When this changes, clients
+    /// must replace their copies, because saving one that lacks the alarms would remove them.
+    pub fn shares_alarms(&self) -> bool {
+        self.access.is_some() && self.manages_alarms() && !self.is_address_book()
     }
 
     /// Returns the resource name that the viewer sees. A viewer with free/busy access sees only a
@@ -109,8 +122,8 @@ impl CollectionView {
     pub fn visible_content(&self, object: &Object) -> Bytes {
         let (text, flags) = (object.content.clone().unwrap_or_default(), object.row.facts.flags);
         let is_hidden = self.is_redacted(object);
-        let is_same =
-            self.masking_key.is_none() && !is_hidden && flags & ObjectMetadata::ALARM == 0;
+        let hides_alarms = flags & ObjectMetadata::ALARM != 0 && !self.manages_alarms();
+        let is_same = self.masking_key.is_none() && !is_hidden && !hides_alarms;
         if self.access.is_none() || self.is_address_book() || is_same {
             return text;
         }

@@ -259,12 +259,10 @@ impl CalendarService {
         let sent = readdressed.unwrap_or(sent);
         let mut new = Calendar::parse(&sent)?;
         let has_duplicates = new.remove_duplicates();
-        let other = match (view.access, &old) {
-            // Alarms belong to the calendar's owner, so another user can neither add nor change
-            // them.
-            (Some(_), Some(old)) => Some(sharing::with_owner_alarms(&new, old, &zones)),
-            (Some(_), None) => Some(sharing::without_alarms(&new)),
-            (None, _) => has_duplicates.then(|| new.to_bytes()),
+        let other = match (view.manages_alarms(), &old) {
+            (false, Some(old)) => Some(sharing::with_owner_alarms(&new, old, &zones)),
+            (false, None) => Some(sharing::without_alarms(&new)),
+            (true, _) => has_duplicates.then(|| new.to_bytes()),
         };
         let other = other.map(Bytes::from);
         let calendar = other.as_deref().map_or(Ok(new), Calendar::parse)?;

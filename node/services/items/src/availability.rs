@@ -117,8 +117,7 @@ fn details(view: &CollectionView, object: &Object, instance: &Instance<'_>) -> D
         is_meeting: has_flag(ObjectMetadata::MEETING),
         is_recurring: has_flag(ObjectMetadata::RECURRING),
         is_exception: event.property("RECURRENCE-ID").is_some(),
-        // Only the owner sees the reminders of an event.
-        has_reminder: view.access.is_none() && event.components().any(|one| one.is("VALARM")),
+        has_reminder: view.manages_alarms() && event.components().any(|one| one.is("VALARM")),
         is_private: has_flag(ObjectMetadata::PRIVATE),
     }
 }

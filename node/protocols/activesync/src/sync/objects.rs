@@ -25,6 +25,8 @@ use crate::{
 /// document. The newest ones are sent.
 const MAX_OBJECTS: usize = 50_000;
 const INCOMPLETE_TASKS: u8 = 8;
+/// Distinguishes the access of a viewer who sees another account's reminders.
+const SHARES_ALARMS: u8 = 0x20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ObjectPosition {
@@ -66,7 +68,8 @@ impl Filter {
 }
 
 fn access_of(view: &CollectionView) -> Option<u8> {
-    view.access.map(|access| access as u8)
+    let alarms = if view.shares_alarms() { SHARES_ALARMS } else { 0 };
+    view.access.map(|access| access as u8 | alarms)
 }
 
 impl ObjectPosition {

@@ -159,8 +159,8 @@ pub(super) fn parse(context: &Context, folder: &ObjectFolder, edit: &Edit<'_>) -
         changed(edit, name, Element::bool_value).map(|flag| flag.map(Option::unwrap_or_default))
     };
     let (completed, reminder_is_set) = (time("CompleteDate")?, flag("ReminderIsSet")?);
-    // Other users do not see the owner's reminders, so what they send back must not remove them.
-    let is_owner = folder.view.access.is_none();
+    // What a user who does not see the reminders sends back must not remove them.
+    let manages_alarms = folder.view.manages_alarms();
     let reminder = if reminder_is_set == Some(false) { Some(None) } else { time("ReminderDueBy")? };
     let mut patch = TaskPatch {
         subject: edit.text("Subject"),
@@ -174,7 +174,7 @@ pub(super) fn parse(context: &Context, folder: &ObjectFolder, edit: &Edit<'_>) -
             .map(Option::unwrap_or_default),
         is_complete: flag("IsComplete")?.or(completed.map(|time| time.is_some())),
         completed: completed.flatten(),
-        reminder: reminder.filter(|_| is_owner),
+        reminder: reminder.filter(|_| manages_alarms),
         ..TaskPatch::default()
     };
     let first = changed(edit, "Recurrence", |value| parse_recurrence(value, &mut patch))?;
@@ -186,7 +186,7 @@ pub(super) fn parse(context: &Context, folder: &ObjectFolder, edit: &Edit<'_>) -
         body: BodyChange::parse(edit),
         replacement: common::parse_mime_content(edit)?,
         first: first.flatten(),
-        needs_reminder: is_owner && reminder_is_set == Some(true),
+        needs_reminder: manages_alarms && reminder_is_set == Some(true),
     };
     Ok(Box::new(|context, target| change.apply(context, target)))
 }

@@ -4,7 +4,7 @@ use posthouse_calendar::{
     CalendarError, CollectionView, FolderActor, NewFolder, NotifyScope,
     property::{self, PropertyName},
 };
-use posthouse_directory::{Share, ShareAccess};
+use posthouse_directory::{Preferences, Share, ShareAccess};
 use posthouse_store::Property;
 use serde_json::{Value, json};
 
@@ -82,8 +82,18 @@ fn folder_record(
         record["timeZone"] = json!(
             has_zone.and_then(|_| context.calendar_service.time_zones(view).default_iana_name())
         );
+        if view.shares_alarms() {
+            record["ownerReminders"] = owner_reminders(context, view);
+        }
     }
     record
+}
+
+/// Returns the only preference of the owner that a delegate may read.
+fn owner_reminders(context: &JmapContext, view: &CollectionView) -> Value {
+    let preferences = context.directory.get::<Preferences>(view.owner).ok().flatten();
+    let offset = preferences.as_ref().and_then(|all| all.0.get("defaultReminder")?.as_str());
+    json!({ "defaultReminder": offset })
 }
 
 pub(super) fn folder_records(

@@ -30,7 +30,7 @@ pub(super) enum Position {
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct ObjectPosition {
     /// See [`access`].
-    access: (bool, bool),
+    access: (Role, bool),
     /// The folder's modseq at the client's first request. Earlier deletions do not concern it.
     started: ModSeq,
     /// The last modseq at which the client had the whole folder.
@@ -41,10 +41,24 @@ pub(super) struct ObjectPosition {
     round: Option<(ModSeq, String)>,
 }
 
+/// The first two variants have the encoding of a `bool`, which earlier positions contain.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+enum Role {
+    Reader,
+    Writer,
+    /// A writer who also sees another account's reminders.
+    Delegate,
+}
+
 /// Returns the rights that affect how objects are rendered. A change of them does not alter any
 /// `ChangeKey`, so only a new start makes a client replace its copies.
-fn access(folder: &ObjectFolder) -> (bool, bool) {
-    (folder.check_writable().is_ok(), folder.view.sees_private)
+fn access(folder: &ObjectFolder) -> (Role, bool) {
+    let role = match folder.check_writable() {
+        Err(_) => Role::Reader,
+        Ok(_) if folder.view.shares_alarms() => Role::Delegate,
+        Ok(_) => Role::Writer,
+    };
+    (role, folder.view.sees_private)
 }
 
 impl Position {
