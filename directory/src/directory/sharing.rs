@@ -127,6 +127,12 @@ impl Directory {
         self.read(|index| index.acts_for(user, owner, now))
     }
 
+    /// Returns the accounts whose delegate `user` is, sorted by id. Shared mailboxes are excluded.
+    pub fn delegators_of(&self, user: AccountId) -> Vec<AccountId> {
+        let now = self.environment().clock.now();
+        self.read(|index| index.delegators(user, now)).into_iter().collect()
+    }
+
     /// Returns the owner of `address` if it is another account on whose behalf `user` may act.
     pub fn sends_for(&self, user: AccountId, address: &str) -> Option<AccountId> {
         let now = self.environment().clock.now();

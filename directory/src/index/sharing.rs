@@ -153,6 +153,16 @@ impl Index {
         all.filter(|grantee| self.entry(*grantee).is_some()).collect()
     }
 
+    /// See [`crate::Directory::delegators_of`].
+    pub(crate) fn delegators(&self, user: AccountId, now: Timestamp) -> BTreeSet<AccountId> {
+        let owners_of =
+            |one: AccountId| self.sharing.delegates.range((one, MIN_ID)..=(one, MAX_ID));
+        let owners = self.principals_of(user).into_iter().flat_map(owners_of).map(|pair| pair.1);
+        owners
+            .filter(|owner| !self.is_shared_mailbox(*owner) && self.acts_for(user, *owner, now))
+            .collect()
+    }
+
     /// See [`crate::Directory::shared_mailbox_members`]. The delegates of a person cannot open that
     /// person's mailbox.
     pub(crate) fn shared_mailbox_members(&self, account: AccountId) -> Vec<AccountId> {

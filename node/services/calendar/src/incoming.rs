@@ -212,10 +212,11 @@ impl ItipReceiver {
         invitation: &Invitation,
     ) -> Result<Vec<MailboxId>, CalendarError> {
         let is_trusted = invitation.is_internal || invitation.is_authenticated;
-        if !is_trusted || !invitation.is_scheduling || invitation.is_private {
+        if !is_trusted || invitation.audience.is_none() {
             return Ok(Vec::new());
         }
-        let delegates = self.expand_delegates(AccountId(mailbox.0));
+        let owner = AccountId(mailbox.0);
+        let mut delegates = self.expand_delegates(owner);
         if delegates.is_empty() {
             return Ok(delegates);
         }
@@ -224,7 +225,10 @@ impl ItipReceiver {
         let existing = self.find_event(mailbox, &invitation.uid).await?.and_then(|found| found.1);
         let is_private =
             existing.is_some_and(|object| object.row.facts.flags & ObjectMetadata::PRIVATE != 0);
-        Ok(if is_private { Vec::new() } else { delegates })
+        if is_private || invitation.is_private {
+            delegates.retain(|one| self.directory.sees_private_items(AccountId(one.0), owner));
+        }
+        Ok(delegates)
     }
 
     /// Returns a user's delegates, including the members of delegate groups.

@@ -12,6 +12,7 @@
 #![forbid(unsafe_code)]
 
 mod card_index;
+mod delegation;
 mod error;
 mod folder_changes;
 mod folders;

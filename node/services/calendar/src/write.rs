@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use posthouse_directory::{Account, AccountId};
+use posthouse_directory::{Account, AccountId, ShareAccess};
 use posthouse_groupware::{
     Calendar, Card, TimeZones, email_address, extract_metadata, imip, itip, sharing,
 };
@@ -279,6 +279,7 @@ impl CalendarService {
             let addresses = self.addresses_in(view.owner, &seen);
             if view.access.is_some() && old.is_none() {
                 self.check_organizer(viewer, &calendar, &addresses)?;
+                check_private_invitation(view, &calendar, &addresses)?;
             }
             let removed = self.state.removals.find(view.owner, &found.ident);
             let (stamp, sequence) = removed.map(|one| (one.stamp, one.sequence)).unzip();
@@ -393,6 +394,19 @@ impl CalendarService {
             return Ok(());
         }
         (self.send_policy)(viewer.clone(), to).await.map_err(CalendarError::SendDenied)
+    }
+}
+
+/// Rejects a private invitation that the viewer could add, but then neither read nor answer.
+fn check_private_invitation(
+    view: &CollectionView,
+    calendar: &Calendar<'_>,
+    owner: &[String],
+) -> Result<(), CalendarError> {
+    let is_invitation = itip::organizer(calendar).is_some_and(|one| !owner.contains(&one));
+    match is_invitation && !view.sees_private && sharing::is_private(calendar) {
+        true => Err(CalendarError::AccessDenied(ShareAccess::Write)),
+        false => Ok(()),
     }
 }
 

@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use posthouse_calendar::{CalendarService, NewContent, Update, WriteTarget, are_cheap};
+use posthouse_directory::{Account, AccountId};
 use posthouse_exchange::{
     appointment::Appointment,
     meeting::{self, MeetingMessage},
 };
 use posthouse_groupware::{Calendar, calendar_text, itip::ParticipationStatus};
-use posthouse_store::{Object, ObjectId, ObjectSelector, Uid};
+use posthouse_mailbox::MailboxView;
+use posthouse_store::{FolderUse, Object, ObjectId, ObjectSelector, Uid};
 
 use crate::{
     Class, ItemError, ItemSession, MailFolder, ObjectFolder, Result, mail, objects::OwnerContext,
@@ -95,7 +97,15 @@ pub async fn respond(
     meeting: Meeting<'_>,
     answer: &Answer,
 ) -> Result<(ObjectFolder, ObjectId)> {
-    let Target { calendar, stored, invitation } = find(session, meeting).await?;
+    respond_to(session, find(session, meeting).await?, answer).await
+}
+
+/// Like [`respond`], for a meeting that has been looked up.
+pub async fn respond_to(
+    session: &ItemSession,
+    Target { calendar, stored, invitation }: Target,
+    answer: &Answer,
+) -> Result<(ObjectFolder, ObjectId)> {
     let target = match stored {
         Some(object) => WriteTarget::existing(object),
         // Delivery may store the meeting at the same time.
@@ -123,7 +133,43 @@ pub async fn find(session: &ItemSession, meeting: Meeting<'_>) -> Result<Target>
     }
 }
 
-/// Finds the meeting in the calendars of the mailbox that received the invitation.
+/// Returns the account whose calendar an iTIP message in `folder` concerns. For a delegate's copy,
+/// this is not the owner of the folder.
+pub async fn addressee(
+    session: &ItemSession,
+    folder: &MailFolder,
+    itip: &str,
+) -> Result<Arc<Account>> {
+    let recipient = &folder.view.owner;
+    if folder.folder.purpose == FolderUse::Sent {
+        return Ok(recipient.clone());
+    }
+    let service = &session.service.calendar;
+    let owner = service.received_for(session.account().id, recipient, itip.as_bytes()).await?;
+    Ok(owner.unwrap_or_else(|| recipient.clone()))
+}
+
+/// Like [`addressee`], for displaying a message. The failure of another account's store must not
+/// stop the synchronisation of the folder.
+pub async fn displayed_addressee(
+    session: &ItemSession,
+    folder: &MailFolder,
+    itip: &str,
+) -> Arc<Account> {
+    addressee(session, folder, itip).await.unwrap_or_else(|_| folder.view.owner.clone())
+}
+
+fn open_mailbox(session: &ItemSession, owner: AccountId) -> Result<MailboxView> {
+    let user = session.account();
+    match owner == user.id {
+        true => Ok(MailboxView::for_owner(user.clone())),
+        false => {
+            MailboxView::shared(&session.service.directory, user.id, owner).ok_or(ItemError::Denied)
+        }
+    }
+}
+
+/// Finds the meeting in the calendars of the invitation's addressee.
 async fn find_by_invitation(
     session: &ItemSession,
     folder: &MailFolder,
@@ -133,10 +179,12 @@ async fn find_by_invitation(
     let read = move |_: &_| {
         let text = calendar_text(&message).ok_or(ItemError::NoSuchItem)?;
         let uid = Calendar::parse(text.as_bytes()).ok().and_then(|calendar| calendar.uid());
-        Ok::<_, ItemError>((uid.ok_or(ItemError::NoSuchItem)?, Some(text)))
+        Ok::<_, ItemError>((uid.ok_or(ItemError::NoSuchItem)?, text))
     };
-    let (uid, invitation) = session.service.calendar.compute(false, read).await?;
-    let mut calendars = session.object_folders(&folder.view).await?;
+    let (uid, text) = session.service.calendar.compute(false, read).await?;
+    let mailbox = open_mailbox(session, addressee(session, folder, &text).await?.id)?;
+    let invitation = Some(text);
+    let mut calendars = session.object_folders(&mailbox).await?;
     calendars.retain(|one| one.class() == Class::Calendar);
     for calendar in &calendars {
         if let Some(stored) =

@@ -2,7 +2,8 @@
 //! folder or to a meeting in a calendar.
 //!
 //! A client before 16.1 sends the reply itself. With 16.1 the server sends it, but only if the
-//! request has `SendResponse`.
+//! request has `SendResponse`. An earlier client can reply only in its user's name, so the server
+//! sends the reply for a delegate.
 
 use posthouse_groupware::itip::ParticipationStatus;
 use posthouse_items::{
@@ -71,7 +72,8 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Eleme
 /// Records a response, and returns the id of the calendar item unless the meeting is declined.
 async fn respond(session: &Session, request: &Element) -> Result<Option<String>> {
     let item = request.text_of(tags::RequestId).or_else(|| request.text_of(search::LongId));
-    let (item, answer) = (item.ok_or(Error::Malformed)?, parse(request, session.version())?);
+    let item = item.ok_or(Error::Malformed)?;
+    let mut answer = parse(request, session.version())?;
     // The item is looked up by its id alone, because Outlook sends the `CollectionId` of the calendar
     // with the id of a message.
     let collection = session.collection(collection_of(item)).await?;
@@ -80,7 +82,10 @@ async fn respond(session: &Session, request: &Element) -> Result<Option<String>>
         Collection::Objects(folder) => Meeting::Event(folder, folder.object_id(item)?),
         Collection::Empty(_) => return Err(Error::NoSuchItem),
     };
-    let (calendar, id) = meetings::respond(session, meeting, &answer).await?;
+    let target = meetings::find(session, meeting).await?;
+    let is_delegate = target.calendar.view.access.is_some() && target.calendar.view.may_send;
+    answer.sends_reply |= is_delegate && session.version() < Version::V16_1;
+    let (calendar, id) = meetings::respond_to(session, target, &answer).await?;
     Ok((answer.response != ParticipationStatus::Declined).then(|| calendar.server_id(id)))
 }
 

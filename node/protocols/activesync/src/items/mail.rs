@@ -36,13 +36,17 @@ pub(crate) async fn render(
         true => compute(session, &bytes, calendar_text).await?,
         false => None,
     };
+    let meeting = match calendar {
+        Some(text) => Box::pin(meeting_request::describe(session, folder, &text)).await,
+        None => None,
+    };
     let context = render::Context {
         version: session.version(),
         options: options.clone(),
         server_id: folder.server_id(item.uid),
         item: item.clone(),
         is_draft: is_draft(folder, item),
-        meeting: calendar.and_then(|text| meeting_request::describe(session, text.as_bytes())),
+        meeting,
     };
     Ok(compute(session, &bytes, move |bytes| context.render(bytes)).await?)
 }

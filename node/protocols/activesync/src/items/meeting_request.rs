@@ -8,12 +8,14 @@ use posthouse_exchange::{
     recurrence::date_of,
 };
 use posthouse_groupware::itip::ParticipationStatus;
+use posthouse_items::meetings;
 
 use super::{
     calendar::{Clock, busy_status, location, sensitivity, time_zone},
     recurrence,
 };
 use crate::{
+    collection::MailFolder,
     dates,
     request_line::Version,
     session::Session,
@@ -33,14 +35,24 @@ pub(crate) struct MeetingMessage {
 
 /// Describes the decoded `text/calendar` part of a message. Returns `None` if it is not a request,
 /// a cancellation or a response.
-pub(crate) fn describe(session: &Session, calendar: &[u8]) -> Option<MeetingMessage> {
+pub(crate) async fn describe(
+    session: &Session,
+    folder: &MailFolder,
+    calendar: &str,
+) -> Option<MeetingMessage> {
+    // Such a client would reply in the delegate's own name. The server replies for the owner.
+    let server_replies = session.version() < Version::V16_1 && {
+        let owner = meetings::displayed_addressee(session, folder, calendar).await;
+        session.service.directory.acts_for(session.account().id, owner.id)
+    };
     let zones = &session.server.calendar.zones;
     let context = Context { zones, now: session.now(), owner_addresses: &[], owner_name: "" };
-    describe_in(context, session.version(), calendar)
+    let mut message = meeting::MeetingMessage::read(calendar.as_bytes(), context)?;
+    message.appointment.is_response_requested &= !server_replies;
+    Some(render(&message, session.version(), context.now))
 }
 
-fn describe_in(context: Context<'_>, version: Version, calendar: &[u8]) -> Option<MeetingMessage> {
-    let message = meeting::MeetingMessage::read(calendar, context)?;
+fn render(message: &meeting::MeetingMessage, version: Version, now: i64) -> MeetingMessage {
     let message_class = match message.kind {
         MessageKind::Invitation | MessageKind::Update => "IPM.Schedule.Meeting.Request",
         MessageKind::Cancellation => "IPM.Schedule.Meeting.Canceled",
@@ -49,9 +61,9 @@ fn describe_in(context: Context<'_>, version: Version, calendar: &[u8]) -> Optio
         MessageKind::Response(ParticipationStatus::Declined) => "IPM.Schedule.Meeting.Resp.Neg",
     };
     let request = email::MeetingRequest
-        .of(schedule(&message, version, context.now).into_iter().flatten())
-        .with_all(identity(&message, version).into_iter().flatten());
-    Some(MeetingMessage { message_class, request })
+        .of(schedule(message, version, now).into_iter().flatten())
+        .with_all(identity(message, version).into_iter().flatten());
+    MeetingMessage { message_class, request }
 }
 
 /// Returns the elements up to `TimeZone`.
@@ -134,7 +146,11 @@ mod tests {
         );
         let zones = &TimeZones::default();
         let context = Context { zones, now: 1_798_761_600, owner_addresses: &[], owner_name: "" };
-        describe_in(context, version, text.as_bytes())
+        Some(render(
+            &meeting::MeetingMessage::read(text.as_bytes(), context)?,
+            version,
+            context.now,
+        ))
     }
 
     #[test]

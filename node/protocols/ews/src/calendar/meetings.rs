@@ -1,6 +1,7 @@
 //! Meeting messages, and the responses to them and to meetings in a calendar.
 
 use posthouse_calendar::{CalendarService, is_cheap_data};
+use posthouse_directory::{Account, AccountId};
 use posthouse_exchange::{
     appointment::{Context, Event, Response, Role},
     meeting::{MeetingMessage, MessageKind},
@@ -10,6 +11,7 @@ use posthouse_items::{
     Class, mail,
     meetings::{self, Answer, Meeting, Occurrence},
 };
+use posthouse_mailbox::MailboxView;
 use posthouse_store::ObjectSelector;
 
 use super::{
@@ -22,6 +24,7 @@ use crate::{
     error::{Error, Result},
     fields, items,
     lookup::{self, Item, MessageItem, ObjectItem},
+    messages,
     session::Session,
     shape::Shape,
     xml::{Element, ElementExt, Xml, t},
@@ -58,12 +61,8 @@ struct Linked {
 }
 
 /// Returns `None` if the text is not a request, a response or a cancellation.
-async fn describe(
-    session: &Session,
-    item: &MessageItem,
-    itip: String,
-) -> Result<Option<Described>> {
-    let (header, owner) = (Zone::of_header(session).ok().flatten(), item.folder.view.owner.id);
+async fn describe(session: &Session, owner: AccountId, itip: String) -> Result<Option<Described>> {
+    let header = Zone::of_header(session).ok().flatten();
     let is_cheap = is_cheap_data(itip.as_bytes());
     let read = move |service: &CalendarService| {
         let calendar = Calendar::parse(itip.as_bytes()).ok()?;
@@ -91,13 +90,13 @@ async fn describe(
     session.service.calendar.compute(is_cheap, move |service| Ok(read(service))).await
 }
 
-/// Looks for a meeting in the calendars of the mailbox that has its message.
+/// Looks for a meeting in the calendars of a mailbox.
 async fn link(
     session: &Session,
-    item: &MessageItem,
+    mailbox: &MailboxView,
     message: &MeetingMessage,
 ) -> Result<Option<Linked>> {
-    let folders = session.object_folders(&item.folder.view).await?;
+    let folders = session.object_folders(mailbox).await?;
     for folder in folders.iter().filter(|one| one.class() == Class::Calendar) {
         let selector = ObjectSelector::Uid(message.appointment.uid.clone());
         let Some(object) = folder.objects(session, selector, true).await?.pop() else { continue };
@@ -126,6 +125,33 @@ async fn link(
     Ok(None)
 }
 
+/// Like [`link`], for displaying a message. A delegate's copy is displayed even if the calendar of
+/// `owner` is closed or unavailable.
+async fn displayed_link(
+    session: &Session,
+    item: &MessageItem,
+    owner: AccountId,
+    message: &MeetingMessage,
+) -> Result<Option<Linked>> {
+    if owner == item.folder.view.owner.id {
+        return link(session, &item.folder.view, message).await;
+    }
+    let Some(mailbox) = session.mailbox(owner) else { return Ok(None) };
+    let linked = Box::pin(link(session, &mailbox, message));
+    Ok(session.in_shared_mailbox(&mailbox, linked).await.ok().flatten())
+}
+
+/// Returns the properties that identify a delegate's copy (MS-OXWSMTGS).
+fn delegation(session: &Session, item: &MessageItem, owner: &Account) -> Vec<Xml> {
+    let is_delegated = owner.id != item.folder.view.owner.id;
+    let mut fields = vec![t("IsDelegated").text(is_delegated)];
+    if is_delegated && let Some(address) = session.service.directory.address_of(owner) {
+        let mailbox = messages::mailbox(owner.display_name_or_login(), &address);
+        fields.push(t("ReceivedRepresenting").with(mailbox));
+    }
+    fields
+}
+
 /// Turns the element of a message that carries an iTIP message into a `MeetingRequest`,
 /// `MeetingResponse` or `MeetingCancellation`, with its `ItemClass`. Any other is returned unchanged.
 pub(crate) async fn describe_meeting(
@@ -135,12 +161,17 @@ pub(crate) async fn describe_meeting(
     shape: &Shape,
     mut element: Xml,
 ) -> Result<Xml> {
-    let Some(Described { message, sequence, mut fields }) = describe(session, item, itip).await?
+    let owner = meetings::displayed_addressee(session, &item.folder, &itip).await;
+    let Some(Described { message, sequence, mut fields }) =
+        describe(session, owner.id, itip).await?
     else {
         return Ok(element);
     };
-    let linked =
-        if shape.wants_any(FROM_CALENDAR) { link(session, item, &message).await? } else { None };
+    let linked = if shape.wants_any(FROM_CALENDAR) {
+        displayed_link(session, item, owner.id, &message).await?
+    } else {
+        None
+    };
     let is_outdated = linked.as_ref().is_some_and(|one| one.sequence > sequence);
     let own = linked.as_ref().map(|one| one.response).unwrap_or_default();
     let (name, class, response, actions) = classify(message.kind, own);
@@ -168,11 +199,11 @@ pub(crate) async fn describe_meeting(
     fields.extend(t("ResponseObjects").list(actions.chain(of_mail)));
     fields.extend([
         t("ItemClass").text(format!("IPM.Schedule.Meeting.{class}")),
-        t("IsDelegated").text(false),
         t("IsOutOfDate").text(is_outdated),
         t("HasBeenProcessed").text(linked.is_some()),
         t("ResponseType").text(response),
     ]);
+    fields.extend(delegation(session, item, &owner));
     fields.extend(appointment.updated.map(|time| t("DateTimeStamp").time(time)));
     fields.extend(linked.map(|one| Item::Object(one.item).id("AssociatedCalendarItemId")));
     element.children.retain(|old| fields.iter().all(|new| new.name != old.name));
@@ -283,10 +314,13 @@ async fn remove_cancelled(session: &Session, target: &Item) -> Result<()> {
         Item::Message(item) => {
             let bytes = mail::read(session, &item.folder, &item.item).await?;
             let itip = mail::compute(session, &bytes, calendar_text).await?;
-            let described = describe(session, item, itip.ok_or(INVALID_REFERENCE)?).await?;
+            let itip = itip.ok_or(INVALID_REFERENCE)?;
+            let owner = meetings::addressee(session, &item.folder, &itip).await?.id;
+            let mailbox = session.mailbox(owner).ok_or(Error::DENIED)?;
+            let described = describe(session, owner, itip).await?;
             let described = described.filter(|one| one.message.kind == MessageKind::Cancellation);
             let Described { message, sequence, .. } = described.ok_or(INVALID_REFERENCE)?;
-            match link(session, item, &message).await? {
+            match link(session, &mailbox, &message).await? {
                 Some(one) if one.sequence > sequence => {
                     let text = "The organizer has sent the meeting again since this cancellation.";
                     return Err(Error::of("ErrorCalendarMeetingRequestIsOutOfDate", text));

@@ -20,8 +20,8 @@ use crate::{
     xml::{Xml, format_time, t},
 };
 
-/// The properties that do not depend on the content of a message. `ResponseObjects` is not among
-/// them, because a meeting message has others.
+/// The properties that do not depend on the content of a message. `ResponseObjects` and
+/// `ReceivedRepresenting` are not among them, because a meeting message has others.
 const WITHOUT_CONTENT: &[&str] = &[
     "ItemId",
     "ParentFolderId",
@@ -40,7 +40,6 @@ const WITHOUT_CONTENT: &[&str] = &[
     "IsResend",
     "IsAssociated",
     "ReceivedBy",
-    "ReceivedRepresenting",
 ];
 /// Takes the place of a message that cannot be read, because Apple Mail crashes without content.
 const SUBSTITUTE: &[u8] = b"Subject: Damaged message\r\n\r\n\

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::{
     codec::{self, MethodError, Object, format_utc_date, limits},
-    server::{MethodCall, MethodResult},
+    server::{JmapAccount, MethodCall, MethodResult},
 };
 
 #[derive(Deserialize)]
@@ -51,6 +51,16 @@ fn parse_events(
     (objects.len() <= limits::MAX_IDS).then(|| objects.iter().filter_map(event).collect())
 }
 
+/// Describes the account for which the viewer handles a scheduling message as a delegate.
+async fn represented_account(
+    call: &MethodCall,
+    text: &[u8],
+) -> Result<Option<Value>, CalendarError> {
+    let service = &call.context.calendar_service;
+    let owner = service.received_for(call.viewer.id(), &call.account.owner, text).await?;
+    Ok(owner.map(|one| json!({ "accountId": JmapAccount::format_id(one.id), "name": one.display_name_or_login() })))
+}
+
 pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let (request, zones) = (
         codec::parse_arguments::<ParseRequest>(&arguments)?,
@@ -65,6 +75,7 @@ pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodRes
     }
     let (mut parsed, mut missing, mut not_parsable, mut bytes) =
         (Object::new(), Vec::new(), Vec::new(), 0);
+    let mut received_for = Object::new();
     for id in request.blob_ids {
         let Some(text) = super::record_set::read_blob(call, &id).await? else {
             missing.push(id);
@@ -73,6 +84,9 @@ pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodRes
         bytes += text.len();
         if bytes > MAX_SIZE {
             return Err(too_large());
+        }
+        if let Some(owner) = represented_account(call, &text).await? {
+            received_for.insert(id.clone(), owner);
         }
         let (zones, properties, blob_id) = (zones.clone(), request.properties.clone(), id.clone());
         let read = move |service: &CalendarService| {
@@ -89,7 +103,11 @@ pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodRes
     }
     let non_empty = |ids: Vec<String>| Some(ids).filter(|ids| !ids.is_empty());
     let parsed = Some(parsed).filter(|all| !all.is_empty());
-    Ok(
-        json!({ "parsed": parsed, "notFound": non_empty(missing), "notParsable": non_empty(not_parsable) }),
-    )
+    let mut response = json!({
+        "parsed": parsed, "notFound": non_empty(missing), "notParsable": non_empty(not_parsable),
+    });
+    if !received_for.is_empty() {
+        response["receivedFor"] = received_for.into();
+    }
+    Ok(response)
 }

@@ -8,9 +8,7 @@ use posthouse_groupware::{
 };
 
 use super::{ItipProcessor, invitation::account_at};
-
-/// The maximum number of invited groups and aliases that are expanded to find a member.
-const MAX_GROUP_LOOKUPS: usize = 50;
+use crate::delegation::MAX_GROUP_LOOKUPS;
 
 /// The result of [`ItipProcessor::merge`].
 type Merged = Result<(Vec<u8>, bool), IgnoreReason>;

@@ -7,6 +7,8 @@ use posthouse_groupware::{
     sharing,
 };
 
+use crate::delegation::Audience;
+
 /// What the MTA has established about the mail that carried an iTIP message.
 pub struct MessageOrigin {
     /// The address in the From field, in lower case.
@@ -36,6 +38,8 @@ pub struct Invitation {
     /// The method is REQUEST, ADD, REPLY or CANCEL, as opposed to an attached file that contains
     /// an event.
     pub(super) is_scheduling: bool,
+    /// Also set for the methods that change no calendar, such as COUNTER.
+    pub(super) audience: Option<Audience>,
     pub(super) is_private: bool,
     pub(super) is_internal: bool,
     pub(super) is_authenticated: bool,
@@ -55,6 +59,7 @@ impl Invitation {
             is_reply: is_method("REPLY"),
             invites_one: is_method("REQUEST") && itip::attendees(&calendar).len() < 2,
             is_scheduling: ["REQUEST", "ADD", "REPLY", "CANCEL"].into_iter().any(is_method),
+            audience: Audience::of(&calendar),
             is_private: sharing::is_private(&calendar),
             sender: origin.sender,
             is_internal: origin.is_internal,
