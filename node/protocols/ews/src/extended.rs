@@ -95,12 +95,27 @@ impl Subject<'_> {
         }
     }
 
-    /// Returns the stored values that the user may read. An occurrence has those of its series until
-    /// it is given its own.
+    /// Ignores privacy, which the write of the item itself has checked. That write may have made the
+    /// item private.
+    fn check_writable(self) -> Result<()> {
+        match self {
+            Self::Folder(folder) => client_data::check_access(folder, ShareAccess::Write),
+            Self::Item(item) => client_data::check_access(&item.folder(), ShareAccess::Write),
+        }
+    }
+
+    /// Returns the stored values that the user may read.
     fn stored(self, session: &Session) -> Values {
+        match self.check_access(ShareAccess::Read) {
+            Ok(()) => self.all_values(session),
+            Err(_) => Values::new(),
+        }
+    }
+
+    /// An occurrence has the values of its series until it is given its own.
+    fn all_values(self, session: &Session) -> Values {
         let (own, series) = self.keys();
         let found = own.get::<Properties>(session).or_else(|| series?.get(session));
-        let found = found.filter(|_| self.check_access(ShareAccess::Read).is_ok());
         found.map(|properties| properties.values).unwrap_or_default()
     }
 }
@@ -179,7 +194,7 @@ pub(crate) async fn store(
         return Ok(());
     }
     if !edits.is_empty() {
-        subject.check_access(ShareAccess::Write)?;
+        subject.check_writable()?;
     }
     // Another node may have just written the properties. Most items have none to carry over, so this
     // node's replica is enough to decide that while the directory has no quorum.
@@ -187,14 +202,14 @@ pub(crate) async fn store(
     if !edits.is_empty() {
         caught_up?;
     }
-    let old = subject.stored(session);
+    let old = subject.all_values(session);
     let mut values = old.clone();
     values.extend(previous.map(|previous| previous.stored(session)).unwrap_or_default());
     edits.into_iter().try_for_each(|change| apply(&mut values, change))?;
     if values == old {
         return Ok(());
     }
-    subject.check_access(ShareAccess::Write).and(check_size(&values))?;
+    subject.check_writable().and(check_size(&values))?;
     let written = session.service.env.clock.now().0;
     let mut changes = match values.is_empty() && series.is_none() {
         true => vec![Change::remove::<Properties>(key.bytes)],
