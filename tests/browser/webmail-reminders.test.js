@@ -158,6 +158,8 @@ scenario("a rule starts from a sender and picks its folder; out of office and th
   await page.getByRole("link", { name: "Out of office" }).click();
   await page.getByRole("switch", { name: "Send automatic replies" }).check({ force: true });
   await page.getByLabel("First day").fill("1/2/2099");
+  await page.getByLabel("Start time").fill("17:30");
+  await page.getByLabel("Last day").fill("1/7/2099");
   await page.getByRole("textbox", { name: "Reply text" }).focus();
   await page.keyboard.type("Away.");
   await page.keyboard.press("Shift+Home");
@@ -166,8 +168,9 @@ scenario("a rule starts from a sender and picks its folder; out of office and th
   await button("Save").click();
   await page.getByText("Saved", { exact: true }).waitFor();
   await eventually(async () => {
-    const { rules, away_html: html } = await (await anna.context.request.get(`${URL}/api/v1/session/rules`)).json();
+    const { rules, away_html: html, away_starts_at: startsAt, away_ends_at: endsAt } = await (await anna.context.request.get(`${URL}/api/v1/session/rules`)).json();
     assert.deepEqual([rules.away.from, rules.away.text, rules.rules.length], ["2099-02-01", "Away.", 1]);
+    assert.deepEqual([startsAt, endsAt], ["2099-02-01T16:30:00Z", "2099-07-01T22:00:00Z"]);
     assert.match(html, /<b>Away\.<\/b>/);
   });
 

@@ -2,8 +2,9 @@
 import { type KeyboardEvent, lazy, type ReactElement, useState } from "react";
 
 import { t } from "../../shared/language";
+import { DAY } from "../../shared/local-time";
 import { timeZone } from "../preferences";
-import { clockAt, DAY, momentOf, usualTimes } from "./send-times";
+import { clockAt, momentOf, usualTimes } from "./send-times";
 
 // With a static import, the editor's script would list every file that these fields need.
 const loadFields = () => import("../groupware/date-input");

@@ -1,16 +1,9 @@
 // Converts between instants and local times in the user's time zone, for scheduled sending.
+import { DAY, fromLocalTime, toLocalTime } from "../../shared/local-time";
 import { timeZone } from "../preferences";
 
-export const DAY = 24 * 3600_000;
-
-/** Returns the local date and time in ISO 8601 format, without seconds. */
-export const clockAt = (time: number): string => new Date(time).toLocaleString("sv-SE", { timeZone: timeZone() }).replace(" ", "T").slice(0, 16);
-
-export function momentOf(clock: string): Date {
-  const wanted = Date.parse(`${clock}Z`);
-  const nearer = (guess: number) => guess + wanted - Date.parse(`${clockAt(guess)}Z`);
-  return new Date(Number.isNaN(wanted) ? wanted : nearer(nearer(wanted)));
-}
+export const clockAt = (time: number): string => toLocalTime(time, timeZone());
+export const momentOf = (clock: string): Date => fromLocalTime(clock, timeZone());
 
 /** Tomorrow morning and afternoon, and the morning of the next Monday. */
 export function usualTimes(): Date[] {

@@ -1,11 +1,12 @@
 import { useQuery } from "@tanstack/react-query";
 
-import { locale, t } from "../../shared/language";
+import { t } from "../../shared/language";
 import { call, type Got, set } from "../jmap/client";
 import { useNews } from "../jmap/news";
 import { complain } from "../notices";
 import { queries } from "../queries";
 import { focusContent } from "../shell/focus";
+import { longTime } from "./words";
 
 /** RFC 8621 §8. */
 interface VacationResponse { isEnabled: boolean; fromDate: string | null; toDate: string | null }
@@ -26,8 +27,7 @@ export function OutOfOfficeBanner() {
     focusContent();
     await refetch();
   };
-  // The period consists of whole days in UTC, and its end is exclusive.
-  const date = reply.toDate && new Date(end - 1).toLocaleDateString(locale, { day: "numeric", month: "long", timeZone: "UTC" });
+  const date = reply.toDate && longTime(reply.toDate);
   return (
     <p className="mail-banner" role="status">
       {date ? t("Automatic replies are on until {date}.", { date }) : t("Automatic replies are on.")}

@@ -14,13 +14,13 @@ import { Listing } from "../parts/listing";
 import { Page } from "../parts/page";
 import { Senders } from "../parts/senders";
 import { type Home, OWN } from "../parts/sharing/home";
+import { awayOf, AwayPeriod, type PeriodInputs } from "./away-period";
 import { FolderSelect } from "./folder-select";
 
 type Rules = Schemas["UserRules"];
 type Rule = Schemas["UserRule"];
 type Away = Schemas["Away"];
 type Action = Schemas["Action"];
-interface DateFieldProps { label: string; description: string; value: string; onChange: (date: string) => void }
 export interface ReplyFieldProps { label: string; away: Away; change: (next: Partial<Away>) => void }
 
 const ACTIONS: { value: Action["do"]; label: string; asks?: string }[] = [
@@ -51,7 +51,7 @@ export function SortingPage({ rulesOnly, sender }: { rulesOnly?: boolean; sender
         {(found) => (
           <Stack gap="lg">
             <CustomScriptAlert view={found} />
-            {!rulesOnly && <AwayForm before={found.rules.away ?? {}} busy={save.isPending} save={(away) => save.mutateAsync({ ...found.rules, away })} />}
+            {!rulesOnly && <AwayForm before={awayOf(found)} busy={save.isPending} save={(away) => save.mutateAsync({ ...found.rules, away })} />}
             {appearance().allow?.rules !== false && (
               <RuleList home={OWN} sender={sender} rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
             )}
@@ -73,14 +73,14 @@ export function CustomScriptAlert({ view }: { view: Schemas["SortingView"] }) {
   );
 }
 
-export function AwayForm(props: { before: Away; busy: boolean; DateField?: ComponentType<DateFieldProps>; ReplyField?: ComponentType<ReplyFieldProps>; save: (away: Away) => Promise<unknown> }) {
+export function AwayForm(props: { before: Away; busy: boolean; periodInputs?: PeriodInputs; ReplyField?: ComponentType<ReplyFieldProps>; save: (away: Away) => Promise<unknown> }) {
   const [away, setAway, changed] = useDraft<Away>(props.before);
   const save = useMutation({ mutationFn: props.save });
   useUnsavedWarning(changed && !(save.isSuccess && save.variables === away));
   return (
     <Paper withBorder p="md" component="form" onSubmit={(event) => { event.preventDefault(); save.mutate(away); }}>
       <Stack>
-        <AwayFields before={props.before} away={away} set={setAway} DateField={props.DateField} ReplyField={props.ReplyField} />
+        <AwayFields before={props.before} away={away} set={setAway} periodInputs={props.periodInputs} ReplyField={props.ReplyField} />
         <ProblemAlert error={save.error} />
         <Group><Button type="submit" loading={props.busy}>{t("Save")}</Button>{save.isSuccess && save.variables === away && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>
       </Stack>
@@ -88,12 +88,10 @@ export function AwayForm(props: { before: Away; busy: boolean; DateField?: Compo
   );
 }
 
-const NativeDateField = ({ onChange, ...rest }: DateFieldProps): ReactElement => <TextInput type="date" {...rest} onChange={(e) => onChange(e.currentTarget.value)} />;
-
 const PlainReplyField = ({ label, away, change }: ReplyFieldProps): ReactElement => <Textarea label={label} required autosize minRows={4} value={away.text ?? ""} onChange={(e) => change({ text: e.currentTarget.value })} />;
 
-export function AwayFields({ before, away, set, DateField = NativeDateField, ReplyField = PlainReplyField }: {
-  before: Away; away: Away; set: (away: Away) => void; DateField?: ComponentType<DateFieldProps>; ReplyField?: ComponentType<ReplyFieldProps>;
+export function AwayFields({ before, away, set, periodInputs, ReplyField = PlainReplyField }: {
+  before: Away; away: Away; set: (away: Away) => void; periodInputs?: PeriodInputs; ReplyField?: ComponentType<ReplyFieldProps>;
 }) {
   const [apart, setApart] = useDraft(Boolean(before.outside));
   const change = (next: Partial<Away>) => set({ ...away, ...next });
@@ -105,10 +103,7 @@ export function AwayFields({ before, away, set, DateField = NativeDateField, Rep
       </Group>
       {away.enabled && (
         <>
-          <Group>
-            <DateField label={t("First day")} description={t("Leave blank to start now")} value={away.from ?? ""} onChange={(from) => change({ from })} />
-            <DateField label={t("Last day")} description={t("Leave blank for no end date")} value={away.until ?? ""} onChange={(until) => change({ until })} />
-          </Group>
+          <AwayPeriod away={away} change={change} inputs={periodInputs} />
           <TextInput label={t("Subject")} description={t("Leave blank to use the original subject")} value={away.subject ?? ""} onChange={(e) => change({ subject: e.currentTarget.value })} />
           <ReplyField label={apart ? t("Reply to colleagues") : t("Reply text")} away={away} change={change} />
           <Checkbox label={t("Reply only to colleagues")} checked={away.colleagues_only ?? false} onChange={(e) => change({ colleagues_only: e.currentTarget.checked })} />

@@ -3,6 +3,7 @@
 import { Fieldset, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
+import { awayOf } from "../../../shared/account/away-period";
 import { AwayFields, RuleList } from "../../../shared/account/sorting";
 import { api, Problem, type Schemas } from "../../../shared/api/client";
 import { lines } from "../../../shared/format";
@@ -28,7 +29,9 @@ function isForwarding(rule: Rule): boolean {
   return forwardsOnly && rule.conditions.length === 0 && rule.go_on && !rule.disabled && !rule.even_junk;
 }
 
-function split({ rules: { rules, away } }: View): Parts {
+function split(view: View): Parts {
+  const { rules } = view.rules;
+  const away = awayOf(view);
   const [first, ...others] = rules;
   if (!first || !isForwarding(first)) return { forwardTo: [], rules, away };
   return { forwardTo: first.actions.flatMap((action) => (action.do === "forward" ? [action.with] : [])), forwardingName: first.name, rules: others, away };
