@@ -198,9 +198,7 @@ def out_of_office(client: Client) -> None:
     start, end = "2040-07-01T08:00:00.000Z", "2040-07-15T16:00:00.000Z"
     client.set_oof(OofState.ENABLED_SCHEDULED, start_time=start, end_time=end, reply_message="Bin zurück im Juli.")
     found = client.get_oof()
-    # The server stores the period as whole days in UTC.
-    days = "2040-07-01T00:00:00.000Z", "2040-07-16T00:00:00.000Z"
-    check((found.state, found.start_time, found.end_time), (OofState.ENABLED_SCHEDULED, *days))
+    check((found.state, found.start_time, found.end_time), (OofState.ENABLED_SCHEDULED, start, end))
     check({(one.enabled, one.reply_message) for one in found.messages}, {(True, "Bin zurück im Juli.")})
     client.set_oof(OofState.DISABLED)
     check(client.get_oof().state, OofState.DISABLED)

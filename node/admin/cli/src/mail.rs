@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
+use jiff::Timestamp;
 use posthouse_api_types::{
     Correction, DnsRecordView, DnsRecords, DomainView, MessageEvent, MessageList, SpamTrainingInput,
 };
@@ -12,6 +13,7 @@ use posthouse_filter::{
     api::{ScriptText, UserRulesView},
     rules::SenderList,
 };
+use posthouse_mime::utc;
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
@@ -19,7 +21,7 @@ use super::{
     CliSession,
     output::{TableColumn, sanitized},
     recoverable_items::parse_time,
-    time::format_utc,
+    time::{format_utc, parse_instant},
 };
 
 const RECORDS: &[TableColumn<DnsRecordView>] = &[
@@ -98,8 +100,15 @@ pub enum RulesCommand {
         user: String,
         /// The text of the reply. If omitted, the reply is disabled.
         text: Option<String>,
-        /// Last day, such as 2026-12-24.
-        #[arg(long, requires = "text")]
+        /// When replies start, such as 2026-12-18T17:00+01:00. Without an offset, the time is in
+        /// this computer's time zone.
+        #[arg(long, requires = "text", value_parser = parse_instant)]
+        start: Option<Timestamp>,
+        /// When replies end, in the same format as --start.
+        #[arg(long, requires = "text", value_parser = parse_instant)]
+        end: Option<Timestamp>,
+        /// Last day in UTC, such as 2026-12-24.
+        #[arg(long, requires = "text", conflicts_with = "end")]
         until: Option<String>,
     },
 }
@@ -111,6 +120,11 @@ fn read(file: &Path) -> Result<String> {
             std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))
         }
     }
+}
+
+fn end_of_utc_day(text: &str) -> Result<i64> {
+    let day = utc::parse_date(text).context("--until must be a date such as 2026-12-24")?;
+    Ok(utc::unix_seconds(day) + 24 * 3600)
 }
 
 pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result<()> {
@@ -129,6 +143,11 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
                     "These rules are inactive because the Sieve script {by_hand:?} is active; \
                      --json shows it."
                 );
+            }
+            for (verb, time) in [("starts", &now.away_starts_at), ("ends", &now.away_ends_at)] {
+                if now.rules.away.enabled && !time.is_empty() {
+                    eprintln!("The out-of-office reply {verb} at {}.", sanitized(time));
+                }
             }
             let lines = serde_json::to_string_pretty(&json!(now.rules))?;
             for line in lines.lines() {
@@ -150,13 +169,19 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
                  deactivate it"
             )
         }
-        RulesCommand::Away { text, until, .. } => {
+        RulesCommand::Away { text, start, end, until, .. } => {
             let mut rules = now.rules.clone();
             rules.away.enabled = text.is_some();
             if let Some(text) = text {
                 rules.away.text = text.clone();
-                rules.away.from = String::new();
-                rules.away.until = until.clone().unwrap_or_default();
+                let start = start.map(|at| at.as_second());
+                let end = match until.as_deref().map(str::trim) {
+                    None | Some("") => end.map(|at| at.as_second()),
+                    Some(day) => Some(end_of_utc_day(day)?),
+                };
+                // Clearing the period makes both times explicit, so the server keeps no stored one.
+                rules.away.set_period(None, None);
+                rules.away.set_period(start, end);
             }
             json!(rules)
         }

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
-use jiff::{Span, Timestamp, ZonedDateTime, civil::DateTime, tz::TimeZone};
+use jiff::{Span, ZonedDateTime};
 use posthouse_api_types::{
     ItemSelectionInput, MailboxAuditAction, MailboxAuditEntryView, MailboxAuditList,
     RecoverableFolderList, RecoverableFolderView, RecoverableItemList, RecoverableItemView,
@@ -15,6 +15,7 @@ use serde_json::json;
 use super::{
     CliSession, format_utc,
     output::{TableColumn, sanitized},
+    time::parse_instant,
 };
 
 const ITEMS: &[TableColumn<RecoverableItemView>] = &[
@@ -136,8 +137,7 @@ Examples:
 /// Parses an absolute time, or a duration before now, into milliseconds since the Unix epoch.
 pub(super) fn parse_time(text: &str) -> Result<u64, String> {
     let ago = || ZonedDateTime::now().checked_sub(text.parse::<Span>().ok()?).ok();
-    let local = || text.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::system()).ok();
-    let at = text.parse::<Timestamp>().ok().or_else(|| Some(local().or_else(ago)?.timestamp()));
+    let at = parse_instant(text).ok().or_else(|| Some(ago()?.timestamp()));
     let at = at.ok_or("expected a time such as 2h, 3d, 2026-05-04 or 2026-05-04T14:30")?;
     Ok(u64::try_from(at.as_millisecond()).unwrap_or(0))
 }

@@ -120,6 +120,13 @@ pub struct UserRulesView {
     /// `rules`, so that a client which changes only the text does not store it again.
     #[serde(default)]
     pub away_html: String,
+    /// The start of the out-of-office reply in RFC 3339 format; empty if there is none. It is not
+    /// part of `rules`, so that it does not override a day that a client changes.
+    #[serde(default)]
+    pub away_starts_at: String,
+    /// The exclusive end of the out-of-office reply in RFC 3339 format; empty if there is none.
+    #[serde(default)]
+    pub away_ends_at: String,
 }
 
 /// When the administrator's mail rules last matched a message.

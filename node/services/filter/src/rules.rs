@@ -9,6 +9,7 @@ mod mail_rules;
 mod moved_addresses;
 mod out_of_office;
 mod policy;
+mod reply_period;
 mod script_store;
 pub mod sending_lock;
 mod sieve_actions;

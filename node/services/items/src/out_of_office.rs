@@ -1,7 +1,7 @@
 //! Reduces a client's out-of-office settings to the reply of the web UI and of JMAP.
 //!
-//! That reply has whole days in UTC, and one plain text for all external senders. A client
-//! that reads its settings receives what was stored.
+//! That reply has one plain text for all external senders. A client that reads its settings
+//! receives what was stored.
 
 use posthouse_exchange::{merge::is_same_text, message::html_to_text, note::is_rendering_of};
 use posthouse_filter::rules::OutOfOffice;

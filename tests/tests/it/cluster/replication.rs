@@ -630,7 +630,15 @@ fn tracking_logs_and_rate_limits_are_shared_across_nodes() {
         "{lines}"
     );
 
+    let period = || {
+        let shown = cluster.node(1).json(["rules", "show", "bob"]).unwrap();
+        [shown["away_starts_at"].clone(), shown["away_ends_at"].clone()]
+    };
+    let start = "--start=2998-12-24T00:00+01:00";
+    run_ok(1, &["rules", "away", "bob", "On holiday", start, "--end=2999-01-01T08:00+01:00"]);
+    assert_eq!(period(), ["2998-12-23T23:00:00Z", "2999-01-01T07:00:00Z"]);
     run_ok(1, &["rules", "away", "bob", "On holiday", "--until", "2999-01-01"]);
+    assert_eq!(period(), ["", "2999-01-02T00:00:00Z"]);
     let file = cluster.node(1).scratch().join("rules.json");
     fs::write(&file, run_ok(1, &["rules", "show", "bob"])).unwrap();
     run_ok(1, &["rules", "away", "bob"]);

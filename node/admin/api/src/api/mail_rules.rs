@@ -178,7 +178,10 @@ fn rules_view(context: &HttpContext, account: &Account) -> Json<UserRulesView> {
         custom.map(|script| (script.name.clone(), script.text.clone())).unwrap_or_default();
     let mut rules = rules.unwrap_or_default();
     let away_html = rules.away.html.take().unwrap_or_default();
-    Json(UserRulesView { rules, by_hand, text, away_html })
+    let [away_starts_at, away_ends_at] = rules.away.formatted_period();
+    rules.away.starts_at = None;
+    rules.away.ends_at = None;
+    Json(UserRulesView { rules, by_hand, text, away_html, away_starts_at, away_ends_at })
 }
 
 /// Generates the web UI's Sieve script and activates it. A hand-written script is deactivated but
@@ -189,7 +192,9 @@ async fn set_user_rules(
     account: &Account,
     mut wanted: UserRules,
 ) -> Result<Json<UserRulesView>, Problem> {
-    wanted.away.reconcile_html(&rules::out_of_office(&context.directory, account.id));
+    let stored = rules::out_of_office(&context.directory, account.id);
+    wanted.away.reconcile_html(&stored);
+    wanted.away.reconcile_period(&stored).map_err(|error| Problem::invalid("rules", &error))?;
     let owner = account.id.0;
     let is_empty = wanted == UserRules::default();
     let text = wanted.to_script().map_err(|error| Problem::invalid("rules", &error))?;

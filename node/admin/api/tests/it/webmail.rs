@@ -213,6 +213,27 @@ async fn forbidden_rules_are_rejected_but_out_of_office_is_allowed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn out_of_office_times_survive_a_client_that_knows_only_days() {
+    let node = node().await;
+    let mut anna = node.login("anna").await;
+    let rules = json!({"away": {
+        "enabled": true, "text": "Away",
+        "starts_at": "2027-07-10T00:00:00+02:00", "ends_at": "2027-07-17T08:00:00+02:00",
+    }});
+    let mut view = put(&mut anna, "session/rules", rules).await.json();
+    assert_eq!(view["rules"]["away"]["from"], "2027-07-09");
+    assert_eq!(view["away_ends_at"], "2027-07-17T06:00:00Z");
+
+    view["rules"]["away"]["until"] = json!("2027-07-20");
+    let view = put(&mut anna, "session/rules", view["rules"].take()).await.json();
+    assert_eq!(view["away_starts_at"], "2027-07-09T22:00:00Z");
+    assert_eq!(view["away_ends_at"], "2027-07-21T00:00:00Z");
+
+    let invalid = json!({"away": {"ends_at": "tomorrow"}});
+    assert_eq!(put(&mut anna, "session/rules", invalid).await.status, 422);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a32_cross_site_jmap_requests_are_rejected() {
     let node = node().await;
     let mut anna = node.login("anna").await;

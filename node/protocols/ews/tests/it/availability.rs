@@ -250,6 +250,8 @@ async fn settings_are_stored_in_the_shared_reply() {
     let reply = set(scheduled.clone() + &period("Duration", (start, end))).await;
     assert_eq!((&*reply.text, reply.html.as_deref()), ("I am away", Some(html)));
     assert_eq!((&*reply.from, &*reply.until), ("2027-02-01", "2027-02-03"));
+    let response = get_settings(&server.anna).await;
+    assert_eq!([response.get("StartTime"), response.get("EndTime")], ["2027-02-01T09:00:00Z", end]);
     assert_eq!(reply.outside, "Ask <brian@example.test>");
     assert_eq!(
         set(settings("Disabled", "All", "", "")).await,

@@ -102,6 +102,19 @@ async fn ids_convert_in_both_directions_if_the_user_may_read_them() {
 }
 
 #[tokio::test]
+async fn mail_tips_follow_the_exact_period() {
+    let server = TestServer::new().await;
+    let now = i64::try_from(server.directory.environment().clock.now().seconds()).unwrap();
+    for (start, end, count) in [(-7200, -3600, 0), (-3600, 3600, 1), (3600, 7200, 0)] {
+        let mut reply = OutOfOffice { enabled: true, ..OutOfOffice::default() };
+        reply.set_period(Some(now + start), Some(now + end));
+        server.change(set_out_of_office(&server.directory, server.ben.id, reply).unwrap()).await;
+        let tips = server.anna.ok(&mail_tips(&["ben@example.test"])).await;
+        assert_eq!(tips.all("OutOfOffice").len(), count, "{start} to {end}");
+    }
+}
+
+#[tokio::test]
 async fn mail_tips_show_a_current_reply_and_unknown_local_addresses() {
     let server = TestServer::new().await;
     let names = ["ben@example.test", "x@example.test", "postmaster@example.test", "x@other.test"];

@@ -64,7 +64,7 @@ fn set_error(error: OutOfOfficeError) -> SetError {
             format!("the limit of {MAX_SCRIPTS} scripts has been reached"),
         ),
         OutOfOfficeError::InvalidPeriod => {
-            SetError::invalid_property("toDate", "the value is before fromDate")
+            SetError::invalid_property("toDate", "the value must be after fromDate")
         }
         OutOfOfficeError::InvalidText(reason) => SetError::invalid_property("textBody", reason),
     }

@@ -276,7 +276,10 @@ async fn sieve_and_vacation_share_the_web_ui_script() {
     let (anna, one) = (&server.anna, json!("singleton"));
     let away = json!({ "isEnabled": true, "htmlBody": "<p>Back soon</p>", "toDate": "2027-01-06T12:00:00Z" });
     let server_set = update(anna, "VacationResponse", &one, away.clone()).await;
-    assert_eq!(server_set, json!({ "toDate": "2027-01-07T00:00:00Z", "textBody": "Back soon" }));
+    assert_eq!(server_set, json!({ "textBody": "Back soon" }));
+    assert_eq!(list(anna, "VacationResponse").await[0]["toDate"], away["toDate"]);
+    let reversed = json!({ "fromDate": "2027-01-06T13:00:00Z" });
+    assert_eq!(update(anna, "VacationResponse", &one, reversed).await["properties"][0], "toDate");
     let in_use = || active_script(&server.directory, anna.id.0).unwrap();
     let stored = UserRules::from_script(&in_use().text).unwrap().away;
     assert_eq!((stored.enabled, &*stored.until, &*stored.text), (true, "2027-01-06", "Back soon"));

@@ -2,13 +2,12 @@
 //! generates. All protocols share this one setting.
 
 use posthouse_directory::{AccountId, Change, Directory};
-use posthouse_mime::{html::to_text, utc};
+use posthouse_mime::html::to_text;
 
 use super::{
     MAX_SCRIPTS, OutOfOffice, StoredScript, UserRules, WEB_UI_SCRIPT, policy_violation, scripts,
 };
 
-const SECONDS_PER_DAY: i64 = 24 * 3600;
 /// The maximum size of the HTML version, of which the script holds up to three copies.
 const MAX_HTML_SIZE: usize = 32 << 10;
 const DEFAULT_TEXT: &str = "I am away and will read your message when I am back.";
@@ -20,26 +19,13 @@ pub enum OutOfOfficeError {
     Forbidden(String),
     /// The user already has [`MAX_SCRIPTS`] scripts.
     TooManyScripts,
-    /// The period ends before it starts.
+    /// The period does not end after it starts.
     InvalidPeriod,
     /// No valid script can be generated from the reply.
     InvalidText(String),
 }
 
 impl OutOfOffice {
-    /// Returns the start and the exclusive end of the period, in seconds since the Unix epoch. The
-    /// Sieve script evaluates dates in UTC, so each day starts at midnight UTC.
-    pub fn period(&self) -> (Option<i64>, Option<i64>) {
-        let start_of_day = |day: &str| utc::parse_date(day.trim()).map(utc::unix_seconds);
-        (start_of_day(&self.from), start_of_day(&self.until).map(|at| at + SECONDS_PER_DAY))
-    }
-
-    /// Sets the period to the whole days that contain the time from `start` to the exclusive `end`.
-    pub fn set_period(&mut self, start: Option<i64>, end: Option<i64>) {
-        let day = |at: Option<i64>| at.and_then(|at| utc::format(at, "%F")).unwrap_or_default();
-        (self.from, self.until) = (day(start), day(end.map(|at| at.saturating_sub(1))));
-    }
-
     /// Fails with a message for the user if the HTML version is too large.
     pub fn check_html_size(&self) -> Result<(), String> {
         match self.html.as_ref().is_some_and(|html| html.len() > MAX_HTML_SIZE) {
@@ -98,7 +84,7 @@ pub fn set_out_of_office(
     if known.is_none() && all.len() >= MAX_SCRIPTS {
         return Err(OutOfOfficeError::TooManyScripts);
     }
-    if !reply.until.is_empty() && reply.from > reply.until {
+    if reply.has_empty_period() {
         return Err(OutOfOfficeError::InvalidPeriod);
     }
     let (rules, was_active) = known.unwrap_or_default();
@@ -113,21 +99,4 @@ pub fn set_out_of_office(
         return Err(OutOfOfficeError::Forbidden(reason));
     }
     Ok(StoredScript { name: WEB_UI_SCRIPT.to_owned(), text, active }.put(user.0))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn period_is_widened_to_whole_days() {
-        let mut reply = OutOfOffice::default();
-        assert_eq!(reply.period(), (None, None));
-        reply.set_period(Some(SECONDS_PER_DAY + 3600), Some(3 * SECONDS_PER_DAY + 1));
-        assert_eq!((&*reply.from, &*reply.until), ("1970-01-02", "1970-01-04"));
-        let (start, end) = reply.period();
-        assert_eq!((start, end), (Some(SECONDS_PER_DAY), Some(4 * SECONDS_PER_DAY)));
-        reply.set_period(start, end);
-        assert_eq!(reply.period(), (start, end));
-    }
 }

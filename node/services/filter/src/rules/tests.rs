@@ -1,5 +1,6 @@
 mod extensions;
 mod html_reply;
+mod period;
 mod replies;
 
 use super::*;

@@ -61,10 +61,20 @@ pub struct UserRule {
 pub struct OutOfOffice {
     /// Whether the reply is sent.
     pub enabled: bool,
-    /// The first day, such as `2026-12-24`. If empty, replies start immediately.
+    /// The first day in UTC, such as `2026-12-24`. If empty, replies start immediately.
     pub from: String,
-    /// The last day. If empty, replies continue until they are turned off.
+    /// The last day in UTC. If empty, replies continue until they are turned off.
     pub until: String,
+    /// The exact start in RFC 3339 format, or an empty string to start immediately. It overrides
+    /// `from`. If it is omitted, the stored time is kept as long as `from` is unchanged. The API
+    /// returns it as `away_starts_at`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub starts_at: Option<String>,
+    /// The exclusive end in RFC 3339 format, or an empty string for no end. It overrides `until`.
+    /// If it is omitted, the stored time is kept as long as `until` is unchanged. The API returns
+    /// it as `away_ends_at`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ends_at: Option<String>,
     /// The subject. If empty, the subject of the incoming message is used with a prefix.
     pub subject: String,
     /// The reply to internal senders.
@@ -228,19 +238,7 @@ impl OutOfOffice {
         if self.text.trim().is_empty() {
             return Err("the out-of-office reply needs a text".to_owned());
         }
-        let mut tests = Vec::new();
-        for (day, how) in [(&self.from, "ge"), (&self.until, "le")] {
-            if day.trim().is_empty() {
-                continue;
-            }
-            let date = posthouse_mime::utc::parse_date(day.trim())
-                .ok_or_else(|| format!("{day:?} is not a valid date; use the format 2026-12-24"))?
-                .strftime("%F");
-            tests.push(format!("currentdate :value \"{how}\" \"date\" \"{date}\""));
-        }
-        if !self.from.is_empty() && !self.until.is_empty() && self.from > self.until {
-            return Err("the last day is before the first day".to_owned());
-        }
+        let mut tests = self.period_tests()?;
         // A `spamtest` value of 10 means that the message is definitely spam.
         tests.push("not spamtest :value \"ge\" :comparator \"i;ascii-numeric\" \"10\"".to_owned());
         let subject = match self.subject.trim() {

@@ -150,15 +150,15 @@ mod tests {
     }
 
     #[test]
-    fn get_returns_the_whole_days_that_were_stored() {
+    fn get_returns_the_times_that_were_set() {
         let set = |start: &str, end: &str| {
             let times = [tag::StartTime.text(start), tag::EndTime.text(end)];
             merge(&stored(), &tag::Set.of([tag::OofState.text(2)]).with_all(times))
         };
         let (early, late) = ("2027-02-01T09:00:00.000Z", "2027-02-03T17:00:00.000Z");
         let get = render(&set(early, late).unwrap(), false);
-        assert_eq!(get.text_of(tag::StartTime), Some("2027-02-01T00:00:00.000Z"));
-        assert_eq!(get.text_of(tag::EndTime), Some("2027-02-04T00:00:00.000Z"));
+        assert_eq!(get.text_of(tag::StartTime), Some(early));
+        assert_eq!(get.text_of(tag::EndTime), Some(late));
         assert_eq!(
             [set(late, early), set(early, "")],
             [Err(INVALID_ARGUMENTS), Err(INVALID_ARGUMENTS)]
