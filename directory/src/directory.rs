@@ -590,10 +590,12 @@ impl Directory {
         self.read(|index| index.may_send_as(user, address, now))
     }
 
-    /// Returns the sorted addresses of the non-wildcard aliases that expand only to `user`.
-    pub fn aliases_of(&self, user: AccountId) -> Vec<String> {
+    /// Returns the sender identities of an account: its [addresses](Self::addresses_of), followed
+    /// by the sorted non-wildcard aliases that expand only to it. Aliases are not published in the
+    /// address list.
+    pub fn own_addresses(&self, account: AccountId) -> Vec<String> {
         let now = self.inner.environment.clock.now();
-        self.read(|index| index.aliases_of(user, now)).into_iter().collect()
+        self.read(|index| index.own_addresses(account, now))
     }
 
     /// Returns the Send As permission of a group.

@@ -57,8 +57,21 @@ impl Index {
         self.acts_for(user, owner, now).then_some(owner)
     }
 
-    /// See [`crate::Directory::aliases_of`].
-    pub(crate) fn aliases_of(&self, user: AccountId, now: Timestamp) -> BTreeSet<String> {
+    /// See [`crate::Directory::own_addresses`].
+    pub(crate) fn own_addresses(&self, user: AccountId, now: Timestamp) -> Vec<String> {
+        let Some(account) = self.view(user) else { return Vec::new() };
+        let mut aliases = self.aliases_of(user, now);
+        // An alias that redirects the mail of another user or of a group does not own the address.
+        aliases.retain(|alias| {
+            self.may_send_as(user, alias, now)
+                && self.group_to_send_as(user, alias).is_none()
+                && !account.addresses().any(|own| own.eq_ignore_ascii_case(alias))
+        });
+        account.addresses().map(str::to_owned).chain(aliases).collect()
+    }
+
+    /// Returns the addresses of the non-wildcard aliases that expand only to `user`.
+    fn aliases_of(&self, user: AccountId, now: Timestamp) -> BTreeSet<String> {
         let mut found = BTreeSet::new();
         let Some(account) = self.view(user) else { return found };
         let mut keys: BTreeSet<String> =
@@ -191,6 +204,20 @@ mod tests {
             SettingChange { name: key::SUBADDRESS_SEPARATOR.into(), value: Some("\"x\"".into()) };
         let refused = fixture.run(Change::Set(bad)).unwrap_err().to_string();
         assert!(refused.starts_with("smtp.subaddress_sign must be one of \"+\""), "{refused}");
+    }
+
+    #[test]
+    fn own_addresses_end_with_the_aliases_that_belong_to_nobody_else() {
+        let mut fixture = fixture();
+        fixture.put(alias(36, "orders", &["sales"]));
+        for (number, name) in [(37, "carl"), (38, "outer"), (39, "a-b"), (40, "y*")] {
+            fixture.put(alias(number, name, &["anna"]));
+        }
+        let index = fixture.shared.index.read();
+        let account = index.view(id(10)).unwrap();
+        let aliases = ["orders@example.test", "sales@example.test"];
+        let expected: Vec<_> = account.addresses().chain(aliases).collect();
+        assert_eq!(index.own_addresses(id(10), NOW), expected);
     }
 
     #[test]

@@ -77,6 +77,18 @@ impl From<AccountEntry> for Person {
 }
 
 impl Person {
+    /// Converts an entry, and lists its aliases too if the user can send from them.
+    fn with_aliases(session: &Session, entry: &AccountEntry) -> Self {
+        let directory = &session.service.directory;
+        let user = session.account().id;
+        let mut person = Self::from(entry.clone());
+        if entry.id() == user || directory.acts_for(user, entry.id()) {
+            let addresses = directory.own_addresses(entry.id());
+            person.contact.fields.extend((0..3).map(Field::Email).zip(addresses));
+        }
+        person
+    }
+
     /// Adds the children of the schema's `EmailAddressType` for one of the person's addresses.
     fn mailbox_at(&self, element: Xml, address: &str) -> Xml {
         let (kind, id) = match (&self.origin, self.contact.is_group) {
@@ -160,7 +172,7 @@ async fn load(
         }
     }
     let person = |source: &&Source| match source {
-        Source::Directory(entry) => Some(entry.clone().into()),
+        Source::Directory(entry) => Some(Person::with_aliases(session, entry)),
         Source::Contact { id, .. } => contacts.get(id).cloned(),
     };
     Ok(found.iter().map(person).collect())

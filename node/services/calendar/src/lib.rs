@@ -98,9 +98,9 @@ impl CalendarService {
         i64::try_from(self.env.clock.now().0 / 1000).unwrap_or(0)
     }
 
-    /// Returns all addresses of an account, in lower case.
+    /// Returns the addresses and aliases of an account in lower case, the primary address first.
     pub fn addresses(&self, account: AccountId) -> Vec<String> {
-        self.directory.addresses_of(account).iter().map(|one| one.to_lowercase()).collect()
+        self.directory.own_addresses(account).iter().map(|one| one.to_lowercase()).collect()
     }
 
     /// Returns the participant addresses in `calendars` that belong to an account. An event can

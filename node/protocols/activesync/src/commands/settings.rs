@@ -48,7 +48,7 @@ async fn process(session: &Session, property: &Element) -> Result<Option<Element
         },
         (tag::UserInformation, Some(_), None) => {
             let account = session.account();
-            let addresses = session.server.directory.addresses_of(account.id);
+            let addresses = session.server.directory.own_addresses(account.id);
             Ok(Some(user_information(
                 session.version(),
                 account.display_name_or_login(),

@@ -15,6 +15,9 @@ pub enum PropertyValue<'a> {
     Text(Cow<'a, str>),
     /// Encoded hrefs, as in `current-user-principal`, `calendar-home-set` and `owner`.
     Hrefs(Vec<String>),
+    /// The hrefs of `calendar-user-address-set`. The first is marked as preferred, as iCloud does,
+    /// so that a client does not choose an alias as the organizer.
+    Addresses(Vec<String>),
     /// Empty elements, as in `resourcetype`, `schedule-calendar-transp` and
     /// `allowed-sharing-modes`.
     Names(Vec<StaticName>),
@@ -92,6 +95,12 @@ impl PropertyValue<'_> {
         match self {
             Self::Empty | Self::Text(_) | Self::Raw(_) => {}
             Self::Hrefs(hrefs) => hrefs.iter().for_each(|href| writer.text((DAV, "href"), href)),
+            Self::Addresses(hrefs) => {
+                if let Some((first, others)) = hrefs.split_first() {
+                    writer.text_with((DAV, "href"), &[("preferred", "1")], first);
+                    others.iter().for_each(|href| writer.text((DAV, "href"), href));
+                }
+            }
             Self::Names(names) => names.iter().for_each(|name| writer.empty(*name)),
             Self::Privileges(names) => write_privileges(writer, names),
             Self::AllPrivileges => write_privilege_tree(writer, &PRIVILEGES),

@@ -68,7 +68,12 @@ impl XmlWriter {
 
     /// Writes an element that contains text.
     pub fn text(&mut self, name: NameRef<'_>, text: &str) {
-        self.element(name, &[], |writer| write_text(&mut writer.out, text));
+        self.text_with(name, &[], text);
+    }
+
+    /// Writes an element that has attributes and contains text.
+    pub fn text_with(&mut self, name: NameRef<'_>, attributes: &[(&str, &str)], text: &str) {
+        self.element(name, attributes, |writer| write_text(&mut writer.out, text));
     }
 
     /// Writes an empty element.

@@ -73,7 +73,7 @@ impl DavContext {
                 true => account.name.clone(),
                 false => account.display_name.clone(),
             };
-            let addresses = self.directory.addresses_of(account.id);
+            let addresses = self.directory.own_addresses(account.id);
             return Some(Principal { id, name, addresses, kind: "INDIVIDUAL" });
         }
         let (domain, mut found) = (self.visible_domain(&viewer.account), None);
@@ -85,6 +85,15 @@ impl DavContext {
             false
         });
         found
+    }
+
+    /// Adds the aliases of a principal on whose behalf the viewer may act.
+    pub(super) fn with_aliases(&self, viewer: &Viewer, mut principal: Principal) -> Principal {
+        let owner = AccountId(principal.id);
+        if self.directory.acts_for(viewer.account.id, owner) {
+            principal.addresses = self.directory.own_addresses(owner);
+        }
+        principal
     }
 
     /// Returns the owner of a folder that is shared with the viewer, because `DAV:owner` must resolve

@@ -463,7 +463,7 @@ fn principal_property<'a>(
             let mut all = mailto(&principal.addresses);
             all.push(DavPath::Principal(principal.id).to_string());
             all.push(format!("urn:uuid:{}", principal.id));
-            PropertyValue::Hrefs(all)
+            PropertyValue::Addresses(all)
         }
         cal::CALENDAR_USER_TYPE => principal.kind.into(),
         cs::EMAIL_ADDRESS_SET => {

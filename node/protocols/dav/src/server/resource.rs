@@ -69,7 +69,7 @@ impl DavContext {
             DavPath::Principal(id) => {
                 let listed = self.find_principal(viewer, *id);
                 let principal = listed.or_else(|| self.find_folder_owner(viewer, *id));
-                LoadedResource::Principal(principal.ok_or_else(missing)?)
+                LoadedResource::Principal(self.with_aliases(viewer, principal.ok_or_else(missing)?))
             }
             DavPath::Home(home) => LoadedResource::Home(*home),
             DavPath::Inbox(_) => LoadedResource::Inbox(self.own_collections(viewer).await?),

@@ -1,6 +1,8 @@
 //! Tests invitations and replies, including those sent by delegates.
 
-use posthouse_directory::{AccountKind, AccountState, Delegate, ResourceInfo, ShareAccess};
+use posthouse_directory::{
+    AccountKind, AccountState, AliasInfo, Delegate, ResourceInfo, ShareAccess,
+};
 use posthouse_store::FolderUse;
 
 use crate::support::{TestServer, event, meeting};
@@ -218,4 +220,11 @@ async fn free_busy_cache_never_returns_stale_periods() {
     assert_eq!(times("02T1200", "03T0930").await, ["03T0900/03T0930"]);
     anna.put_event("a", "DTSTART:20900102T110000Z").await;
     assert_eq!(times("02T0000", "03T0000").await, ["02T1100/02T1200"]);
+
+    anna.put_event("b", "RRULE:FREQ=DAILY\nATTENDEE;PARTSTAT=DECLINED:mailto:sales@example.test")
+        .await;
+    assert_eq!(times("03T0000", "04T0000").await, ["03T0900/03T1000"]);
+    let alias = AccountKind::Alias(AliasInfo { targets: vec!["anna".into()] });
+    site.add_account("sales", alias, AccountState::Enabled).await;
+    assert!(times("03T0000", "04T0000").await.is_empty());
 }

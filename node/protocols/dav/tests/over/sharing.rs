@@ -1,8 +1,8 @@
 //! Tests shared folders and published calendars.
 
 use posthouse_directory::{
-    Account, AccountKind, AccountState, Change, Delegate, Publication, ResourceInfo, Share,
-    ShareAccess, User,
+    Account, AccountKind, AccountState, AliasInfo, Change, Delegate, Publication, ResourceInfo,
+    Share, ShareAccess, User,
 };
 use posthouse_store::{FolderUse, MailboxId, ObjectChange, Property, Request, Response};
 
@@ -285,4 +285,23 @@ async fn owner_of_every_listed_calendar_resolves() {
     site.change(Share::set(hidden.id, Share::ALL, ben.id, None)).await;
     let principal = format!("/dav/principals/{}/", hidden.id.0);
     assert_eq!(ben.propfind(&principal, "0", "<displayname/>").await.status, 404);
+}
+
+#[tokio::test]
+async fn address_set_has_aliases_for_those_who_can_send_from_them() {
+    let site = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &site;
+    let alias = AccountKind::Alias(AliasInfo { targets: vec!["anna".into()] });
+    site.add_account("sales", alias, AccountState::Enabled).await;
+    let principal = format!("/dav/principals/{}/", anna.id.0);
+    for (user, is_delegate, sees_alias) in
+        [(anna, false, true), (ben, false, false), (ben, true, true)]
+    {
+        if is_delegate {
+            site.change(Delegate { owner: anna.id, delegate: ben.id }.set(true)).await;
+        }
+        let text = user.propfind(&principal, "0", "<C:calendar-user-address-set/>").await.text;
+        assert!(text.contains(r#"preferred="1">mailto:anna@example.test<"#), "{text}");
+        assert_eq!(text.contains("href>mailto:sales@example.test<"), sees_alias, "{text}");
+    }
 }

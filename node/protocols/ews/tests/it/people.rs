@@ -2,8 +2,9 @@
 
 use axum::body::to_bytes;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, Change, Domain, DomainId, GroupInfo, Person, ResourceInfo,
-    ResourceKind, SettingChange, Share, ShareAccess, User, key, new_id,
+    Account, AccountId, AccountKind, AccountState, AliasInfo, Change, Delegate, Domain, DomainId,
+    GroupInfo, Person, ResourceInfo, ResourceKind, SettingChange, Share, ShareAccess, User, key,
+    new_id,
 };
 use posthouse_items::Class;
 
@@ -272,4 +273,20 @@ async fn rooms_of_a_domain_form_a_list() {
     assert_eq!(rooms.texts("EmailAddress"), ["oak@example.test", "pine@example.test"]);
     assert_eq!(server.anna.ok(&get_persona("oak@example.test")).await.get("PersonaType"), "Room");
     assert_eq!(server.anna.call("<GetRooms/>").await.codes(), [NO_RESULTS]);
+}
+
+#[tokio::test]
+async fn aliases_are_listed_for_those_who_can_send_from_them() {
+    let server = TestServer::new().await;
+    let alias = AccountKind::Alias(AliasInfo { targets: vec!["anna".into()] });
+    server.add_account("sales", alias, AccountState::Enabled).await;
+    let request = resolve("ReturnFullContactData='true'", "anna@example.test");
+    let sees_alias = async |user: &TestUser| {
+        let entries = user.ok(&request).await.texts("Entry");
+        entries.iter().any(|entry| entry.ends_with("sales@example.test"))
+    };
+    assert!(sees_alias(&server.anna).await);
+    assert!(!sees_alias(&server.ben).await);
+    server.change(Delegate { owner: server.anna.id, delegate: server.ben.id }.set(true)).await;
+    assert!(sees_alias(&server.ben).await);
 }

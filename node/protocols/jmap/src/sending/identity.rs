@@ -121,14 +121,15 @@ fn sender_addresses(
     let mut others: BTreeSet<_> = delegators.map(AccountId).chain(shared_owners).collect();
     others.retain(|other| directory.acts_for(user, *other));
     let mailboxes = std::iter::once(&user).chain(&others);
-    let mut aliases: Vec<_> = mailboxes.flat_map(|id| directory.aliases_of(*id)).collect();
+    let mut with_aliases: Vec<_> = mailboxes.flat_map(|id| directory.own_addresses(*id)).collect();
     let created = documents.values().filter_map(|document| document.get("email")?.as_str());
-    aliases.retain(|alias| !created.clone().any(|address| address.eq_ignore_ascii_case(alias)));
+    with_aliases
+        .retain(|alias| !created.clone().any(|address| address.eq_ignore_ascii_case(alias)));
     others.extend(directory.groups(user));
     let mut others: Vec<_> = others.into_iter().flat_map(|id| directory.addresses_of(id)).collect();
     others.sort();
     let mut seen = BTreeSet::new();
-    let all = directory.addresses_of(user).into_iter().chain(others).chain(aliases);
+    let all = directory.addresses_of(user).into_iter().chain(others).chain(with_aliases);
     all.filter(|address| seen.insert(address.to_lowercase())).collect()
 }
 

@@ -380,6 +380,10 @@ async fn alias_of_one_mailbox_is_an_identity_with_its_signature() {
     let identities = list(anna, "Identity").await;
     assert_eq!(pluck(&identities, "email"), json!(["anna@example.test", "sales@example.test"]));
     assert_eq!(pluck(&identities, "textSignature"), json!(["Anna", "Anna"]));
+    assert_eq!(
+        pluck(&list(anna, "ParticipantIdentity").await, "calendarAddress"),
+        json!(["mailto:anna@example.test", "mailto:sales@example.test"])
+    );
 
     update(anna, "Identity", &identities[1]["id"], json!({ "textSignature": "Sales" })).await;
     assert_eq!(pluck(&list(anna, "Identity").await, "textSignature"), json!(["Anna", "Sales"]));

@@ -100,7 +100,7 @@ impl ItipProcessor {
         let stored = stored.and_then(|text| Calendar::parse(text).ok());
         let named = stored.iter().chain([&incoming]).flat_map(itip::participants);
         let own = self.directory.own_addresses_among(request.room, named);
-        let mut all = self.directory.addresses_of(request.room);
+        let mut all = self.directory.own_addresses(request.room);
         all.iter_mut().for_each(|address| *address = address.to_lowercase());
         all.extend(own.iter().cloned());
         let account = self.directory.account(request.room);

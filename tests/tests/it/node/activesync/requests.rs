@@ -4,7 +4,7 @@ use anyhow::Result;
 use posthouse_tests::{
     activesync::{
         Connection, HttpResponse, INBOX, Phone,
-        tags::{air_sync, folders},
+        tags::{air_sync, folders, settings},
         wbxml,
     },
     node::TestNode,
@@ -68,5 +68,18 @@ fn invalid_requests_get_the_status_of_the_protocol() -> Result<()> {
         let status = response.at(&[air_sync::Collections, air_sync::Collection, air_sync::Status]);
         assert_eq!(status, Some(&air_sync::Status.text(expected)));
     }
+    Ok(())
+}
+
+#[test]
+fn user_information_lists_aliases() -> Result<()> {
+    let node = TestNode::start()?;
+    node.json(["alias", "add", "returns", "anna"])?;
+    let request = settings::Settings.of([settings::UserInformation.of([settings::Get.empty()])]);
+    let response = Phone::set_up(&node, "anna", "phone")?.send(&request)?;
+    let get = response.at(&[settings::UserInformation, settings::Get]).unwrap();
+    let list = get.at(&[settings::Accounts, settings::Account, settings::EmailAddresses]).unwrap();
+    assert!(list.all(settings::SMTPAddress).any(|one| one.as_text() == "returns@example.test"));
+    assert_eq!(list.text_of(settings::PrimarySmtpAddress), Some("anna@example.test"));
     Ok(())
 }

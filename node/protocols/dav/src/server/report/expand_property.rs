@@ -50,7 +50,11 @@ impl DavContext {
             };
             for ExpandedProperty { name, nested } in requested {
                 let value = self.property_value(viewer, &loaded.as_resource(), name.parts());
-                if let (Some(PropertyValue::Hrefs(hrefs)), false) = (value, nested.is_empty()) {
+                if let (
+                    Some(PropertyValue::Hrefs(hrefs) | PropertyValue::Addresses(hrefs)),
+                    false,
+                ) = (value, nested.is_empty())
+                {
                     pending.extend(hrefs.into_iter().map(|href| (href, nested.as_slice())));
                 }
             }
@@ -70,7 +74,9 @@ impl DavContext {
         let resource = resources.get(href)?.as_resource();
         let results = requested.iter().map(|ExpandedProperty { name, nested }| {
             let value = match self.property_value(viewer, &resource, name.parts()) {
-                Some(PropertyValue::Hrefs(hrefs)) if !nested.is_empty() => {
+                Some(PropertyValue::Hrefs(hrefs) | PropertyValue::Addresses(hrefs))
+                    if !nested.is_empty() =>
+                {
                     let responses = hrefs.into_iter().map(|href| {
                         let results = self.expanded(viewer, resources, &href, nested);
                         (href, results)
