@@ -90,7 +90,8 @@ fn check_scheduling(calendar: &Calendar<'_>, zones: &TimeZones) {
     let owner = CalendarOwner { addresses: &addresses, zones, now: NOW, previous_stamp: None };
     let Ok(scheduled) = itip::on_store(None, calendar, owner) else { return };
     for sent in &scheduled.messages {
-        let text = imip::build_email(sent, zones, 1_780_272_000, "<1@example.org>");
+        let text = imip::build_email_with_files(sent, zones, 1_780_272_000, "<1@example.org>");
+        assert!(crate::attachment::calendar_with_files(&text).is_some());
         assert!(
             text.split(|byte| *byte == b'\n').all(|line| line.len() < 998),
             "a line is too long"

@@ -8,6 +8,7 @@ use posthouse_mime::{
 };
 
 use crate::{
+    attachment::split_into_parts,
     calendar::Calendar,
     calendar_user,
     content_line::{Component, Property},
@@ -39,7 +40,32 @@ const SENDER_HEADER: &str = "X-Posthouse-Sender: calendar\r\n";
 /// Builds the complete email. `now` and `id` become its Date and Message-ID. Times without a known
 /// zone are shown in the default zone of `zones`.
 pub fn build_email(outgoing: &ItipMessage, zones: &TimeZones, now: i64, id: &str) -> Vec<u8> {
-    let calendar = Calendar::parse(&outgoing.object).ok();
+    build(outgoing, zones, now, id, None)
+}
+
+/// Builds the email like [`build_email`], but with the event's files as MIME parts, as Outlook
+/// sends them. Mail programs then show them, and they are not encoded twice.
+pub fn build_email_with_files(
+    outgoing: &ItipMessage,
+    zones: &TimeZones,
+    now: i64,
+    id: &str,
+) -> Vec<u8> {
+    let split = Calendar::parse(&outgoing.object).ok().and_then(|one| split_into_parts(&one));
+    build(outgoing, zones, now, id, split)
+}
+
+/// `split` is the result of [`split_into_parts`].
+fn build(
+    outgoing: &ItipMessage,
+    zones: &TimeZones,
+    now: i64,
+    id: &str,
+    split: Option<(Vec<u8>, Vec<Vec<u8>>)>,
+) -> Vec<u8> {
+    let (object, files) = split.unzip();
+    let object = object.as_deref().unwrap_or(&outgoing.object);
+    let calendar = Calendar::parse(object).ok();
     let item = calendar.as_ref().and_then(|calendar| calendar.items().next());
     let display_name = |address: &String| {
         let people = item.into_iter().flat_map(|item| item.properties());
@@ -66,21 +92,24 @@ pub fn build_email(outgoing: &ItipMessage, zones: &TimeZones, now: i64, id: &str
     if let Some(delegate) = &outgoing.sent_by {
         writer = writer.field("Sender", &format_mailbox("", delegate));
     }
+    let mut parts = body_parts(outgoing, object, &content);
+    parts.extend(files.unwrap_or_default());
     writer
         .field("To", &to)
         .text_field("Subject", &header_text(&content.subject))
         .field("Message-ID", id)
         .field("MIME-Version", "1.0")
-        .multipart("multipart/mixed", MIXED_BOUNDARY, body_parts(outgoing, &content))
+        .multipart("multipart/mixed", MIXED_BOUNDARY, parts)
 }
 
-fn body_parts(outgoing: &ItipMessage, content: &ReadableContent) -> Vec<Vec<u8>> {
+/// `object` is the content of the calendar part. The attached copy is complete in itself.
+fn body_parts(outgoing: &ItipMessage, object: &[u8], content: &ReadableContent) -> Vec<Vec<u8>> {
     let part = |content_type: &str, body: &[u8]| {
         MimeWriter::new().field("Content-Type", content_type).body(TransferEncoding::Base64, body)
     };
     let plain = part("text/plain; charset=UTF-8", content.to_plain_text().as_bytes());
     let calendar_type = format!("text/calendar; method={}; charset=UTF-8", outgoing.method.name());
-    let calendar = part(&calendar_type, &outgoing.object);
+    let calendar = part(&calendar_type, object);
     if outgoing.method.is_from_attendee() {
         // Return the parts of a reply unwrapped, because Outlook does not recognise a reply inside
         // `multipart/alternative`.

@@ -30,7 +30,7 @@ pub use outlook::{is_client_scheduled, with_server_scheduling};
 pub use partstat::{ParticipationStatus, with_partstat};
 pub use receive::{IgnoreReason, ReceiveResult, receive, receive_external};
 pub use refresh::refresh_attendees;
-pub use state::{next_stamp, with_last_sent};
+pub use state::{has_unsent_change, next_stamp, with_last_sent, with_unsent_change};
 pub use status::with_schedule_status;
 
 use crate::{

@@ -38,6 +38,15 @@ pub struct PropertyError {
     pub reason: &'static str,
 }
 
+/// The reason of a [`PropertyError`] for an object that would exceed [`crate::MAX_SIZE`].
+const TOO_LARGE: &str = "makes the item too large";
+
+impl PropertyError {
+    pub fn is_too_large(&self) -> bool {
+        self.reason == TOO_LARGE
+    }
+}
+
 /// A result whose error does not yet name the property. See [`PropertyError`].
 type ValueResult<T = ()> = Result<T, &'static str>;
 

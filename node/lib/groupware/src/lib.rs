@@ -13,10 +13,12 @@
 //! | Free/busy and resource booking | [`free_busy`], [`booking`] |
 //! | Scheduling | [`itip`] processes changes and incoming messages; [`imip`] builds the email |
 //! | JSCalendar and JSContact | [`js`] |
+//! | Files that are attached to events | [`attachment`] |
 //! | Shared calendars | [`sharing`] |
 //! | Import, export and revision comparison | [`ics_file`], [`split_cards`], [`latest_revision()`] |
 #![forbid(unsafe_code)]
 
+pub mod attachment;
 pub mod booking;
 mod calendar;
 mod calendar_part;

@@ -82,6 +82,7 @@ struct DavRequest {
     original_uri: Option<Uri>,
     headers: DavHeaders,
     scheduling_agent: SchedulingAgent,
+    discards_attachments: bool,
     /// The media type of the body.
     content_type: String,
     /// The charset parameter of the media type.
@@ -138,6 +139,12 @@ fn scheduling_agent(headers: &HeaderMap) -> SchedulingAgent {
     }
 }
 
+/// Recognises the clients that neither show the attachments of an event nor send them all back.
+fn discards_attachments(headers: &HeaderMap) -> bool {
+    let name = headers.get(header::USER_AGENT).map(HeaderValue::as_bytes).unwrap_or_default();
+    name.starts_with(b"CalDavSynchronizer") || name.starts_with(b"DAVx5")
+}
+
 fn media_type(headers: &HeaderMap) -> String {
     let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     let kind = kind.unwrap_or_default().split(';').next().unwrap_or_default();
@@ -184,6 +191,7 @@ impl DavContext {
             original_uri: parts.extensions.get::<Uri>().cloned(),
             headers,
             scheduling_agent: scheduling_agent(&parts.headers),
+            discards_attachments: discards_attachments(&parts.headers),
             content_type: media_type(&parts.headers),
             charset: charset(&parts.headers),
             body: read_body(&parts.headers, body, limit).await?,

@@ -14,7 +14,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use posthouse_cluster::Environment;
 use posthouse_directory::{AccountId, AccountKind, AccountState, Delegate, Directory};
 use posthouse_groupware::{
-    Calendar, TimeZones, extract_metadata,
+    Calendar, MAX_SIZE, TimeZones, extract_metadata,
     itip::{self, IgnoreReason, ReceiveResult},
 };
 use posthouse_store::{
@@ -144,7 +144,24 @@ impl ItipProcessor {
         invitation: &Invitation,
         stored: Option<&[u8]>,
     ) -> Result<CalendarUpdate, String> {
-        let incoming = invitation.event()?;
+        if let Some(Ok(complete)) = invitation.with_files.as_deref().map(Calendar::parse) {
+            let merged = self.merge_message(account, invitation, complete, stored)?;
+            // A change of one occurrence must take effect even if its files no longer fit.
+            if merged.0.len() <= MAX_SIZE {
+                return self.build_update(merged);
+            }
+        }
+        self.build_update(self.merge_message(account, invitation, invitation.event()?, stored)?)
+    }
+
+    /// Merges `incoming`, which is the event of `invitation`, like [`Self::merge`].
+    fn merge_message(
+        &self,
+        account: AccountId,
+        invitation: &Invitation,
+        incoming: Calendar<'_>,
+        stored: Option<&[u8]>,
+    ) -> Result<(Vec<u8>, bool), String> {
         let stored = stored.and_then(|text| Calendar::parse(text).ok());
         let sender =
             invitation.effective_sender(&self.directory).map_err(|reason| reason.to_string())?;
@@ -160,7 +177,7 @@ impl ItipProcessor {
                 invitation.is_internal,
             ),
         };
-        self.build_update(merged.map_err(|reason| reason.to_string())?)
+        merged.map_err(|reason| reason.to_string())
     }
 }
 

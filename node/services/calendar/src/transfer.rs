@@ -172,6 +172,7 @@ impl CalendarService {
                 text: text.clone(),
                 agent: SchedulingAgent::Unscheduled,
                 device: None,
+                keeps_attachments: false,
             };
             let checked = transfer.check_replaceable(current.as_ref());
             ready(checked.map(|()| (Update::Store(content), ())))

@@ -30,12 +30,14 @@ pub struct NewContent {
     pub agent: SchedulingAgent,
     /// The device that already has this content, and must not receive it back.
     pub device: Option<DeviceId>,
+    /// The client discards attachments, so those of the stored event are kept.
+    pub keeps_attachments: bool,
 }
 
 impl NewContent {
     pub fn new(text: impl Into<Bytes>, send_messages: bool) -> Self {
         let agent = if send_messages { SchedulingAgent::Server } else { SchedulingAgent::Nobody };
-        Self { text: text.into(), agent, device: None }
+        Self { text: text.into(), agent, device: None, keeps_attachments: false }
     }
 
     /// Returns the update that stores this content unless `current` already has it. A repeated

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use posthouse_directory::{Account, AccountId, ShareAccess};
 use posthouse_groupware::{
-    Calendar, Card, TimeZones, email_address, extract_metadata, imip, itip, sharing,
+    Calendar, Card, TimeZones, attachment, email_address, extract_metadata, imip, itip, sharing,
 };
 use posthouse_store::{
     BodyHash, DeviceId, Message, ModSeq, Object, ObjectId, ObjectMetadata, ObjectPut,
@@ -16,6 +16,9 @@ use crate::{
     CalendarError, CalendarService, CollectionView, NewContent, are_cheap, is_cheap_data, modified,
     scheduling::SchedulingAgent, stamps::Removal, uid::check_same_uid,
 };
+
+/// The cluster level from which every node copies the MIME parts of an invitation to its event.
+const FILE_PARTS_LEVEL: u32 = 42;
 
 /// The recipients who are notified of a removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,20 +89,27 @@ impl CalendarService {
         existing: Option<Object>,
         content: NewContent,
     ) -> Result<PutResult, CalendarError> {
-        let NewContent { text, agent, device } = content;
+        let NewContent { text, agent, device, keeps_attachments } = content;
         let replaced = existing.as_ref().map(|object| object.body);
         let mut precondition = replaced.map_or(Precondition::NotExists, Precondition::Body);
         let existing = match existing {
             None if view.access.is_none() => self.find_copy_of(view, &text).await?,
             existing => existing,
         };
+        let restored = match existing.as_ref().filter(|_| keeps_attachments) {
+            Some(stored) => self.with_stored_attachments(view, stored, text.clone()).await?,
+            None => None,
+        };
+        let is_restored = restored.is_some();
+        let text = restored.unwrap_or(text);
         let is_cheap = is_cheap_data(&text) && are_cheap(&existing);
         let (actor, target) = (viewer.clone(), view.clone());
         let prepare = move |service: &Self| match target.is_address_book() {
             true => service.prepare_card(existing.as_ref(), &text),
             false => service.prepare_event(&actor, &target, existing.as_ref(), text, agent),
         };
-        let prepared = self.compute(is_cheap, prepare).await?;
+        let mut prepared = self.compute(is_cheap, prepare).await?;
+        prepared.is_rewritten |= is_restored;
         check_delegate(view, &prepared.mail)?;
         if self.is_resource_calendar(view) {
             precondition = self.booking_precondition(view, name, replaced).await?;
@@ -107,6 +117,25 @@ impl CalendarService {
         }
         self.check_may_send(viewer, view, &prepared.mail).await?;
         self.commit_put(view, name, prepared, precondition, device).await
+    }
+
+    /// Returns an event with the attachments that its client has discarded, if there are any.
+    async fn with_stored_attachments(
+        self: &Arc<Self>,
+        view: &CollectionView,
+        stored: &Object,
+        sent: Bytes,
+    ) -> Result<Option<Bytes>, CalendarError> {
+        let is_cheap = is_cheap_data(&sent) && are_cheap([stored]);
+        let stored = stored.content.clone().unwrap_or_default();
+        let view = view.clone();
+        let restore = move |service: &Self| {
+            let Ok(old) = Calendar::parse(&stored) else { return Ok(None) };
+            let new = Calendar::parse(&sent)?;
+            let restored = attachment::restore(&new, &old, &service.time_zones(&view))?;
+            Ok::<_, CalendarError>(restored.map(Bytes::from))
+        };
+        self.compute(is_cheap, restore).await
     }
 
     /// Queues messages about an object, provided that it has not changed.
@@ -369,12 +398,11 @@ impl CalendarService {
             };
             let id = self.env.random.u128();
             let message_id = format!("<{id:032x}@{}>", self.host);
-            OutgoingMessage::new(
-                id,
-                &one.from,
-                &one.to,
-                imip::build_email(&one, zones, self.now(), &message_id),
-            )
+            let email = match self.stores.level() >= FILE_PARTS_LEVEL {
+                true => imip::build_email_with_files(&one, zones, self.now(), &message_id),
+                false => imip::build_email(&one, zones, self.now(), &message_id),
+            };
+            OutgoingMessage::new(id, &one.from, &one.to, email)
         };
         messages.into_iter().map(build_email).collect()
     }

@@ -8,7 +8,7 @@ use posthouse_exchange::{
     appointment::Appointment,
     meeting::{self, MeetingMessage},
 };
-use posthouse_groupware::{Calendar, calendar_text, itip::ParticipationStatus};
+use posthouse_groupware::{Calendar, attachment::calendar_with_files, itip::ParticipationStatus};
 use posthouse_mailbox::MailboxView;
 use posthouse_store::{FolderUse, Object, ObjectId, ObjectSelector, Uid};
 
@@ -177,7 +177,7 @@ async fn find_by_invitation(
 ) -> Result<Target> {
     let message = mail::read(session, folder, &folder.item(session, uid).await?).await?;
     let read = move |_: &_| {
-        let text = calendar_text(&message).ok_or(ItemError::NoSuchItem)?;
+        let text = calendar_with_files(&message).ok_or(ItemError::NoSuchItem)?;
         let uid = Calendar::parse(text.as_bytes()).ok().and_then(|calendar| calendar.uid());
         Ok::<_, ItemError>((uid.ok_or(ItemError::NoSuchItem)?, text))
     };

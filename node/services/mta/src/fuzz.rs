@@ -35,6 +35,8 @@ pub const TEXTS: &[&[u8]] = &[
 pub fn text(data: &[u8]) {
     if let Some(calendar) = posthouse_groupware::calendar_text(data) {
         assert!(calendar.chars().count() <= data.len());
+        let complete = posthouse_groupware::attachment::embed_parts(calendar.as_bytes(), data);
+        assert!(complete.is_none_or(|text| text.len() <= posthouse_groupware::MAX_SIZE));
     }
     let text = &*String::from_utf8_lossy(data);
     translation(text);

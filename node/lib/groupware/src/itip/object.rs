@@ -314,7 +314,7 @@ pub(super) fn attendee_lines<'t, 'c>(
 }
 
 /// Returns the components of an object, including time zones.
-pub(super) fn components_mut<'t, 'c>(
+pub(crate) fn components_mut<'t, 'c>(
     tree: &'t mut IcalCst<'c>,
 ) -> impl Iterator<Item = &'t mut IcalCst<'c>> + use<'t, 'c> {
     tree.items.iter_mut().filter_map(|item| match item {

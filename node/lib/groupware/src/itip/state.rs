@@ -24,6 +24,8 @@ const RECEIVED: &str = "X-POSTHOUSE-RECEIVED";
 const ATTENDEE_EXDATE: &str = "X-POSTHOUSE-ATTENDEE-EXDATE";
 /// The authenticated sender who delivered the invitation in the organizer's place.
 const SENDER: &str = "X-POSTHOUSE-SENDER";
+/// Marks a meeting with a change that the organizer's client will ask to be sent later.
+const UNSENT_CHANGE: &str = "X-POSTHOUSE-UNSENT-CHANGE";
 /// The maximum number of digests in [`RECEIVED`].
 const MAX_RECEIVED: usize = 32;
 /// The maximum number of [`ATTENDEE_EXDATE`] properties. Each one is checked against the recurrence
@@ -50,6 +52,21 @@ pub fn with_last_sent(object: &Calendar<'_>, stamp: i64, now: i64) -> Option<Vec
         changed.tree.set_property(LAST_SENT, &format_utc(stamp));
         changed.to_bytes()
     })
+}
+
+/// Returns whether a meeting has a change that its attendees have yet to receive.
+pub fn has_unsent_change(object: &Calendar<'_>) -> bool {
+    object.root().property(UNSENT_CHANGE).is_some()
+}
+
+/// Returns `object` with the mark of [`has_unsent_change`] set or removed.
+pub fn with_unsent_change(object: &Calendar<'_>, is_unsent: bool) -> Vec<u8> {
+    let mut changed = object.editable();
+    match is_unsent {
+        true => changed.tree.set_property(UNSENT_CHANGE, "TRUE"),
+        false => changed.tree.remove_property(UNSENT_CHANGE),
+    }
+    changed.to_bytes()
 }
 
 pub(super) fn last_sent(calendar: &Calendar<'_>) -> Option<i64> {

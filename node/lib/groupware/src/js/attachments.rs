@@ -5,10 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base64::{
-    Engine,
-    engine::general_purpose::{STANDARD, STANDARD_NO_PAD},
-};
+use base64::{Engine, engine::general_purpose::STANDARD};
 use ical::tree::{
     cst::{IcalCst, IcalItem},
     line::IcalLine,
@@ -20,26 +17,15 @@ use super::{
     convert::{entries, set_non_empty, text},
 };
 use crate::{
+    attachment::{DIGEST_LEN, digest, file_name, find, inline_line, is_inline},
     calendar::Calendar,
-    content_line::{Component, Property, set_parameter},
+    content_line::{Component, Property},
 };
 
 /// The total size of files that fits into an object after Base64 encoding and line folding.
 pub const MAX_ATTACHMENT_BYTES: usize = 14 << 20;
-/// The number of hexadecimal digits of a digest.
-const DIGEST_LEN: usize = 32;
 /// The member of a link that holds the content of a new attachment.
 const CONTENT: &str = "base64";
-/// The parameters for the file name: that of RFC 8607, Outlook's and Apple's.
-const NAME_PARAMETERS: [&str; 3] = ["FILENAME", "X-FILENAME", "X-APPLE-FILENAME"];
-
-fn is_inline(line: Property<'_>) -> bool {
-    line.is("ATTACH") && line.has_parameter("ENCODING", "BASE64")
-}
-
-fn digest(base64: &str) -> String {
-    blake3::hash(base64.as_bytes()).to_hex()[..DIGEST_LEN].to_owned()
-}
 
 /// Splits the blob id of an attachment into the id of its calendar object and its digest. Returns
 /// `None` for any other blob id.
@@ -51,11 +37,7 @@ pub fn split_attachment_id(blob_id: &str) -> Option<(&str, &str)> {
 
 /// Returns the content of the attachment with the digest `wanted`.
 pub fn attachment_content(calendar: &Calendar<'_>, wanted: &str) -> Option<Vec<u8>> {
-    let lines = calendar.items().flat_map(|item| item.properties()).filter(|line| is_inline(*line));
-    let base64 = lines.map(|line| line.value()).find(|value| digest(value) == wanted)?;
-    // Some clients indent continuation lines further, or omit the padding.
-    let is_data = |byte: &u8| *byte != b'=' && !byte.is_ascii_whitespace();
-    STANDARD_NO_PAD.decode(base64.bytes().filter(is_data).collect::<Vec<u8>>()).ok()
+    find(calendar, wanted).map(|file| file.content)
 }
 
 /// Adds the content to a link, so that an update can store it as an attachment.
@@ -71,11 +53,7 @@ pub(super) fn read(item: Component<'_>, object_id: &str, record: &mut Value) {
         let blob_id = format!("{object_id}_{key}");
         let mut link =
             json!({ "@type": "Link", "rel": "enclosure", "blobId": blob_id, "size": size });
-        set_non_empty(
-            &mut link,
-            "title",
-            NAME_PARAMETERS.iter().find_map(|name| line.parameter(name)),
-        );
+        set_non_empty(&mut link, "title", file_name(line));
         set_non_empty(&mut link, "contentType", line.parameter("FMTTYPE"));
         record["links"][key] = link;
     }
@@ -122,12 +100,5 @@ fn new_line(link: &Value) -> ValueResult<IcalLine<'static>> {
     let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
     let content = link[CONTENT].as_str().filter(|content| content.bytes().all(is_base64));
     let content = content.ok_or("refers to an attachment that does not exist")?;
-    let mut line = IcalLine::text("ATTACH", content.to_owned());
-    set_parameter(&mut line, "FMTTYPE", text(&link["contentType"])?);
-    set_parameter(&mut line, "ENCODING", "BASE64");
-    set_parameter(&mut line, "VALUE", "BINARY");
-    for name in NAME_PARAMETERS {
-        set_parameter(&mut line, name, text(&link["title"])?);
-    }
-    Ok(line)
+    Ok(inline_line(text(&link["title"])?, text(&link["contentType"])?, content))
 }

@@ -11,7 +11,7 @@ use posthouse_mime::ObjectKind;
 use serde_json::{Value, json};
 
 use super::{
-    PropertyError, component,
+    PropertyError, TOO_LARGE, component,
     convert::{set_non_empty, set_or_remove},
     in_property, participants, rule,
     times::{TimeFormat, format_local_time},
@@ -320,7 +320,7 @@ impl<'c> CalendarEntry<'c> {
             // Each new override copies the master component, which can be large.
             size += part.to_bytes().len();
             if size > 2 * MAX_SIZE {
-                return in_property("recurrenceOverrides", Err("makes the item too large"));
+                return in_property("recurrenceOverrides", Err(TOO_LARGE));
             }
             match own.and_then(|at| component_at(&mut calendar.tree, at)) {
                 Some(slot) => *slot = part.into_static(),

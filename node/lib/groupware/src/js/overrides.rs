@@ -7,7 +7,7 @@ use ical::tree::cst::{IcalCst, IcalItem};
 use serde_json::{Map, Value, json};
 
 use super::{
-    CalendarEntry, PropertyError, ValueResult, component, in_property, participants,
+    CalendarEntry, PropertyError, TOO_LARGE, ValueResult, component, in_property, participants,
     times::{format_local_time, parse_local_time, read_local_time},
 };
 use crate::{
@@ -134,7 +134,7 @@ impl CalendarEntry<'_> {
         let written = Calendar::parse(&text).ok();
         let after =
             written.as_ref().and_then(|written| CalendarEntry::new(written, self.reader.zones));
-        let after = in_property(NAME, after.ok_or("makes the item too large"))?;
+        let after = in_property(NAME, after.ok_or(TOO_LARGE))?;
         let mut dates = in_property(NAME, parse_overrides(&new[NAME]))?;
         let is_changed = |at: String| old[NAME][&at] != new[NAME][&at];
         if dates
@@ -156,7 +156,7 @@ impl CalendarEntry<'_> {
             dates.values().filter(|(_, patch)| patch.is_some_and(|all| !all.is_empty())).count();
         let count = patched.max(self.overrides_by_key.len());
         if count > MAX_COMPONENTS || count * series.to_string().len() > 3 * MAX_SIZE {
-            return in_property(NAME, Err("makes the item too large"));
+            return in_property(NAME, Err(TOO_LARGE));
         }
         if let Some(part) =
             component_at(&mut calendar.tree, self.base.0).filter(|_| self.has_master())

@@ -183,7 +183,12 @@ impl DavContext {
         };
         let edit = |current: Option<Object>| {
             let text = converted.as_ref().unwrap_or(&request.body).clone();
-            let content = NewContent { text, agent: request.scheduling_agent, device: None };
+            let content = NewContent {
+                text,
+                agent: request.scheduling_agent,
+                device: None,
+                keeps_attachments: request.discards_attachments,
+            };
             let checked = check_preconditions(&request, &view, current.as_ref());
             ready(checked.map(|()| (Update::Store(content), ())))
         };

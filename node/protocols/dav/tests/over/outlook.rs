@@ -99,3 +99,17 @@ async fn other_uses_of_schedule_agent_keep_their_meaning() {
 
     assert_eq!(write(&server, &ADD_IN, Some(event("m", ORGANIZED))).await, "REQUEST");
 }
+
+#[tokio::test]
+async fn only_a_client_that_knows_attachments_removes_them() {
+    let server = TestServer::new().await;
+    let file = "ATTACH;ENCODING=BASE64;VALUE=BINARY:YQ==";
+    write(&server, &[], Some(event("m", file))).await;
+    for (client, is_kept) in [(ADD_IN[0].1, true), ("DAVx5/4.4", true), ("Thunderbird/140", false)]
+    {
+        let edited = event("m", &format!("SUMMARY:{client}"));
+        write(&server, &[("user-agent", client)], Some(edited)).await;
+        let text = stored(&server).await;
+        assert!(text.contains(client) && text.contains(file) == is_kept, "{text}");
+    }
+}

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::body::Bytes;
 use posthouse_calendar::{CalendarError, CalendarService, CollectionView};
-use posthouse_groupware::{Calendar, js};
+use posthouse_groupware::{Calendar, attachment::embed_parts, js};
 use posthouse_store::{Object as StoredObject, ObjectId};
 use serde_json::Value;
 
@@ -46,10 +46,25 @@ pub(crate) async fn read(
         return service.compute(false, work).await;
     }
     let mail = MailAccount::open(context, viewer, account).await?;
-    let Some(text) = blobs::read(&mail, source).await? else { return Ok(None) };
+    let Some(text) = read_calendar(&mail, source).await? else { return Ok(None) };
     service
         .compute(false, move |_: &CalendarService| Ok::<_, MethodError>(extract(&text[..])))
         .await
+}
+
+/// Returns a blob in iCalendar format. If it is a part of a message, it includes the other parts
+/// to which it refers.
+pub(super) async fn read_calendar(
+    mail: &MailAccount,
+    id: &str,
+) -> Result<Option<Bytes>, MethodError> {
+    let Some(text) = blobs::read(mail, id).await? else { return Ok(None) };
+    let Some((parent, _)) = id.rsplit_once('-') else { return Ok(Some(text)) };
+    let message = blobs::read(mail, parent).await?.unwrap_or_default();
+    let embed = move |_: &CalendarService| {
+        Ok::<_, MethodError>(Some(embed_parts(&text, &message).map_or(text, Bytes::from)))
+    };
+    mail.context.calendar_service.compute(false, embed).await
 }
 
 async fn find_entry(

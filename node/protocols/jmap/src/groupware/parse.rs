@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use crate::{
     codec::{self, MethodError, Object, format_utc_date, limits},
+    mail::MailAccount,
     server::{JmapAccount, MethodCall, MethodResult},
 };
 
@@ -77,7 +78,8 @@ pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodRes
         (Object::new(), Vec::new(), Vec::new(), 0);
     let mut received_for = Object::new();
     for id in request.blob_ids {
-        let Some(text) = super::record_set::read_blob(call, &id).await? else {
+        let mail = MailAccount::from_call(call).await?;
+        let Some(text) = super::attachments::read_calendar(&mail, &id).await? else {
             missing.push(id);
             continue;
         };

@@ -351,3 +351,16 @@ async fn out_of_policy_booking_is_tentative_and_goes_to_managers() {
     assert_eq!(site.inbox("chen").await.len(), 2);
     wait_for_notes(&site, &["to the managers of the room. The booking is tentative"]).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn parts_of_an_invitation_become_attachments_of_the_event() {
+    let site = TestServer::new().await;
+    let people = "ORGANIZER:mailto:ben@example.test\nATTENDEE:mailto:anna@example.test";
+    let lines = format!("{}\n{people}\nATTACH:CID:1@x", day(3));
+    let parts = "Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\
+        Content-Type: text/plain; name=a.txt\r\nContent-ID: <1@x>\r\n\r\nagenda\r\n--b\r\nContent-Type";
+    let message = mail("ben@example.test", "REQUEST", "a", &lines).replace("Content-Type", parts);
+    submit(&site, "ben", "anna", &format!("{message}\r\n--b--\r\n")).await;
+    let event = stored_event(&site, id(&site, "anna"), "a").await;
+    assert!(event.contains("FILENAME=a.txt:YWdlbmRh\r\n"), "{event}");
+}

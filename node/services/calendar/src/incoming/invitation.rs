@@ -2,7 +2,7 @@
 
 use posthouse_directory::{AccountId, AccountKind, DeliveryTarget, Directory};
 use posthouse_groupware::{
-    Calendar,
+    Calendar, attachment,
     itip::{self, IgnoreReason},
     sharing,
 };
@@ -24,6 +24,8 @@ pub struct MessageOrigin {
 /// An iTIP request, reply or cancellation.
 pub struct Invitation {
     text: String,
+    /// The object with the files of the mail, if it refers to any. Rooms do not store them.
+    pub(super) with_files: Option<Vec<u8>>,
     pub(super) uid: String,
     /// The address in the From field.
     pub(super) address: String,
@@ -65,8 +67,14 @@ impl Invitation {
             is_internal: origin.is_internal,
             is_authenticated: origin.is_authenticated,
             address: origin.from,
+            with_files: None,
             text,
         })
+    }
+
+    /// Adds the parts of the mail to which the event refers as its attachments.
+    pub fn with_files_of(self, mail: &[u8]) -> Self {
+        Self { with_files: attachment::embed_parts(self.text.as_bytes(), mail), ..self }
     }
 
     /// Returns the iCalendar text.

@@ -57,7 +57,7 @@ impl ItipContent {
             None => return Self::Absent,
         };
         match found {
-            Ok(invitation) => Self::Invitation(Arc::new(invitation)),
+            Ok(invitation) => Self::Invitation(Arc::new(invitation.with_files_of(message))),
             Err(reason) => Self::Unusable(format!("into the mailbox. {}", unchanged_note(reason))),
         }
     }

@@ -151,6 +151,20 @@ pub(crate) const KINDS: &[Kind] = &[
         exists: |user| has_record(user, "CalendarEvent", &["Rowing", "2027-03-01T09:00:00"]),
     },
     Kind {
+        name: "Attachments of events",
+        since_level: 42,
+        lost_by: &[],
+        create: |user| {
+            let text = "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:test\r\nBEGIN:VEVENT\r\nUID:race\r\n\
+                DTSTAMP:20260101T000000Z\r\nDTSTART:20270302T090000Z\r\n\
+                ATTACH;ENCODING=BASE64;VALUE=BINARY;FILENAME=course.txt:YWdlbmRh\r\n\
+                END:VEVENT\r\nEND:VCALENDAR\r\n";
+            let file = user.file("race.ics", text)?;
+            user.cli(&format!("calendar import USER Sport {file}")).map(drop)
+        },
+        exists: |user| has_record(user, "CalendarEvent", &["course.txt", "\"size\":6"]),
+    },
+    Kind {
         name: "Tasks",
         since_level: 12,
         lost_by: &[],

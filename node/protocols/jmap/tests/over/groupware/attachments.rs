@@ -35,10 +35,11 @@ async fn attachments_are_stored_inline_and_served_as_blobs() {
     assert!(agenda["size"] == 6 && !record.to_string().contains("YWdlbmRh"), "{record}");
 
     // The invitation carries the file, which can be read and copied from the parsed message.
-    let (_, invitation) = server.spooled_invitations().await.remove(0);
-    assert!(invitation.contains("ENCODING=BASE64;VALUE=BINARY;FILENAME=a.txt"), "{invitation}");
+    let invitation = server.spooled_message(server.spool().await[0].id).await;
+    assert!(invitation.contains("a.txt") && invitation.contains("\r\nYWdlbmRh"), "{invitation}");
     let ben = typed_client(&server.ben, &server.ben, "CalendarEvent");
-    let blob = upload(&server.ben, invitation).await;
+    // The calendar follows the text and the HTML.
+    let blob = format!("{}-3", upload(&server.ben, invitation).await);
     let parsed = ben.call("parse", json!({ "blobIds": [blob] })).await;
     let links = json!({ "links": parsed["parsed"][&blob][0]["links"] });
     let copy = ben.create(event(&ben.for_type("Calendar").first_id().await, links)).await;

@@ -1,0 +1,130 @@
+//! The files that are attached to an event.
+//!
+//! A stored object contains each file inline (RFC 5545 §3.8.1.1), so the rights, the quota and the
+//! backups of the object cover it. In an invitation, a file is a MIME part to which the property
+//! refers by a `cid:` URI (RFC 6047 §5.1).
+
+mod mail;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    borrow::Cow,
+    collections::{HashMap, HashSet},
+};
+
+use base64::{Engine, engine::general_purpose::STANDARD_NO_PAD};
+use ical::tree::{cst::IcalItem, line::IcalLine};
+
+pub(crate) use self::mail::split_into_parts;
+pub use self::mail::{calendar_with_files, embed_parts};
+use crate::{
+    calendar::{Calendar, InvalidObjectError, MAX_SIZE},
+    content_line::{Component, Property, set_parameter},
+    date_time::TimeReader,
+    itip::object::components_mut,
+    recurrence::RecurrenceSet,
+    time_zone::TimeZones,
+};
+
+/// The number of hexadecimal digits of a digest.
+pub(crate) const DIGEST_LEN: usize = 32;
+/// The parameters for the file name: that of RFC 8607, Outlook's and Apple's.
+const NAME_PARAMETERS: [&str; 3] = ["FILENAME", "X-FILENAME", "X-APPLE-FILENAME"];
+
+pub(crate) fn is_inline(line: Property<'_>) -> bool {
+    line.is("ATTACH") && line.has_parameter("ENCODING", "BASE64")
+}
+
+/// Returns the text that identifies a file within its object.
+pub fn digest(base64: &str) -> String {
+    blake3::hash(base64.as_bytes()).to_hex()[..DIGEST_LEN].to_owned()
+}
+
+pub(crate) fn file_name(line: Property<'_>) -> Option<Cow<'_, str>> {
+    NAME_PARAMETERS.iter().find_map(|name| line.parameter(name))
+}
+
+fn decode(base64: &str) -> Option<Vec<u8>> {
+    // Some clients indent continuation lines further, or omit the padding.
+    let is_data = |byte: &u8| *byte != b'=' && !byte.is_ascii_whitespace();
+    STANDARD_NO_PAD.decode(base64.bytes().filter(is_data).collect::<Vec<u8>>()).ok()
+}
+
+/// An attached file. The name and the media type may be empty.
+pub struct AttachedFile {
+    pub name: String,
+    pub media_type: String,
+    pub content: Vec<u8>,
+}
+
+/// Returns the file whose [`digest`] begins with `prefix`, from any component of an object.
+pub fn find(calendar: &Calendar<'_>, prefix: &str) -> Option<AttachedFile> {
+    let mut lines = calendar.items().flat_map(|item| item.properties());
+    let line = lines.find(|line| is_inline(*line) && digest(&line.value()).starts_with(prefix))?;
+    Some(AttachedFile {
+        name: file_name(line).unwrap_or_default().into_owned(),
+        media_type: line.parameter("FMTTYPE").unwrap_or_default().into_owned(),
+        content: decode(&line.value())?,
+    })
+}
+
+/// Builds the property for a file. The name and the media type may be empty.
+pub(crate) fn inline_line(name: &str, media_type: &str, base64: &str) -> IcalLine<'static> {
+    let mut line = IcalLine::text("ATTACH", base64.to_owned());
+    set_parameter(&mut line, "FMTTYPE", media_type);
+    set_parameter(&mut line, "ENCODING", "BASE64");
+    set_parameter(&mut line, "VALUE", "BINARY");
+    for parameter in NAME_PARAMETERS {
+        set_parameter(&mut line, parameter, name);
+    }
+    line
+}
+
+/// Returns the event `new` with the attachments of `stored` that it lacks, or `None` if it has them
+/// all. A new override receives those of the series.
+pub fn restore(
+    new: &Calendar<'_>,
+    stored: &Calendar<'_>,
+    zones: &TimeZones,
+) -> Result<Option<Vec<u8>>, InvalidObjectError> {
+    let events = recurrence_ids(stored, zones).into_iter().zip(stored.components());
+    let known: HashMap<Option<i64>, Vec<IcalLine<'static>>> = events
+        .filter(|(_, item)| item.is("VEVENT"))
+        .map(|(id, item)| (id, attach_lines(item)))
+        .collect();
+    let mut changed = new.editable();
+    let mut added_bytes = 0_usize;
+    for (part, id) in components_mut(&mut changed.tree).zip(recurrence_ids(new, zones)) {
+        let lines = known.get(&id).or_else(|| known.get(&None));
+        let Some(lines) = lines.filter(|_| Component(part).is("VEVENT")) else { continue };
+        let present: HashSet<String> =
+            Component(part).properties_named("ATTACH").map(|line| digest(&line.value())).collect();
+        let is_missing = |line: &&IcalLine<'_>| !present.contains(&digest(&Property(line).value()));
+        let missing: Vec<_> = lines.iter().filter(is_missing).cloned().collect();
+        added_bytes += missing.iter().map(|line| line.to_string().len()).sum::<usize>();
+        if added_bytes > MAX_SIZE {
+            return Err(InvalidObjectError::TooLarge);
+        }
+        let end = part.items.iter().position(|item| matches!(item, IcalItem::Component(_)));
+        let end = end.unwrap_or(part.items.len());
+        part.items.splice(end..end, missing.into_iter().map(IcalItem::Prop));
+    }
+    Ok((added_bytes > 0).then(|| changed.to_bytes()))
+}
+
+/// Returns the recurrence ID of each of [`Calendar::components`].
+fn recurrence_ids(calendar: &Calendar<'_>, zones: &TimeZones) -> Vec<Option<i64>> {
+    let series = RecurrenceSet::new(calendar, zones);
+    let reader = TimeReader::new(calendar, zones);
+    calendar.components().map(|item| series.recurrence_id_of(item, &reader)).collect()
+}
+
+fn attach_lines(item: Component<'_>) -> Vec<IcalLine<'static>> {
+    let items = item.to_editable().into_static().items;
+    let lines = items.into_iter().filter_map(|item| match item {
+        IcalItem::Prop(line) if Property(&line).is("ATTACH") => Some(line),
+        _ => None,
+    });
+    lines.collect()
+}
