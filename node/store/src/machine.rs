@@ -9,6 +9,7 @@ pub(crate) mod fuzz;
 mod items;
 mod mailboxes;
 mod moves;
+mod object_versions;
 mod objects;
 mod quarantine;
 mod quota;
@@ -26,6 +27,9 @@ pub(crate) use emails::has_expired_uploads;
 #[cfg(test)]
 pub(crate) use emails::{MAX_EVENTS, MAX_FOLDER_EVENTS};
 pub(crate) use moves::export::export;
+#[cfg(test)]
+pub(crate) use object_versions::MAX_VERSIONS;
+pub(crate) use object_versions::has_expired_versions;
 pub(crate) use submissions::{held_body, submissions};
 #[cfg(test)]
 pub(crate) use sweep::BATCH_SIZE;

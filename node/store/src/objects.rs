@@ -158,6 +158,14 @@ pub enum ObjectSelector {
     /// The tombstones of objects that were deleted or moved away after a modseq. A moved object
     /// leaves a tombstone with a different id and the same `created`. Requires cluster level 11.
     DeletedSince(ModSeq),
+    /// The earlier versions of an object that are still kept, oldest first and in one page. The name
+    /// and the time range are those of the current version. Requires
+    /// [`crate::Request::VERSIONS_LEVEL`].
+    Versions {
+        id: ObjectId,
+        /// Selects only the version with this modseq, as a request for content must.
+        modseq: Option<ModSeq>,
+    },
 }
 
 /// Returns the last path segment that a removed user's calendar or address book has in the mailbox
@@ -268,6 +276,18 @@ pub enum ObjectChange {
         /// Whether an existing object with the new name is replaced.
         replace: bool,
         precondition: Precondition,
+    },
+    /// Like [`Self::Put`], but keeps the replaced version for [`ObjectSelector::Versions`]. Requires
+    /// [`crate::Request::VERSIONS_LEVEL`].
+    PutVersion {
+        folder: FolderId,
+        name: String,
+        object: Message,
+        facts: ObjectMetadata,
+        keep_schedule_tag: bool,
+        by: Option<DeviceId>,
+        precondition: Precondition,
+        mail: Vec<OutgoingMessage>,
     },
 }
 

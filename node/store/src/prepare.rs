@@ -118,7 +118,8 @@ fn take_messages(request: &mut Request) -> Vec<Message> {
         Request::SpoolUpdate { dsn: Some(report), .. } => vec![take(&mut report.message)],
         Request::ChangeObjects { change, .. } => {
             let (object, mail) = match change {
-                ObjectChange::Put { object, mail, .. } => (Some(take(object)), mail),
+                ObjectChange::Put { object, mail, .. }
+                | ObjectChange::PutVersion { object, mail, .. } => (Some(take(object)), mail),
                 ObjectChange::Remove { mail, .. } => (None, mail),
                 _ => return Vec::new(),
             };

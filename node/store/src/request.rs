@@ -576,6 +576,8 @@ impl Request {
     pub const REPEATABLE_LEVEL: u32 = 35;
     /// The minimum cluster level for events, tasks, notes and contacts.
     pub const OBJECTS_LEVEL: u32 = 10;
+    /// The minimum cluster level for the earlier versions of objects.
+    pub const VERSIONS_LEVEL: u32 = 43;
     /// The minimum cluster level for emails, threads and uploads.
     pub const EMAILS_LEVEL: u32 = 11;
     /// The maximum number of objects in one [`Response::Objects`], and the approximate maximum in

@@ -16,6 +16,7 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     Migration::Compatible(STEP_5),
     Migration::Compatible(STEP_6),
     Migration::Compatible(STEP_7),
+    Migration::Compatible(STEP_8),
 ];
 
 const STEP_1: &str = "
@@ -350,4 +351,22 @@ CREATE TABLE trail (
 );
 CREATE UNIQUE INDEX trail_by_number ON trail (mailbox, number);
 CREATE INDEX trail_by_time ON trail (mailbox, at, number);
+";
+
+/// Adds the earlier versions of objects. The table stays empty until all replicas support it.
+const STEP_8: &str = "
+CREATE TABLE object_versions (
+    mailbox     INTEGER NOT NULL,
+    object      INTEGER NOT NULL,
+    modseq      INTEGER NOT NULL,
+    schedule    INTEGER NOT NULL,
+    flags       INTEGER NOT NULL,
+    changed_by  INTEGER,
+    stored      INTEGER NOT NULL,
+    replaced    INTEGER NOT NULL,
+    size        INTEGER NOT NULL,
+    body        INTEGER NOT NULL,
+    PRIMARY KEY (mailbox, object, modseq)
+) WITHOUT ROWID;
+CREATE INDEX object_versions_by_time ON object_versions (replaced);
 ";

@@ -92,12 +92,15 @@ fn messages<'a>(call: &'a Call) -> Vec<RequestMessage<'a>> {
             ..
         }) => only(*id, &envelope.sender, &message.0, Vec::new(), recipients),
         Request::ChangeObjects {
-            change: change @ (ObjectChange::Put { mail, .. } | ObjectChange::Remove { mail, .. }),
+            change:
+                change @ (ObjectChange::Put { mail, .. }
+                | ObjectChange::PutVersion { mail, .. }
+                | ObjectChange::Remove { mail, .. }),
             ..
         } => {
             // In a `Put`, the object itself is message 0 of the request, so the outgoing messages
             // start at index 1.
-            let first = usize::from(matches!(change, ObjectChange::Put { .. }));
+            let first = usize::from(!matches!(change, ObjectChange::Remove { .. }));
             let outgoing = mail.iter().zip(first..).map(|(one, index)| RequestMessage {
                 index,
                 delivery: one.delivery,

@@ -136,19 +136,31 @@ impl MailboxClient<'_> {
         call!(self, request, Response::Done => ())
     }
 
-    /// Sends [`ObjectChange::Put`].
+    /// Sends [`ObjectChange::PutVersion`], or [`ObjectChange::Put`] below its level.
     pub async fn put_object(self, put: ObjectPut) -> CallResult<StoredObject> {
         let ObjectPut { folder, name, object, facts, keep_schedule_tag, by, precondition, mail } =
             put;
-        let change = ObjectChange::Put {
-            folder,
-            name,
-            object,
-            facts,
-            keep_schedule_tag,
-            by,
-            precondition,
-            mail,
+        let change = match self.route.supports(Request::VERSIONS_LEVEL) {
+            true => ObjectChange::PutVersion {
+                folder,
+                name,
+                object,
+                facts,
+                keep_schedule_tag,
+                by,
+                precondition,
+                mail,
+            },
+            false => ObjectChange::Put {
+                folder,
+                name,
+                object,
+                facts,
+                keep_schedule_tag,
+                by,
+                precondition,
+                mail,
+            },
         };
         let request = Request::ChangeObjects { mailbox: self.mailbox, change };
         call!(self, request, Response::Stored { id, modseq, schedule, is_new } => {

@@ -142,6 +142,7 @@ impl ApplyContext<'_> {
     /// reuse its row id.
     pub(super) fn erase_mailbox_metadata(&self, mailbox: i64) -> Result<(), OperationError> {
         self.drop_uploads(mailbox)?;
+        self.drop_mailbox_versions(mailbox)?;
         for table in [
             "emails",
             "email_gists",

@@ -303,6 +303,7 @@ impl ApplyContext<'_> {
         folder: &FolderRow,
     ) -> Result<(), OperationError> {
         self.erase_emails(folder, Uid::MAX)?;
+        self.drop_folder_versions(mailbox.row, row(folder))?;
         let mut statement = self.db.prepare_cached("SELECT body FROM items WHERE folder = ?")?;
         let bodies: Vec<i64> =
             statement.query_map([row(folder)], |row| row.get(0))?.collect::<Result<_, _>>()?;

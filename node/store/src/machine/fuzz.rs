@@ -35,6 +35,7 @@ const INVARIANTS: &[&str] = &[
     "SELECT 1 FROM bodies b WHERE refs <> (SELECT count(*) FROM items WHERE body = b.id)
         + (SELECT count(*) FROM submissions WHERE body = b.id)
         + (SELECT count(*) FROM spool WHERE body = b.id)
+        + (SELECT count(*) FROM object_versions WHERE body = b.id)
         + (SELECT count(*) FROM uploads WHERE body = b.id)",
     "SELECT 1 FROM items WHERE body NOT IN (SELECT id FROM bodies)",
     "SELECT 1 FROM items WHERE folder NOT IN (SELECT id FROM folders)",

@@ -56,6 +56,12 @@ struct LiveObject {
     item: ItemRow,
 }
 
+struct PutOptions {
+    keep_schedule_tag: bool,
+    keeps_version: bool,
+    precondition: Precondition,
+}
+
 impl ApplyContext<'_> {
     pub(super) fn change_objects(
         &mut self,
@@ -64,6 +70,7 @@ impl ApplyContext<'_> {
         bodies: &[NewBody],
     ) -> OperationResult {
         let mailbox = self.mailbox(mailbox)?;
+        let keeps_version = matches!(change, ObjectChange::PutVersion { .. });
         match change {
             ObjectChange::CreateFolder { purpose, slug, properties } => {
                 self.create_object_folder(mailbox, purpose, &slug, &properties)
@@ -76,6 +83,16 @@ impl ApplyContext<'_> {
                 self.remove_folder_row(mailbox, &folder, Self::soft_delete_folder)
             }
             ObjectChange::Put {
+                folder,
+                name,
+                object: _,
+                facts,
+                keep_schedule_tag,
+                by,
+                precondition,
+                mail,
+            }
+            | ObjectChange::PutVersion {
                 folder,
                 name,
                 object: _,
@@ -101,8 +118,8 @@ impl ApplyContext<'_> {
                     changed_by: by,
                 };
                 check_mail(&mail, rest)?;
-                let stored =
-                    self.put_object(mailbox, folder, new, (keep_schedule_tag, precondition), body)?;
+                let options = PutOptions { keep_schedule_tag, keeps_version, precondition };
+                let stored = self.put_object(mailbox, folder, new, options, body)?;
                 self.enqueue_outgoing(mail, rest)?;
                 Ok(stored)
             }
@@ -260,7 +277,7 @@ impl ApplyContext<'_> {
         mut mailbox: MailboxRow,
         mut folder: FolderRow,
         mut new: ObjectRow,
-        (quiet, precondition): (bool, Precondition),
+        PutOptions { keep_schedule_tag, keeps_version, precondition }: PutOptions,
         body: &NewBody,
     ) -> OperationResult {
         if new.facts.ident.is_empty() || new.facts.ident.len() > MAX_IDENT {
@@ -289,7 +306,8 @@ impl ApplyContext<'_> {
         (new.created, new.modseq, new.schedule) = (mailbox.modseq, mailbox.modseq, mailbox.modseq);
         if let Some(LiveObject { row, item }) = &existing {
             (new.created, new.created_by) = (row.created, row.created_by);
-            if quiet {
+            self.keep_version(mailbox.row, row, item, keeps_version)?;
+            if keep_schedule_tag {
                 new.schedule = row.schedule;
             }
             self.remove_item(&mut mailbox, &mut folder, item)?;
@@ -340,6 +358,7 @@ impl ApplyContext<'_> {
         LiveObject { row, item }: LiveObject,
     ) -> Result<(), OperationError> {
         self.record_object_removal(folder, &row, &item)?;
+        self.drop_object_versions(mailbox.row, &row)?;
         self.remove_item(mailbox, folder, &item)?;
         self.add_tombstones(mailbox, folder, &UidSet(vec![(item.uid, item.uid)]))?;
         let tombstone = ObjectRow { uid: 0, modseq: mailbox.modseq, changed_by: None, ..row };
@@ -357,9 +376,6 @@ impl ApplyContext<'_> {
         let target = self.object_folder(&mailbox, to)?;
         let row = self.object_by_name(&source, name)?.ok_or(Refusal::NotFound)?;
         let mut moved = self.live_object(&source, row)?.ok_or(Refusal::NotFound)?;
-        // The device ids are cleared, because no device has a copy of the object in the target
-        // folder yet.
-        (moved.row.created_by, moved.row.changed_by) = (None, None);
         self.check_precondition(precondition, &source, Some(&moved))?;
         if (from, name) == (to, new_name) {
             return Ok(stored(&moved.row, false));
@@ -384,6 +400,10 @@ impl ApplyContext<'_> {
             folder.save(self.db)?;
             source = self.object_folder(&mailbox, from)?;
         }
+        self.keep_version(mailbox.row, &moved.row, &moved.item, false)?;
+        // The device ids are cleared, because no device has a copy of the object in the target
+        // folder yet.
+        (moved.row.created_by, moved.row.changed_by) = (None, None);
         let new = self.relocate_object(mailbox, source, moved, to, new_name)?;
         Ok(stored(&new, is_new))
     }

@@ -49,6 +49,7 @@ impl ApplyContext<'_> {
     /// Applies [`crate::Request::Sweep`].
     pub(super) fn sweep(&mut self) -> OperationResult {
         self.drop_expired_uploads()?;
+        self.drop_expired_versions()?;
         let mut budget = BATCH_SIZE;
         while budget > 0 {
             let Some((owner, mut folder)) = FolderRow::next_discarded(self.db)? else {
@@ -74,6 +75,7 @@ impl ApplyContext<'_> {
 
     /// Erases an empty discarded folder, and its discarded mailbox if this was the last folder.
     fn erase_discarded(&self, owner: i64, folder: &FolderRow) -> Result<(), OperationError> {
+        self.drop_folder_versions(owner, row(folder))?;
         for sql in [
             "DELETE FROM tombstones WHERE folder = ?",
             "DELETE FROM objects WHERE folder = ?",

@@ -80,6 +80,16 @@ fn select(condition: &str) -> String {
     )
 }
 
+/// Selects the earlier versions of an object, with the same columns as [`select`].
+const VERSIONS: &str = "SELECT o.id, o.name, o.uid, o.ident, o.kind, o.first, o.last, v.flags,
+        o.born, v.modseq, v.schedule, o.made_by, v.changed_by, b.hash, v.size, v.stored, v.body
+    FROM objects o JOIN folders f ON f.id = o.folder
+    JOIN object_versions v ON v.mailbox = f.mailbox AND v.object = o.id
+    JOIN bodies b ON b.id = v.body
+    WHERE o.folder = ?1 AND o.id = ?2 AND o.uid > 0 AND v.modseq >= o.born
+        AND (?3 IS NULL OR v.modseq = ?3)
+    ORDER BY v.modseq";
+
 fn read(row: &Row<'_>) -> rusqlite::Result<ObjectWithBodyRow> {
     let object = Object {
         row: object::read(row)?,
@@ -179,6 +189,9 @@ fn select_objects(
                 object::COLUMNS
             );
             query_objects(db, &sql, params![row, signed(*since), after, limit])?
+        }
+        ObjectSelector::Versions { id, modseq } => {
+            query_objects(db, VERSIONS, params![row, signed(id.0), modseq.map(signed)])?
         }
         ObjectSelector::Names(names) => {
             if names.len() > ObjectSelector::MAX_KEYS {

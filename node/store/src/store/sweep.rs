@@ -1,4 +1,4 @@
-//! Erases discarded data and expired uploads in batches, on the leader of the store.
+//! Erases discarded and expired data in batches, on the leader of the store.
 
 use std::{
     pin::pin,
@@ -12,7 +12,7 @@ use posthouse_cluster::{Timestamp, supervisor};
 use super::{Inner, Store};
 use crate::{
     Call, EmailChange, Request, RequestId,
-    machine::{has_expired_uploads, is_swept},
+    machine::{has_expired_uploads, has_expired_versions, is_swept},
 };
 
 /// The interval between checks for work left by another leader, or by this node before a crash.
@@ -46,10 +46,11 @@ impl Store {
             let now = self.locator().map_or(Timestamp(0), |locator| {
                 locator.expiry_time(clock.now(), EmailChange::UPLOAD_RETENTION)
             });
-            let is_done = self
-                .inner
-                .readers
-                .read(move |db| Ok(is_swept(db)? && !has_expired_uploads(db, now)?));
+            let is_done = self.inner.readers.read(move |db| {
+                Ok(is_swept(db)?
+                    && !has_expired_uploads(db, now)?
+                    && !has_expired_versions(db, now)?)
+            });
             match is_done.await {
                 Ok(false) => {}
                 Ok(true) => return,

@@ -1,6 +1,8 @@
 //! Tests calendars and address books: preconditions, change tracking, and mailbox moves and
 //! transfers.
 
+mod versions;
+
 use super::{long::mailbox_move::MockCluster, *};
 use crate::{
     BodyHash, DeliveryId, DeviceId, Envelope, FolderUse, MoveOutcome, Object, ObjectChange,
