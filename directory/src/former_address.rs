@@ -24,6 +24,18 @@ impl Document for AddressHistory {
     type Key = String;
 }
 
+/// An index of the histories that may name an account.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LostAddresses {
+    /// The keys of [`AddressHistory`] documents.
+    pub keys: Vec<String>,
+}
+
+impl Document for LostAddresses {
+    const SPACE: DocumentSpace = DocumentSpace::LostAddresses;
+    type Key = AccountId;
+}
+
 /// An account that has lost an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FormerOwner {

@@ -75,7 +75,7 @@ pub use entry::{
 };
 pub use etrn::EtrnServer;
 pub use floating_address::FloatingAddresses;
-pub use former_address::{AddressHistory, FormerDomainName, FormerOwner};
+pub use former_address::{AddressHistory, FormerDomainName, FormerOwner, LostAddresses};
 pub use guarded_time::{ClockStatus, GuardedTime};
 pub use http_proxy::HttpProxyConfig;
 pub use index::SyncConflict;

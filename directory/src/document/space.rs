@@ -202,6 +202,8 @@ document_spaces! {
     AddressHistory: "address history", "history of an address", 40, Nothing;
     /// A [`crate::FormerDomainName`]. Key: name.
     FormerDomainName: "former domain name", "former domain name", 40, Nothing;
+    /// The [`crate::LostAddresses`] of an account, which may have been removed. Key: account.
+    LostAddresses: "lost addresses", "list of former addresses", 40, Nothing;
 }
 
 impl DocumentSpace {

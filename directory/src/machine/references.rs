@@ -18,7 +18,8 @@ use super::{
     metadata, rows,
 };
 use crate::{
-    AccountId, AddressHistory, Domain, DomainId, FormerDomainName, FormerOwner, RetainedMailbox,
+    AccountId, AddressHistory, Domain, DomainId, FormerDomainName, FormerOwner, LostAddresses,
+    RetainedMailbox,
     claim::{
         Claim, ClaimSpace, ParsedAddress, is_mapped, listed_addresses, mail_key, name_address,
         parse_address, parse_mail_key,
@@ -123,7 +124,9 @@ impl CommandContext<'_> {
                 moved.insert(key, address);
             }
         }
-        moved.extend(self.returning_owners(&new_owners)?);
+        for account in new_owners {
+            moved.extend(self.waiting_references(account)?);
+        }
         if moved.is_empty() && changes.released_domain_names.is_empty() {
             return Ok(());
         }
@@ -148,6 +151,7 @@ impl CommandContext<'_> {
         let reused = (!after.is_empty()).then_some(self.at);
         if !is_regained {
             history.owners.push(FormerOwner { reused, ..former });
+            self.index_lost_address(former.account, key)?;
         }
         self.save_document(key.to_owned(), (!history.owners.is_empty()).then_some(&history))?;
         Ok(match current_address(self.db, former.account)? {
@@ -161,26 +165,33 @@ impl CommandContext<'_> {
         })
     }
 
-    /// Returns the replacements for references that have waited for one of these accounts to have
-    /// an address again.
-    fn returning_owners(
+    fn index_lost_address(&mut self, account: AccountId, key: &str) -> CommandResult<()> {
+        let mut lost = self.load_document::<LostAddresses>(account)?.unwrap_or_default();
+        if lost.keys.iter().any(|known| known == key) {
+            return Ok(());
+        }
+        lost.keys.push(key.to_owned());
+        self.save_document(account, Some(&lost))
+    }
+
+    /// Returns the replacements for references that have waited for this account to have an address
+    /// again.
+    fn waiting_references(
         &self,
-        accounts: &BTreeSet<AccountId>,
+        account: AccountId,
     ) -> CommandResult<BTreeMap<String, LocalAddress>> {
         let mut moved = BTreeMap::new();
-        if accounts.is_empty() {
-            return Ok(moved);
-        }
-        for (key, history) in self.load_documents::<AddressHistory>()? {
+        let Some(lost) = self.load_document::<LostAddresses>(account)? else { return Ok(moved) };
+        let Some(address) = current_address(self.db, account)? else { return Ok(moved) };
+        for key in lost.keys {
             let Some((domain, _)) = parse_mail_key(&key) else { continue };
-            for former in history.owners.iter().filter(|one| accounts.contains(&one.account)) {
+            let history = self.load_document::<AddressHistory>(key.clone())?.unwrap_or_default();
+            for former in history.owners.iter().filter(|one| one.account == account) {
                 let waiting = match former.reused {
-                    Some(_) => mail_key(domain, &placeholder(former.account)),
+                    Some(_) => mail_key(domain, &placeholder(account)),
                     None => key.clone(),
                 };
-                if let Some(address) = current_address(self.db, former.account)? {
-                    moved.insert(waiting, address);
-                }
+                moved.insert(waiting, address.clone());
             }
         }
         Ok(moved)
@@ -201,7 +212,9 @@ impl CommandContext<'_> {
                     parse_address(address, own, self.db)
                     && owners(self.db, &mail_key(domain, &local))?.is_empty()
                 {
-                    self.save_document(mail_key(domain, &local), Some(&history))?;
+                    let key = mail_key(domain, &local);
+                    self.index_lost_address(account, &key)?;
+                    self.save_document(key, Some(&history))?;
                 }
             }
         }

@@ -123,6 +123,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::HttpProxy => vec![json::<directory::HttpProxyConfig>("")],
         DocumentSpace::UpdateConfig => vec![json::<directory::UpdateConfig>("")],
         DocumentSpace::AddressHistory => vec![json::<directory::AddressHistory>("")],
+        DocumentSpace::LostAddresses => vec![json::<directory::LostAddresses>("")],
         DocumentSpace::FormerDomainName => vec![json::<directory::FormerDomainName>("")],
         DocumentSpace::MailingList => vec![json::<directory::MailingList>("")],
         DocumentSpace::ListMember => vec![json::<directory::ListMember>("")],

@@ -222,8 +222,7 @@ fn nothing_is_rewritten_below_the_level() {
     assert!(!references.directory.shared.index.read().has_former_addresses());
 }
 
-#[test]
-fn references_to_a_user_removed_below_the_level_are_not_inherited() {
+fn removed_below_the_level() -> References {
     let mut references = References::to(user(10, "mary", &[]), AddressHistory::LEVEL - 1);
     let retained = RetainedMailbox {
         domain: Some(DOMAIN),
@@ -233,6 +232,22 @@ fn references_to_a_user_removed_below_the_level_are_not_inherited() {
     };
     references.directory.ok(retained.remove_user(id(10)));
     references.directory.ok(Change::SetLevel(AddressHistory::LEVEL));
+    references
+}
+
+#[test]
+fn references_follow_a_removed_user_who_returns_under_another_name() {
+    let mut at_the_level = References::to_local_user();
+    at_the_level.directory.ok(Change::RemoveAccount(id(10)));
+    for mut references in [at_the_level, removed_below_the_level()] {
+        references.directory.put(user(10, "mary.new", &[]));
+        references.assert_are(RENAMED);
+    }
+}
+
+#[test]
+fn references_to_a_user_removed_below_the_level_are_not_inherited() {
+    let mut references = removed_below_the_level();
     references.directory.put(user(11, "mary", &[]));
     references.assert_are(&deleted());
 }
