@@ -57,6 +57,16 @@ fn validate_syntax(name: &str, text: &str) -> Result<(), String> {
     }
 }
 
+/// Removes the dot that ends an absolute DNS name. The directory cannot accept it, because replicas
+/// of all releases must agree on whether a value is valid.
+fn without_trailing_dots(list: &str) -> String {
+    let names = list.split(',').map(|name| match name.trim_end().strip_suffix('.') {
+        Some(relative) if !relative.trim().is_empty() => relative,
+        _ => name,
+    });
+    names.collect::<Vec<_>>().join(",")
+}
+
 /// Lists all settings.
 #[operation(GET "/settings", Read, tag = "settings")]
 async fn list_settings(State(context): State<Arc<HttpContext>>) -> Json<Vec<SettingView>> {
@@ -69,9 +79,12 @@ async fn set_setting(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(name): PathParams<String>,
-    Input(input): Input<SettingInput>,
+    Input(mut input): Input<SettingInput>,
 ) -> Result<Json<SettingView>, Problem> {
     let spec = resolve_setting(&name).ok_or_else(|| Problem::not_found("setting"))?;
+    if let (SettingType::Hosts { .. }, Value::String(list)) = (&spec.kind, &mut input.value) {
+        *list = without_trailing_dots(list);
+    }
     if let Some(text) = input.value.as_str() {
         validate_syntax(spec.name, text).map_err(|problem| Problem::invalid("value", problem))?;
     }

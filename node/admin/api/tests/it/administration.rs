@@ -310,6 +310,18 @@ async fn settings_are_validated_stored_and_reset() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lists_of_host_names_accept_trailing_dots() {
+    let (node, mut admin) = started().await;
+    for name in ["dns.internal_zones", "filter.partner_domains"] {
+        let path = format!("/api/v1/settings/{name}");
+        for (value, status) in [("a.test., b.test, c.test. ", 200), (".", 422), ("a.test..", 422)] {
+            expect(admin.send("PUT", &path, Some(json!({"value": value}))).await, status);
+            assert_eq!(node.context.directory.text(name), "a.test, b.test, c.test");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn setting_alias_changes_the_stored_key() {
     let (node, mut admin) = started().await;
     let (alias, stored) = ("queue.lifetime_hours", "queue.give_up_hours");
