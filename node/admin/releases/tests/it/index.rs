@@ -46,19 +46,19 @@ fn node_trusts_all_successors_of_its_key_and_no_predecessor() {
 fn rotation_counts_only_if_a_trusted_key_signed_it() {
     let trusted = key(None);
     let successor = key(Some(&trusted));
-    let stranger = key(Some(&key(None)));
+    let untrusted = key(Some(&key(None)));
     let accepts = |signer: &SigningKey, rotations: Value| {
         let json = json!({ "rotations": rotations }).to_string().into_bytes();
         is_signed(&[trusted.public_key()], b"test", &json, &signer.sign(b"test", &json))
     };
     assert!(accepts(&successor, json!(successor.rotations())));
     let mut redirected = json!(successor.rotations());
-    redirected[0]["to"] = json!(stranger.public_key());
-    let mut misattributed = json!(stranger.rotations());
+    redirected[0]["to"] = json!(untrusted.public_key());
+    let mut misattributed = json!(untrusted.rotations());
     misattributed[0]["from"] = json!(trusted.public_key());
     let copied = json!(successor.rotations());
-    for rotations in [json!(stranger.rotations()), copied, redirected, misattributed] {
-        assert!(!accepts(&stranger, rotations.clone()), "{rotations}");
+    for rotations in [json!(untrusted.rotations()), copied, redirected, misattributed] {
+        assert!(!accepts(&untrusted, rotations.clone()), "{rotations}");
     }
 }
 
