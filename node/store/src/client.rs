@@ -155,7 +155,8 @@ impl Stores {
     }
 
     /// Like [`Self::in_store`], for a single write that the caller repeats until it is answered.
-    /// All calls of the client have the same request id, so only one of them takes effect.
+    /// All calls of the client have the same request id, so only one of them takes effect. Each has
+    /// its own time, which the store ignores when it recognises a repetition.
     pub fn in_store_once(&self, store: GroupId) -> StoreClient<'_> {
         StoreClient { route: Route::ToStoreOnce(self, store, self.new_request_id()) }
     }

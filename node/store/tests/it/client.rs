@@ -107,3 +107,15 @@ async fn write_with_a_fixed_request_id_takes_effect_once() {
     assert_eq!(stores.mailbox(mailbox(0)).folder("INBOX").await.unwrap().exists, 2);
     node.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn repetition_is_recognised_whatever_its_time() {
+    let (_dir, node, stores) = open_stores().await;
+    let now = Environment::real().clock.now().0;
+    for at in [now, now + 3_600_000, now - 3_600_000] {
+        let client = stores.mailbox_once(mailbox(0), RequestId(1), Timestamp(at));
+        assert_eq!(client.append("INBOX", messages(1)).await.unwrap().uids, [1]);
+    }
+    assert_eq!(stores.mailbox(mailbox(0)).folder("INBOX").await.unwrap().exists, 1);
+    node.shutdown().await.unwrap();
+}
