@@ -208,6 +208,8 @@ pub(crate) struct FakeTargetState {
     /// The capacity in bytes.
     pub(crate) capacity: Option<usize>,
     pub(crate) hook: Option<Hook>,
+    /// The next read of bodies waits twice at this barrier, so that a test can act in between.
+    pub(crate) body_read_barrier: Option<Arc<tokio::sync::Barrier>>,
     /// Listings omit the paths with this prefix.
     pub(crate) unlisted: Option<String>,
     /// The bytes read and written, by top-level folder.
@@ -288,6 +290,11 @@ impl RemoteStorage for FaultyTarget {
         offset: u64,
         length: u64,
     ) -> posthouse_remote_storage::Result<Bytes> {
+        let barrier = self.0.lock().body_read_barrier.take_if(|_| path.starts_with("bodies/"));
+        if let Some(barrier) = barrier {
+            barrier.wait().await;
+            barrier.wait().await;
+        }
         let mut state = self.0.lock();
         state.check_available()?;
         let all = state.files.get(path).ok_or(StorageErrorKind::NotFound.error(path))?;

@@ -169,6 +169,21 @@ impl<'a> JobExecution<'a> {
         outcome
     }
 
+    /// Corrects the planned counts of the current step to what the batch has done.
+    fn finish_batch(
+        &mut self,
+        outcome: Result<(), RestoreError>,
+        counts: &write::BatchCounts,
+    ) -> Result<(), RestoreError> {
+        let superseded = counts.superseded;
+        let same = superseded.added + superseded.changed;
+        let unchanged = RestoreCounts { same, ..RestoreCounts::default() };
+        for planned in [&mut self.progress.last, &mut self.progress.report.counts] {
+            *planned = planned.minus(superseded).plus(unchanged);
+        }
+        self.adjust_counts(outcome, counts.done)
+    }
+
     /// Runs the job from its saved progress to the end.
     pub(super) async fn run(
         &mut self,
@@ -435,10 +450,12 @@ impl<'a> JobExecution<'a> {
             let id = id.ok_or_else(|| {
                 RestoreError::Folder("the folder was deleted during the restore".into())
             })?;
-            let (started, mut done) = (self.now(), RestoreCounts::default());
+            let started = self.now();
+            let mut actual = write::BatchCounts::default();
             let put = write::FolderWriter { context, pair, folder: id, names: &names };
-            let outcome = put.write_batch(self.job.id, step, pending, self.worker, &mut done).await;
-            self.adjust_counts(outcome, done)?;
+            let outcome =
+                put.write_batch(self.job.id, step, pending, self.worker, &mut actual).await;
+            self.finish_batch(outcome, &actual)?;
             if !self.is_resumed {
                 posthouse_cluster::failpoint::hit("restore-portion");
             }
@@ -490,8 +507,10 @@ impl<'a> JobExecution<'a> {
             )
             .await?;
             if !self.is_preview {
-                let outcome = write::remove_items(context, FolderId(folder), items).await;
-                self.adjust_counts(outcome, RestoreCounts::default())?;
+                let mut actual = write::BatchCounts::default();
+                let outcome =
+                    write::remove_items(context, FolderId(folder), items, &mut actual).await;
+                self.finish_batch(outcome, &actual)?;
             }
         }
         Ok(())

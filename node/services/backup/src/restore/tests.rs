@@ -1,6 +1,7 @@
 //! Tests restores against a real store, directory and repository.
 #![allow(clippy::unwrap_used)] // A test fails by panicking.
 
+mod conflicts;
 mod diverged;
 mod faults;
 mod mail;

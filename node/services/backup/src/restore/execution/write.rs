@@ -122,6 +122,15 @@ pub(super) fn object_names(current: &[LiveItem]) -> HashSet<&str> {
     current.iter().filter_map(|one| Some(one.object.as_ref()?.0.as_str())).collect()
 }
 
+/// The progress of a batch, which is also valid after a failure.
+#[derive(Default)]
+pub(super) struct BatchCounts {
+    /// The objects that have been written or removed.
+    pub(super) done: RestoreCounts,
+    /// The items that were left alone, because a concurrent change took precedence.
+    pub(super) superseded: RestoreCounts,
+}
+
 /// Writes restored items to a folder.
 pub(super) struct FolderWriter<'a> {
     pub(super) context: &'a MailboxContext<'a>,
@@ -131,14 +140,14 @@ pub(super) struct FolderWriter<'a> {
 }
 
 impl FolderWriter<'_> {
-    /// Writes a batch of items. After a failure, `done` counts the items that had been written.
+    /// Writes a batch of items.
     pub(super) async fn write_batch(
         &self,
         job: Uuid,
         (_, _, number, batch): RestoreStep,
         pending: Vec<PendingItem<'_>>,
         worker: &RestoreWorker,
-        done: &mut RestoreCounts,
+        counts: &mut BatchCounts,
     ) -> Result<(), RestoreError> {
         let live = &self.context.live;
         let (mut messages, mut flags) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
@@ -146,8 +155,9 @@ impl FolderWriter<'_> {
             let (item, bytes) = (&one.saved.item, Message(one.bytes.clone().unwrap_or_default()));
             match (&one.saved.object, one.current) {
                 (Some(row), current) => {
-                    self.write_object(row, current, bytes).await?;
-                    *done = done.plus(one.counts());
+                    let is_written = self.write_object(row, current, bytes).await?;
+                    let total = if is_written { &mut counts.done } else { &mut counts.superseded };
+                    *total = total.plus(one.counts());
                 }
                 (None, Some(current)) => {
                     flags
@@ -172,18 +182,21 @@ impl FolderWriter<'_> {
             let (uids, flags) =
                 (UidSet::from_uids(uids), Flags { system, keywords: keywords.clone() });
             let (change, unchanged_since) = (FlagChange::Replace, Some(self.context.watermark));
-            live.client().set_flags(self.folder, uids, change, flags, unchanged_since).await?;
+            let flagged =
+                live.client().set_flags(self.folder, uids, change, flags, unchanged_since).await?;
+            counts.superseded.changed += flagged.conflicting.count();
         }
         Ok(())
     }
 
-    /// Writes an event or contact without sending scheduling messages to attendees.
+    /// Writes an event or contact without sending scheduling messages to attendees. Returns `false`
+    /// if a concurrent change took precedence.
     async fn write_object(
         &self,
         row: &ObjectRow,
         current: Option<&LiveItem>,
         object: Message,
-    ) -> Result<(), RestoreError> {
+    ) -> Result<bool, RestoreError> {
         let (live, folder) = (&self.context.live, self.folder);
         let name = match current.and_then(|current| current.object.as_ref()) {
             Some((name, _)) => name.clone(),
@@ -207,18 +220,19 @@ impl FolderWriter<'_> {
             precondition,
             mail,
         };
-        was_applied(live.client().put_object(put).await).map(drop)
+        was_applied(live.client().put_object(put).await)
     }
 }
 
+/// Returns whether the item was removed, which it is not if it has changed or is a message.
 pub(in crate::restore) async fn remove_object(
     live: &LiveMailbox<'_>,
     folder: FolderId,
     current: &LiveItem,
-) -> Result<(), RestoreError> {
-    let Some((name, _)) = &current.object else { return Ok(()) };
+) -> Result<bool, RestoreError> {
+    let Some((name, _)) = &current.object else { return Ok(false) };
     let precondition = Precondition::Body(current.body);
-    was_applied(live.client().remove_object(folder, name, precondition, Vec::new()).await).map(drop)
+    was_applied(live.client().remove_object(folder, name, precondition, Vec::new()).await)
 }
 
 /// Moves items to recoverable items.
@@ -226,10 +240,15 @@ pub(super) async fn remove_items(
     context: &MailboxContext<'_>,
     folder: FolderId,
     items: &[&LiveItem],
+    counts: &mut BatchCounts,
 ) -> Result<(), RestoreError> {
     let live = &context.live;
     for current in items {
-        remove_object(live, folder, current).await?;
+        if remove_object(live, folder, current).await? {
+            counts.done.removed += 1;
+        } else if current.object.is_some() {
+            counts.superseded.removed += 1;
+        }
     }
     let uids =
         UidSet::from_uids(items.iter().filter(|one| one.object.is_none()).map(|one| one.uid));
