@@ -8,6 +8,7 @@ mod mail;
 mod object_files;
 mod objects;
 mod permissions;
+mod refusals;
 mod scheduler;
 mod skipped_folders;
 mod unreliable_source;

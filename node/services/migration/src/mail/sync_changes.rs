@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, HashMap};
 
 use posthouse_import::SourceItem;
-use posthouse_store::{CallError, FlagChange, Flags, FolderId, Refusal, Uid, UidSet};
+use posthouse_store::{FlagChange, Flags, FolderId, Uid, UidSet};
 
 use super::{FolderSync, MailImporter, MissingMessage, store_flags};
 use crate::{
     context::SMALL_DELETION_LIMIT,
     ledger::{ImportedMessage, LedgerRecord, ShortHash, shorten},
-    target::RunError,
+    target::{RunError, empty_if_folder_is_gone},
 };
 
 /// Maximum number of messages in one store request.
@@ -214,11 +214,9 @@ impl MailImporter<'_> {
                     run.target.items(folder, &UidSet::from_uids(hashes.keys().copied())).await?;
                 items.retain(|item| hashes.get(&item.uid) == Some(&shorten(item.body)));
                 let uids = UidSet::from_uids(items.iter().map(|item| item.uid));
-                match run.throttle.run(0, run.target.client().remove_items(folder, uids)).await {
-                    Ok(_) => run.tracker.add_synced(items.len()),
-                    Err(CallError::Refused(Refusal::NoSuchFolder)) => {}
-                    Err(error) => return Err(error.into()),
-                }
+                let call = run.target.client().remove_items(folder, uids);
+                let removed = run.throttle.run(0, call).await.map(|_| items.len());
+                run.tracker.add_synced(empty_if_folder_is_gone(removed)?);
             }
             for missing in batch {
                 self.ledger.record(LedgerRecord::Message(
