@@ -3,6 +3,7 @@
 
 mod archive;
 mod delivery_dedup;
+mod drafts;
 mod emails;
 mod folders;
 pub(crate) mod fuzz;
@@ -252,6 +253,9 @@ impl ApplyContext<'_> {
             Append { mailbox, folder, messages } => {
                 self.append(mailbox, &folder, messages, &bodies)
             }
+            ReplaceDraft { mailbox, folder, uid, draft } => {
+                self.replace_draft(mailbox, folder, uid, draft, &bodies)
+            }
             SetFlags { mailbox, folder, uids, change, flags, unchanged_since } => {
                 self.set_flags(mailbox, folder, &uids, change, &flags, unchanged_since)
             }
@@ -308,6 +312,7 @@ impl ApplyContext<'_> {
             | Bodies { .. }
             | Search { .. }
             | Keywords { .. }
+            | EditedDrafts { .. }
             | Request::Quota { .. }
             | Spool { .. }
             | SpoolBody { .. }

@@ -207,6 +207,13 @@ pub enum MoveChunk {
     // --- level 12 ---
     /// Audit log rows in ascending order.
     AuditLog(Vec<crate::AuditLogRow>),
+
+    // --- level 41 ---
+    /// New and changed records of edited drafts.
+    EditedDrafts {
+        folder: FolderId,
+        drafts: Vec<crate::EditedDraft>,
+    },
 }
 
 /// A position in the order of (modseq, UID).
@@ -344,6 +351,11 @@ pub enum ExportRequest {
         /// The exclusive start number.
         after: u64,
     },
+
+    // --- level 41 ---
+    /// Reads a chunk of the edited drafts whose latest UID is above `after`. Returns
+    /// [`ExportResponse::EditedDrafts`].
+    EditedDrafts { mailbox: MailboxId, folder: FolderId, after: Uid },
 }
 
 /// The response to an [`ExportRequest`].
@@ -406,6 +418,8 @@ pub enum ExportResponse {
         /// The number of the last row in the whole log.
         last: u64,
     },
+    /// Edited drafts ordered by their latest UID. Requires cluster level 41.
+    EditedDrafts(Vec<crate::EditedDraft>),
 }
 
 /// The state of a move in its source store.

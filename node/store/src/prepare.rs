@@ -64,8 +64,10 @@ pub(crate) fn prepare_with(
     let encoding = if is_mail { encoding } else { Encoding::Plain };
     let mut messages = take_messages(call.request.inner_mut());
     if matches!(
-        call.request,
-        Request::Append { .. } | Request::ChangeEmails { change: EmailChange::Create { .. }, .. }
+        call.request.inner(),
+        Request::Append { .. }
+            | Request::ReplaceDraft { .. }
+            | Request::ChangeEmails { change: EmailChange::Create { .. }, .. }
     ) {
         messages =
             messages.into_iter().map(|new| Message(binary::encode_nul_parts(new.0))).collect();
@@ -105,6 +107,7 @@ fn take_messages(request: &mut Request) -> Vec<Message> {
         Request::Append { messages, .. } => {
             messages.iter_mut().map(|new| take(&mut new.message)).collect()
         }
+        Request::ReplaceDraft { draft, .. } => vec![take(&mut draft.message)],
         Request::Deliver { message, .. }
         | Request::DeliverOnce { message, .. }
         | Request::SpoolBatches { message, .. }

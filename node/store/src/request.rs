@@ -444,6 +444,15 @@ pub enum Request {
         relay: Vec<RelayRecipient>,
         message: Message,
     },
+
+    // --- level 41: must not be sent below `EditedDraft::LEVEL` ---
+    /// Atomically appends a new version of a draft, expunges the version `uid` and records that they
+    /// are the same draft. Returns [`Response::Appended`], or [`Refusal::PreconditionFailed`] if
+    /// `uid` does not exist.
+    ReplaceDraft { mailbox: MailboxId, folder: FolderId, uid: crate::Uid, draft: NewItem },
+    /// Lists the edited drafts that have or had a version among `uids`. Returns
+    /// [`Response::EditedDrafts`].
+    EditedDrafts { mailbox: MailboxId, folder: FolderId, uids: UidSet },
 }
 
 /// The target of [`Request::RenewSyncState`].
@@ -505,6 +514,8 @@ impl Request {
             | Self::RemoveFolder { mailbox, .. }
             | Self::Subscribe { mailbox, .. }
             | Self::Append { mailbox, .. }
+            | Self::ReplaceDraft { mailbox, .. }
+            | Self::EditedDrafts { mailbox, .. }
             | Self::SetFlags { mailbox, .. }
             | Self::Copy { mailbox, .. }
             | Self::Move { mailbox, .. }
@@ -662,7 +673,10 @@ impl Request {
     pub(crate) fn deletes(&self) -> bool {
         match self {
             Self::AfterCopies { request, .. } => request.deletes(),
-            Self::Expunge { .. } | Self::Remove { .. } | Self::DiscardFolder { .. } => true,
+            Self::Expunge { .. }
+            | Self::Remove { .. }
+            | Self::ReplaceDraft { .. }
+            | Self::DiscardFolder { .. } => true,
             Self::ChangeFolder { change, .. } => matches!(change, FolderChange::Discard { .. }),
             Self::ChangeEmails { change: EmailChange::Edit { edits, .. }, .. } => {
                 edits.iter().any(|(_, edit)| matches!(edit, crate::EmailEdit::Destroy))

@@ -164,6 +164,8 @@ pub enum Response {
     Delivered {
         duplicates: Vec<MailboxId>,
     },
+    /// Edited drafts, each with its latest version if that exists. Requires cluster level 41.
+    EditedDrafts(Vec<(crate::EditedDraft, Option<Item>)>),
 }
 
 /// The reason why a request was refused.

@@ -17,6 +17,7 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     Migration::Compatible(STEP_6),
     Migration::Compatible(STEP_7),
     Migration::Compatible(STEP_8),
+    Migration::Compatible(STEP_9),
 ];
 
 const STEP_1: &str = "
@@ -369,4 +370,18 @@ CREATE TABLE object_versions (
     PRIMARY KEY (mailbox, object, modseq)
 ) WITHOUT ROWID;
 CREATE INDEX object_versions_by_time ON object_versions (replaced);
+";
+
+/// Adds [`crate::EditedDraft`]. The table stays empty until all replicas support it.
+const STEP_9: &str = "
+CREATE TABLE edited_drafts (
+    folder          INTEGER NOT NULL,
+    latest          INTEGER NOT NULL,
+    first           INTEGER NOT NULL,
+    intermediate    BLOB NOT NULL,
+    created         INTEGER NOT NULL,
+    edited          INTEGER NOT NULL,
+    PRIMARY KEY (folder, latest),
+    UNIQUE (folder, first)
+) WITHOUT ROWID;
 ";

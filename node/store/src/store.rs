@@ -384,6 +384,7 @@ impl Store {
         let with_messages = matches!(
             call.request.inner(),
             Request::Append { .. }
+                | Request::ReplaceDraft { .. }
                 | Request::Deliver { .. }
                 | Request::DeliverOnce { .. }
                 | Request::SpoolBatches { .. }
@@ -458,6 +459,7 @@ impl Request {
                 | Self::Bodies { .. }
                 | Self::Search { .. }
                 | Self::Keywords { .. }
+                | Self::EditedDrafts { .. }
                 | Self::Quota { .. }
                 | Self::Spool { .. }
                 | Self::SpoolBody { .. }

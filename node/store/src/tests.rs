@@ -5,6 +5,7 @@
 mod compression;
 mod corrupt_input;
 mod deliveries;
+mod drafts;
 mod emails;
 mod folders;
 mod long;

@@ -7,8 +7,9 @@ use super::{
     ItemPage, MailboxClient, QuotaUsage, SearchMatches, call,
 };
 use crate::{
-    BodyHash, FlagChange, Flags, Folder, FolderId, FolderUse, Item, ItemParts, ModSeq, NewItem,
-    Query, Quota, RecoverableChange, Request, Response, SortKey, ThreadAlgorithm, Uid, UidSet,
+    BodyHash, EditedDraft, FlagChange, Flags, Folder, FolderId, FolderUse, Item, ItemParts, ModSeq,
+    NewItem, Query, Quota, RecoverableChange, Request, Response, SortKey, ThreadAlgorithm, Uid,
+    UidSet,
 };
 
 impl MailboxClient<'_> {
@@ -197,6 +198,27 @@ impl MailboxClient<'_> {
         call!(self, request, Response::Appended { folder, uid_validity, uids } => {
             Appended { folder, uid_validity, uids }
         })
+    }
+
+    /// Sends [`Request::ReplaceDraft`].
+    pub async fn replace_draft_version(
+        self,
+        folder: FolderId,
+        uid: Uid,
+        draft: NewItem,
+    ) -> CallResult<()> {
+        let request = Request::ReplaceDraft { mailbox: self.mailbox, folder, uid, draft };
+        call!(self, request, Response::Appended { .. } => ())
+    }
+
+    /// Sends [`Request::EditedDrafts`].
+    pub async fn edited_drafts(
+        self,
+        folder: FolderId,
+        uids: UidSet,
+    ) -> CallResult<Vec<(EditedDraft, Option<Item>)>> {
+        let request = Request::EditedDrafts { mailbox: self.mailbox, folder, uids };
+        call!(self, request, Response::EditedDrafts(drafts) => drafts)
     }
 
     /// Returns the result of an interrupted [`Self::append`], or `None` if the store knows of none.

@@ -313,6 +313,7 @@ impl ApplyContext<'_> {
         for sql in [
             "DELETE FROM items WHERE folder = ?",
             "DELETE FROM tombstones WHERE folder = ?",
+            "DELETE FROM edited_drafts WHERE folder = ?",
             "DELETE FROM objects WHERE folder = ?",
             "DELETE FROM properties WHERE folder = ?",
             "DELETE FROM folders WHERE id = ?",

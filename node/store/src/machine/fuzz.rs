@@ -48,6 +48,7 @@ const INVARIANTS: &[&str] = &[
         WHERE f.purpose BETWEEN 7 AND 10 AND f.mailbox > 0
         AND f.mailbox NOT IN (SELECT m.id FROM mailboxes m JOIN arrivals a ON m.uuid = a.id)
         AND NOT EXISTS (SELECT 1 FROM objects o WHERE o.folder = i.folder AND o.uid = i.uid)",
+    "SELECT 1 FROM edited_drafts WHERE folder NOT IN (SELECT id FROM folders)",
     "SELECT 1 FROM properties WHERE folder NOT IN (SELECT id FROM folders)",
 ];
 

@@ -78,6 +78,7 @@ impl ApplyContext<'_> {
         self.drop_folder_versions(owner, row(folder))?;
         for sql in [
             "DELETE FROM tombstones WHERE folder = ?",
+            "DELETE FROM edited_drafts WHERE folder = ?",
             "DELETE FROM objects WHERE folder = ?",
             "DELETE FROM properties WHERE folder = ?",
             "DELETE FROM folders WHERE id = ?",

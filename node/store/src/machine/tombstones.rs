@@ -42,6 +42,7 @@ impl ApplyContext<'_> {
             "SELECT modseq FROM tombstones WHERE folder = ? ORDER BY modseq, first LIMIT 1 OFFSET ?",
         )?
         .query_row([row(folder), signed(folder.tombstones / 2)], |row| row.get(0))?;
+        self.prune_edited_drafts(folder, horizon)?;
         let pruned = cached(self.db, "DELETE FROM tombstones WHERE folder = ? AND modseq <= ?")?
             .execute([row(folder), horizon])?;
         cached(self.db, "DELETE FROM objects WHERE folder = ? AND modseq <= ? AND uid = 0")?

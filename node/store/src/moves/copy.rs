@@ -13,8 +13,8 @@ use super::{
     rate_limit::{MoveRateLimit, RateSchedule},
 };
 use crate::{
-    BodyHash, DeliveryId, FolderId, MailboxId, Message, ModSeq, Refusal, Request, Response, Uid,
-    UidSet,
+    BodyHash, DeliveryId, EditedDraft, FolderId, MailboxId, Message, ModSeq, Refusal, Request,
+    Response, Uid, UidSet,
 };
 
 /// The maximum size of the bodies in one chunk. A larger body is sent alone.
@@ -71,6 +71,8 @@ struct FolderCopyState {
     tombstones: SyncPosition,
     /// The modseq and id of the last copied object.
     objects: (ModSeq, u64),
+    /// The latest UID of the last copied draft.
+    drafts: Uid,
 }
 
 impl<'a> MailboxCopier<'a> {
@@ -141,6 +143,7 @@ impl<'a> MailboxCopier<'a> {
                 true => {
                     self.copy_emails(&folder.folder).await?;
                     self.copy_arrival_times(&folder.folder).await?;
+                    self.copy_edited_drafts(&folder.folder).await?;
                 }
                 false => self.copy_objects(id).await?,
             }
@@ -273,6 +276,28 @@ impl<'a> MailboxCopier<'a> {
                 return Ok(());
             }
         }
+    }
+
+    async fn copy_edited_drafts(&mut self, folder: &crate::Folder) -> Result<(), MoveInterruption> {
+        // An edit expunges a version, so a folder that still has all its UIDs has no edited draft.
+        let has_gaps = folder.exists + 1 < folder.uid_next;
+        let mut has_more = has_gaps && self.context.registry.level() >= EditedDraft::LEVEL;
+        let folder = folder.id;
+        while has_more {
+            let after = self.folder_copy_state(folder).drafts;
+            let export =
+                ExportRequest::EditedDrafts { mailbox: self.context.source, folder, after };
+            let Some(ExportResponse::EditedDrafts(drafts)) =
+                self.export_from_source(export).await?
+            else {
+                break;
+            };
+            let Some(until) = drafts.last().map(|draft| draft.latest) else { break };
+            has_more = is_full_chunk(drafts.len());
+            self.import(MoveChunk::EditedDrafts { folder, drafts }).await?;
+            self.folder_copy_state(folder).drafts = until;
+        }
+        Ok(())
     }
 
     /// Copies the objects and the properties of a folder.

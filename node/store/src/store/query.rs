@@ -169,6 +169,9 @@ pub(crate) fn read_from_database(
         Request::Keywords { mailbox, folder } => {
             read::keywords(db, &read::folder(db, mailbox, folder)?)
         }
+        Request::EditedDrafts { mailbox, folder, uids } => {
+            read::drafts::among(db, &read::folder(db, mailbox, folder)?, uids)
+        }
         Request::Quota { mailbox } => read::quota(db, mailbox),
         Request::Submissions(query) => crate::machine::submissions(db, &query),
         Request::Spool { after, limit, due } => read::spool(db, after, limit, due),

@@ -36,6 +36,7 @@ impl RecentCopies {
             }
             Request::Expunge { mailbox, .. }
             | Request::Remove { mailbox, .. }
+            | Request::ReplaceDraft { mailbox, .. }
             | Request::ChangeEmails { mailbox, change: EmailChange::Edit { .. } }
                 if request.deletes() =>
             {

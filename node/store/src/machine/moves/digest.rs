@@ -67,6 +67,9 @@ fn digest(db: &Connection, folder: &FolderRow) -> Result<[u8; 32], OperationErro
     }
     if !folder.is_recovery_folder() {
         read::emails::export::digest(db, folder, &mut hash)?;
+        for draft in read::drafts::existing(db, folder)? {
+            hash.update(&postcard::to_stdvec(&draft)?);
+        }
     }
     Ok(*hash.finalize().as_bytes())
 }

@@ -77,6 +77,10 @@ pub(crate) fn export(db: &Connection, request: ExportRequest) -> Result<Response
             let rows = read::audit_log::rows(db, &mailbox, after)?;
             ExportResponse::AuditLog { rows, last: read::audit_log::last(db, &mailbox)? }
         }
+        ExportRequest::EditedDrafts { mailbox, folder, after } => {
+            let folder = read::any_folder(db, mailbox, folder)?;
+            ExportResponse::EditedDrafts(read::drafts::chunk(db, &folder, after)?)
+        }
         ExportRequest::EmailsState { mailbox } => {
             ExportResponse::EmailsState(export::state(db, &read::mailbox(db, mailbox)?)?)
         }

@@ -123,6 +123,10 @@ impl ApplyContext<'_> {
             MoveChunk::Upload { body, at, message: _ } => {
                 self.import_upload(mailbox, (body, at), bodies)
             }
+            MoveChunk::EditedDrafts { folder, drafts } => {
+                let folder = self.any_folder(mailbox, folder)?;
+                drafts.iter().try_for_each(|draft| self.put_edited_draft(&folder, draft))
+            }
             MoveChunk::AuditLog(rows) => {
                 rows.iter().try_for_each(|row| self.put_audit_row(mailbox, row))
             }

@@ -115,6 +115,7 @@ impl ApplyContext<'_> {
         }
         for sql in [
             "DELETE FROM tombstones WHERE folder = ?",
+            "DELETE FROM edited_drafts WHERE folder = ?",
             "DELETE FROM objects WHERE folder = ? AND uid = 0",
             // Remove objects whose items had not been imported yet.
             "DELETE FROM objects WHERE folder = ?1

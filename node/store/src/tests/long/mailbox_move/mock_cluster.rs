@@ -308,6 +308,7 @@ fn request_name(request: &Request) -> &'static str {
                 MoveChunk::EmailEvents(_) | MoveChunk::EmailsState(_) => "import states",
                 MoveChunk::Upload { .. } => "import upload",
                 MoveChunk::AuditLog(_) => "import trail",
+                MoveChunk::EditedDrafts { .. } => "import drafts",
             },
         },
         Request::Export(ExportRequest::Digests { .. }) => "digests",
