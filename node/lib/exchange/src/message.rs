@@ -4,6 +4,7 @@
 //! A stored message is never rewritten. [`DraftPatch`] and [`Response`] build new messages, and
 //! copy the header fields and parts that they do not change byte for byte.
 
+mod attachment_keys;
 mod body;
 mod compose;
 mod conversation;

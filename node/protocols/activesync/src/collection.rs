@@ -37,7 +37,8 @@ pub(crate) trait MailIds {
         format!("{}:{uid}", self.id())
     }
 
-    /// Returns the UID in the id of one of this folder's items.
+    /// Returns the UID in the id of one of this folder's items. For an edited draft, it is that of
+    /// the first version; see [`MailFolder::item_by_id`].
     fn uid(&self, server_id: &str) -> Result<Uid> {
         item_number(&self.id(), server_id)
     }

@@ -133,8 +133,9 @@ pub(crate) async fn render(
 ) -> Result<Vec<Element>> {
     match collection {
         Collection::Mail(folder) => {
-            let item = folder.item(session, folder.uid(server_id)?).await?;
-            mail::render(session, folder, &item, options).await
+            let id = folder.uid(server_id)?;
+            let item = folder.item_by_id(session, id).await?;
+            mail::render(session, folder, id, &item, options).await
         }
         Collection::Objects(folder) => {
             let object = folder.object(session, folder.object_id(server_id)?).await?;

@@ -32,8 +32,8 @@ pub struct CollectionState {
     pub(crate) drafts: Vec<DraftVersion>,
 }
 
-/// Each edit stores a draft under a new UID. A device that has lost the response still uses the
-/// previous name of the draft.
+/// The id of a draft after a command. A device that has lost the response still uses its client id,
+/// or below [`posthouse_store::EditedDraft::LEVEL`] the previous server id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DraftVersion {
     /// A hash of the server id or the client id by which the device has named the draft.

@@ -4,7 +4,7 @@ pub(crate) mod photo;
 mod read;
 mod write;
 
-pub(crate) use read::{describe, get_attachment, keys, nested_key};
+pub(crate) use read::{describe, get_attachment, nested_key};
 pub(crate) use write::{create_attachment, created_ids, delete_attachment};
 
 use crate::error::Error;

@@ -129,7 +129,7 @@ pub(crate) fn check_access(folder: &Folder, needed: ShareAccess) -> Result<()> {
     is_allowed.then_some(()).ok_or(Error::DENIED)
 }
 
-/// The version that has replaced a draft.
+/// The new id of a draft that was edited below [`posthouse_store::EditedDraft::LEVEL`].
 #[derive(Serialize, Deserialize)]
 pub struct Replacement {
     /// The time in milliseconds since the Unix epoch.
@@ -147,7 +147,7 @@ fn replacement_key(folder: &MailFolder, uid: Uid) -> Key {
     Key::new(folder.view.owner.id, Pool::Replacements, &name)
 }
 
-/// Returns the UID of the latest version of a draft, or else `uid`.
+/// Returns the UID in the current id of a draft that has a [`Replacement`], or else `uid`.
 pub(crate) fn current_uid(session: &Session, folder: &MailFolder, mut uid: Uid) -> Uid {
     while let Some(next) = replacement_key(folder, uid).get::<Replacement>(session)
         && next.uid > uid
@@ -157,7 +157,7 @@ pub(crate) fn current_uid(session: &Session, folder: &MailFolder, mut uid: Uid) 
     uid
 }
 
-/// Records that a draft has a new version.
+/// Records that a draft has a new id.
 pub(crate) async fn record_replacement(
     session: &Session,
     folder: &MailFolder,

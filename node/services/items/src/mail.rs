@@ -2,6 +2,7 @@
 
 pub mod conversation;
 pub mod draft;
+pub mod ids;
 pub mod junk;
 mod state;
 mod transfer;

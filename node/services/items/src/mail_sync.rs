@@ -3,14 +3,20 @@
 //! The client has exactly the messages whose UID is in `low..top` and that arrived on or after
 //! `first_day`, in their state at `modseq`. A plan sends, in this order: deletions and flag changes,
 //! new messages, the effects of a moved filter, and older messages from the newest down.
+//!
+//! An edited draft counts with the UID and the arrival time of its first version, so an edit never
+//! moves it into or out of what the client has.
 
 use std::ops::Range;
 
 use posthouse_cluster::Timestamp;
-use posthouse_store::{Folder, Item, ItemChanges, ModSeq, Query, Uid, UidSet};
+use posthouse_store::{Folder, ModSeq, Query, Uid, UidSet};
 use serde::{Deserialize, Serialize};
 
-use crate::{ItemError, ItemSession, MailFolder, Result};
+use crate::{
+    ItemError, ItemSession, MailFolder, Result,
+    mail::ids::{ChangedMessage, MessageChanges},
+};
 
 const DAY_MILLIS: u64 = 24 * 3_600_000;
 /// Beyond this many deletions, the client starts again if the folder has fewer messages. The store
@@ -23,6 +29,8 @@ const MIN_WINDOW: Uid = 256;
 pub enum Action {
     Add,
     Change,
+    /// The content of a draft has changed.
+    Edit,
     Delete,
     /// The item still exists, but has left the filter.
     SoftDelete,
@@ -32,6 +40,7 @@ pub enum Action {
 #[derive(Clone, Copy, Debug)]
 pub struct Step {
     pub action: Action,
+    /// The [id](crate::mail::ids) of the message.
     pub uid: Uid,
     /// The position after this step. A response can end after any step.
     pub position: MailPosition,
@@ -197,18 +206,27 @@ impl Planner<'_> {
 
     /// Returns the messages that arrived from `first_day` on, and before `end_day` unless that is 0.
     async fn search_window(&self, uids: UidSet, first_day: u32, end_day: u32) -> Result<UidSet> {
-        let mut criteria = vec![Query::Uids(uids)];
+        let mut criteria = vec![Query::Uids(uids.clone())];
         criteria.extend((first_day > 0).then(|| Query::ReceivedSince(start_of(first_day))));
         criteria.extend((end_day > 0).then(|| Query::ReceivedBefore(start_of(end_day))));
         let client = self.session.store_client(self.folder.mailbox());
-        Ok(client.search(self.folder.folder.id, Query::And(criteria)).await?.uids)
+        let found = client.search(self.folder.folder.id, Query::And(criteria)).await?.uids;
+        let drafts = self.folder.edited_drafts(self.session, uids.clone()).await?;
+        let mut ids = found.minus(&drafts.versions()).0;
+        for (draft, _) in drafts.existing() {
+            let is_in_period = draft.created >= start_of(first_day)
+                && (end_day == 0 || draft.created < start_of(end_day));
+            if is_in_period && uids.contains(draft.first) {
+                ids.push((draft.first, draft.first));
+            }
+        }
+        Ok(UidSet::from_ranges(ids))
     }
 
     async fn changes(&mut self) -> Result<()> {
-        let (mailbox, folder) = (self.folder.mailbox(), self.folder.folder.id);
         while self.room() > 0 && self.at.modseq < self.folder.folder.highest_modseq {
-            let ItemChanges { changed, vanished, modseq } =
-                self.session.store_client(mailbox).changes(folder, self.at.modseq).await?;
+            let MessageChanges { changed, vanished, modseq } =
+                self.folder.changes_by_id(self.session, self.at.modseq).await?;
             let (modseq, after) = match self.at.round {
                 Round::Changes { modseq, after } => (modseq, after),
                 _ => (modseq, 0),
@@ -229,7 +247,7 @@ impl Planner<'_> {
     /// Returns the next changes above the UID `after` that concern messages on the client.
     fn relevant_changes(
         &self,
-        changed: &[Item],
+        changed: &[ChangedMessage],
         vanished: &UidSet,
         after: Uid,
     ) -> Result<Vec<(Uid, Action)>> {
@@ -237,11 +255,14 @@ impl Planner<'_> {
         let held =
             between(self.at.low, self.at.top).0.into_iter().chain(self.own.0.iter().copied());
         let held = UidSet::from_ranges(held).minus(&sent);
-        let is_held = |item: &&Item| {
-            held.contains(item.uid)
-                && (item.received >= start_of(self.at.first_day) || self.own.contains(item.uid))
+        let is_held = |one: &&ChangedMessage| {
+            held.contains(one.id)
+                && (one.created >= start_of(self.at.first_day) || self.own.contains(one.id))
         };
-        let changed = changed.iter().filter(is_held).map(|item| (item.uid, Action::Change));
+        let changed = changed
+            .iter()
+            .filter(is_held)
+            .map(|one| (one.id, if one.is_edited { Action::Edit } else { Action::Change }));
         let deleted = vanished.minus(&vanished.minus(&held));
         if deleted.count() > MAX_DELETIONS.max(self.folder.folder.exists.into()) {
             return Err(ItemError::PositionExpired);

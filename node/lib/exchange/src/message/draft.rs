@@ -4,6 +4,7 @@ use posthouse_mime::compose::{MimeWriter, TransferEncoding, format_text};
 
 use super::{
     BodyFormat, Importance, Mailbox, Message,
+    attachment_keys::ORDINAL_FIELD,
     body::is_html,
     compose::{Content, HeaderEdit, copy_entity, multipart, text_entity},
     html_to_text,
@@ -113,6 +114,10 @@ impl DraftPatch {
         let changes_content = self.body.is_some()
             || !self.added_attachments.is_empty()
             || !self.removed_attachments.is_empty();
+        if changes_content {
+            // The field of an attachment that is the only part is in the header of the message.
+            edit.set(ORDINAL_FIELD, "");
+        }
         edit.apply(draft, changes_content.then(|| self.content(draft).into_entity()))
     }
 
@@ -137,10 +142,10 @@ impl DraftPatch {
                 (content.text, content.html) = (copy(BodyFormat::Text), copy(BodyFormat::Html));
             }
         }
-        for attachment in draft.attachments() {
-            if !self.removed_attachments.contains(&attachment.number) {
-                content.copy_attachment(draft, &attachment);
-            }
+        for (attachment, key_field) in draft.remaining_attachments(&self.removed_attachments) {
+            let list =
+                if attachment.is_inline { &mut content.inline } else { &mut content.attached };
+            list.push([key_field.into_bytes(), copy_entity(draft, attachment.part)].concat());
         }
         for new in &self.added_attachments {
             let list = if new.is_inline { &mut content.inline } else { &mut content.attached };

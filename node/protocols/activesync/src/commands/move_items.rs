@@ -83,6 +83,7 @@ async fn move_item(
             let operation =
                 session.operation_id(&[b"move", &validity, item.as_bytes(), to.id().as_bytes()]);
             let id = session.step_id(operation, &format!("move {} {uid} {}", from.id(), to.id()));
+            let uid = from.latest_uids(session, &[uid]).await?.pop().unwrap_or(uid);
             Ok(mail::move_one(session, from, uid, to, id).await?.into())
         }
         (Collection::Objects(from), Collection::Objects(to)) if from.class() == to.class() => {

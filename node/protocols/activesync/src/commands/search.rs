@@ -65,10 +65,11 @@ async fn search_mailbox(session: &Session, store: &Element) -> Result<Vec<Elemen
     let mut results = Results::default();
     let page = query.run(session).await?;
     for (folder, item) in &page.hits {
-        let result = mail::render(session, folder, item, &options).await.map(|properties| {
+        let id = folder.id_of(session, item.uid).await?;
+        let result = mail::render(session, folder, id, item, &options).await.map(|properties| {
             search::Result.of([
                 air_sync::Class.text(class_name(Class::Email)),
-                search::LongId.text(folder.server_id(item.uid)),
+                search::LongId.text(folder.server_id(id)),
                 air_sync::CollectionId.text(folder.id()),
                 search::Properties.of(properties),
             ])
@@ -128,10 +129,11 @@ async fn find_result(session: &Session, folder: &MailFolder, item: &Item) -> Res
         ]);
         properties.with_all(mail::addresses(email::From, message.from.as_slice()))
     };
+    let id = folder.id_of(session, item.uid).await?;
     let bytes = read(session, folder, item).await?;
     Ok(find::Result.of([
         air_sync::Class.text(class_name(Class::Email)),
-        air_sync::ServerId.text(folder.server_id(item.uid)),
+        air_sync::ServerId.text(folder.server_id(id)),
         air_sync::CollectionId.text(folder.id()),
         compute(session, &bytes, summarise).await?,
     ]))

@@ -1,6 +1,7 @@
 //! Messages (MS-ASEMAIL): rendering, flags and drafts.
 
 mod draft;
+mod file_reference;
 mod flags;
 mod render;
 #[cfg(test)]
@@ -8,11 +9,12 @@ mod tests;
 
 use posthouse_exchange::message::ConversationId;
 use posthouse_groupware::calendar_text;
-use posthouse_items::mail::{change_state, compute, is_draft, read};
+use posthouse_items::mail::{change_state, compute, draft::keeps_ids, is_draft, read};
 use posthouse_mime::may_have_calendar;
 use posthouse_store::{Item, Uid};
 
-pub(crate) use draft::add;
+pub(crate) use draft::{add, change as change_draft, is_edit};
+pub(crate) use file_reference::{PartRef, parse_file_reference};
 pub(crate) use render::{addresses, importance, names};
 
 use super::meeting_request;
@@ -28,6 +30,7 @@ use crate::{
 pub(crate) async fn render(
     session: &Session,
     folder: &MailFolder,
+    id: Uid,
     item: &Item,
     options: &Options,
 ) -> Result<Vec<Element>> {
@@ -43,7 +46,8 @@ pub(crate) async fn render(
     let context = render::Context {
         version: session.version(),
         options: options.clone(),
-        server_id: folder.server_id(item.uid),
+        server_id: folder.server_id(id),
+        uses_keys: (is_draft(folder, item) && keeps_ids(session)) || id != item.uid,
         item: item.clone(),
         is_draft: is_draft(folder, item),
         meeting,
@@ -56,33 +60,17 @@ pub(crate) fn render_flags(_session: &Session, item: &Item) -> Vec<Element> {
     flags::render(&item.flags)
 }
 
-/// Executes a Sync `Change` command: flags, or the content and `Send` of a draft. A changed draft is
-/// a new message, whose UID is returned. Sync then reports a Delete and an Add.
-pub(crate) async fn change(
+/// Executes a Sync `Change` command that changes only flags.
+pub(crate) async fn change_flags(
     session: &Session,
     folder: &MailFolder,
     uid: Uid,
     command: &Element,
     operation: u128,
-) -> Result<Option<Uid>> {
-    folder.check_writable()?;
-    if draft::is_edit(session.version(), command) {
-        return draft::change(session, folder, uid, command, operation).await;
-    }
-    change_state(session, folder, uid, &flags::parse(command), operation).await?;
-    Ok(None)
+) -> Result<()> {
+    Ok(change_state(session, folder, uid, &flags::parse(command), operation).await?)
 }
 
 pub(crate) fn parse_conversation_id(element: &Element) -> Result<ConversationId> {
     element.as_bytes().try_into().map(ConversationId).map_err(|_| Error::Malformed)
-}
-
-/// Splits a `FileReference` into the id of the message and the number of the attachment.
-pub(crate) fn parse_file_reference(reference: &str) -> Option<(&str, usize)> {
-    let (server_id, number) = reference.rsplit_once(':')?;
-    Some((server_id, number.parse().ok()?))
-}
-
-fn file_reference(server_id: &str, attachment: usize) -> String {
-    format!("{server_id}:{attachment}")
 }

@@ -105,7 +105,7 @@ fn advance(target: &mut Target, step: &Step, was_sent: bool) {
 pub(super) fn command(action: Action, server_id: String, data: Option<Vec<Element>>) -> Element {
     let tag = match action {
         Action::Add => air_sync::Add,
-        Action::Change => air_sync::Change,
+        Action::Change | Action::Edit => air_sync::Change,
         Action::Delete => air_sync::Delete,
         Action::SoftDelete => air_sync::SoftDelete,
     };
@@ -144,11 +144,12 @@ async fn render_mail(
 ) -> Result<Vec<Option<Element>>> {
     let uids =
         UidSet::from_uids(steps.iter().filter(|step| has_data(step)).map(|step| step.item as Uid));
-    let items = if uids.is_empty() { Vec::new() } else { folder.items(session, uids).await? };
-    let items: HashMap<u64, Item> = items.into_iter().map(|item| (item.uid.into(), item)).collect();
+    let items = folder.items_by_id(session, uids).await?;
+    let items: HashMap<u64, Item> = items.into_iter().map(|(id, item)| (id.into(), item)).collect();
     let mut bytes = 0;
     let fits = |step: &&Step| {
-        let (before, item) = (bytes, items.get(&step.item).filter(|_| step.action == Action::Add));
+        let (before, item) =
+            (bytes, items.get(&step.item).filter(|_| step.action != Action::Change));
         bytes += item.map_or(0, |item| u64::from(item.size));
         before < MAX_BATCH_BYTES
     };
@@ -167,9 +168,10 @@ async fn render_mail(
                     flags if expected.and_then(Option::as_ref) == Some(&flags) => return Ok(None),
                     flags => Ok(flags),
                 },
-                (Action::Add, Some(item)) => {
-                    let render =
-                        AssertUnwindSafe(items::mail::render(session, folder, item, options));
+                (Action::Add | Action::Edit, Some(item)) => {
+                    let render = AssertUnwindSafe(items::mail::render(
+                        session, folder, uid as Uid, item, options,
+                    ));
                     render.catch_unwind().await.unwrap_or_else(|_| Err(Error::conversion("panic")))
                 }
             };
@@ -206,5 +208,5 @@ async fn render_objects(
 }
 
 fn has_data(step: &Step) -> bool {
-    matches!(step.action, Action::Add | Action::Change)
+    matches!(step.action, Action::Add | Action::Change | Action::Edit)
 }

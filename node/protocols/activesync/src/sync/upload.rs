@@ -227,7 +227,7 @@ impl Upload {
                 async {
                     Ok(items::mail::render_flags(
                         session,
-                        &folder.item(session, folder.uid(id)?).await?,
+                        &folder.item_by_id(session, folder.uid(id)?).await?,
                     ))
                 }
                 .await

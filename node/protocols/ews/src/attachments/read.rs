@@ -23,24 +23,6 @@ use crate::{
 /// Attachments are found within at most this many levels of attached messages.
 const MAX_NESTING: usize = 8;
 
-/// Returns the key of each entry of [`Message::attachments`]. A key does not depend on the position
-/// of its attachment, except among identical ones, so it survives the editing of a draft.
-pub(crate) fn keys(message: &Message<'_>) -> Vec<u64> {
-    let mut counts = HashMap::<u64, u64>::new();
-    let key = |one: &Attachment<'_>| {
-        // The substitute for a missing name contains the position.
-        let name = Some(one.name()).filter(|name| !name.starts_with("attachment-"));
-        let mut hasher = blake3::Hasher::new();
-        for text in [name.as_deref(), Some(one.media_type().as_str()), one.content_id()] {
-            hasher.update(text.unwrap_or_default().as_bytes()).update(&[0]);
-        }
-        let hash = hasher.update(&message.content_of(one)).finalize();
-        let hash = u64::from_be_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default());
-        hash.wrapping_add(*counts.entry(hash).and_modify(|count| *count += 1).or_default())
-    };
-    message.attachments().iter().map(key).collect()
-}
-
 /// Returns the key of an attachment within the attached message whose key is `parent`. The parent 0
 /// is the stored message, and leaves the key unchanged.
 pub(crate) fn nested_key(parent: u64, key: u64) -> u64 {
@@ -150,7 +132,7 @@ struct Search {
 impl Search {
     fn visit(&mut self, bytes: &[u8], parent: u64, depth: usize) {
         let message = Message::parse(bytes);
-        let keys = keys(&message).into_iter().map(|key| nested_key(parent, key));
+        let keys = message.attachment_keys().into_iter().map(|key| nested_key(parent, key));
         for (attachment, key) in message.attachments().iter().zip(keys) {
             if self.missing.remove(&key) {
                 let element = describe(&AttachmentRef { item: self.item.clone(), key }, attachment);

@@ -6,7 +6,7 @@ use posthouse_items::mail;
 use posthouse_store::ObjectKind;
 
 use super::{
-    NO_SUCH_ATTACHMENT, keys,
+    NO_SUCH_ATTACHMENT,
     photo::{KEY as PHOTO_KEY, is_photo},
 };
 use crate::{
@@ -71,13 +71,14 @@ fn attach(stored: &[u8], added: Vec<NewAttachment>) -> Result<(Bytes, Vec<u64>)>
     let old = Message::parse(stored);
     let patch = DraftPatch { added_attachments: added, ..DraftPatch::default() };
     let content = Bytes::from(patch.apply(&old));
-    let found = find_keys(&Message::parse(&content), &patch.added_attachments, &keys(&old))?;
+    let found =
+        find_keys(&Message::parse(&content), &patch.added_attachments, &old.attachment_keys())?;
     Ok((content, found))
 }
 
 /// Inline parts precede the others in a message, so the new ones are found by their content.
 fn find_keys(new: &Message<'_>, added: &[NewAttachment], old_keys: &[u64]) -> Result<Vec<u64>> {
-    let mut candidates: Vec<_> = (keys(new).into_iter().zip(new.attachments()))
+    let mut candidates: Vec<_> = (new.attachment_keys().into_iter().zip(new.attachments()))
         .filter(|(key, _)| !old_keys.contains(key))
         .map(|(key, one)| (key, one.name(), blake3::hash(&new.content_of(&one))))
         .collect();
@@ -154,7 +155,7 @@ async fn remove(session: &Session, ids: &[Option<AttachmentRef>]) -> Result<(Ite
 
 fn detach(stored: &[u8], unwanted: &[u64]) -> Result<(Bytes, Vec<u64>)> {
     let old = Message::parse(stored);
-    let old_keys = keys(&old);
+    let old_keys = old.attachment_keys();
     let all = old_keys.iter().zip(old.attachments());
     let removed_attachments: Vec<_> =
         all.filter(|(key, _)| unwanted.contains(key)).map(|(_, one)| one.number).collect();

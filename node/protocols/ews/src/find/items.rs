@@ -285,9 +285,12 @@ async fn load(session: &Session, folder: &Folder, entries: &[Entry]) -> Result<V
     let mut found = HashMap::new();
     match folder {
         Folder::Mail(folder) => {
-            for item in folder.items(session, UidSet::from_uids(uids)).await? {
+            let uids = UidSet::from_uids(uids);
+            let drafts = folder.edited_drafts(session, uids.clone()).await?;
+            for item in folder.items(session, uids).await? {
                 let key = u64::from(item.uid);
-                found.insert(key, Item::Message(MessageItem { folder: folder.clone(), item }));
+                let id = drafts.id_of(item.uid);
+                found.insert(key, Item::Message(MessageItem { folder: folder.clone(), id, item }));
             }
         }
         Folder::Objects(folder) if !ids.is_empty() => {

@@ -3,7 +3,7 @@
 
 mod object;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 
 use posthouse_items::{
     MailFolder,
@@ -104,15 +104,15 @@ impl Transfer<'_> {
     }
 
     async fn messages(&self, found: &[Option<Item>]) -> HashMap<ItemRef, Outcome> {
-        let mut folders = BTreeMap::<FolderRef, (&MailFolder, BTreeSet<Uid>)>::new();
+        let mut folders = BTreeMap::<FolderRef, (&MailFolder, BTreeMap<Uid, Uid>)>::new();
         for item in found.iter().flatten() {
             let Item::Message(one) = item else { continue };
             let entry = folders.entry(item.reference().folder());
-            entry.or_insert((&one.folder, Default::default())).1.insert(one.item.uid);
+            entry.or_insert((&one.folder, Default::default())).1.insert(one.item.uid, one.id);
         }
         let (mut outcomes, mut is_busy) = (HashMap::new(), false);
-        for (folder, uids) in folders.into_values() {
-            let uids = Vec::from_iter(uids);
+        for (folder, ids) in folders.into_values() {
+            let uids = Vec::from_iter(ids.keys().copied());
             // Between mailboxes, each message is a write of its own that can fail on its own.
             let crosses = matches!(&self.action, Action::Move(to) | Action::Copy(to)
                 if to.reference().owner != folder.view.owner.id);
@@ -123,7 +123,8 @@ impl Transfer<'_> {
                 for &uid in uids {
                     let outcome = new.as_ref().map_err(Error::clone);
                     let outcome = outcome.and_then(|new| self.outcome(new, uid));
-                    outcomes.insert(ItemRef::message(folder, uid), outcome);
+                    outcomes
+                        .extend(ids.get(&uid).map(|id| (ItemRef::message(folder, *id), outcome)));
                 }
             }
         }
@@ -188,9 +189,18 @@ impl Transfer<'_> {
         pairs: Vec<(Uid, Uid)>,
     ) -> Result<HashMap<Uid, Item>> {
         let former: HashMap<_, _> = pairs.into_iter().map(|(old, new)| (new, old)).collect();
-        let items = to.items(self.session, UidSet::from_uids(former.keys().copied())).await?;
+        let uids = UidSet::from_uids(former.keys().copied());
+        // A draft that has stayed in its folder keeps its id.
+        let stayed =
+            former.keys().copied().filter(|uid| *uid < to.folder.uid_next).collect::<Vec<_>>();
+        let drafts = to.edited_drafts(self.session, UidSet::from_uids(stayed)).await?;
+        let items = to.items(self.session, uids).await?;
         let entry = |item: posthouse_store::Item| {
-            Some((*former.get(&item.uid)?, Item::Message(MessageItem { folder: to.clone(), item })))
+            let id = drafts.id_of(item.uid);
+            Some((
+                *former.get(&item.uid)?,
+                Item::Message(MessageItem { folder: to.clone(), id, item }),
+            ))
         };
         Ok(items.into_iter().filter_map(entry).collect())
     }

@@ -17,6 +17,8 @@ use crate::{
 #[derive(Clone)]
 pub(crate) struct MessageItem {
     pub(crate) folder: MailFolder,
+    /// The UID in the message's id, which for an edited draft is that of its first version.
+    pub(crate) id: Uid,
     /// The message, without its structure.
     pub(crate) item: posthouse_store::Item,
 }
@@ -43,7 +45,7 @@ pub(crate) enum Item {
 impl Item {
     pub(crate) fn reference(&self) -> ItemRef {
         match self {
-            Self::Message(one) => ItemRef::message(&one.folder, one.item.uid),
+            Self::Message(one) => ItemRef::message(&one.folder, one.id),
             Self::Object(one) => ItemRef::object(&one.folder, &one.object.row.name, one.occurrence),
         }
     }
@@ -96,10 +98,9 @@ pub(crate) async fn item_by_ref(session: &Session, id: &ItemRef) -> Result<Item>
         (Folder::Mail(folder), &ItemRef::Message { validity, uid, .. })
             if validity == folder.folder.uid_validity =>
         {
-            // A draft has a new UID after each edit, but its client may still use an earlier id.
-            let uid = client_data::current_uid(session, &folder, uid);
-            let item = folder.item(session, uid).await?;
-            Some(Item::Message(MessageItem { folder, item }))
+            let id = client_data::current_uid(session, &folder, uid);
+            let item = folder.item_by_id(session, id).await?;
+            Some(Item::Message(MessageItem { folder, id, item }))
         }
         (Folder::Objects(folder), ItemRef::Object { name, occurrence, .. }) => {
             let object = object_named(session, &folder, name).await?;
@@ -149,8 +150,8 @@ pub(crate) async fn items(session: &Session, ids: &[&Element]) -> Result<Vec<Opt
             Err(error) if error.is_temporary() => return Err(error),
             _ => continue,
         };
-        for item in folder.items(session, UidSet::from_uids(uids)).await? {
-            let item = Item::Message(MessageItem { folder: folder.clone(), item });
+        for (id, item) in folder.items_by_id(session, UidSet::from_uids(uids)).await? {
+            let item = Item::Message(MessageItem { folder: folder.clone(), id, item });
             found.insert(item.reference(), item);
         }
     }

@@ -40,21 +40,31 @@ pub(crate) async fn complete(session: &Session, message: Bytes) -> Result<Bytes>
     Ok(draft::compose(session, message, DraftPatch::default(), session.new_operation()).await?)
 }
 
-/// Stores a new version of a draft, to which its earlier ids then refer.
+/// Stores a new version of a draft.
 pub(crate) async fn replace(
     session: &Session,
     old: &MessageItem,
     content: Bytes,
 ) -> Result<MessageItem> {
     check_size(session, &content)?;
-    let (MessageItem { folder, item }, operation) = (old, session.new_operation());
-    let uid =
-        draft::replace(session, folder, item.uid, content, item.flags.clone(), operation).await?;
-    // The old version is gone, so the client must learn the new id even if the old one stops working.
-    if client_data::record_replacement(session, folder, item.uid, uid).await.is_err() {
+    let MessageItem { folder, item, .. } = old;
+    let operation = session.new_operation();
+    let new_id =
+        match draft::replace(session, folder, item.uid, content, item.flags.clone(), operation)
+            .await
+        {
+            // Another request has just changed the draft. The client repeats its edit on that version.
+            Err(ItemError::Conflict) => return Err(Error::BUSY),
+            other => other?,
+        };
+    // The old version is gone, so the client must learn a new id even if the old one stops working.
+    if let Some(id) = new_id
+        && client_data::record_replacement(session, folder, old.id, id).await.is_err()
+    {
         tracing::warn!("the earlier id of an EWS draft could not be recorded");
     }
-    Ok(MessageItem { folder: folder.clone(), item: folder.item(session, uid).await? })
+    let id = new_id.unwrap_or(old.id);
+    Ok(MessageItem { folder: folder.clone(), id, item: folder.item_by_id(session, id).await? })
 }
 
 /// Sends a draft with its last changes, and removes it. The changes are not stored first, because
@@ -65,7 +75,7 @@ pub(super) async fn send_stored(
     changes: ContentEdit,
     copy: SentCopy<'_>,
 ) -> Result<()> {
-    let MessageItem { folder, item } = message;
+    let MessageItem { folder, item, .. } = message;
     folder.check_writable()?;
     if !mail::is_draft(folder, item) {
         return Err(NOT_SENDABLE);

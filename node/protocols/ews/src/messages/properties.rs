@@ -39,7 +39,7 @@ impl Source {
         Self {
             directory: session.service.directory.clone(),
             shape: shape.clone(),
-            item: ItemRef::message(&message.folder, message.item.uid),
+            item: ItemRef::message(&message.folder, message.id),
             received: message.item.received.seconds().cast_signed(),
             parent: 0,
             is_meeting: false,
@@ -170,7 +170,7 @@ impl Source {
         // As in Exchange, the images of the body do not count.
         let has_any = shown.clone().any(|(_, one)| !one.is_inline);
         let list = self.wanted("Attachments", |xml| {
-            let keys = attachments::keys(message);
+            let keys = message.attachment_keys();
             xml.list(shown.filter_map(|(index, one)| {
                 let key = attachments::nested_key(self.parent, *keys.get(index)?);
                 Some(attachments::describe(&AttachmentRef { item: self.item.clone(), key }, one))

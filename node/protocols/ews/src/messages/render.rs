@@ -87,7 +87,7 @@ pub(crate) async fn read(session: &Session, message: &MessageItem) -> Result<Byt
     }
 }
 
-fn state(MessageItem { folder, item }: &MessageItem) -> impl Iterator<Item = Xml> {
+fn state(MessageItem { folder, item, .. }: &MessageItem) -> impl Iterator<Item = Xml> {
     let (state, is_draft) = (state_of(&item.flags), is_draft(folder, item));
     // eM Client hides a draft without the time of receipt.
     let received = format_time(item.received.seconds().cast_signed());
@@ -123,7 +123,8 @@ fn state(MessageItem { folder, item }: &MessageItem) -> impl Iterator<Item = Xml
 
 /// Names the mailbox's owner as the recipient, because the store does not keep the envelope.
 fn received_by(session: &Session, message: &MessageItem, shape: &Shape) -> Option<[Xml; 2]> {
-    let (names, MessageItem { folder, item }) = (["ReceivedBy", "ReceivedRepresenting"], message);
+    let (names, MessageItem { folder, item, .. }) =
+        (["ReceivedBy", "ReceivedRepresenting"], message);
     let is_outgoing = is_draft(folder, item) || folder.folder.purpose == FolderUse::Sent;
     let owner = &folder.view.owner;
     if is_outgoing || owner.is_public() || !shape.wants_any(&names) {

@@ -110,12 +110,12 @@ async fn save(
     };
     let messages = vec![NewItem { message: Message(message), flags, received }];
     let uid = mail::append(session, &folder, messages, session.new_operation()).await?;
-    Ok(Item::Message(MessageItem { item: folder.item(session, uid).await?, folder }))
+    Ok(Item::Message(MessageItem { id: uid, item: folder.item(session, uid).await?, folder }))
 }
 
 /// The server sends no read receipts. The keyword of RFC 3503 keeps other clients from sending one.
 async fn suppress_read_receipt(session: &Session, item: &Element) -> Result<()> {
-    let MessageItem { folder, item } = reply::referenced(session, item).await?;
+    let MessageItem { folder, item, .. } = reply::referenced(session, item).await?;
     let flags = Flags { system: 0, keywords: vec!["$MDNSent".to_owned()] };
     Ok(mail::change_flags(session, &folder, &[item.uid], FlagChange::Add, flags).await?)
 }
@@ -146,7 +146,7 @@ pub(crate) async fn update(
         return Err(Error::of("ErrorInvalidPropertySet", text));
     }
     state.apply(session, &message).await?;
-    message.item = message.folder.item(session, message.item.uid).await?;
+    message.item = message.folder.item_by_id(session, message.id).await?;
     Ok(Some(Item::Message(message)))
 }
 

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use posthouse_directory::AccountId;
-use posthouse_items::{MailFolder, ObjectFolder};
+use posthouse_items::{MailFolder, ObjectFolder, mail::ids::MessageChanges};
 use posthouse_mailbox::ancestors;
-use posthouse_store::{Flags, FolderUse, ItemChanges, ModSeq, ObjectChangePage, ObjectKind, Uid};
+use posthouse_store::{Flags, FolderUse, ModSeq, ObjectChangePage, ObjectKind, Uid};
 
 use super::Watermark;
 use crate::{
@@ -226,22 +226,21 @@ impl<'a> Round<'a> {
         current: &mut Position,
     ) -> Result<()> {
         use FolderUse::{Drafts, Junk, Sent, Trash};
-        let client = self.session.store_client(folder.mailbox());
-        let ItemChanges { changed, vanished, modseq } =
-            client.changes(folder.folder.id, known.modseq).await?;
+        let MessageChanges { changed, vanished, modseq } =
+            folder.changes_by_id(self.session, known.modseq).await?;
         current.modseq = current.modseq.max(modseq);
-        let last_uid = changed.last().map_or(0, |item| item.uid);
+        let last_uid = changed.last().map_or(0, |one| one.id);
         current.uid_next = current.uid_next.max(last_uid.saturating_add(1));
-        let (new, old): (Vec<_>, Vec<_>) =
-            changed.iter().partition(|item| item.uid >= known.uid_next);
+        let (new, old): (Vec<_>, Vec<_>) = changed.iter().partition(|one| one.id >= known.uid_next);
         // The store does not record whether a message was delivered, or moved or copied.
         let receives_mail = !matches!(folder.folder.purpose, Drafts | Junk | Sent | Trash);
         let mut delivered = new.clone();
-        delivered
-            .retain(|one| receives_mail && one.flags.system & (Flags::SEEN | Flags::DRAFT) == 0);
+        delivered.retain(|one| {
+            receives_mail && one.item.flags.system & (Flags::SEEN | Flags::DRAFT) == 0
+        });
         let id = |uid| ItemRef::message(folder, uid);
         for (event_type, items) in [(CREATED, new), (NEW_MAIL, delivered), (MODIFIED, old)] {
-            self.add_items(event_type, items.iter().map(|item| (id(item.uid), Some(item.modseq))));
+            self.add_items(event_type, items.iter().map(|one| (id(one.id), Some(one.item.modseq))));
         }
         self.add_items(DELETED, vanished.iter().map(|uid| (id(uid), None)));
         Ok(())

@@ -17,7 +17,10 @@ use posthouse_store::{FlagChange, Flags, Message, NewItem, ObjectSelector, UidSe
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::support::{Descendants, TestServer, TestUser, envelope, parse_response};
+use crate::{
+    support::{Descendants, TestServer, TestUser, envelope, parse_response},
+    writing::drafts,
+};
 
 const MAIL: &str = "Subject: Hello\r\n\r\nHello\r\n";
 const INBOX: &str = "<t:DistinguishedFolderId Id='inbox'/>";
@@ -422,4 +425,19 @@ async fn stream_ends_with_the_account_the_switch_and_the_node() {
     let mut stream = open(&site.anna).await;
     site.shutdown.cancel();
     stream.assert_closed().await;
+}
+
+#[tokio::test]
+async fn the_edit_of_a_draft_is_a_modification() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    let id = drafts::new_draft(anna).await;
+    let mut pull = Pull::new(anna, "<t:DistinguishedFolderId Id='drafts'/>", ALL_EVENTS).await;
+    let first = drafts::edit(anna, &id, "Second").await;
+    let edited = pull.next().await;
+    drafts::delete(anna, &id).await;
+    for (response, event) in [(edited, "Modified Item"), (pull.next().await, "Deleted Item")] {
+        assert_eq!(events(&response), [event, "Modified Folder"]);
+        assert_eq!(id_of(&response, "ItemId"), first);
+    }
 }

@@ -1,5 +1,6 @@
 //! Tests saving, changing and sending messages, and their attachments.
 
+pub mod drafts;
 mod recipients;
 mod transfer;
 
@@ -349,12 +350,10 @@ async fn attachments_are_added_to_drafts_and_removed() {
     let refused = anna.call(&request(add(anna, "INBOX", MESSAGE).await)).await;
     assert_eq!(refused.codes(), ["ErrorInvalidOperation"; 3]);
     let response = anna.ok(&request(add(anna, "Drafts", MESSAGE).await)).await;
-    let [(item, text)] = &stored(anna, "Drafts").await[..] else { panic!() };
+    let [(_, text)] = &stored(anna, "Drafts").await[..] else { panic!() };
     assert_eq!(attachment_names(text), ["b.txt", "plan.pdf", "a.txt", "c"]);
     let ids = response.all("AttachmentId");
-    assert!(
-        anna.message_id("Drafts", item.uid).await.contains(ids[0].attribute("RootItemId").unwrap())
-    );
+    assert!(anna.message_id("Drafts", 1).await.contains(ids[0].attribute("RootItemId").unwrap()));
 
     let unwanted = ids[0].to_xml() + &ids[2].to_xml() + "<t:AttachmentId Id='AA=='/>";
     let response = anna.call(&delete_attachment(&unwanted)).await;

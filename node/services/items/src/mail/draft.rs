@@ -1,13 +1,19 @@
-//! Composes and stores drafts. A stored message never changes, so each version has a new UID.
+//! Composes and stores drafts. A stored message never changes, so each version has a new UID,
+//! but the draft keeps its [id](super::ids).
 //!
 //! A repeated call with the same `operation` id returns the same result and has no effect.
 
 use bytes::Bytes;
 use posthouse_exchange::message::{DraftPatch, Message, complete_header};
-use posthouse_store::{Flags, NewItem, RequestId, Uid};
+use posthouse_store::{EditedDraft, Flags, NewItem, RequestId, Uid};
 
 use super::append;
 use crate::{ItemError, ItemSession, MailFolder, Result, send::origin};
+
+/// Returns whether all nodes support drafts that keep their ids.
+pub fn keeps_ids(session: &ItemSession) -> bool {
+    session.service.stores.level() >= EditedDraft::LEVEL
+}
 
 /// Applies a patch to a draft, which is empty if it is new, and adds the header fields that it lacks.
 pub async fn compose(
@@ -29,17 +35,24 @@ pub async fn store(
     session: &ItemSession,
     folder: &MailFolder,
     draft: Bytes,
-    mut flags: Flags,
+    flags: Flags,
     operation: u128,
 ) -> Result<Uid> {
-    flags.system |= Flags::DRAFT;
-    let (message, received) = (posthouse_store::Message(draft), session.service.env.clock.now());
-    let (messages, id) =
-        (vec![NewItem { message, flags, received }], session.step_id(operation, "store"));
-    append(session, folder, messages, id).await
+    let messages = vec![new_version(session, draft, flags)];
+    append(session, folder, messages, session.step_id(operation, "store")).await
 }
 
-/// Stores a new version and only then removes the old one, so that a failure never loses the draft.
+fn new_version(session: &ItemSession, draft: Bytes, mut flags: Flags) -> NewItem {
+    flags.system |= Flags::DRAFT;
+    NewItem {
+        message: posthouse_store::Message(draft),
+        flags,
+        received: session.service.env.clock.now(),
+    }
+}
+
+/// Replaces the version with the UID `old`, or fails with [`ItemError::Conflict`] if it is gone.
+/// Below [`EditedDraft::LEVEL`], the draft gets a new id, which is returned.
 pub async fn replace(
     session: &ItemSession,
     folder: &MailFolder,
@@ -47,9 +60,16 @@ pub async fn replace(
     draft: Bytes,
     flags: Flags,
     operation: u128,
-) -> Result<Uid> {
+) -> Result<Option<Uid>> {
+    if keeps_ids(session) {
+        let id = RequestId(session.step_id(operation, "replace"));
+        let new = new_version(session, draft, flags);
+        session.mail_writer(&folder.view).replace_draft(&folder.folder, old, new, id).await?;
+        return Ok(None);
+    }
+    // The new version is stored first, so that a failure never loses the draft.
     let new = store(session, folder, draft, flags, operation).await?;
-    remove(session, folder, old, operation).await.map(|()| new)
+    remove(session, folder, old, operation).await.map(|()| Some(new))
 }
 
 /// Removes a draft that has been sent or replaced. It fails if something other than this operation

@@ -89,6 +89,22 @@ impl MailboxWriter<'_> {
         })
     }
 
+    /// Replaces the version `uid` of a draft atomically. It requires
+    /// [`posthouse_store::EditedDraft::LEVEL`].
+    pub fn replace_draft<'a>(
+        &'a self,
+        folder: &'a Folder,
+        uid: Uid,
+        draft: NewItem,
+        id: RequestId,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            self.check_access(folder, ShareAccess::Write)?;
+            let write = self.single_write(Some(id));
+            Ok(write.client().replace_draft_version(folder.id, uid, draft).await?)
+        })
+    }
+
     /// Removes a draft that has been sent or replaced, which the activity log does not count as a
     /// deletion. Returns whether the draft existed.
     pub fn discard_draft<'a>(

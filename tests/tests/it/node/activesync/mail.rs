@@ -215,3 +215,55 @@ fn redirected_message_goes_only_to_its_resent_recipients() -> Result<()> {
     assert_eq!(recipients[0]["address"], "new@remote.example");
     Ok(())
 }
+
+#[test]
+fn a_draft_and_its_attachments_keep_their_ids_on_every_device() -> Result<()> {
+    let node = TestNode::start()?;
+    let mut phone = Phone::set_up(&node, "anna", "one")?;
+    let mut other = Phone::set_up(&node, "anna", "two")?;
+    let drafts = phone.id(DRAFTS);
+    phone.sync(&drafts)?;
+    let id = phone.add(&drafts, [email::Subject.text("Offer")])?;
+    other.sync(&drafts)?;
+    let mut references = Vec::new();
+    for name in ["a", "b", "c"] {
+        let file = base::Add.of([
+            base::ClientId.text(name),
+            base::DisplayName.text(name),
+            base::Content.opaque("PDF"),
+        ]);
+        let response = phone.sync_once(&drafts, &[change(&id, [base::Attachments.of([file])])])?;
+        let data = response.at(&[air_sync::Responses, air_sync::Change, air_sync::ApplicationData]);
+        let path = [base::Attachments, base::Attachment, base::FileReference];
+        references.push(data.and_then(|data| data.at(&path)).context("no reference")?.clone());
+        assert_eq!(commands(&other.sync_once(&drafts, &[])?), [air_sync::Change]);
+    }
+    let kept = references.pop();
+    for reference in references {
+        let removal = change(&id, [base::Attachments.of([base::Delete.of([reference])])]);
+        assert_eq!(statuses(&phone.sync_once(&drafts, &[removal])?), [0; 0]);
+    }
+    let files = other.sync(&drafts)?.items[&id].child(base::Attachments).context("no files")?;
+    let files: Vec<_> = files.children().iter().map(|one| one.child(base::FileReference)).collect();
+    assert_eq!(files, [kept.as_ref()]);
+    move_item(&phone, &id, &drafts, &phone.id(TRASH))?;
+    assert!(other.sync(&drafts)?.items.is_empty());
+    Ok(())
+}
+
+#[test]
+fn a_draft_that_cannot_be_sent_keeps_its_final_text() -> Result<()> {
+    let node = TestNode::start()?;
+    let mut phone = Phone::set_up(&node, "anna", "one")?;
+    let drafts = phone.id(DRAFTS);
+    phone.sync(&drafts)?;
+    let id = phone.add(&drafts, [email::Subject.text("First")])?;
+    let fields = [email::To.text("nobody@example.test"), email::Subject.text("Final")];
+    let send = change(&id, fields).with(email2::Send.empty());
+    assert_eq!(statuses(&phone.sync_once(&drafts, &[send])?), [6]);
+    let mut other = Phone::set_up(&node, "anna", "two")?;
+    assert_eq!(other.sync(&drafts)?.find(email::Subject, "Final")?, id);
+    phone.sync_once(&drafts, &[delete(&id)])?;
+    assert!(other.sync(&drafts)?.items.is_empty());
+    Ok(())
+}

@@ -94,12 +94,16 @@ async fn attachment(
 async fn load_attachment(session: &Session, reference: &str) -> Result<(String, Vec<u8>)> {
     // Some clients escape the reference as they did when it was part of a URL.
     let reference = percent_encoding::percent_decode_str(reference).decode_utf8_lossy();
-    let (id, number) = mail::parse_file_reference(&reference).ok_or(Error::NoSuchItem)?;
+    let (id, part) = mail::parse_file_reference(&reference).ok_or(Error::NoSuchItem)?;
     let folder = session.mail_folder(collection_of(id)).await?;
-    let item = folder.item(session, folder.uid(id)?).await?;
+    let id = folder.uid(id)?;
+    let item = folder.item_by_id(session, id).await?;
+    if part.is_outdated(id, &item) {
+        return Err(Error::NoSuchItem);
+    }
     let extract = move |bytes: &[u8]| {
         let message = Message::parse(bytes);
-        let attachment = message.attachments().into_iter().find(|one| one.number == number)?;
+        let attachment = mail::PartRef::select(&[part], &message).pop()?;
         Some((attachment.media_type(), message.content_of(&attachment).into_owned()))
     };
     let bytes = read(session, &folder, &item).await?;

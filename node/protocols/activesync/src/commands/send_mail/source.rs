@@ -43,7 +43,7 @@ impl<'a> Source<'a> {
     pub(super) async fn load(&self, session: &Session, kind: ResponseKind) -> Result<Original> {
         match session.collection(collection_of(self.item)).await? {
             Collection::Mail(folder) => {
-                let item = folder.item(session, folder.uid(self.item)?).await?;
+                let item = folder.item_by_id(session, folder.uid(self.item)?).await?;
                 let bytes = mail::read(session, &folder, &item).await?;
                 Ok(Original { bytes, stored: Some((folder, item.uid)) })
             }

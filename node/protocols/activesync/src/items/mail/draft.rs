@@ -9,15 +9,15 @@ use posthouse_items::{
     ItemError,
     mail::{
         compute,
-        draft::{compose, remove, replace, store},
+        draft::{compose, keeps_ids, remove, replace, store},
         is_draft, read,
     },
     send::Attempt,
 };
-use posthouse_store::{Flags, FolderUse, Uid};
+use posthouse_store::{Flags, FolderUse, Item, Uid};
 
 use super::{
-    file_reference, flags, parse_file_reference,
+    PartRef, flags, parse_file_reference,
     render::{METHOD_MESSAGE, conversation},
 };
 use crate::{
@@ -45,9 +45,12 @@ const CONTENT_TAGS: [Tag; 8] = [
     base::Attachments,
 ];
 
-/// The result of adding a draft.
-pub(crate) struct AddedDraft {
-    pub(crate) uid: Uid,
+/// How often an edit is applied to a draft that other clients are changing at the same time.
+const MAX_ATTEMPTS: u128 = 4;
+
+/// The result of adding or changing a draft.
+pub(crate) struct SavedDraft {
+    pub(crate) id: Uid,
     /// The children of `ApplicationData` in the response.
     pub(crate) data: Vec<Element>,
 }
@@ -58,12 +61,14 @@ pub(super) struct DraftEdit {
     /// The message that replaces the stored draft before the patch is applied.
     pub(super) mime: Option<Bytes>,
     pub(super) patch: DraftPatch,
+    /// The attachments to remove.
+    pub(super) removed: Vec<PartRef>,
     /// The client's id for each added attachment.
     client_ids: Vec<String>,
 }
 
 /// Returns whether a Sync `Change` command edits or sends a draft.
-pub(super) fn is_edit(version: Version, command: &Element) -> bool {
+pub(crate) fn is_edit(version: Version, command: &Element) -> bool {
     let data = command.child(air_sync::ApplicationData);
     let has_content = data.is_some_and(|data| CONTENT_TAGS.iter().any(|tag| data.has(*tag)));
     version >= Version::V16_1 && (has_content || is_send(command))
@@ -88,13 +93,12 @@ pub(crate) async fn add(
     folder: &MailFolder,
     command: &Element,
     operation: u128,
-) -> Result<AddedDraft> {
+) -> Result<SavedDraft> {
     if !may_add(session.version(), folder.folder.purpose, command) {
         return Err(Error::conversion("only drafts can be added to a mail folder"));
     }
     let edit = DraftEdit::parse(command, "")?;
-    let contents = edit.patch.added_attachments.iter().map(|new| blake3::hash(&new.content));
-    let added: Vec<_> = edit.client_ids.iter().cloned().zip(contents).collect();
+    let added = edit.added();
     let draft = edit.compose(session, Bytes::new(), operation).await?;
     let flags = flags::apply(command, Flags { system: Flags::SEEN, keywords: Vec::new() });
     // The draft is stored first, so that the user still has it if sending is refused.
@@ -104,40 +108,85 @@ pub(crate) async fn add(
         session.mail_writer(&folder.view).discard_draft(&folder.folder, uid, None).await?;
     }
     let (server_id, now) = (folder.server_id(uid), session.server.env.clock.now().seconds());
+    let uses_keys = keeps_ids(session);
     let data = compute(session, &draft, move |draft| {
         let draft = Message::parse(draft);
-        let attachments = attachment_references(&draft, &server_id, added);
+        let attachments = attachment_references(&draft, &[], uses_keys, &server_id, added);
         attachments.into_iter().chain(conversation(&draft, now)).collect()
     });
-    Ok(AddedDraft { uid, data: data.await? })
+    Ok(SavedDraft { id: uid, data: data.await? })
 }
 
-/// Replaces a draft with its changed version and returns the new UID, or sends it.
-pub(super) async fn change(
+/// Executes a Sync `Change` command that edits or sends a draft. A sent draft has no result.
+pub(crate) async fn change(
     session: &Session,
     folder: &MailFolder,
-    uid: Uid,
+    id: Uid,
     command: &Element,
     operation: u128,
-) -> Result<Option<Uid>> {
-    match folder.item(session, uid).await {
-        Ok(item) if is_draft(folder, &item) => {
-            let edit = DraftEdit::parse(command, &folder.server_id(uid))?;
-            let draft =
-                edit.compose(session, read(session, folder, &item).await?, operation).await?;
-            if !is_send(command) {
-                let flags = flags::apply(command, item.flags);
-                return Ok(Some(replace(session, folder, uid, draft, flags, operation).await?));
+) -> Result<Option<SavedDraft>> {
+    // The store remembers a conflict under its request id, so each attempt needs its own.
+    for attempt in 0..MAX_ATTEMPTS {
+        let operation = operation.wrapping_add(attempt);
+        let item = match folder.item_by_id(session, id).await {
+            // The removal tells whether an earlier request has sent the draft.
+            Err(ItemError::NoSuchItem) => {
+                remove(session, folder, id, operation).await?;
+                return Ok(None);
             }
-            send(session, draft, operation).await?;
+            other => other?,
+        };
+        match change_version(session, folder, id, item, command, operation).await {
+            Err(Error::Conflict) => {}
+            result => return result,
         }
-        Ok(_) => return Err(Error::conversion("only the content of a draft can be changed")),
-        // The removal tells whether an earlier attempt has sent the draft.
-        Err(ItemError::NoSuchItem) => {}
-        Err(error) => return Err(error.into()),
     }
-    remove(session, folder, uid, operation).await?;
-    Ok(None)
+    Err(Error::Conflict)
+}
+
+async fn change_version(
+    session: &Session,
+    folder: &MailFolder,
+    id: Uid,
+    item: Item,
+    command: &Element,
+    operation: u128,
+) -> Result<Option<SavedDraft>> {
+    if !is_draft(folder, &item) {
+        return Err(Error::conversion("only the content of a draft can be changed"));
+    }
+    let edit = DraftEdit::parse(command, &folder.server_id(id))?;
+    if edit.removed.iter().any(|part| part.is_outdated(id, &item)) {
+        return Err(Error::conversion("the draft has no such attachment"));
+    }
+    let added = edit.added();
+    let stored = read(session, folder, &item).await?;
+    let draft = edit.compose(session, stored.clone(), operation).await?;
+    let mut refusal = None;
+    // Sending comes first, because it may succeed in a mailbox that has no room for another version.
+    if is_send(command) {
+        match send(session, draft.clone(), operation).await {
+            Ok(()) => {
+                remove(session, folder, item.uid, operation).await?;
+                return Ok(None);
+            }
+            Err(error @ (Error::Unavailable(_) | Error::Http(_))) => return Err(error),
+            Err(error) => refusal = Some(error),
+        }
+    }
+    let flags = flags::apply(command, item.flags);
+    let id =
+        replace(session, folder, item.uid, draft.clone(), flags, operation).await?.unwrap_or(id);
+    if let Some(error) = refusal {
+        return Err(error);
+    }
+    let server_id = folder.server_id(id);
+    let uses_keys = keeps_ids(session);
+    let describe = move |draft: &[u8]| {
+        attachment_references(&Message::parse(draft), &stored, uses_keys, &server_id, added)
+    };
+    let data = compute(session, &draft, describe).await?.into_iter().collect();
+    Ok(Some(SavedDraft { id, data }))
 }
 
 async fn send(session: &Session, draft: Bytes, operation: u128) -> Result<()> {
@@ -154,18 +203,27 @@ async fn send(session: &Session, draft: Bytes, operation: u128) -> Result<()> {
 
 /// Tells the client the `FileReference` of each attachment that it has added. Inline parts precede
 /// the others in the message, so the attachments are matched by the hash of their content.
+/// `previous` is the version before the edit. Older nodes do not understand references with keys.
 fn attachment_references(
     draft: &Message<'_>,
+    previous: &[u8],
+    uses_keys: bool,
     server_id: &str,
     mut added: Vec<(String, blake3::Hash)>,
 ) -> Option<Element> {
+    if added.is_empty() {
+        return None;
+    }
+    let known = Message::parse(previous).attachment_keys();
     let mut references = Vec::new();
-    for attachment in draft.attachments() {
+    let all = draft.attachments().into_iter().zip(draft.attachment_keys());
+    for (attachment, key) in all.filter(|(_, key)| !known.contains(key)) {
+        let part = if uses_keys { PartRef::Key(key) } else { PartRef::Number(attachment.number) };
         let hash = blake3::hash(&draft.content_of(&attachment));
         if let Some(index) = added.iter().position(|(_, content)| *content == hash) {
             references.push(base::Attachment.of([
                 base::ClientId.text(added.remove(index).0),
-                base::FileReference.text(file_reference(server_id, attachment.number)),
+                base::FileReference.text(part.file_reference(server_id)),
             ]));
         }
     }
@@ -219,15 +277,29 @@ impl DraftEdit {
         } else if change.tag == base::Delete && self.mime.is_none() {
             let reference = change.text_of(base::FileReference).and_then(parse_file_reference);
             let own = reference.filter(|(id, _)| *id == server_id);
-            let (_, number) =
+            let (_, part) =
                 own.ok_or_else(|| Error::conversion("the draft has no such attachment"))?;
-            self.patch.removed_attachments.push(number);
+            self.removed.push(part);
         }
         Ok(())
     }
 
+    /// Returns the client's id and the hash of each added attachment.
+    fn added(&self) -> Vec<(String, blake3::Hash)> {
+        let contents = self.patch.added_attachments.iter().map(|new| blake3::hash(&new.content));
+        self.client_ids.iter().cloned().zip(contents).collect()
+    }
+
     /// Returns the draft that results from editing `stored`.
-    async fn compose(self, session: &Session, stored: Bytes, operation: u128) -> Result<Bytes> {
+    async fn compose(mut self, session: &Session, stored: Bytes, operation: u128) -> Result<Bytes> {
+        let removed = self.removed;
+        if !removed.is_empty() {
+            let numbers = move |bytes: &[u8]| -> Vec<usize> {
+                let message = Message::parse(bytes);
+                PartRef::select(&removed, &message).iter().map(|one| one.number).collect()
+            };
+            self.patch.removed_attachments = compute(session, &stored, numbers).await?;
+        }
         Ok(compose(session, self.mime.unwrap_or(stored), self.patch, operation).await?)
     }
 }

@@ -6,7 +6,7 @@ use posthouse_exchange::message::{
 use posthouse_items::mail::state_of;
 use posthouse_store::Item;
 
-use super::{file_reference, flags};
+use super::{PartRef, flags};
 use crate::{
     dates,
     items::meeting_request::MeetingMessage,
@@ -32,6 +32,8 @@ pub(super) struct Context {
     pub(super) version: Version,
     pub(super) options: Options,
     pub(super) server_id: String,
+    /// Whether attachments are referred to by [`PartRef::Key`].
+    pub(super) uses_keys: bool,
     pub(super) item: Item,
     pub(super) is_draft: bool,
     pub(super) meeting: Option<MeetingMessage>,
@@ -82,15 +84,22 @@ impl Context {
 
     /// The calendar parts of a meeting message are left out, because `MeetingRequest` replaces them.
     fn attachments(&self, message: &Message<'_>) -> Option<Element> {
-        let mut all = message.attachments();
-        all.retain(|one| self.meeting.is_none() || !one.is_calendar());
-        (!all.is_empty()).then(|| base::Attachments.of(all.iter().map(|one| self.attachment(one))))
+        let keys = if self.uses_keys { message.attachment_keys() } else { Vec::new() };
+        let mut all = Vec::new();
+        for (index, one) in message.attachments().iter().enumerate() {
+            if self.meeting.is_none() || !one.is_calendar() {
+                let part =
+                    keys.get(index).copied().map_or(PartRef::Number(one.number), PartRef::Key);
+                all.push(self.attachment(one, part));
+            }
+        }
+        (!all.is_empty()).then(|| base::Attachments.of(all))
     }
 
-    fn attachment(&self, attachment: &Attachment<'_>) -> Element {
+    fn attachment(&self, attachment: &Attachment<'_>, part: PartRef) -> Element {
         let fields = [
             base::DisplayName.text(attachment.name()),
-            base::FileReference.text(file_reference(&self.server_id, attachment.number)),
+            base::FileReference.text(part.file_reference(&self.server_id)),
             base::Method.text(if attachment.is_message() { METHOD_MESSAGE } else { METHOD_FILE }),
             base::EstimatedDataSize.text(attachment.estimated_size()),
         ];

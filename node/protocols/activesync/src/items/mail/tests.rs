@@ -22,7 +22,15 @@ const MESSAGE: &str = "From: Anna <anna@x.test>\r\nTo: ben@x.test\r\nBcc: cleo@x
 fn context(version: Version, options: Options) -> Context {
     let (flags, received, body) = (Flags::default(), Timestamp(86_400_000), BodyHash([0; 32]));
     let item = Item { uid: 9, modseq: 1, flags, received, size: 0, body, structure: None };
-    Context { version, options, server_id: "5:9".into(), item, is_draft: false, meeting: None }
+    Context {
+        version,
+        options,
+        server_id: "5:9".into(),
+        item,
+        is_draft: false,
+        uses_keys: false,
+        meeting: None,
+    }
 }
 
 fn rendered(context: Context, message: &str) -> Element {
@@ -52,7 +60,7 @@ fn a_message_has_its_fields_and_fetchable_attachments() {
     }
     assert_eq!(data.child(email2::ConversationId).unwrap().as_bytes().len(), 16);
     let reference = data.at(&[base::Attachments, base::Attachment, base::FileReference]).unwrap();
-    assert_eq!(parse_file_reference(reference.as_text()), Some(("5:9", 2)));
+    assert_eq!(parse_file_reference(reference.as_text()), Some(("5:9", PartRef::Number(2))));
 }
 
 #[test]
@@ -146,12 +154,12 @@ fn a_draft_is_read_from_fields_or_from_mime() {
     let add = base::Add.of([base::ClientId.text("c"), base::Content.opaque(&b"\0\xff"[..])]);
     let delete = base::Delete.of([base::FileReference.text("5:9:2")]);
     let fields = command([email::Cc.empty(), body(2, "<p>"), base::Attachments.of([add, delete])]);
-    let patch = DraftEdit::parse(&fields, "5:9").unwrap().patch;
+    let DraftEdit { patch, removed, .. } = DraftEdit::parse(&fields, "5:9").unwrap();
     assert_eq!((patch.to, patch.cc), (None, Some(Vec::new())));
     assert_eq!(patch.body, Some((BodyFormat::Html, "<p>".into())));
     assert_eq!(
-        (&*patch.added_attachments[0].content, patch.removed_attachments),
-        (&b"\0\xff"[..], vec![2])
+        (&*patch.added_attachments[0].content, removed),
+        (&b"\0\xff"[..], vec![PartRef::Number(2)])
     );
     assert!(DraftEdit::parse(&fields, "5:10").is_err());
     assert_eq!(DraftEdit::parse(&command([body(4, MESSAGE)]), "").unwrap().mime.unwrap(), MESSAGE);

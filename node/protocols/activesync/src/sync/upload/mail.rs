@@ -1,12 +1,12 @@
 //! Executes the commands that a device sends for a mail folder.
 
 use posthouse_items::mail;
-use posthouse_store::{Item, Uid, UidSet};
+use posthouse_store::{Item, Uid};
 
 use super::{Added, Upload, server_id, status_of};
 use crate::{
     collection::{MailFolder, MailIds},
-    error::Result,
+    error::{Result, status::SUCCESS},
     items,
     session::Session,
     state::DraftVersion,
@@ -39,8 +39,8 @@ fn note_version(target: &mut Target, version: DraftVersion) {
     drafts.push(version);
 }
 
-/// Returns the UID of the message that a command means.
-fn current_uid(
+/// Returns the id of the message that a command means.
+fn current_id(
     session: &Session,
     target: &Target,
     folder: &MailFolder,
@@ -61,15 +61,16 @@ pub(super) async fn add_draft(
     folder.check_writable()?;
     let operation = session.operation_id(&[&name.to_be_bytes(), &wbxml::encode(add)]);
     let draft = items::mail::add(session, folder, add, operation).await?;
-    if let Some(earlier) = last_version(target, name as u64).filter(|one| one.uid != draft.uid) {
-        mail::delete(session, folder, &[earlier.uid], false).await?;
+    if let Some(earlier) = last_version(target, name as u64).filter(|one| one.uid != draft.id) {
+        let uids = folder.latest_uids(session, &[earlier.uid]).await?;
+        mail::delete(session, folder, &uids, false).await?;
     }
     note_version(
         target,
-        DraftVersion { name: name as u64, command: operation as u64, uid: draft.uid },
+        DraftVersion { name: name as u64, command: operation as u64, uid: draft.id },
     );
-    target.state.add_own_item(draft.uid.into());
-    Ok(Added { server_id: folder.server_id(draft.uid), data: draft.data })
+    target.state.add_own_item(draft.id.into());
+    Ok(Added { server_id: folder.server_id(draft.id), data: draft.data })
 }
 
 impl Upload {
@@ -85,26 +86,33 @@ impl Upload {
         if last_version(target, name).is_some_and(|version| version.command == command) {
             return Ok(());
         }
-        // A draft that an earlier attempt has sent is gone, which is no failure.
-        let uid = current_uid(session, target, folder, change)?;
-        let before = folder.items(session, UidSet::from_uids([uid])).await?.pop();
-        match items::mail::change(session, folder, uid, change, operation).await? {
-            Some(uid) => note_version(target, DraftVersion { name, command, uid }),
-            None => before.iter().for_each(|before| self.expect_flags(session, before, change)),
+        folder.check_writable()?;
+        let id = current_id(session, target, folder, change)?;
+        if !items::mail::is_edit(session.version(), change) {
+            let before = folder.item_by_id(session, id).await?;
+            items::mail::change_flags(session, folder, before.uid, change, operation).await?;
+            self.expect_flags(session, id, &before, change);
+        } else if let Some(draft) =
+            items::mail::change_draft(session, folder, id, change, operation).await?
+        {
+            note_version(target, DraftVersion { name, command, uid: draft.id });
+            if !draft.data.is_empty() {
+                self.respond(change, SUCCESS, Some(air_sync::ApplicationData.of(draft.data)));
+            }
         }
         Ok(())
     }
 
     /// Notes the flags that the device now has, if it was up to date and has only marked the message
     /// as read or unread.
-    fn expect_flags(&mut self, session: &Session, before: &Item, change: &Element) {
+    fn expect_flags(&mut self, session: &Session, id: Uid, before: &Item, change: &Element) {
         let Some([read]) = change.child(air_sync::ApplicationData).map(Element::children) else {
             return;
         };
         if read.tag == email::Read && before.modseq <= self.synced_modseq {
             let flags = items::mail::render_flags(session, before).into_iter();
             let flags = flags.map(|one| if one.tag == email::Read { read.clone() } else { one });
-            self.expected.insert(before.uid.into(), Some(flags.collect()));
+            self.expected.insert(id.into(), Some(flags.collect()));
         }
     }
 
@@ -117,13 +125,14 @@ impl Upload {
         request: &Element,
     ) -> Result<()> {
         let deletes = commands(request).iter().filter(|one| one.tag == air_sync::Delete);
-        let uid = |one| current_uid(session, target, folder, one).ok();
-        let uids: Vec<Uid> = deletes.clone().filter_map(uid).collect();
-        if uids.is_empty() {
+        let id = |one| current_id(session, target, folder, one).ok();
+        let ids: Vec<Uid> = deletes.clone().filter_map(id).collect();
+        if ids.is_empty() {
             return Ok(());
         }
         let as_moves = request.flag_of(air_sync::DeletesAsMoves).unwrap_or(true);
         let deletes: Vec<_> = deletes.collect();
+        let uids = folder.latest_uids(session, &ids).await?;
         let Err(error) = mail::delete(session, folder, &uids, as_moves).await else {
             let named = deletes.iter().filter_map(|one| folder.uid(server_id(one)).ok());
             self.expected.extend(named.map(|uid| (uid.into(), None)));

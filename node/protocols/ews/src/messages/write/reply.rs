@@ -82,7 +82,7 @@ impl Reply {
 
     /// Flags the original. A failure is not reported, because the user would send the reply again.
     pub(super) async fn mark_sent(&self, session: &Session) {
-        let MessageItem { folder, item } = &self.original;
+        let MessageItem { folder, item, .. } = &self.original;
         let _ = mail::mark_responded(session, folder, item.uid, self.kind).await;
     }
 }

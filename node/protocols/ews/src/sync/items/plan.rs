@@ -1,6 +1,6 @@
 //! Determines the next changes of a folder from the client's position alone.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
 use posthouse_items::{
     MailFolder, ObjectFolder,
@@ -129,15 +129,18 @@ async fn plan_mail(
     let plan = mail_sync::plan(session, folder, at, 0, UidSet::default(), limit).await?;
     let present = plan.steps.iter().filter(|step| step.action != Action::Delete);
     let uids = UidSet::from_uids(present.map(|step| step.uid));
-    let items = if uids.is_empty() { Vec::new() } else { folder.items(session, uids).await? };
-    let items: HashMap<_, _> = items.into_iter().map(|item| (item.uid, item)).collect();
-    let item = |uid| {
-        Some(Item::Message(MessageItem { folder: folder.clone(), item: items.get(&uid)?.clone() }))
+    let items = folder.items_by_id(session, uids).await?;
+    let item = |id| {
+        Some(Item::Message(MessageItem {
+            folder: folder.clone(),
+            id,
+            item: items.get(&id)?.clone(),
+        }))
     };
     let steps = plan.steps.iter().filter_map(|step| {
         let change = match step.action {
             Action::Add => Change::Create(item(step.uid)?),
-            Action::Change => Change::Update(item(step.uid)?),
+            Action::Change | Action::Edit => Change::Update(item(step.uid)?),
             Action::Delete | Action::SoftDelete => {
                 Change::Delete(ItemRef::message(folder, step.uid))
             }

@@ -11,7 +11,10 @@ use posthouse_store::{
 };
 
 use super::{damage, fragile_text, get_request, id_and, set_flags};
-use crate::support::{Descendants, TestServer, TestUser};
+use crate::{
+    support::{Descendants, TestServer, TestUser},
+    writing::drafts,
+};
 
 const INVALID: [&str; 1] = ["ErrorInvalidSyncStateData"];
 
@@ -284,4 +287,30 @@ async fn page_ends_at_its_size_limit() {
     client.shape = id_and("");
     assert_eq!(kinds(&client.page(9).await), ["Create"]);
     assert_eq!(client.items.len(), 3);
+}
+
+#[tokio::test]
+async fn an_edited_draft_is_updated_and_deleted_under_its_first_id() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    let mut absent = Client::new(anna, "drafts");
+    absent.catch_up(1).await;
+    let id = drafts::new_draft(anna).await;
+    let mut present = absent.clone();
+    present.catch_up(1).await;
+    let stale = present.clone();
+    for subject in ["Second", "Third"] {
+        drafts::edit(anna, &id, subject).await;
+        assert_eq!(kinds(&present.page(10).await), ["Update"]);
+    }
+    let mut new = Client::new(anna, "drafts");
+    for client in [&mut absent, &mut new] {
+        assert_eq!(kinds(&client.page(10).await), ["Create"]);
+        assert_eq!(client.items, present.items);
+    }
+    drafts::delete(anna, &id).await;
+    for mut client in [present, absent, new, stale] {
+        assert_eq!(kinds(&client.page(10).await), ["Delete"]);
+        assert!(client.items.is_empty());
+    }
 }

@@ -134,7 +134,6 @@ async fn read_only_share_refuses_every_write() {
     let (anna, ben) = (&server.anna, &server.ben);
     let (draft, own) = (add(anna, "Drafts", MESSAGE).await, add(ben, "INBOX", MESSAGE).await);
     let response = anna.ok(&create_attachment(&draft, &file("a", "data", ""))).await;
-    let draft = anna.message_id("Drafts", 2).await;
     anna.put_object(Class::Contacts, "c.vcf", CARD).await;
     let contact = anna.object_id(Class::Contacts, "c.vcf").await;
     share_with_ben(&server, ShareAccess::Read).await;
