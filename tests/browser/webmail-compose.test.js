@@ -278,6 +278,30 @@ scenario("a draft outlasts a reload and a node that fails, is there once, and ca
   await becomes(async () => [(await submissions("Plan")).length, emails((await mail(anna, "sent", "Plan"))[0].bcc)], [1, ["admin@example.test"]]);
 });
 
+scenario("a draft that was changed or sent elsewhere is sent only after a confirmation", async () => {
+  await start();
+  const filed = { "keywords/$draft": null, mailboxIds: { [await folder(anna, "sent")]: true } };
+  for (const [subject, change, resume, copies] of [
+    ["Replaced", (id) => ({ destroy: [id] }), () => page.reload(), 1],
+    ["Submitted", (id) => ({ update: { [id]: filed } }), () => button("Send").click(), 2],
+  ]) {
+    await home();
+    await write(subject, "Uncorrected.");
+    await text().press("Control+s");
+    await saved();
+    const [{ id }] = await mail(anna, "drafts", subject);
+    await call(anna, "Email/set", change(id));
+    await resume();
+    await editor.getByText("This draft was changed, sent or deleted elsewhere.").waitFor();
+    await button("Send").click();
+    await button("Send anyway").waitFor();
+    assert.deepEqual(await submissions(subject), []);
+    await button("Send anyway").click();
+    await gone();
+    await becomes(async () => (await mail(anna, "sent", subject)).length, copies);
+  }
+});
+
 scenario("a closed draft that is refused opens again, and signing off asks before it is lost", async () => {
   await start();
   await home();

@@ -51,6 +51,8 @@ export interface Draft extends Content {
   firstId?: string;
   /** There may be other versions at the node. */
   isUntidy?: boolean;
+  /** The stored version was changed, sent or deleted elsewhere, so sending this text needs a confirmation. */
+  isSuperseded?: boolean;
   /** The editor is closed, and the node does not know all yet. */
   end?: "closed" | "discarded";
   /** "Send" was pressed. Once it is `submitted` it may have gone, and nothing is changed until that is known. */

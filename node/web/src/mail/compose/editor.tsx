@@ -141,7 +141,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
   const go = (at?: Date) => {
     if (writing.draft.sending) return;
     takeTyped();
-    const [why, text] = [mistake(writing.draft), doubt(writing.draft)];
+    const [why, text] = [mistake(writing.draft), writing.draft.isSuperseded ? t("This message may have been sent already.") : doubt(writing.draft)];
     setComplaint(why);
     setQuestion(!why && text ? { text, yes: t("Send anyway"), run: () => send(writing, at) } : undefined);
     if (!why && !text) send(writing, at);
@@ -153,7 +153,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
     takeTyped();
     writing.close("closed");
     // said only when it is known; a draft that is refused opens again
-    if (writing.draft.version > 0) writing.save().then(() => notify({ text: t("Draft saved.") }), (error: unknown) => {
+    if (writing.draft.version > 0) writing.save().then(() => writing.draft.emailId && notify({ text: t("Draft saved.") }), (error: unknown) => {
       if (mayWorkLater(error)) notify({ text: t("The draft will be saved when the connection is restored.") });
       writing.saveIn(0);
     });
@@ -243,6 +243,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
           <Files writing={writing} />
           <OptionsSummary draft={draft} />
         </fieldset>
+        {draft.isSuperseded && <p className="compose-bar" data-wrong role="alert">{t("This draft was changed, sent or deleted elsewhere.")}</p>}
         {refusal && <p className="compose-bar" data-wrong role="alert">{refusal}</p>}
         <Suspense>
           {question === "later" && <Later done={(at) => answer(at && (() => go(at)))} />}

@@ -72,7 +72,11 @@ async function submit(writing: Writing): Promise<Submission | undefined> {
   // the editor was taken back while it was saved
   if (writing.draft.sending !== sending || !sending) return undefined;
   const earlier = sending.submitted ? await outcomeOf(writing) : undefined;
-  if (earlier === "gone") throw new Problem(400, "gone", t("This message may have been sent already."), t("Check your Sent folder before you send it again."));
+  if (earlier === "gone") {
+    // The next save would otherwise warn about the missing draft a second time.
+    await writing.note({ emailId: undefined, sending: undefined });
+    throw new Problem(400, "gone", t("This message may have been sent already."), t("Check your Sent folder before you send it again."));
+  }
   const { sent } = (writing.folders ??= await foldersOf(accountId));
   const { draft } = writing;
   if (earlier?.undoStatus === "canceled") throw new Problem(400, "canceled", t("Sending was cancelled."));
@@ -120,7 +124,7 @@ export async function carryOn(writing: Writing): Promise<boolean> {
 export function send(writing: Writing, at?: Date) {
   writing.tell(null);
   // saved anew in any case: its date is that of now
-  void writing.note({ sending: { at: at?.toISOString().replace(/\.\d+/, "") }, version: writing.draft.version + 1 });
+  void writing.note({ sending: { at: at?.toISOString().replace(/\.\d+/, "") }, isSuperseded: false, version: writing.draft.version + 1 });
 }
 
 /** Fails unless nobody gets the message. It is a draft again afterwards. */

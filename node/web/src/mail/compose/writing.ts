@@ -159,6 +159,7 @@ export class Writing {
       // discarded in the middle of this save, it is tidied by the next
       const [hadFailed, isDiscarded] = [this.failures > 0, this.draft.end === "discarded"];
       try {
+        await this.checkStored();
         if (!this.isSaved && this.draft.end !== "discarded") await this.store();
         if (this.draft.isUntidy || (isDiscarded && this.draft.emailId)) await this.tidy();
       } catch (error) {
@@ -172,6 +173,23 @@ export class Writing {
       if (hadFailed) this.tell(null);
       if (this.draft.end === "discarded" ? isDiscarded : this.draft.end && this.isSaved) await this.leave();
     });
+  }
+
+  /** Detaches this text from a stored draft that another client has replaced, sent or deleted, and stops its sending. */
+  private async checkStored() {
+    const { accountId, emailId, sending, end } = this.draft;
+    if (!emailId || sending?.submitted || (end === "closed" && this.isSaved)) return;
+    const { drafts } = (this.folders ??= await foldersOf(accountId));
+    type Stored = Record<"keywords" | "mailboxIds", Record<string, boolean>>;
+    const { list } = await call<Got<Stored>>("Email/get", { accountId, ids: [emailId], properties: ["keywords", "mailboxIds"] }, patience());
+    if (list.some(({ keywords, mailboxIds }) => keywords.$draft || (drafts && mailboxIds[drafts]))) return;
+    // The other client's version may have the same Message-ID, by which `tidy` would destroy it.
+    const messageId = this.draft.messageId.replace(/^[^@]*/, randomId());
+    await this.note({ isSuperseded: true, messageId, emailId: undefined, firstId: undefined, sending: undefined });
+    if (this.draft.end === "closed" && !this.isSaved) {
+      await this.note({ end: undefined });
+      compose({ kind: "kept", id: this.draft.id });
+    }
   }
 
   /** The version before is destroyed only when this one is known to be there: it has the bytes of the attachments. */
