@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use posthouse_store::{Object, ObjectSelector, QuotaUsage};
+use posthouse_store::{CallError, Object, ObjectSelector, QuotaUsage};
 
 use super::{
     DavContext, DavRequest,
@@ -27,8 +27,12 @@ impl DavContext {
         let (Propfind::Properties(names) | Propfind::All(names)) = requested else { return Ok(()) };
         let quota = [dav::QUOTA_USED_BYTES, dav::QUOTA_AVAILABLE_BYTES];
         if names.iter().any(|name| quota.contains(&name.parts())) {
-            let QuotaUsage { usage, quota } = self.stores.mailbox(viewer.mailbox()).quota().await?;
-            viewer.quota = Some((usage.bytes, quota.bytes));
+            match self.stores.mailbox(viewer.mailbox()).quota().await {
+                Ok(QuotaUsage { usage, quota }) => viewer.quota = Some((usage.bytes, quota.bytes)),
+                // Principals and other accounts' folders do not need the viewer's mailbox.
+                Err(CallError::Refused(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
         }
         Ok(())
     }

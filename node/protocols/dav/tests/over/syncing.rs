@@ -53,6 +53,16 @@ async fn quota_is_reported_and_enforced() {
 }
 
 #[tokio::test]
+async fn discovery_omits_the_quota_of_a_missing_mailbox() {
+    let site = TestServer::new().await;
+    site.stores.mailbox(site.mailbox("anna")).remove_mailbox().await.unwrap();
+    let wanted = "<current-user-principal/><quota-used-bytes/>";
+    let response = site.anna.propfind("/dav/", "0", wanted).await;
+    assert_eq!(response.status, 207, "{response:?}");
+    assert!(!response.has_element("quota-used-bytes"));
+}
+
+#[tokio::test]
 async fn if_none_match_prevents_overwriting() {
     let site = TestServer::new().await;
     let (anna, path) = (&site.anna, site.anna.path("calendar/a.ics"));
