@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use posthouse_calendar::{CalendarService, NewContent, Update, WriteTarget, are_cheap};
+use posthouse_calendar::{
+    CalendarError, CalendarService, NewContent, Update, WriteTarget, are_cheap,
+};
 use posthouse_directory::{Account, AccountId};
 use posthouse_exchange::{
     appointment::Appointment,
@@ -106,15 +108,23 @@ pub async fn respond_to(
     Target { calendar, stored, invitation }: Target,
     answer: &Answer,
 ) -> Result<(ObjectFolder, ObjectId)> {
+    let was_stored = stored.is_some();
     let target = match stored {
         Some(object) => WriteTarget::existing(object),
         // Delivery may store the meeting at the same time.
         None => WriteTarget::new_or_same_uid(&calendar.view),
     };
     let edit = |current: Option<Object>| {
+        let has_left = was_stored && current.is_none();
         let target =
             Target { calendar: calendar.clone(), stored: current, invitation: invitation.clone() };
-        async move { Ok::<_, ItemError>((with_response(session, target, answer).await?, ())) }
+        async move {
+            // The meeting may be in another calendar now, so storing it here could duplicate it.
+            if has_left {
+                return Err(CalendarError::contended().into());
+            }
+            Ok::<_, ItemError>((with_response(session, target, answer).await?, ()))
+        }
     };
     let service = &session.service.calendar;
     let (written, ()) = service.write(session.account(), &calendar.view, target, edit).await?;

@@ -105,6 +105,8 @@ pub async fn move_to(
     id: ObjectId,
     to: &ObjectFolder,
 ) -> Result<()> {
+    // A repeated request does not reach the service, which checks the rights too.
+    from.check_writable().and(to.check_writable())?;
     if from.class() != to.class() {
         return Err(ItemError::Malformed);
     }

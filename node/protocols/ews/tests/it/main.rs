@@ -6,6 +6,7 @@ mod calendar;
 mod client_data;
 mod find;
 mod folders;
+mod moved_meetings;
 mod notifications;
 mod objects;
 mod people;
