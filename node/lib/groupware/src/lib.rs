@@ -14,6 +14,7 @@
 //! | Scheduling | [`itip`] processes changes and incoming messages; [`imip`] builds the email |
 //! | JSCalendar and JSContact | [`js`] |
 //! | Files that are attached to events | [`attachment`] |
+//! | Concurrent edits | [`three_way`] |
 //! | Shared calendars | [`sharing`] |
 //! | Import, export and revision comparison | [`ics_file`], [`split_cards`], [`latest_revision()`] |
 #![forbid(unsafe_code)]
@@ -45,6 +46,7 @@ mod recurrence;
 mod revision;
 mod rrule;
 pub mod sharing;
+pub mod three_way;
 mod time_zone;
 mod timing;
 mod vcard;

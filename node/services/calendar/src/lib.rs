@@ -12,6 +12,7 @@
 #![forbid(unsafe_code)]
 
 mod card_index;
+mod concurrent;
 mod delegation;
 mod error;
 mod folder_changes;
@@ -43,6 +44,7 @@ use posthouse_groupware::{Calendar, TimeZones, itip};
 use posthouse_store::Stores;
 
 pub use card_index::CardIndex;
+pub use concurrent::{ClientCopy, OnConflict};
 pub use error::CalendarError;
 pub use folder_changes::{FolderActor, NewFolder};
 pub use free_busy::MAX_FREE_BUSY_RANGE;

@@ -238,7 +238,7 @@ pub(super) fn push_override<'c>(calendar: &mut Calendar<'c>, part: IcalCst<'c>) 
 }
 
 /// Removes the components at `indexes`.
-pub(super) fn remove_components(calendar: &mut Calendar<'_>, indexes: &[usize]) {
+pub(crate) fn remove_components(calendar: &mut Calendar<'_>, indexes: &[usize]) {
     let mut at = 0;
     calendar.tree.items.retain(|_| {
         at += 1;
@@ -248,7 +248,7 @@ pub(super) fn remove_components(calendar: &mut Calendar<'_>, indexes: &[usize]) 
 
 /// Creates an override for one instance from the master component. Returns `None` if the master
 /// component has no DTSTART.
-pub(super) fn create_override<'c>(
+pub(crate) fn create_override<'c>(
     calendar: &Calendar<'_>,
     master: &IcalCst<'c>,
     id: i64,
