@@ -1,5 +1,6 @@
 //! Tests ActiveSync on real nodes with the simulated phone.
 
+mod concurrent;
 mod devices;
 mod folders;
 mod mail;

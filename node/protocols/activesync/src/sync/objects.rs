@@ -6,8 +6,8 @@
 
 use std::collections::HashMap;
 
-use posthouse_calendar::CollectionView;
-use posthouse_store::{ModSeq, ObjectMetadata, ObjectRow, ObjectSelector};
+use posthouse_calendar::{ClientCopy, CollectionView};
+use posthouse_store::{ModSeq, ObjectId, ObjectMetadata, ObjectRow, ObjectSelector};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -95,6 +95,14 @@ impl ObjectPosition {
     /// Returns whether the device has been sent this version of an object.
     pub(super) fn covers(&self, row: &ObjectRow) -> bool {
         (row.modseq, row.id.0) <= (self.modseq, self.after.unwrap_or(u64::MAX))
+    }
+
+    /// Returns what this position says about the device's copy of an object. A download that has
+    /// been interrupted has skipped the objects that changed both before and after its last step.
+    pub(super) fn copy_of(&self, id: ObjectId) -> ClientCopy {
+        let is_pending = self.after.is_some_and(|after| id.0 > after);
+        let modseq = self.modseq.saturating_sub(u64::from(is_pending));
+        ClientCopy { may_be_older: self.after.is_some(), ..ClientCopy::at(modseq) }
     }
 }
 

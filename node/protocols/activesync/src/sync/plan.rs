@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use posthouse_calendar::ClientCopy;
 pub(super) use posthouse_items::mail_sync::Action;
 use posthouse_items::mail_sync::{self, MailPosition};
-use posthouse_store::{DeviceId, ObjectRow, Uid, UidSet};
+use posthouse_store::{DeviceId, ModSeq, ObjectId, ObjectRow, Uid, UidSet};
 
 use super::{
     key::{Position, SyncKey},
@@ -20,6 +21,8 @@ use crate::{
 };
 
 pub(super) const DAY: i64 = 24 * 3600;
+/// The number of serial numbers that a key can have.
+const SERIALS: u64 = 1 << u16::BITS;
 
 /// Returns the first day that a `FilterType` includes, counted from the Unix epoch, or 0 for all.
 pub(super) fn first_day(filter: u8, now: i64) -> u32 {
@@ -130,6 +133,24 @@ impl Target {
     /// Returns the id under which the store records the changes of the request with this key.
     pub(super) fn author(&self, session: &Session) -> DeviceId {
         DeviceId(self.first_author(session) + u64::from(self.key.serial))
+    }
+
+    /// Like [`Self::author`], for a change that is merged with others and so must be sent back.
+    pub(super) fn merging_author(&self, session: &Session) -> DeviceId {
+        DeviceId(self.author(session).0 + SERIALS)
+    }
+
+    /// Returns what the key says about the device's copy of an object.
+    pub(super) fn copy_of(&self, session: &Session, id: ObjectId) -> ClientCopy {
+        let was_sent = self.known.contains(&id.0) && !self.state.own_items.contains(&id.0);
+        let sent = match self.key.position {
+            Position::Objects(position) if was_sent => position.copy_of(id),
+            // The device has moved the object here, so only another folder's key covers it.
+            _ => ClientCopy { may_be_older: true, ..ClientCopy::at(ModSeq::MAX) },
+        };
+        let own_writes = self.first_author(session)..self.author(session).0 + 1;
+        let merged_writes = own_writes.start + SERIALS..own_writes.end + SERIALS;
+        ClientCopy { own_writes, merged_writes, ..sent }
     }
 
     fn first_author(&self, session: &Session) -> u64 {

@@ -17,7 +17,7 @@ use posthouse_tests::{
 use super::{commands, phone_with, statuses};
 
 /// Returns the path and the unfolded text of the only object in a collection.
-fn only_object(dav: &DavClient, collection: &str) -> Result<(String, String)> {
+pub(super) fn only_object(dav: &DavClient, collection: &str) -> Result<(String, String)> {
     let listing = dav.send(
         "PROPFIND",
         collection,

@@ -1,7 +1,7 @@
 //! Stores and removes the events, contacts, tasks and notes that a device sends.
 
 use posthouse_calendar::{
-    CalendarService, NewContent, NotifyScope, Update, WriteTarget, are_cheap,
+    CalendarService, NewContent, NotifyScope, OnConflict, Update, WriteTarget, are_cheap,
 };
 use posthouse_store::{Object, ObjectId, ObjectSelector};
 
@@ -84,10 +84,10 @@ pub(super) async fn modify(
             || target.made_earlier(session)(&object.row)
             || object.row.changed_by == Some(target.author(session));
         async move {
-            if !is_in_sync && !target.state.options.client_wins {
-                return Err(Error::Conflict);
-            }
-            let content = write.merge(Some(&object), &object.row.facts.ident, is_in_sync).await?;
+            let content = match is_in_sync {
+                true => write.merge(Some(&object), &object.row.facts.ident).await?,
+                false => Box::pin(write.merge_concurrent(&object)).await?,
+            };
             Ok(content.replacing(Some(&object)))
         }
     };
@@ -142,7 +142,7 @@ impl Write<'_> {
             {
                 return Ok((Update::Keep, view.visible_content(object)));
             }
-            let content = self.merge(current.as_ref(), uid, true).await?;
+            let content = self.merge(current.as_ref(), uid).await?;
             let text = content.text.clone();
             Ok::<_, Error>((content.replacing(current.as_ref()), text))
         };
@@ -152,14 +152,26 @@ impl Write<'_> {
         Ok((written.id, text.to_vec()))
     }
 
-    /// Applies the command to an object. Unless the device has seen all earlier changes, the result
-    /// is sent back to it.
-    async fn merge(
-        self,
-        existing: Option<&Object>,
-        new_uid: &str,
-        is_in_sync: bool,
-    ) -> Result<NewContent> {
+    /// Applies the command to an object with changes that the device has not seen. The result is
+    /// sent back to the device.
+    async fn merge_concurrent(self, current: &Object) -> Result<NewContent> {
+        let Self { session, target, folder, .. } = self;
+        let copy = target.copy_of(session, current.row.id);
+        let on_conflict = match target.state.options.client_wins {
+            true => OnConflict::Overwrite,
+            false => OnConflict::Refuse,
+        };
+        let edit = move |version: Object| async move {
+            self.merge(Some(&version), &version.row.facts.ident).await
+        };
+        let service = &session.server.calendar;
+        let merged = service.merge_edit(&folder.view, current, &copy, on_conflict, edit).await?;
+        let content = merged.ok_or(Error::Conflict)?;
+        Ok(NewContent { device: Some(target.merging_author(session)), ..content })
+    }
+
+    /// Applies the command to the version of an object that the device has.
+    async fn merge(self, existing: Option<&Object>, new_uid: &str) -> Result<NewContent> {
         let Self { session, target, folder, command } = self;
         let class = folder.class();
         let owner = folder.view.owner;
@@ -186,7 +198,7 @@ impl Write<'_> {
             items::apply(class, &context, &edit)
         };
         let text = session.server.calendar.compute(is_cheap, merge).await?;
-        let device = is_in_sync.then(|| target.author(session));
+        let device = Some(target.author(session));
         Ok(NewContent { device, ..NewContent::new(text, sends_messages(session)) })
     }
 }
