@@ -1,5 +1,6 @@
 //! GetItem, CreateItem and UpdateItem, which pass each item to the module of its class.
 
+mod conflicts;
 pub(crate) mod transfer;
 
 use std::panic::AssertUnwindSafe;
@@ -17,7 +18,6 @@ use crate::{
     error::{Error, Result},
     extended::{self, Subject},
     fields,
-    ids::{ChangeKey, Opaque},
     lookup::{self, Folder, Item, ObjectItem},
     messages, objects,
     response::{Responses, batch},
@@ -224,18 +224,16 @@ async fn update(session: &Session, request: &Element, change: &Element) -> Resul
     let id = change.children().find(|child| child.local_name().ends_with("ItemId"));
     let id = id.ok_or_else(|| change.invalid())?;
     let (item, edit) = (lookup::item(session, id).await?, Edit::of_updates(change)?);
-    check_change_key(request, id, &item)?;
+    if matches!(item, Item::Message(_)) {
+        conflicts::check_message(request, id, &item)?;
+    }
     extended::check_quorum(session, &edit).await?;
     let updated = match &item {
         Item::Message(message) => messages::update(session, request, message, &edit).await?,
         Item::Object(object) => {
             let edit = &edit;
-            let merge = move |current: ObjectItem| async move {
-                check_change_key(request, id, &Item::Object(current.clone()))?;
-                match is_event(&current) {
-                    true => calendar::update(session, request, &current, edit).await,
-                    false => objects::update(session, &current, edit).await,
-                }
+            let merge = move |current: ObjectItem| {
+                conflicts::edited_object(session, request, id, current, edit)
             };
             Some(Item::Object(update_object(session, object, merge).await?))
         }
@@ -245,17 +243,6 @@ async fn update(session: &Session, request: &Element, change: &Element) -> Resul
     }
     let conflicts = m("ConflictResults").with(t("Count").text(0));
     Ok(vec![written(session, updated.as_ref()).await?, conflicts])
-}
-
-/// `AutoResolve` needs no check, because only the named properties are merged into the item.
-fn check_change_key(request: &Element, id: &Element, item: &Item) -> Result<()> {
-    if request.attribute_named("ConflictResolution") == Some("NeverOverwrite")
-        && let Some(key) = id.attribute_named("ChangeKey")
-        && ChangeKey::decode(key) != Some(item.change_key())
-    {
-        return Err(Error::CONFLICT);
-    }
-    Ok(())
 }
 
 /// Stores a new object, and returns it as it was stored.

@@ -1,5 +1,6 @@
 //! Tests calendar items. In 2097, 25 March is a Monday, and the clocks in Europe change on 31 March.
 
+mod conflicts;
 mod meetings;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
