@@ -4,6 +4,7 @@ import { after, before } from "node:test";
 import { gzipSync } from "node:zlib";
 
 import { assertAccessible, assertFits, launch, PHONE, shot } from "./browser.js";
+import { api } from "./console.js";
 import { newUser } from "./new-users.js";
 import { assertAccessibleInBoth, futureMonday, HOSTILE, person, URL } from "./planning.js";
 import { hold, preloaded, until } from "./reading.js";
@@ -267,6 +268,35 @@ scenario("an attachment reaches a guest, who responds with a note and proposes a
     const [{ start, links }] = await stored(anna, "Audit");
     assert.deepEqual([start, Object.values(links).map(({ title }) => title)], [`${day}T17:00:00`, ["agenda.txt"]]);
   });
+});
+
+scenario("a delegate answers a copy for the owner, with the owner's conflicts and default reminder", async () => {
+  const owner = await newUser("anna");
+  const anna = await person(browser, "anna", BERLIN, { path: null });
+  const bob = await newPerson("bob", null);
+  await api("POST", `/users/${owner}/delegates`, { who: "bob@example.test" });
+  const [{ id }] = await anna.folders("Calendar");
+  const { accountId } = await bob.call("Mailbox/get", { ids: [] });
+  await anna.jmap("Calendar/set", { update: { [id]: { shareWith: { [accountId]: { mayWriteAll: true } } } } });
+  await anna.jmap("Preferences/set", { update: { singleton: { defaultReminder: "-PT30M" } } });
+  await add(anna, { title: "Audit", start: "2099-01-05T16:00:00" });
+  const data = ["From: dora@stranger.invalid", "To: anna@example.test", "Subject: Our visit", "MIME-Version: 1.0", "Content-Type: text/calendar; method=REQUEST", "",
+    "BEGIN:VCALENDAR", "VERSION:2.0", "METHOD:REQUEST", "BEGIN:VEVENT", "UID:visit", "DTSTAMP:20250101T000000Z", "DTSTART:20990105T150000Z", "DURATION:PT1H",
+    "SUMMARY:Visit", "ORGANIZER:mailto:dora@stranger.invalid", "ATTENDEE;RSVP=TRUE:mailto:anna@example.test", "END:VEVENT", "END:VCALENDAR", ""].join("\r\n");
+  const uploaded = await bob.context.request.post(`${URL}/jmap/upload/me`, { data, headers: { "X-Posthouse-Request": "1", "Content-Type": "message/rfc822" } });
+  const inbox = (await bob.folders("Mailbox")).find(({ role }) => role === "inbox");
+  await bob.jmap("Email/import", { emails: { copy: { blobId: (await uploaded.json()).blobId, mailboxIds: { [inbox.id]: true } } } });
+
+  await bob.page.goto(URL);
+  await bob.page.getByRole("main").getByText("Our visit").first().click();
+  const invitation = bob.page.getByRole("region", { name: "Invitation" });
+  await invitation.getByText("Received for Anna Example").waitFor();
+  await invitation.getByText("Conflicts with: Audit").waitFor();
+  await bob.told("Response sent", () => bob.button("Accept").click());
+  const [{ participants, alerts }] = await stored(anna, "Visit");
+  assert.equal(Object.values(participants).find(({ calendarAddress }) => calendarAddress === "mailto:anna@example.test").participationStatus, "accepted");
+  assert.deepEqual(Object.values(alerts).map(({ trigger }) => trigger.offset), ["-PT30M"]);
+  assert.deepEqual(await stored(bob, "Visit"), []);
 });
 
 scenario("the invitation of a stranger comes into the calendar only when it is answered", async () => {

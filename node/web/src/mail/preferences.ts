@@ -40,6 +40,8 @@ export interface Preferences {
   picturesFrom: string[];
 }
 
+export const DEFAULT_REMINDER = "-PT15M";
+
 let known: Preferences | undefined;
 /** Counts the local changes that were started and those that have finished. */
 const saves = { started: 0, finished: 0 };
@@ -47,7 +49,7 @@ const listeners = new Set<() => void>();
 
 export function preferences(): Preferences {
   return (known ??= {
-    secondTimeZone: "", defaultReminder: "-PT15M", reminderNotifications: true, colleagues: [],
+    secondTimeZone: "", defaultReminder: DEFAULT_REMINDER, reminderNotifications: true, colleagues: [],
     language: "", formats: "", timeZone: "", firstDay: 1, scheme: "auto", conversations: start.appearance.conversations ?? true,
     compactRows: false, readingPane: "right", notifyNewMail: false, labels: [],
     keys: true, plainText: false, undoSeconds: 15, picturesFrom: [], ...start.preferences,

@@ -3,6 +3,7 @@ import { Temporal } from "temporal-polyfill";
 
 import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
+import type { Folder } from "../groupware/folders";
 import { asNew, changing, create, destroy, difference, getOne, inverse, isSame, orNull, type Patch, update } from "../groupware/records";
 import { call, isPassing, ownAccount, type SetAnswer, settled, whole } from "../jmap/client";
 import { notify } from "../notices";
@@ -203,10 +204,16 @@ export async function removeEvent(event: CalendarEvent, scope: Scope) {
   done(t("Event deleted."), hasGuests(event) ? undefined : undo);
 }
 
+async function defaultAlertsOf({ accountId, calendarIds, showWithoutTime }: CalendarEvent): Promise<CalendarEvent["alerts"]> {
+  const isOwn = accountId === ownAccount();
+  const shared = isOwn ? undefined : await getOne<Pick<Folder, "ownerReminders">>("Calendar", accountId, Object.keys(calendarIds)[0]);
+  return orNull(defaultAlerts({ ...shared, isOwn }, !!showWithoutTime));
+}
+
 export async function answer(event: CalendarEvent, guest: string, status: Answer, scope: Scope, note = "") {
   const id = scope === "one" ? event.id : (event.baseEventId ?? event.id);
   const isFirstResponse = (event.participants?.[guest]?.participationStatus ?? "needs-action") === "needs-action";
-  const alerts = isFirstResponse && status !== "declined" && !event.alerts && event.accountId === ownAccount() && orNull(defaultAlerts(!!event.showWithoutTime));
+  const alerts = isFirstResponse && status !== "declined" && !event.alerts && (await defaultAlertsOf(event));
   const response = { [`participants/${guest}/participationStatus`]: status, [`participants/${guest}/participationComment`]: note.trim() || null };
   await changing(EVENT, () => update(EVENT, event.accountId, id, { ...response, ...(alerts && { alerts }) }, TELL));
   done(t("Response sent."));

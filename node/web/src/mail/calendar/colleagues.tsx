@@ -22,7 +22,7 @@ const combine = (results: UseQueryResult<BusyPeriod[]>[]) => results.map(({ data
 
 function asEvent({ id, name }: Colleague, colour: string, period: BusyPeriod, zone: string): Shown {
   const label = t("Free/busy of {name}", { name });
-  const calendar: Folder = { accountId: id, id, key: id, name, title: name, label, owner: name, colour, myRights: {}, isOwn: false, mayRead: false, mayWrite: false };
+  const calendar: Folder = { accountId: id, id, key: id, name, title: name, label, owner: name, colour, myRights: {}, isOwn: false, mayRead: false, mayWrite: false, maySetReminders: false };
   const timing = { start: localText(localOf(period.from, "UTC")), duration: `PT${(period.to - period.from) / 1000}S`, timeZone: "Etc/UTC" };
   const shown = show({ id: `${period.status}${period.from}`, accountId: id, calendarIds: {}, ...timing }, calendar, zone);
   return { ...shown, title: name, look: period.status === "tentative" ? "tentative" : undefined };

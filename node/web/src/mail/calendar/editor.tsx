@@ -70,10 +70,10 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
     await (subject ? changeEvent(subject, changes) : addEvent(accountId, { ...changes, uid }));
     onClose();
   };
-  const setAllDay = (allDay: boolean): void => {
-    const hasDefaultAlerts = isSame(draft.alerts, defaultAlerts(draft.allDay));
-    change({ allDay, ...(!subject && { isFree: allDay, alerts: hasDefaultAlerts ? defaultAlerts(allDay) : draft.alerts }) });
-  };
+  const hasDefaultAlerts = !subject && isSame(draft.alerts, defaultAlerts(draft.calendar, draft.allDay));
+  const alertsFor = (calendar: Folder, allDay: boolean): Draft["alerts"] => (hasDefaultAlerts ? defaultAlerts(calendar, allDay) : draft.alerts);
+  const setAllDay = (allDay: boolean): void => change({ allDay, alerts: alertsFor(draft.calendar, allDay), ...(!subject && { isFree: allDay }) });
+  const setCalendar = (calendar: Folder): void => change({ calendar, alerts: alertsFor(calendar, draft.allDay) });
   const title = !subject ? t("New event") : isOneDate ? t("Edit this event") : subject.before ? t("Edit this and following events") : event.recurrenceRule ? t("Edit all events") : t("Edit event");
   return (
     <Dialog title={title} size={isGuest ? "md" : "60rem"} changed={draft !== before} onClose={onClose}>
@@ -105,8 +105,8 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
               <Availability participants={meeting.participants!} times={times} zone={knownZone(draft.zone) ?? zone} stored={subject?.event}
                 onChoose={(start) => setDraft(startingAt(draft, start))} />
             )}
-            <Reminders alerts={draft.alerts} onChange={(alerts) => change({ alerts })} />
-            {!isOneDate && <FolderChoice label={t("Calendar")} folders={calendars} accountId={subject && accountId} value={draft.calendar} onChange={(calendar) => change({ calendar })} />}
+            {draft.calendar.maySetReminders && <Reminders alerts={draft.alerts} onChange={(alerts) => change({ alerts })} />}
+            {!isOneDate && <FolderChoice label={t("Calendar")} folders={calendars} accountId={subject && accountId} value={draft.calendar} onChange={setCalendar} />}
             <Group>
               <Checkbox label={t("Shown as free")} checked={draft.isFree} onChange={({ target }) => change({ isFree: target.checked })} />
               {!isOneDate && <Checkbox label={t("Private")} checked={draft.isPrivate} onChange={({ target }) => change({ isPrivate: target.checked })} />}

@@ -6,7 +6,7 @@ import { t } from "../../shared/language";
 import { type Folder, keyOf } from "../groupware/folders";
 import { findAll, findPage, FRESH, type Keyed, type Patch, useFresh } from "../groupware/records";
 import { call, type Got } from "../jmap/client";
-import { preferences } from "../preferences";
+import { DEFAULT_REMINDER, preferences } from "../preferences";
 import type { Rule } from "./rule";
 import { type Day, instantOf, isBar, type Local, localText, type Times, timesIn, type Timing, utcText } from "./time";
 import { reminderText, whenText } from "./words";
@@ -100,9 +100,9 @@ export function bookingWarning(event: Partial<CalendarEvent>): string | undefine
 
 export const alertAt = (offset: string): Alert => ({ "@type": "Alert", action: "display", trigger: { "@type": "OffsetTrigger", offset, relativeTo: "start" } });
 
-/** An all-day event gets no default reminder, which would trigger shortly before midnight. */
-export function defaultAlerts(allDay: boolean): Keyed<Alert> {
-  const offset = preferences().defaultReminder;
+/** Returns the default reminder of the calendar's owner. An all-day event gets none, because it would trigger shortly before midnight. */
+export function defaultAlerts({ isOwn, ownerReminders }: Pick<Folder, "isOwn" | "ownerReminders">, allDay: boolean): Keyed<Alert> {
+  const offset = isOwn ? preferences().defaultReminder : ownerReminders && (ownerReminders.defaultReminder ?? DEFAULT_REMINDER);
   return offset && !allDay ? { default: alertAt(offset) } : {};
 }
 

@@ -28,10 +28,14 @@ interface Props { accountId: string; sender: string; invitation: { uid: string; 
 /** So far, in milliseconds, a long event is held against others. */
 const MONTH = 31 * 86_400_000;
 
+/** The account for which the user handles the message as a delegate. */
+interface Owner { accountId: string; name: string }
+interface Parsed { parsed: Record<string, CalendarEvent[]> | null; receivedFor?: Record<string, Owner> }
+
 /** The event as the message has it. */
-async function eventIn({ accountId, invitation: { uid, blobId } }: Props): Promise<CalendarEvent | null> {
-  const { parsed } = await call<{ parsed: Record<string, CalendarEvent[]> | null }>("CalendarEvent/parse", { accountId, blobIds: [blobId] });
-  return Object.values(parsed ?? {}).flat().find((event) => event.uid === uid && event.start) ?? null;
+async function eventIn({ accountId, invitation: { uid, blobId } }: Props): Promise<{ event: CalendarEvent | null; owner?: Owner }> {
+  const { parsed, receivedFor } = await call<Parsed>("CalendarEvent/parse", { accountId, blobIds: [blobId] });
+  return { event: Object.values(parsed ?? {}).flat().find((event) => event.uid === uid && event.start) ?? null, owner: receivedFor?.[blobId] };
 }
 
 /** The same in the calendar: one date of its series, if the message is about one. */
@@ -58,16 +62,18 @@ export default function Invitation(props: Props) {
   const zone = knownZone(timeZone()) ?? "UTC";
   const { history } = useRouter();
   const { folders } = useFolders("Calendar");
+  const message = useQuery({ queryKey: ["invitation", props.accountId, blobId, uid], queryFn: () => eventIn(props), staleTime: Infinity });
+  const { event: sent, owner } = message.data ?? {};
   // an invitation to a shared mailbox is answered in its calendar
-  const calendar = [props.accountId, ownAccount()].flatMap((id) => folders?.filter((one) => one.accountId === id && one.mayWrite) ?? [])[0];
+  const accounts = owner ? [owner.accountId] : [props.accountId, ownAccount()];
+  const calendar = accounts.flatMap((id) => folders?.filter((one) => one.accountId === id && one.mayWrite) ?? [])[0];
   const accountId = calendar?.accountId;
-  const sent = useQuery({ queryKey: ["invitation", props.accountId, blobId, uid], queryFn: () => eventIn(props), staleTime: Infinity });
   const stored = useQuery({
-    queryKey: [EVENT, "invited", accountId, uid, blobId], enabled: !!calendar && !sent.isPending, ...FRESH,
-    queryFn: () => (isCounter && sent.data ? eventOfCounter(accountId, sent.data) : eventOf(accountId, uid, sent.data, zone)),
+    queryKey: [EVENT, "invited", accountId, uid, blobId], enabled: !!calendar && !message.isPending, ...FRESH,
+    queryFn: () => (isCounter && sent ? eventOfCounter(accountId, sent) : eventOf(accountId, uid, sent, zone)),
   });
   const identities = useQuery({ ...identitiesOf(accountId), enabled: !!calendar }).data;
-  const event = (isCounter ? [sent.data] : [stored.data, sent.data]).find((one) => one && isReadable(one, zone));
+  const event = (isCounter ? [sent] : [stored.data, sent]).find((one) => one && isReadable(one, zone));
   const times = event && timesIn(event, zone);
   const isCancelled = event?.status === "cancelled" || (method === "cancel" && !stored.data);
   const others = useQuery({
@@ -79,9 +85,10 @@ export default function Invitation(props: Props) {
   const action = useAction();
   const [note, setNote] = useState("");
   const [isProposing, setProposing] = useState(false);
-  if (sent.isPending || (calendar && stored.isPending)) return <div className="cal-invitation gw-dim" role="status">{t("Loading the invitation…")}</div>;
-  if (!event || !times) return <Failure error={sent.error && stored.error} again={stored.refetch} />;
+  if (message.isPending || (calendar && stored.isPending)) return <div className="cal-invitation gw-dim" role="status">{t("Loading the invitation…")}</div>;
+  if (!event || !times) return <Failure error={message.error && stored.error} again={stored.refetch} />;
 
+  const isClosed = !!owner && !!folders && !calendar;
   const guest = guestIn(event, identities);
   const takesTime = (one: CalendarEvent) => one.uid !== uid && one.status !== "cancelled" && one.freeBusyStatus !== "free"
     && one.participants?.[guestIn(one, identities) ?? ""]?.participationStatus !== "declined" && isReadable(one, zone) && timesIn(one, zone).from < times.to;
@@ -99,18 +106,20 @@ export default function Invitation(props: Props) {
     await answer(...(await store()), status, "one", note);
     setNote("");
   };
-  const age = stored.data && sent.data ? (sent.data.sequence ?? 0) - (stored.data.sequence ?? 0) : 0;
+  const age = stored.data && sent ? (sent.sequence ?? 0) - (stored.data.sequence ?? 0) : 0;
   const remark = isCancelled ? t("This event is cancelled.")
     : method === "cancel" ? t("The message cancels this event, but your calendar still has it.")
-    : method === "reply" || isCounter ? undefined
+    : method === "reply" || isCounter || isClosed ? undefined
     : method === "declinecounter" ? t("The organiser has declined your proposal of a new time.")
     : !stored.data && event.recurrenceId ? t("This event belongs to a series that is not in your calendar. Respond to the invitation to the series, or contact the organiser.")
     : age < 0 ? t("The event has changed since this message was sent. The current version is shown.")
     : age > 0 ? t("This message contains an update that was not applied to your calendar. Apply it only if you trust the sender.") : undefined;
-  const update = isOpen && method === "request" && age > 0 && guest && isReadable(sent.data!, zone) ? sent.data : null;
+  const update = isOpen && method === "request" && age > 0 && guest && isReadable(sent!, zone) ? sent : null;
   return (
     <section className="cal-invitation" aria-label={t("Invitation")}>
       <Text fw={600} dir="auto" className="gw-text">{event.title || t("(no title)")}</Text>
+      {owner && <Text size="sm" fw={500}>{t("Received for {name}", { name: owner.name })}</Text>}
+      {isClosed && <Text size="sm">{t("You do not have permission to edit this person's calendar.")}</Text>}
       {remark && <Text size="sm" fw={500} c="var(--mantine-color-error)">{remark}</Text>}
       {isCounter && <Text size="sm" fw={500}>{t("Proposed time:")}</Text>}
       <WhenAndWhere event={event} zone={zone} />
@@ -127,7 +136,7 @@ export default function Invitation(props: Props) {
           ))}
         </Fact>
       )}
-      {isCounter && !stored.error && <ProposalDecision counter={event} stored={stored.data} calendar={calendar} sender={props.sender} zone={zone} />}
+      {isCounter && !stored.error && !isClosed && <ProposalDecision counter={event} stored={stored.data} calendar={calendar} sender={props.sender} zone={zone} />}
       {isOpen && guest && <NoteField value={note} onChange={setNote} />}
       <Failure error={action.error ?? stored.error} />
       <Group gap="xs">

@@ -92,7 +92,7 @@ export default function CalendarPage() {
     make(times) {
       follow();
       if (open?.what === "details") close();
-      else if (usual) setOpen({ what: "editor", editing: { calendar: usual, event: { ...timingOf(times, zone, zone), alerts: defaultAlerts(times.allDay) } } });
+      else if (usual) setOpen({ what: "editor", editing: { calendar: usual, event: { ...timingOf(times, zone, zone), alerts: defaultAlerts(usual, times.allDay) } } });
     },
     open: (shown, anchor) => { follow(shown); setOpen({ what: "details", shown, anchor: anchor.getBoundingClientRect() }); },
     move(shown, times) {

@@ -22,6 +22,8 @@ interface Stored {
   isVisible?: boolean;
   myRights: Rights;
   shareWith?: Record<string, Rights> | null;
+  /** Present if the user sets the reminders of another account. The default is null if its owner has not chosen one. */
+  ownerReminders?: { defaultReminder: string | null };
 }
 
 export interface Folder extends Stored {
@@ -35,6 +37,7 @@ export interface Folder extends Stored {
   owner: string;
   mayRead: boolean;
   mayWrite: boolean;
+  maySetReminders: boolean;
 }
 
 const CALLS_AT_ONCE = 16;
@@ -85,7 +88,7 @@ export function useFolders(type: FolderType) {
     const { mayRead, mayReadItems, mayWrite, mayWriteAll } = stored.myRights;
     return {
       ...stored, key: keyOf(stored.accountId, stored.id), title, label: isOwn ? title : `${title} (${owner})`, colour: colourOf(stored), isOwn, owner,
-      mayRead: !!(mayRead ?? mayReadItems), mayWrite: !!(mayWrite ?? mayWriteAll),
+      mayRead: !!(mayRead ?? mayReadItems), mayWrite: !!(mayWrite ?? mayWriteAll), maySetReminders: isOwn || !!stored.ownerReminders,
     };
   }), [data, session]);
   return { folders, error, refetch };

@@ -39,7 +39,10 @@ export function TaskEditor({ task, list, lists, zone, onClose }: { task: Task; l
             onChange={({ target }) => change({ priority: Number(target.value) })} />
         </div>
         <RepeatEditor repeat={draft.repeat} first={first} canKeep={before.repeat === "kept"} onChange={(repeat) => change({ repeat, ...(typeof repeat === "object" && { day: first.toString() }) })} />
-        <Checkbox label={t("Remind me")} checked={!!draft.reminder} onChange={({ target }) => change({ reminder: target.checked ? before.reminder || `${first}T09:00` : "" })} />
+        {list.maySetReminders && (
+          <Checkbox label={list.isOwn ? t("Remind me") : t("Remind the owner")} checked={!!draft.reminder}
+            onChange={({ target }) => change({ reminder: target.checked ? before.reminder || `${first}T09:00` : "" })} />
+        )}
         {draft.reminder && (
           <div className="gw-row cal-top">
             <DateInput aria-label={t("Reminder date")} required value={reminderDay} onChange={(day) => change({ reminder: `${day}T${reminderTime}` })} />
