@@ -193,6 +193,49 @@ async fn delegates_get_copies_and_only_they_can_act_for_the_owner() {
     assert!(copies.len() == 1 && copies[0].contains("UID:open"), "{copies:?}");
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn delegate_gets_every_method_and_private_meetings_only_with_permission() {
+    let site = TestServer::new().await;
+    add(&site, "chen", None).await;
+    let delegation = Delegate { owner: id(&site, "anna"), delegate: id(&site, "ben") };
+    for (method, class, is_permitted, copies) in [
+        ("COUNTER", "PUBLIC", false, 1),
+        ("REFRESH", "PUBLIC", false, 2),
+        ("DECLINECOUNTER", "PUBLIC", false, 3),
+        ("COUNTER", "PRIVATE", false, 3),
+        ("REQUEST", "PRIVATE", true, 4),
+    ] {
+        site.change(delegation.grant(is_permitted)).await;
+        let people = match method {
+            "COUNTER" | "REFRESH" => {
+                "ORGANIZER:mailto:anna@example.test\nATTENDEE:mailto:chen@example.test"
+            }
+            _ => "ORGANIZER:mailto:chen@example.test\nATTENDEE:mailto:anna@example.test",
+        };
+        let lines = format!("{}\nCLASS:{class}\n{people}", day(3));
+        submit(&site, "chen", "anna", &mail("chen@example.test", method, "m", &lines)).await;
+        assert_eq!(site.inbox("ben").await.len(), copies, "{method} {class}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mail_client_replies_for_the_owner_only_as_a_delegate() {
+    let site = TestServer::new().await;
+    let organizer = id(&site, "anna");
+    let delegation = Delegate { owner: add(&site, "chen", None).await, delegate: id(&site, "ben") };
+    let lines = |status: &str| {
+        let attendee = format!("ATTENDEE;PARTSTAT={status}:mailto:chen@example.test");
+        format!("{}\nORGANIZER:mailto:anna@example.test\n{attendee}", day(3))
+    };
+    store_event(&site, organizer, "m", &lines("NEEDS-ACTION")).await;
+    for is_delegate in [false, true] {
+        site.change(delegation.set(is_delegate)).await;
+        submit(&site, "ben", "anna", &mail("ben@example.test", "REPLY", "m", &lines("ACCEPTED")))
+            .await;
+        assert_eq!(stored_event(&site, organizer, "m").await.contains("ACCEPTED"), is_delegate);
+    }
+}
+
 /// Stores an event in a user's calendar without sending messages.
 async fn store_event(site: &TestServer, owner: AccountId, uid: &str, lines: &str) {
     let (mailbox, message) = (MailboxId(owner.0), mail("", "", uid, lines));

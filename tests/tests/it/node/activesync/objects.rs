@@ -263,6 +263,38 @@ fn invitations_and_replies_are_sent_once_by_the_side_that_the_version_names() ->
 }
 
 #[test]
+fn the_server_replies_for_the_owner_when_a_delegate_accepts_with_version_14() -> Result<()> {
+    let node = TestNode::start()?;
+    let mut anna = phone_with(&node, "14.1", "iPhone")?;
+    let mut bob = Phone::set_up(&node, "bob", "phone")?;
+    node.json(["delegate", "add", "bob", "anna"])?;
+    node.json(["folder", "share", "bob", "Calendar", "anna", "--access", "write"])?;
+    // Anna invites Bob, and receives a copy as his delegate.
+    let organizer = DavClient::new(&node, Vec::new(), "anna")?;
+    let lines = format!(
+        "SUMMARY:Budget\r\nDTSTART:{}T090000Z\r\nDURATION:PT1H\r\nORGANIZER:mailto:anna@example.test\r\n\
+         ATTENDEE;RSVP=TRUE:mailto:bob@example.test",
+        day(3)
+    );
+    organizer.put("budget", &event("budget", &lines))?;
+    let inbox = anna.id(INBOX);
+    let copy = wait(TIMEOUT, || {
+        anna.sync(&inbox)?.find(email::MessageClass, "IPM.Schedule.Meeting.Request")
+    })?;
+    let asks =
+        anna.folders[&inbox].items[&copy].at(&[email::MeetingRequest, email::ResponseRequested]);
+    assert_eq!(asks.map(Element::as_text), Some("0"));
+    anna.send(&meeting_response::MeetingResponse.of([meeting_response::Request.of([
+        meeting_response::UserResponse.text(1),
+        meeting_response::CollectionId.text(&inbox),
+        meeting_response::RequestId.text(&copy),
+    ])]))?;
+    assert_eq!(bob.sync(&bob.id(CALENDAR))?.values(calendar::ResponseType), ["3"]);
+    organizer.wait_for("budget", &["PARTSTAT=ACCEPTED"])?;
+    Ok(())
+}
+
+#[test]
 fn an_invitation_that_a_phone_sends_itself_again_and_again_arrives_once() -> Result<()> {
     let node = TestNode::start()?;
     let (anna, mut bob) =

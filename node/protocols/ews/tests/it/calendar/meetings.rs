@@ -1,5 +1,6 @@
 //! Tests invitations, responses and cancellations.
 
+use posthouse_directory::Delegate;
 use posthouse_groupware::calendar_text;
 
 use super::*;
@@ -102,6 +103,60 @@ async fn attendee_responds_to_an_invitation_and_to_one_occurrence() {
     ] {
         assert_eq!(anna.call(&request).await.codes(), ["ErrorCalendarIsNotOrganizer"]);
     }
+}
+
+/// Lets Ben edit Anna's calendar.
+async fn share_calendar(server: &TestServer) {
+    let folder = server.anna.object_folder(Class::Calendar).await.view.folder.id.0;
+    server
+        .change(Share::set(server.anna.id, folder, server.ben.id, Some(ShareAccess::Write)))
+        .await;
+}
+
+#[tokio::test]
+async fn delegates_copy_is_answered_and_removed_for_the_owner() {
+    let server = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &server;
+    server.change(Delegate { owner: anna.id, delegate: ben.id }.set(true)).await;
+    let copy = receive(ben, "REQUEST", &format!("{SERIES}{INVITED}")).await;
+    let item = ben.get_item(&copy, "").await;
+    assert_eq!(item.get("IsDelegated"), "true");
+    assert_eq!(item.find("ReceivedBy").get("EmailAddress"), "ben@example.test");
+    assert_eq!(item.find("ReceivedRepresenting").get("EmailAddress"), "anna@example.test");
+    let accept = act("SendAndSaveCopy", "AcceptItem", &copy, "");
+    assert_eq!(ben.call(&accept).await.codes(), ["ErrorAccessDenied"]);
+
+    share_calendar(&server).await;
+    let id = ben.ok(&accept).await.id("ItemId");
+    assert_eq!(ben.get_item(&copy, "").await.get("MyResponseType"), "Accept");
+    let [reply] = &sent(&server).await[..] else { panic!() };
+    assert_contains(reply, &["PARTSTAT=ACCEPTED", "SENT-BY=\"mailto:ben@", ":mailto:anna@"]);
+    assert_eq!(stored(ben).await, "");
+    let reminder = "<t:ReminderMinutesBeforeStart>40</t:ReminderMinutesBeforeStart>";
+    ben.ok(&update("", &id, &["<t:ReminderIsSet>true</t:ReminderIsSet>", reminder])).await;
+    assert_contains(&stored(anna).await, &["PARTSTAT=ACCEPTED", "-PT40M"]);
+
+    let cancellation = receive(ben, "CANCEL", &format!("{SERIES}{INVITED}SEQUENCE:1\n")).await;
+    ben.ok(&act("SaveOnly", "RemoveItem", &cancellation, "")).await;
+    assert_eq!(stored(anna).await, "");
+}
+
+#[tokio::test]
+async fn editor_creates_a_private_event_with_an_extended_property() {
+    let server = TestServer::new().await;
+    share_calendar(&server).await;
+    let uri = "<t:ExtendedFieldURI DistinguishedPropertySetId='PublicStrings' PropertyName='p' \
+               PropertyType='String'/>";
+    let fields = format!(
+        "<t:Sensitivity>Private</t:Sensitivity><t:ExtendedProperty>{uri}<t:Value>kept</t:Value>\
+         </t:ExtendedProperty>{HOUR}"
+    );
+    let folder = "<SavedItemFolderId><t:DistinguishedFolderId Id='calendar'><t:Mailbox>\
+                  <t:EmailAddress>anna@example.test</t:EmailAddress></t:Mailbox>\
+                  </t:DistinguishedFolderId></SavedItemFolderId><Items>";
+    let id = server.ben.ok(&create("", &fields).replace("<Items>", folder)).await.id("ItemId");
+    assert_eq!(server.anna.get_item(&id, uri).await.find("ExtendedProperty").get("Value"), "kept");
+    assert!(server.ben.get_item(&id, uri).await.all("ExtendedProperty").is_empty());
 }
 
 #[tokio::test]

@@ -97,7 +97,7 @@ async fn completion_moves_a_recurring_task_until_its_series_ends() {
 }
 
 #[tokio::test]
-async fn delegate_neither_sees_nor_removes_the_reminder() {
+async fn editor_neither_sees_nor_removes_the_reminder() {
     let server = TestServer::new().await;
     let lines = "DUE;VALUE=DATE:20270607\nBEGIN:VALARM\nACTION:DISPLAY\nTRIGGER:PT1H\nEND:VALARM";
     let id = put(&server.anna, Class::Tasks, "t", lines).await;

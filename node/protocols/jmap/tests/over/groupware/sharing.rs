@@ -124,6 +124,33 @@ async fn sharee_access_is_limited_to_granted_rights() {
 }
 
 #[tokio::test]
+async fn delegate_learns_the_owner_of_a_copy_and_the_default_reminder() {
+    let server = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &server;
+    let calendars = typed_client(anna, anna, "Calendar");
+    let id = calendars.first_id().await;
+    calendars
+        .update(&id, json!({ "shareWith": { ben.account_id(): { "mayWriteAll": true } } }))
+        .await;
+    let preferences = json!({ "defaultReminder": "-PT30M", "language": "de" });
+    anna.call("Preferences/set", json!({ "update": { "singleton": preferences } })).await;
+    let copy = "BEGIN:VCALENDAR\nMETHOD:REQUEST\nBEGIN:VEVENT\nUID:1\nDTSTART:20900313T140000Z\n\
+                ORGANIZER:mailto:olga@far.test\nATTENDEE:mailto:anna@example.test\n\
+                END:VEVENT\nEND:VCALENDAR\n";
+    let blob = super::upload(ben, copy).await;
+    for (is_delegate, expected) in [
+        (false, json!([null, null])),
+        (true, json!([anna.account_id(), { "defaultReminder": "-PT30M" }])),
+    ] {
+        server.change(Delegate { owner: anna.id, delegate: ben.id }.set(is_delegate)).await;
+        let parsed = ben.call("CalendarEvent/parse", json!({ "blobIds": [blob] })).await;
+        let calendar = typed_client(ben, anna, "Calendar").get(&id).await;
+        let owner = &parsed["receivedFor"][&blob]["accountId"];
+        assert_eq!(json!([owner, calendar["ownerReminders"]]), expected);
+    }
+}
+
+#[tokio::test]
 async fn room_rejects_double_booking_and_reports_availability() {
     let server = TestServer::new().await;
     let room = ResourceInfo {
