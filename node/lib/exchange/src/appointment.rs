@@ -4,12 +4,14 @@
 //! each given as its midnight in UTC, so that they mean the same day in every zone.
 
 mod approximation;
+mod attachments;
 mod details;
 mod event;
 mod export;
 mod occurrences;
 mod patch;
 
+pub use attachments::{AttachmentPatch, EventAttachment};
 pub use event::Event;
 pub use occurrences::Occurrence;
 pub use patch::{AppointmentPatch, DetailsPatch, ExceptionPatch};
@@ -35,13 +37,21 @@ pub enum AppointmentError {
     ReadOnlyRecurrence,
     #[error("the user cannot respond to this meeting")]
     NotInvited,
+    #[error("the appointment with its attachments is too large")]
+    TooLarge,
     #[error(transparent)]
-    Property(#[from] PropertyError),
+    Property(PropertyError),
 }
 
 impl From<InvalidObjectError> for AppointmentError {
-    fn from(_: InvalidObjectError) -> Self {
-        Self::InvalidObject
+    fn from(error: InvalidObjectError) -> Self {
+        if error == InvalidObjectError::TooLarge { Self::TooLarge } else { Self::InvalidObject }
+    }
+}
+
+impl From<PropertyError> for AppointmentError {
+    fn from(error: PropertyError) -> Self {
+        if error.is_too_large() { Self::TooLarge } else { Self::Property(error) }
     }
 }
 
@@ -150,6 +160,7 @@ pub struct Details {
     pub location: String,
     /// The description as plain text.
     pub body: String,
+    pub attachments: Vec<EventAttachment>,
     pub categories: Vec<String>,
     pub sensitivity: Sensitivity,
     pub busy_status: BusyStatus,

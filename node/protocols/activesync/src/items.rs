@@ -98,9 +98,10 @@ pub(crate) async fn render_object(
         let context = context.for_object(service, folder.view.owner, &object);
         let content = folder.view.visible_content(&object);
         let modified = i64::try_from(object.changed.0 / 1000).unwrap_or(0);
+        let server_id = folder.server_id(object.row.id);
         let object = StoredObject { content: &content, modified };
         match folder.class() {
-            Class::Calendar => calendar::render(&context, &object),
+            Class::Calendar => calendar::render(&context, &server_id, &object),
             Class::Contacts => contacts::render(&context, &object),
             Class::Tasks => tasks::render(&context, &object),
             Class::Notes | Class::Email => notes::render(&context, &object),

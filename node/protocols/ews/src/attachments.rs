@@ -1,10 +1,10 @@
-//! The attachments of messages, and the photos of contacts.
+//! The attachments of messages and calendar items, and the photos of contacts.
 
 pub(crate) mod photo;
 mod read;
 mod write;
 
-pub(crate) use read::{describe, get_attachment, nested_key};
+pub(crate) use read::{Parts, describe, get_attachment, nested_key};
 pub(crate) use write::{create_attachment, created_ids, delete_attachment};
 
 use crate::error::Error;

@@ -1,5 +1,6 @@
 //! Calendar items and meeting messages.
 
+pub(crate) mod attachments;
 mod meetings;
 mod parse;
 pub(crate) mod recurrence;

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use posthouse_groupware::js::MAX_ATTACHMENT_BYTES;
 use posthouse_items::{CalendarDenial, ItemError};
 use posthouse_store::SubmissionError;
 
@@ -104,6 +105,14 @@ fn calendar_error(denial: CalendarDenial) -> Error {
         CalendarDenial::ReadOnlyRecurrence => Error::of(
             "ErrorCalendarInvalidRecurrence",
             "This series has a pattern that Exchange cannot express. Change it in the webmail.",
+        ),
+        CalendarDenial::TooLarge => Error::new(
+            "ErrorAttachmentSizeLimitExceeded",
+            format!(
+                "The item is too large. Its attachments can total {} MB, including the copies in \
+                 changed occurrences of a series.",
+                MAX_ATTACHMENT_BYTES >> 20
+            ),
         ),
         CalendarDenial::NotInvited => {
             Error::of("ErrorInvalidOperation", "You are not an attendee of this meeting.")

@@ -232,8 +232,9 @@ async fn update(session: &Session, request: &Element, change: &Element) -> Resul
         Item::Message(message) => messages::update(session, request, message, &edit).await?,
         Item::Object(object) => {
             let edit = &edit;
-            let merge = move |current: ObjectItem| {
-                conflicts::edited_object(session, request, id, current, edit)
+            let merge = move |current: ObjectItem| async move {
+                let content = conflicts::edited_object(session, request, id, current, edit).await?;
+                calendar::attachments::with_pending_update(session, content).await
             };
             Some(Item::Object(update_object(session, object, merge).await?))
         }

@@ -3,7 +3,7 @@
 use posthouse_calendar::CalendarError;
 use posthouse_directory::ChangeError;
 use posthouse_exchange::{appointment::AppointmentError, merge::MergeError};
-use posthouse_groupware::itip::SchedulingError;
+use posthouse_groupware::{InvalidObjectError, itip::SchedulingError};
 use posthouse_mailbox::MailboxError;
 use posthouse_store::{CallError, Refusal, StoreError, SubmissionError};
 
@@ -53,6 +53,8 @@ pub enum CalendarDenial {
     BookingConflict(String),
     ReadOnlyRecurrence,
     NotInvited,
+    /// The item with its attachments exceeds the size limit.
+    TooLarge,
 }
 
 impl ItemError {
@@ -112,6 +114,9 @@ impl From<CalendarError> for ItemError {
             CalendarError::Failed(error) => Self::Unavailable(error.to_string()),
             CalendarError::Directory(error) => error.into(),
             CalendarError::Transient(reason) => Self::Unavailable(reason),
+            CalendarError::Invalid(InvalidObjectError::TooLarge) => {
+                Self::Calendar(CalendarDenial::TooLarge)
+            }
             CalendarError::Invalid(_) => Self::conversion("the item is not valid"),
             CalendarError::UnsupportedKind => Self::conversion("the folder is for another class"),
             CalendarError::LimitExceeded => Self::conversion("the item exceeds a limit"),
@@ -135,6 +140,7 @@ impl From<AppointmentError> for ItemError {
                 Self::Calendar(CalendarDenial::ReadOnlyRecurrence)
             }
             AppointmentError::NotInvited => Self::Calendar(CalendarDenial::NotInvited),
+            AppointmentError::TooLarge => Self::Calendar(CalendarDenial::TooLarge),
             AppointmentError::NoSuchOccurrence => Self::NoSuchOccurrence,
             _ => Self::conversion(error),
         }

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 
 use super::{
     Attendee, AttendeeKind, BusyStatus, Context, Details, DetailsPatch, Person, Response,
-    Sensitivity, Times,
+    Sensitivity, Times, attachments,
 };
 use crate::{
     merge::{categories, clean, is_same_text, set_categories, set_text, text},
@@ -63,6 +63,7 @@ pub(super) fn read(record: &Value, instance: &Instance<'_>, context: Context<'_>
         subject: text(&record["title"]).to_owned(),
         location: text(&record["locations"]["1"]["name"]).to_owned(),
         body: text(&record["description"]).to_owned(),
+        attachments: attachments::read(record),
         categories: categories(record),
         sensitivity: from_name(&SENSITIVITIES, &record["privacy"]),
         busy_status: match busy_type(instance, context.owner_addresses) {
@@ -137,8 +138,8 @@ pub(super) fn write_times(record: &mut Value, times: Times, zones: &TimeZones) {
     record["showWithoutTime"] = json!(times.is_all_day.then_some(true));
 }
 
-/// Writes those properties of `patch` to `record` that differ from `old`, except for the times and
-/// the attendees. Returns the extensions that must be set as well.
+/// Writes those properties of `patch` to `record` that differ from `old`, except for the times, the
+/// attendees and the attachments. Returns the extensions that must be set as well.
 pub(super) fn merge(record: &mut Value, old: &Details, patch: &DetailsPatch) -> Vec<Extension> {
     set_text(record, "title", patch.subject.as_deref());
     set_text(record, "description", patch.body.as_deref());

@@ -10,8 +10,8 @@ use posthouse_mime::ObjectKind;
 use serde_json::{Value, json};
 
 use super::{
-    Appointment, AppointmentError, Attendee, BusyStatus, Context, Event, MAX_EXCEPTIONS, Person,
-    Role, Sensitivity, Times,
+    Appointment, AppointmentError, AttachmentPatch, Attendee, BusyStatus, Context, Event,
+    MAX_EXCEPTIONS, Person, Role, Sensitivity, Times,
     approximation::{SLOT_OFFSET, YEAR},
     details::{self, Invitation},
     event::{OVERRIDES, zone_reference},
@@ -31,6 +31,7 @@ pub struct DetailsPatch {
     pub subject: Option<String>,
     pub location: Option<String>,
     pub body: Option<String>,
+    pub attachments: AttachmentPatch,
     pub categories: Option<Vec<String>>,
     pub sensitivity: Option<Sensitivity>,
     pub busy_status: Option<BusyStatus>,
@@ -109,6 +110,7 @@ impl AppointmentPatch {
     fn update_series(&self, event: &Event<'_>) -> Result<Option<Vec<u8>>> {
         let (old, mut record) = (event.appointment(), event.record.clone());
         let extensions = details::merge(&mut record, &old.details, &self.details);
+        self.details.attachments.merge(&mut record)?;
         merge_attendees(event, &mut record, &self.details, self.is_response_requested);
         match old.is_approximated {
             true => self.check_same_schedule(event, &old)?,
@@ -258,6 +260,7 @@ impl ExceptionPatch {
         let before = event.entry.instance_to_json(instance);
         let mut record = before.clone();
         let extensions = details::merge(&mut record, &old, patch);
+        patch.attachments.merge(&mut record)?;
         merge_attendees(event, &mut record, patch, None);
         if let Some(times) = patch.times.map(checked).transpose()?.filter(|new| *new != old.times) {
             if old.times.is_all_day {

@@ -5,8 +5,10 @@
 //! | All-day times | Midnight in the zone of `Timezone` | Midnight in UTC, without `Timezone` |
 //! | An occurrence | `ExceptionStartTime` | `InstanceId` |
 //! | An element that a Change omits | Is cleared, unless it is ghosted | Is kept |
+//! | Attachments | Are not shown, and are kept | `Attachments` |
 //! | The UID of a new item | `UID` | Chosen by the server, from `ClientUid` |
 
+pub(crate) mod attachments;
 mod parse;
 mod render;
 
@@ -28,9 +30,13 @@ use crate::{
 };
 
 /// Returns the children of `ApplicationData`.
-pub(crate) fn render(context: &ObjectContext, object: &StoredObject<'_>) -> Result<Vec<Element>> {
+pub(crate) fn render(
+    context: &ObjectContext,
+    server_id: &str,
+    object: &StoredObject<'_>,
+) -> Result<Vec<Element>> {
     let appointment = Appointment::read(object.content, context.model())?;
-    Ok(render::appointment(context, &appointment, object.modified))
+    Ok(render::appointment(context, server_id, &appointment, object.modified))
 }
 
 /// Returns the content after the edit. An edit that changes nothing returns the same bytes.

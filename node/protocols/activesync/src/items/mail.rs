@@ -15,7 +15,7 @@ use posthouse_store::{Item, Uid};
 
 pub(crate) use draft::{add, change as change_draft, is_edit};
 pub(crate) use file_reference::{PartRef, parse_file_reference};
-pub(crate) use render::{addresses, importance, names};
+pub(crate) use render::{METHOD_FILE, METHOD_MESSAGE, addresses, importance, names};
 
 use super::meeting_request;
 use crate::{

@@ -179,7 +179,7 @@ impl Upload {
         Ok(data)
     }
 
-    /// Executes a Change or a Delete, which gets a response only if it fails.
+    /// Executes a Change or a Delete, which gets a response only if it fails or attaches files.
     async fn modify(
         &mut self,
         session: &Session,
@@ -195,7 +195,12 @@ impl Upload {
             Collection::Objects(folder) => objects::modify(session, target, folder, one).await,
             Collection::Empty(_) => Err(Error::NoSuchItem),
         };
-        let Err(error) = result else { return Ok(()) };
+        let Err(error) = result else {
+            if let Some(data) = objects::change_response(target.collection.class(), one) {
+                self.respond(one, SUCCESS, Some(data));
+            }
+            return Ok(());
+        };
         let status = status_of(error)?;
         self.respond(one, status, None);
         // After a conflict, the server's version is among the pending changes anyway. An object

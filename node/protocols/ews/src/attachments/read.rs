@@ -8,9 +8,11 @@ use posthouse_items::mail::compute;
 
 use super::{NO_SUCH_ATTACHMENT, photo};
 use crate::{
+    calendar,
     error::{Error, Result},
     fields,
     ids::{AttachmentRef, ItemRef, Opaque},
+    items::is_event,
     lookup::{self, Item, MessageItem, ObjectItem},
     messages::{self, Source},
     objects,
@@ -67,7 +69,7 @@ pub(crate) async fn get_attachment(session: &Session, request: &Element) -> Resu
 }
 
 /// The description and the decoded content of attachments, by key.
-type Parts = HashMap<u64, (Xml, Bytes)>;
+pub(crate) type Parts = HashMap<u64, (Xml, Bytes)>;
 
 /// An item with those of its attachments that a client has requested.
 struct Opened {
@@ -78,6 +80,10 @@ struct Opened {
 async fn open(session: &Session, id: &ItemRef, run: &[Result<AttachmentRef>]) -> Result<Opened> {
     let item = lookup::item_by_ref(session, id).await?;
     let parts = match &item {
+        Item::Object(event) if is_event(event) => {
+            let keys = run.iter().flatten().map(|id| id.key).collect();
+            calendar::attachments::load(session, event, keys).await?
+        }
         Item::Object(contact) => contact_photo(session, id, contact).await?,
         Item::Message(message) => {
             let missing = run.iter().flatten().map(|id| id.key).collect();
@@ -146,7 +152,7 @@ impl Search {
     }
 }
 
-/// Returns the photo of a contact. Other objects have no attachments.
+/// Returns the photo of a contact. Tasks and notes have no attachments.
 async fn contact_photo(session: &Session, id: &ItemRef, contact: &ObjectItem) -> Result<Parts> {
     let part = |bytes: Vec<u8>| (photo::KEY, (photo::describe(id.clone(), &bytes), bytes.into()));
     Ok(objects::photo(session, contact).await?.map(part).into_iter().collect())

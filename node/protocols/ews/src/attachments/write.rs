@@ -1,4 +1,4 @@
-//! CreateAttachment and DeleteAttachment, for drafts and for the photo of a contact.
+//! CreateAttachment and DeleteAttachment, for drafts, calendar items and the photo of a contact.
 
 use bytes::Bytes;
 use posthouse_exchange::message::{DraftPatch, Message, NewAttachment};
@@ -10,10 +10,12 @@ use super::{
     photo::{KEY as PHOTO_KEY, is_photo},
 };
 use crate::{
+    calendar,
     edit::Edit,
     error::{Error, Result},
     extended::{self, Subject},
     ids::{AttachmentRef, Opaque},
+    items::is_event,
     lookup::{self, Item, MessageItem},
     messages::{
         compose::{blocking, parse_attachment},
@@ -27,7 +29,7 @@ use crate::{
 
 const UNSUPPORTED: Error = Error::of(
     "ErrorInvalidOperation",
-    "Only the attachments of a draft and the photo of a contact can be changed.",
+    "Only the attachments of drafts and events, and the photo of a contact, can be changed.",
 );
 
 /// Adds all attachments in one new version of the item, or none.
@@ -58,6 +60,9 @@ async fn add(session: &Session, id: &Element, elements: &[&Element]) -> Result<(
             let stored = mail::read(session, &message.folder, &message.item).await?;
             let (content, keys) = blocking(session, move || attach(&stored, added)).await?;
             Ok((replace(session, message, content).await?, keys))
+        }
+        (Item::Object(event), _) if is_event(&event) => {
+            calendar::attachments::add(session, &event, added).await
         }
         (Item::Object(contact), [one]) if is_photo(one) => {
             let photo = added.pop().map(|photo| photo.content);
@@ -105,6 +110,14 @@ pub(crate) async fn created_ids(session: &Session, item: &Item, list: &Element) 
             };
             blocking(session, find).await?
         }
+        Item::Object(event) if is_event(event) => {
+            let list = list.clone();
+            let find = move || {
+                let added = list.children().map(parse_attachment).collect::<Result<Vec<_>>>()?;
+                Ok(calendar::attachments::keys(&added))
+            };
+            blocking(session, find).await?
+        }
         Item::Object(_) => list.children().map(|_| PHOTO_KEY).collect(),
     };
     let entry = |(element, key): (&Element, u64)| {
@@ -146,6 +159,9 @@ async fn remove(session: &Session, ids: &[Option<AttachmentRef>]) -> Result<(Ite
             let (content, keys) = blocking(session, move || detach(&stored, &unwanted)).await?;
             Ok((replace(session, message, content).await?, keys))
         }
+        Item::Object(event) if is_event(&event) => {
+            calendar::attachments::remove(session, &event, unwanted).await
+        }
         Item::Object(contact) if unwanted.contains(&PHOTO_KEY) => {
             Ok((Item::Object(objects::set_photo(session, &contact, None).await?), vec![PHOTO_KEY]))
         }
@@ -173,7 +189,7 @@ fn check_changeable(item: &Item) -> Result<()> {
         }
         Item::Object(one) => {
             one.folder.check_writable()?;
-            one.object.row.facts.kind == ObjectKind::Contact
+            is_event(one) || one.object.row.facts.kind == ObjectKind::Contact
         }
     };
     is_supported.then_some(()).ok_or(UNSUPPORTED)

@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use posthouse_exchange::{
     appointment::{
-        Appointment, AppointmentPatch, Attendee, BusyStatus, DetailsPatch, Person, Response, Role,
-        Sensitivity, Times,
+        Appointment, AppointmentPatch, AttachmentPatch, Attendee, BusyStatus, DetailsPatch, Person,
+        Response, Role, Sensitivity, Times,
     },
     message::html_to_text,
     note::is_rendering_of,
@@ -22,6 +22,7 @@ use super::{
 use crate::{
     edit::Edit,
     error::{Error, Result},
+    messages::compose::parse_attachment,
     xml::{Element, ElementExt},
 };
 
@@ -31,7 +32,7 @@ pub(super) const STORED: &[&str] = &[
     "ReminderMinutesBeforeStart", "UID", "Start", "End", "IsAllDayEvent", "LegacyFreeBusyStatus",
     "Location", "EnhancedLocation", "IsResponseRequested", "Organizer", "RequiredAttendees",
     "OptionalAttendees", "Resources", "Recurrence", "MeetingTimeZone", "StartTimeZone",
-    "EndTimeZone",
+    "EndTimeZone", "Attachments",
 ];
 pub(super) const NOT_ORGANIZER: Error = Error::of(
     "ErrorCalendarIsNotOrganizer",
@@ -45,10 +46,6 @@ pub(super) fn patch(
     old: Option<&Appointment>,
     now: i64,
 ) -> Result<AppointmentPatch> {
-    if edit.value("Attachments").is_some_and(|all| all.children().next().is_some()) {
-        let text = "The server does not store attachments of calendar items.";
-        return Err(Error::of("ErrorInvalidPropertySet", text));
-    }
     let mut times = zones.times(edit, old.map(|old| old.details.times))?;
     let recurrence = edit.value("Recurrence").map(recurrence::parse).transpose()?;
     let mut zone = if old.is_some() { zones.start.clone() } else { zones.stated().cloned() };
@@ -111,11 +108,14 @@ fn details(edit: &Edit<'_>, times: Times, old: Option<&Appointment>) -> Result<D
     });
     let sensitivities = [SENSITIVITIES.as_slice(), &[(Sensitivity::Private, "Personal")]].concat();
     let statuses = [BUSY_STATUSES.as_slice(), &[(BusyStatus::Free, "WorkingElsewhere")]].concat();
+    let files = edit.value("Attachments").into_iter().flat_map(Element::children);
+    let added = files.map(parse_attachment).collect::<Result<_>>()?;
     Ok(DetailsPatch {
         times: Some(times),
         subject: edit.text("Subject"),
         location: edit.text("Location").or(enhanced.map(Option::unwrap_or_default)),
         body: body(edit, old.map_or("", |old| &old.details.body)),
+        attachments: AttachmentPatch { added, removed: Vec::new() },
         categories,
         sensitivity: edit.text("Sensitivity").map(|name| value_of(&sensitivities, &name)),
         busy_status: edit.text("LegacyFreeBusyStatus").map(|name| value_of(&statuses, &name)),

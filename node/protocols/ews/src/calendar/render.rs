@@ -11,7 +11,7 @@ use posthouse_exchange::{
     recurrence::{RecurrenceEnd, date_of},
 };
 
-use super::{Zone, recurrence, time_zones};
+use super::{Zone, attachments, recurrence, time_zones};
 use crate::{
     error::{Error, Result},
     ids::{ChangeKey, ItemRef, Opaque},
@@ -137,7 +137,10 @@ impl Writer<'_> {
             ["DateTimeCreated", "DateTimeReceived", "DateTimeSent"]
                 .map(|name| t(name).time(created)),
         );
-        all.extend(["IsDraft", "IsAssociated", "HasAttachments"].map(|name| t(name).text(false)));
+        all.extend(["IsDraft", "IsAssociated"].map(|name| t(name).text(false)));
+        all.push(t("HasAttachments").text(!details.attachments.is_empty()));
+        let files = details.attachments.iter().map(|file| attachments::describe(item, file));
+        all.extend(t("Attachments").list(files));
         let bodies = [("Body", shape.body_format), ("TextBody", None)].into_iter();
         let bodies = bodies.filter(|(name, _)| shape.wants(name));
         all.extend(bodies.map(|(name, format)| match format {

@@ -5,7 +5,7 @@ use posthouse_exchange::{
     appointment::{AppointmentError, Event, ExceptionPatch, Role},
     meeting::{unwrap_uid, with_forced_invitations},
 };
-use posthouse_groupware::{Calendar, calendar_text};
+use posthouse_groupware::{Calendar, attachment::calendar_with_files};
 use posthouse_items::{ObjectFolder, objects::OwnerContext};
 
 use super::{Zone, parse, parsed, recurrence, times::RequestZones};
@@ -92,7 +92,7 @@ pub(crate) async fn create(
 
 /// Returns the iCalendar object of `MimeContent`, which is either that or a message with one.
 fn icalendar(bytes: Vec<u8>) -> Result<Vec<u8>> {
-    let content = calendar_text(&bytes).map_or(bytes, String::into_bytes);
+    let content = calendar_with_files(&bytes).map_or(bytes, String::into_bytes);
     match Calendar::parse(&content) {
         Ok(_) => Ok(content),
         Err(error) => Err(Error::new("ErrorMimeContentInvalid", error.to_string())),
@@ -133,7 +133,7 @@ pub(crate) async fn update(
     Ok(NewContent::new(content, sends))
 }
 
-fn apply_exception(
+pub(super) fn apply_exception(
     event: &Event<'_>,
     content: &[u8],
     patch: ExceptionPatch,

@@ -1,5 +1,6 @@
 //! Tests calendar items. In 2097, 25 March is a Monday, and the clocks in Europe change on 31 March.
 
+mod attachments;
 mod conflicts;
 mod meetings;
 
@@ -329,7 +330,7 @@ async fn mime_content_is_stored_and_invalid_items_are_refused() {
         (format!("{HOUR}<t:Resources><t:Attendee/></t:Resources>"), "ErrorInvalidRecipients"),
         (
             format!("<t:Attachments><t:FileAttachment/></t:Attachments>{HOUR}"),
-            "ErrorInvalidPropertySet",
+            "ErrorInvalidRequest",
         ),
         (content(&object(SERIES)), "NoError"),
     ] {

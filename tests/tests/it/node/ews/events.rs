@@ -8,7 +8,7 @@ use posthouse_net::xml::Element;
 use posthouse_tests::{
     activesync::{
         CALENDAR, Connection, Phone, change, options,
-        tags::{air_sync, base, calendar},
+        tags::{air_sync, base, calendar, item_operations},
         wbxml::Tag,
     },
     dav::DavClient,
@@ -232,5 +232,34 @@ fn an_all_day_event_passes_through_caldav_and_activesync_without_loss() -> Resul
     }
     change_by_ews(&client, &id)?;
     assert_contains(&read_by_caldav(&client)?.1, &dates);
+    Ok(())
+}
+
+#[test]
+fn a_file_that_a_phone_attaches_is_read_by_every_protocol() -> Result<()> {
+    let node = TestNode::start()?;
+    let client = DavClient::new(&node, Vec::new(), "anna")?;
+    let event = item_id(&create_item(&client, "calendar", ALL_DAY)?);
+    let connection = Connection::new(&node, "anna", "phone")?;
+    let mut phone = Phone::new(Connection { version: "16.1", ..connection }).provisioned()?;
+    let folder = phone.id(CALENDAR);
+    let id = phone.sync(&folder)?.find(calendar::Subject, "Team")?;
+    let file = base::Add.of([
+        base::ClientId.text("1"),
+        base::DisplayName.text("a.txt"),
+        base::Content.opaque(b"agenda".to_vec()),
+    ]);
+    let response = phone.sync_once(&folder, &[change(&id, [base::Attachments.of([file])])])?;
+    let data = response.at(&[air_sync::Responses, air_sync::Change, air_sync::ApplicationData]);
+    let path = [base::Attachments, base::Attachment, base::FileReference];
+    let reference = data.and_then(|data| data.at(&path)).context("no reference")?;
+
+    let fetch = item_operations::Fetch.of([reference.clone()]);
+    let fetched = phone.send(&item_operations::ItemOperations.of([fetch]))?;
+    let path = [item_operations::Response, item_operations::Fetch, item_operations::Properties];
+    let content = fetched.at(&path).and_then(|file| file.text_of(item_operations::Data));
+    assert_eq!(content, Some("YWdlbmRh"), "{fetched:?}");
+    assert_contains(&read_by_caldav(&client)?.1, &["FILENAME=a.txt:YWdlbmRh\r\n"]);
+    assert_eq!(fields_of(&client, &event)?["Attachments/FileAttachment/Name"], "a.txt");
     Ok(())
 }

@@ -10,7 +10,7 @@ use super::{INVALID_ATTACHMENT, INVALID_RANGE, UNKNOWN_STORE, multipart::Parts};
 use crate::{
     collection::{MailIds, class_name, collection_of},
     error::{Error, Result},
-    items::{self, mail},
+    items::{self, calendar::attachments, mail},
     options::Options,
     session::Session,
     wbxml::{
@@ -94,6 +94,9 @@ async fn attachment(
 async fn load_attachment(session: &Session, reference: &str) -> Result<(String, Vec<u8>)> {
     // Some clients escape the reference as they did when it was part of a URL.
     let reference = percent_encoding::percent_decode_str(reference).decode_utf8_lossy();
+    if let Some((event, key)) = attachments::parse_file_reference(&reference) {
+        return attachments::load(session, event, key).await;
+    }
     let (id, part) = mail::parse_file_reference(&reference).ok_or(Error::NoSuchItem)?;
     let folder = session.mail_folder(collection_of(id)).await?;
     let id = folder.uid(id)?;

@@ -13,7 +13,7 @@ use posthouse_exchange::{
 };
 use posthouse_groupware::{MAX_ATTENDEES, MAX_SIZE};
 
-use super::render::IS_RECEIVED;
+use super::{attachments, render::IS_RECEIVED};
 use crate::{
     dates,
     error::{Error, Result},
@@ -166,6 +166,7 @@ impl Reader<'_> {
                 .map(location)
                 .or_else(|| data.text_of(calendar::Location).map(str::to_owned)),
             body: edited_text(data, &old.body, preference),
+            attachments: attachments::parse(data)?,
             categories: data
                 .child(calendar::Categories)
                 .map(|all| edited_list(all, &old.categories)),

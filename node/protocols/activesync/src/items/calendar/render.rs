@@ -4,13 +4,14 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use jiff::civil::Date;
 use posthouse_exchange::{
     appointment::{
-        Appointment, Attendee, AttendeeKind, BusyStatus, Details, Exception, Response, Role,
-        Sensitivity, Times,
+        Appointment, Attendee, AttendeeKind, BusyStatus, Details, EventAttachment, Exception,
+        Response, Role, Sensitivity, Times,
     },
     recurrence::{DAY, midnight},
     time_zone::TimeZoneRule,
 };
 
+use super::attachments;
 use crate::{
     dates,
     items::{ObjectContext, recurrence, text_fields::list},
@@ -96,6 +97,7 @@ pub(super) fn uid(uid: &str) -> Element {
 
 pub(super) fn appointment(
     context: &ObjectContext,
+    server_id: &str,
     appointment: &Appointment,
     modified: i64,
 ) -> Vec<Element> {
@@ -105,7 +107,7 @@ pub(super) fn appointment(
     let has_plain_dates =
         version == Version::V16_1 && !context.device_type.starts_with("WindowsOutlook");
     let clock = Clock { zone: &appointment.time_zone, has_plain_dates };
-    let writer = Writer { context, appointment, clock };
+    let writer = Writer { context, server_id, appointment, clock };
     let has_zone = !(times.is_all_day && writer.clock.has_plain_dates);
     let mut all =
         Vec::from_iter(has_zone.then(|| time_zone(calendar::Timezone, &appointment.time_zone)));
@@ -124,6 +126,7 @@ pub(super) fn appointment(
     let properties = writer.properties(details);
     let is_needed = |one: &&Element| version == Version::V16_1 || **one != one.tag.empty();
     all.extend(properties.iter().filter(is_needed).cloned());
+    all.extend(writer.attachments(details, &[]));
     let until = |date| writer.clock.start_on(date, times);
     all.extend(appointment.recurrence.map(|one| recurrence::CALENDAR.render(&one, version, until)));
     // Android applies the values that it has read so far to each exception, so these come last.
@@ -146,6 +149,7 @@ pub(super) fn appointment(
 
 struct Writer<'a> {
     context: &'a ObjectContext,
+    server_id: &'a str,
     appointment: &'a Appointment,
     clock: Clock<'a>,
 }
@@ -186,6 +190,12 @@ impl Writer<'_> {
         ]
     }
 
+    /// Returns the attachments unless they equal the `inherited` ones.
+    fn attachments(&self, details: &Details, inherited: &[EventAttachment]) -> Option<Element> {
+        (self.context.version >= Version::V16_1 && details.attachments != inherited)
+            .then(|| attachments::render(self.server_id, &details.attachments))
+    }
+
     fn attendee(&self, Attendee { person, kind, response: status }: &Attendee) -> Element {
         let kind = match kind {
             None | Some(AttendeeKind::Required) => 1,
@@ -222,6 +232,7 @@ impl Writer<'_> {
             return calendar::Exception.of([calendar::Deleted.flag(true), id]);
         };
         let own = self.properties(details).into_iter().filter(|one| !inherited.contains(one));
+        let own = own.chain(self.attachments(details, &self.appointment.details.attachments));
         calendar::Exception.of([id]).with_all(self.times(details.times)).with_all(own)
     }
 }

@@ -1,3 +1,4 @@
+mod files;
 mod samples;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -44,7 +45,7 @@ impl Phone {
     /// Returns an item as it arrives after encoding.
     fn read(&self, content: &str) -> Element {
         let object = StoredObject { content: content.as_bytes(), modified: NOW };
-        let data = air_sync::ApplicationData.of(render(&self.0, &object).unwrap());
+        let data = air_sync::ApplicationData.of(render(&self.0, "1:2", &object).unwrap());
         wbxml::decode(wbxml::encode(&data).into()).unwrap()
     }
 
@@ -398,7 +399,8 @@ fn an_empty_date_is_neither_sent_nor_read_as_the_current_time() {
     assert!(phone.edit(None, None, Some(&air_sync::ApplicationData.of(times("", "")))).is_err());
     let undated = event("DTSTART:\r\n");
     assert!(
-        render(&phone.0, &StoredObject { content: undated.as_bytes(), modified: NOW }).is_err()
+        render(&phone.0, "1:2", &StoredObject { content: undated.as_bytes(), modified: NOW })
+            .is_err()
     );
 }
 

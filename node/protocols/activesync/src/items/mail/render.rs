@@ -24,8 +24,8 @@ const MIME_TRUNCATION: [usize; 8] = [0, 4096, 5120, 7168, 10_240, 20_480, 51_200
 const MAX_ADDRESS_LIST: usize = 32_768;
 const CODE_PAGE_UTF8: u32 = 65001;
 /// The values of `airsyncbase:Method`.
-const METHOD_FILE: u8 = 1;
-pub(super) const METHOD_MESSAGE: u8 = 5;
+pub(crate) const METHOD_FILE: u8 = 1;
+pub(crate) const METHOD_MESSAGE: u8 = 5;
 
 /// What the rendering of a message depends on, apart from its bytes.
 pub(super) struct Context {

@@ -9,7 +9,7 @@ use super::{Added, server_id};
 use crate::{
     collection::{Class, ObjectFolder, ObjectIds},
     error::{Error, Result},
-    items::{self, ObjectContext, ObjectEdit},
+    items::{self, ObjectContext, ObjectEdit, calendar::attachments::references},
     request_line::Version,
     session::Session,
     sync::{key::Position, plan::Target},
@@ -52,11 +52,19 @@ pub(super) async fn add(
     target.known.insert(id.0);
     let data = match folder.class() {
         Class::Calendar => {
-            items::calendar::add_response(&context(session, target, folder), &content)
+            let uid = items::calendar::add_response(&context(session, target, folder), &content);
+            [uid, references(&folder.server_id(id), data)].concat()
         }
         _ => Vec::new(),
     };
     Ok(Added { server_id: folder.server_id(id), data })
+}
+
+/// Returns the `ApplicationData` for the response to a Change that has attached files to an event.
+pub(super) fn change_response(class: Class, command: &Element) -> Option<Element> {
+    let data = command.child(air_sync::ApplicationData).filter(|_| class == Class::Calendar)?;
+    let added = references(server_id(command), data);
+    (!added.is_empty()).then(|| air_sync::ApplicationData.of(added))
 }
 
 /// Executes a Change or a Delete.
