@@ -27,6 +27,8 @@ use crate::{
 };
 
 const GAL_READ_ONLY: &str = "The global address list is read-only.";
+/// The number of attempts at changing a record that other requests move between folders.
+const MAX_ATTEMPTS: usize = 8;
 
 /// The state of one `/set` call.
 struct SetOperation<'c> {
@@ -223,23 +225,49 @@ impl SetOperation<'_> {
             return Err(SetError::forbidden(GAL_READ_ONLY));
         }
         let id = RecordId::parse(self.call.resolve_id(id)).ok_or_else(SetError::not_found)?;
-        let patch = match patch {
+        let mut patch = match patch {
             Some(patch) => Some(self.inline_blobs(Some(id.object), patch).await?),
             None => None,
         };
-        let views = self.call.folder_views(self.kind).await?;
+        let mut views = self.call.folder_views(self.kind).await?;
+        for _ in 0..MAX_ATTEMPTS {
+            let missing = match self.change_in(&views, id, &mut patch).await {
+                Err(error) if error.0["type"] == "notFound" => error,
+                result => return result,
+            };
+            // If a folder has changed in the meantime, the record may only have been moved.
+            let latest = self.call.folder_views(self.kind).await?;
+            let state = |view: &CollectionView| (view.folder.id, view.folder.modseq);
+            if latest.iter().map(state).eq(views.iter().map(state)) {
+                return Err(missing);
+            }
+            views = latest;
+        }
+        Err(CalendarError::contended().into())
+    }
+
+    /// Looks for a record in `views` and changes it. Once the content is stored, `patch` is reduced
+    /// to the move that remains.
+    async fn change_in(
+        &mut self,
+        views: &[CollectionView],
+        id: RecordId,
+        patch: &mut Option<Object>,
+    ) -> Result<Value, SetError> {
         let service = self.calendar_service();
-        let found = find_object(service, &views, self.kind, id.object).await?;
+        let found = find_object(service, views, self.kind, id.object).await?;
         let (from, object) = found.ok_or_else(SetError::not_found)?;
-        let change = RecordChange { id, patch, views: &views, from };
+        let change = RecordChange { id, patch: patch.clone(), views, from };
         let edit = |current: Option<StoredObject>| self.plan(&change, current);
         let target = WriteTarget::existing(object.clone());
         let (_, record) =
             service.write(&self.call.viewer.identity.account, from, target, edit).await?;
         self.changed.insert(id.object);
         let Some(record) = record else { return Ok(Value::Null) };
-        let to = self.target_folder(&views, &record)?;
+        let to = self.target_folder(views, &record)?;
         if to.folder.id != from.folder.id {
+            let property = self.kind.folder_property();
+            *patch = Some(Object::from_iter([(property.to_owned(), record[property].clone())]));
             let name = &to.new_object_name();
             let transfer =
                 Transfer { from, object: &object, to, name, on_collision: OnCollision::Rename };
@@ -258,7 +286,8 @@ impl SetOperation<'_> {
     ) -> Result<(Update, Option<Value>), SetError> {
         let id = change.id;
         let service = self.calendar_service();
-        let Some(object) = current else { return Err(self.vanished_error(id).await?) };
+        let object = current.filter(|object| object.row.id == id.object);
+        let object = object.ok_or_else(SetError::not_found)?;
         let is_newer = self.unchanged_since.is_some_and(|since| object.row.modseq > since);
         if is_newer && !self.changed.contains(&id.object) {
             return Err(SetError::new("stateMismatch", "The item was changed by another request."));
@@ -286,14 +315,6 @@ impl SetOperation<'_> {
             None => Update::Remove(NotifyScope::Nobody),
         };
         Ok((update, record))
-    }
-
-    /// Returns the error for an object that has left its folder during this call. If it has only
-    /// been moved, the client can repeat the call.
-    async fn vanished_error(&self, id: RecordId) -> Result<SetError, CalendarError> {
-        let views = self.call.folder_views(self.kind).await?;
-        let found = find_object(self.calendar_service(), &views, self.kind, id.object).await?;
-        Ok(if found.is_some() { CalendarError::contended().into() } else { SetError::not_found() })
     }
 
     /// Checks a move before the content is stored, so that a refused update changes nothing.

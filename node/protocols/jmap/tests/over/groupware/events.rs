@@ -392,3 +392,25 @@ async fn calendar_cannot_be_deleted_or_shared_as_task_list() {
     assert_eq!(lists.set_errors(json!({ "destroy": [id] })).await, "forbidden");
     lists.for_type("Calendar").destroy(&id).await;
 }
+
+#[tokio::test]
+async fn update_follows_an_event_that_is_moved_concurrently() {
+    let server = TestServer::new().await;
+    let anna = typed_client(&server.anna, &server.anna, "CalendarEvent");
+    let calendars = anna.for_type("Calendar");
+    let one = calendars.first_id().await;
+    let other = calendars.create(json!({ "name": "Sport" })).await;
+    let id = anna.create(event(&one, json!({}))).await;
+    for (round, to) in [&other, &one].into_iter().cycle().take(20).enumerate() {
+        let titles = ["A", "B"].map(|prefix| format!("{prefix}{round}"));
+        let rename = async {
+            for title in &titles {
+                anna.update(&id, json!({ "title": title })).await;
+            }
+        };
+        tokio::join!(anna.update(&id, json!({ "calendarIds": { to: true } })), rename);
+        let record = anna.get(&id).await;
+        assert_eq!(record["title"], titles[1]);
+        assert_eq!(record["calendarIds"], json!({ to: true }));
+    }
+}
