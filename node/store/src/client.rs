@@ -90,7 +90,7 @@ impl<'a> Route<'a> {
 /// Sends a request, and extracts the value of the expected response.
 macro_rules! call {
     ($client:expr, $request:expr, $expected:pat => $value:expr) => {
-        match $client.route.send($request).await? {
+        match $client.send($request).await? {
             $expected => Ok($value),
             other => Err($crate::CallError::from_response(other)),
         }
@@ -103,15 +103,26 @@ use call;
 pub struct MailboxClient<'a> {
     route: Route<'a>,
     mailbox: MailboxId,
+    hides_private: bool,
 }
 
 impl<'a> MailboxClient<'a> {
     pub fn new(transport: &'a dyn StoreTransport, mailbox: MailboxId) -> Self {
-        Self { route: Route::Transport(transport), mailbox }
+        Self { route: Route::Transport(transport), mailbox, hides_private: false }
     }
 
     pub fn id(self) -> MailboxId {
         self.mailbox
+    }
+
+    /// Sets whether reads and writes treat private messages as absent. The counters of folders are
+    /// not affected; see [`Self::folders_without_private`].
+    pub fn hiding_private(self, hides_private: bool) -> Self {
+        Self { hides_private, ..self }
+    }
+
+    fn send(self, request: Request) -> BoxFuture<'a, Result<Response, StoreError>> {
+        self.route.send(if self.hides_private { request.without_private() } else { request })
     }
 }
 
@@ -126,16 +137,20 @@ impl<'a> StoreClient<'a> {
         Self { route: Route::Transport(transport) }
     }
 
+    fn send(self, request: Request) -> BoxFuture<'a, Result<Response, StoreError>> {
+        self.route.send(request)
+    }
+
     /// Returns a client for a mailbox in this store, regardless of where the directory places it.
     pub fn mailbox(self, mailbox: MailboxId) -> MailboxClient<'a> {
-        MailboxClient { route: self.route, mailbox }
+        MailboxClient { route: self.route, mailbox, hides_private: false }
     }
 }
 
 impl Stores {
     /// Returns a client for a mailbox, which follows the mailbox if it moves to another store.
     pub fn mailbox(&self, mailbox: MailboxId) -> MailboxClient<'_> {
-        MailboxClient { route: Route::ByMailbox(self), mailbox }
+        MailboxClient { route: Route::ByMailbox(self), mailbox, hides_private: false }
     }
 
     /// Returns a client for a single write, which takes effect once however often it is repeated
@@ -146,7 +161,7 @@ impl Stores {
         id: RequestId,
         at: Timestamp,
     ) -> MailboxClient<'_> {
-        MailboxClient { route: Route::ByMailboxOnce(self, id, at), mailbox }
+        MailboxClient { route: Route::ByMailboxOnce(self, id, at), mailbox, hides_private: false }
     }
 
     /// Returns a client for a specific store.

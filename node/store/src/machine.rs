@@ -325,6 +325,7 @@ impl ApplyContext<'_> {
             | Sort { .. }
             | Thread { .. }
             | Request::Emails { .. }
+            | Request::WithoutPrivate { .. }
             | ObjectFolders { .. }
             | Objects { .. }
             | ObjectChanges { .. } => {

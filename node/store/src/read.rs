@@ -13,6 +13,7 @@ pub(crate) mod header_cache;
 mod keywords;
 mod lru;
 mod objects;
+mod private_items;
 pub(crate) mod quarantine;
 pub(crate) mod recoverable_items;
 mod references;
@@ -42,6 +43,7 @@ pub(crate) use header_cache::{FolderHeaders, HeaderCache};
 pub(crate) use keywords::keywords;
 pub(crate) use lru::LruCache;
 pub(crate) use objects::{object_changes, object_folder, object_folders, objects, properties};
+pub(crate) use private_items::{PrivateItems, UnclassifiedBatch, UnclassifiedItem};
 pub(crate) use search::{
     candidates, fields_for_query, load_undecided, matches_message, prepare_query, text_criteria,
 };
@@ -63,6 +65,7 @@ pub(crate) struct ReadCaches {
     pub(crate) flags: FlagCache,
     pub(crate) headers: HeaderCache,
     pub(crate) queries: emails::QueryCache,
+    pub(crate) private: private_items::PrivateItemCache,
 }
 
 pub(crate) fn mailbox(db: &Connection, id: MailboxId) -> Result<MailboxRow, OperationError> {

@@ -453,6 +453,15 @@ pub enum Request {
     /// Lists the edited drafts that have or had a version among `uids`. Returns
     /// [`Response::EditedDrafts`].
     EditedDrafts { mailbox: MailboxId, folder: FolderId, uids: UidSet },
+
+    // --- level 44: `Stores` removes the wrapper below `Request::WITHOUT_PRIVATE_LEVEL` ---
+    /// Wraps a request so that it treats private messages as absent. A store accepts only reads in
+    /// this form; [`crate::Stores`] narrows a write to the visible messages and sends it unwrapped.
+    WithoutPrivate {
+        /// For [`Request::Folders`], the folders whose counters omit private messages.
+        counted: FolderScope,
+        request: Box<Request>,
+    },
 }
 
 /// The target of [`Request::RenewSyncState`].
@@ -544,7 +553,9 @@ impl Request {
             Self::DeliverTo { local, .. } | Self::DeliverRepeatable { local, .. } => {
                 local.iter().map(|delivery| delivery.recipient.mailbox).collect()
             }
-            Self::Archived { request, .. } => request.mailboxes(),
+            Self::Archived { request, .. } | Self::WithoutPrivate { request, .. } => {
+                request.mailboxes()
+            }
             Self::TransferMailbox { mailbox, to, .. } => vec![*mailbox, *to],
             Self::Spool { .. }
             | Self::SpoolBody { .. }
@@ -637,6 +648,8 @@ pub struct DsnMessage {
 impl Request {
     /// The minimum cluster level for recoverable items and the audit log.
     pub const RECOVERABLE_ITEMS_LEVEL: u32 = 12;
+    /// The minimum cluster level for [`Request::WithoutPrivate`].
+    pub const WITHOUT_PRIVATE_LEVEL: u32 = 44;
     /// The minimum cluster level for [`Request::AfterCopies`].
     pub const RECENT_COPIES_LEVEL: u32 = 14;
     /// The minimum cluster level for storing messages compressed, and for [`Request::Header`] and

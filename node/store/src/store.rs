@@ -15,6 +15,7 @@ mod search;
 mod structures;
 mod sweep;
 mod totals;
+mod without_private;
 
 use std::{
     path::PathBuf,
@@ -237,7 +238,10 @@ impl Store {
         }
         match call.request {
             Request::Emails { mailbox, folder_scope, query } => {
-                Box::pin(self.emails(mailbox, folder_scope, query)).await
+                Box::pin(self.emails(mailbox, folder_scope, query, false)).await
+            }
+            Request::WithoutPrivate { counted, request } => {
+                Box::pin(self.read_without_private(counted, *request)).await
             }
             request => self.read(request).await.map_err(AttemptError::Failed),
         }
@@ -452,6 +456,7 @@ impl Request {
             Self::Folders { .. }
                 | Self::Folder { .. }
                 | Self::Uids { .. }
+                | Self::WithoutPrivate { .. }
                 | Self::Items { .. }
                 | Self::Changes { .. }
                 | Self::Body { .. }

@@ -9,6 +9,7 @@ mod renewal;
 mod route;
 mod serve;
 mod submissions;
+mod without_private;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -236,6 +237,9 @@ impl Stores {
     /// Spool requests name no mailbox, so they need [`Stores::call_in`] unless there is only one
     /// store.
     pub fn call(&self, call: Call) -> BoxFuture<'_, Result<Response, StoreError>> {
+        if matches!(call.request, Request::WithoutPrivate { .. }) {
+            return self.call_without_private(call);
+        }
         Box::pin(async move {
             let action = (self.inner.spam_feedback.receiver_count() > 0)
                 .then(|| SpamFeedback::action_for_request(&call.request))

@@ -25,6 +25,7 @@ mod media_type;
 mod object_metadata;
 mod organisational_domain;
 mod params;
+pub mod privacy;
 mod quoted_printable;
 pub mod rtf;
 pub mod tnef;

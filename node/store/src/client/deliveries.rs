@@ -51,7 +51,7 @@ impl StoreClient<'_> {
     ) -> CallResult<Vec<MailboxId>> {
         let NewDelivery { delivery, envelope, local, relay, message } = new;
         let request = Request::DeliverRepeatable { delivery, envelope, local, relay, message };
-        match self.route.send(request).await? {
+        match self.send(request).await? {
             Response::Delivered { duplicates } => Ok(duplicates),
             Response::Accepted { .. } => Ok(Vec::new()),
             other => Err(CallError::from_response(other)),

@@ -7,9 +7,9 @@ use super::{
     ItemPage, MailboxClient, QuotaUsage, SearchMatches, call,
 };
 use crate::{
-    BodyHash, EditedDraft, FlagChange, Flags, Folder, FolderId, FolderUse, Item, ItemParts, ModSeq,
-    NewItem, Query, Quota, RecoverableChange, Request, Response, SortKey, ThreadAlgorithm, Uid,
-    UidSet,
+    BodyHash, EditedDraft, FlagChange, Flags, Folder, FolderId, FolderScope, FolderUse, Item,
+    ItemParts, ModSeq, NewItem, Query, Quota, RecoverableChange, Request, Response, SortKey,
+    ThreadAlgorithm, Uid, UidSet,
 };
 
 impl MailboxClient<'_> {
@@ -34,6 +34,14 @@ impl MailboxClient<'_> {
     /// Lists the mail folders, including placeholders. See [`Folder::is_present`].
     pub async fn folders(self) -> CallResult<Vec<Folder>> {
         let request = Request::Folders { mailbox: self.mailbox };
+        call!(self, request, Response::Folders(folders) => folders)
+    }
+
+    /// Like [`Self::folders`], but the counters of the given folders omit private messages, and
+    /// placeholders may be missing.
+    pub async fn folders_without_private(self, counted: Vec<FolderId>) -> CallResult<Vec<Folder>> {
+        let request = Box::new(Request::Folders { mailbox: self.mailbox });
+        let request = Request::WithoutPrivate { counted: FolderScope::Only(counted), request };
         call!(self, request, Response::Folders(folders) => folders)
     }
 
@@ -121,7 +129,7 @@ impl MailboxClient<'_> {
     /// Sends [`Request::FetchFlags`].
     pub async fn flags_page(self, folder: FolderId, uids: UidSet) -> CallResult<FlagsPage> {
         let request = Request::FetchFlags { mailbox: self.mailbox, folder, uids };
-        match self.route.send(request).await? {
+        match self.send(request).await? {
             Response::Flags { items, keyword_sets, more } => {
                 Ok(FlagsPage { items, keyword_sets, more })
             }
@@ -235,7 +243,7 @@ impl MailboxClient<'_> {
             flags: Flags::default(),
             unchanged_since: None,
         };
-        match self.route.send(request).await? {
+        match self.send(request).await? {
             Response::Appended { folder, uid_validity, uids } => {
                 Ok(Some(Appended { folder, uid_validity, uids }))
             }

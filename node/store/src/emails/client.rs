@@ -13,12 +13,13 @@ pub struct Emails {
     stores: Stores,
     mailbox: MailboxId,
     folder_scope: FolderScope,
+    hides_private: bool,
 }
 
 impl Stores {
     /// Returns a client for the emails in the given folders of a mailbox.
     pub fn emails(&self, mailbox: MailboxId, folder_scope: FolderScope) -> Emails {
-        Emails { stores: self.clone(), mailbox, folder_scope }
+        Emails { stores: self.clone(), mailbox, folder_scope, hides_private: false }
     }
 }
 
@@ -34,6 +35,11 @@ macro_rules! expect {
 }
 
 impl Emails {
+    /// Sets whether reads and edits treat private messages as absent.
+    pub fn hiding_private(self, hides_private: bool) -> Self {
+        Self { hides_private, ..self }
+    }
+
     /// Sends [`EmailRequest::State`].
     pub async fn state(&self) -> EmailResult<()> {
         expect!(self.read(EmailRequest::State), EmailResponse::State => ())
@@ -158,6 +164,7 @@ impl Emails {
                 StoreError::Unreachable("not all nodes have been updated yet".into()).into()
             );
         }
+        let request = if self.hides_private { request.without_private() } else { request };
         match self.stores.request(request).await? {
             Response::Emails(response) => Ok(*response),
             Response::Refused(refusal) => Err(refusal.into()),

@@ -3,6 +3,7 @@
 mod changes;
 pub(crate) mod export;
 mod filter;
+mod private;
 mod query_cache;
 mod query_changes;
 pub(crate) mod summary;
@@ -17,8 +18,9 @@ use std::collections::BTreeSet;
 use rusqlite::{Connection, OptionalExtension};
 
 use crate::{
-    Email, EmailCounters, EmailCounts, EmailFolder, EmailRequest, EmailResponse, EmailThread,
-    Folder, FolderId, FolderScope, MailboxId, Refusal, ThreadId, TrackedFolder, WithState,
+    Email, EmailCounters, EmailCounts, EmailFolder, EmailId, EmailRequest, EmailResponse,
+    EmailThread, Folder, FolderId, FolderScope, MailboxId, Refusal, ThreadId, TrackedFolder,
+    WithState,
     error::OperationError,
     rows::{
         MailboxRow, body_hash, cached,
@@ -39,6 +41,8 @@ pub(crate) struct MailboxView<'a> {
     tracked: Vec<TrackedFolderRow>,
     /// The folders that the user may see.
     pub(crate) visible: BTreeSet<FolderId>,
+    /// The private emails in those folders, if the user may not see them.
+    hidden: Option<BTreeSet<EmailId>>,
 }
 
 impl<'a> MailboxView<'a> {
@@ -55,7 +59,7 @@ impl<'a> MailboxView<'a> {
         }
         let (counters, tracked) =
             (EmailCounters::load(db, mailbox.row)?, TrackedFolderRow::all(db, mailbox.row)?);
-        Ok(Self { db, mailbox, folder_scope, counters, folders, tracked, visible })
+        Ok(Self { db, mailbox, folder_scope, counters, folders, tracked, visible, hidden: None })
     }
 
     /// Returns whether the mailbox has an email state to report.
@@ -90,6 +94,11 @@ impl<'a> MailboxView<'a> {
 
     fn is_visible(&self, email: &EmailRow) -> bool {
         email.visible_folder().is_some_and(|folder| self.visible.contains(&folder))
+            && !self.is_hidden(email.id)
+    }
+
+    fn is_hidden(&self, id: EmailId) -> bool {
+        self.hidden.as_ref().is_some_and(|hidden| hidden.contains(&id))
     }
 
     /// Returns the visible emails of a thread.

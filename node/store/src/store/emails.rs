@@ -49,6 +49,7 @@ impl Store {
         mailbox: MailboxId,
         folder_scope: FolderScope,
         request: EmailRequest,
+        hides_private: bool,
     ) -> Result<Response, AttemptError> {
         let mut text_matches = TextMatches::default();
         if let EmailRequest::Query(query) = &request {
@@ -60,7 +61,8 @@ impl Store {
         let wants_structures = matches!(request, EmailRequest::Get { structure: true, .. });
         let args = Arc::new((folder_scope, request, text_matches));
         // Usually all items already have ids.
-        let mut answer = self.read_emails(mailbox, &args, |view| view.is_current()).await?;
+        let mut answer =
+            self.read_emails(mailbox, &args, hides_private, |view| view.is_current()).await?;
         if matches!(answer, Ok(None)) {
             let obstacle = match self.catch_up(mailbox).await {
                 Ok(done) => done.err().map(|refusal| Ok(Response::Refused(refusal))),
@@ -68,7 +70,9 @@ impl Store {
                 Err(full @ AttemptError::Failed(StoreError::Storage(_))) => Some(Err(full)),
                 Err(error) => return Err(error),
             };
-            answer = self.read_emails(mailbox, &args, |view| view.is_initialised()).await?;
+            answer = self
+                .read_emails(mailbox, &args, hides_private, |view| view.is_initialised())
+                .await?;
             if let (Ok(None), Some(obstacle)) = (&answer, obstacle) {
                 return obstacle;
             }
@@ -88,9 +92,20 @@ impl Store {
         &self,
         mailbox: MailboxId,
         args: &Arc<(FolderScope, EmailRequest, TextMatches)>,
+        hides_private: bool,
         is_ready: fn(&MailboxView<'_>) -> bool,
     ) -> QueryResult<Option<WithState<EmailResponse>>> {
         let (args, cache) = (args.clone(), self.inner.caches.queries.clone());
+        if hides_private {
+            let scope = args.0.clone();
+            let answer = self.query_classified(mailbox, scope, move |db, private| {
+                let (folder_scope, request, text_matches) = &*args;
+                let mut view = MailboxView::load(db, mailbox, folder_scope)?;
+                view.hide(private, request)?;
+                is_ready(&view).then(|| view.execute(request, &cache, text_matches)).transpose()
+            });
+            return answer.await;
+        }
         self.query(move |db| {
             let (folder_scope, request, text_matches) = &*args;
             let view = MailboxView::load(db, mailbox, folder_scope)?;

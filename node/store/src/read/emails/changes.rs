@@ -71,6 +71,9 @@ impl MailboxView<'_> {
 
     /// Returns whether the email was visible before an event, and whether it is visible afterwards.
     pub(super) fn visibility(&self, event: &EmailEvent) -> (bool, bool) {
+        if self.is_hidden(event.id) {
+            return (false, false);
+        }
         let is_visible =
             |folder: Option<FolderId>| folder.is_some_and(|id| self.folder_scope.contains(id));
         (is_visible(event.from), is_visible(event.to))

@@ -112,7 +112,7 @@ impl QueryCache {
     ) -> Result<T, OperationError> {
         let QueryRunner { view, query, sort, text_matches, needs_bodies, .. } = runner;
         let selection = (view.mailbox.id, &view.visible, &query.filter, text_matches);
-        let cache_key = (selection, sort, query.collapse, needs_bodies);
+        let cache_key = (selection, sort, query.collapse, needs_bodies, view.hidden.is_some());
         let key = *blake3::hash(&postcard::to_stdvec(&cache_key)?).as_bytes();
         let slot = self.0.get(key);
         let mut slot = slot.lock();
@@ -197,7 +197,7 @@ impl<'a> QueryRunner<'a> {
         let mut rows = statement.query([signed(folder.0)])?;
         while let Some(row) = rows.next()? {
             let (id, thread) = (EmailId(unsigned(row.get(0)?)), ThreadId(unsigned(row.get(1)?)));
-            if !each(ResultEntry { id, thread, body: 0 })? {
+            if !view.is_hidden(id) && !each(ResultEntry { id, thread, body: 0 })? {
                 return Ok(false);
             }
         }

@@ -87,7 +87,7 @@ impl MailboxView<'_> {
                     self.visibility(&event) != (false, false)
                 }
             };
-            if is_relevant {
+            if is_relevant && !self.is_hidden(event.id) {
                 threads.entry(event.thread).or_default().entry(event.id).or_insert(was);
             }
             threads.len() <= MAX_CHANGED_THREADS

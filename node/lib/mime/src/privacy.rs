@@ -1,0 +1,97 @@
+//! Recognises private messages, which are hidden from other users of their mailbox.
+
+use crate::{BodyPart, Header, MessageStructure};
+
+/// The field that marks a scheduling message as private, if only the recipient's calendar says that
+/// its event is private.
+pub const PRIVATE_EVENT_FIELD: &str = "X-Posthouse-Private";
+
+/// Returns whether the header marks a message as private. As in Exchange, the sensitivities
+/// `Personal` and `Company-Confidential` (RFC 2156 §5.3.4) do not.
+pub fn has_private_header(message: &[u8]) -> bool {
+    let header = Header::parse(message);
+    let mut values = header.all("Sensitivity").map(|field| header.text(&field));
+    values.any(|value| value.to_ascii_lowercase().contains("private"))
+        || header.all(PRIVATE_EVENT_FIELD).next().is_some()
+}
+
+/// Returns whether [`is_private`] depends on more than the header of a message with this root part.
+pub fn may_have_private_part(part: &BodyPart) -> bool {
+    is_calendar(part)
+        || is_returned_header(part)
+        || part.message.is_some()
+        || part.children.iter().any(may_have_private_part)
+}
+
+/// Returns whether a message is marked as private, or contains a private event or message. The
+/// latter covers the bounce of a private message.
+pub fn is_private(message: &[u8]) -> bool {
+    has_private_header(message) || has_private_part(&MessageStructure::parse(message).root, message)
+}
+
+fn has_private_part(part: &BodyPart, message: &[u8]) -> bool {
+    if is_calendar(part) {
+        return has_private_class(&part.content(message));
+    }
+    let has_header = part.message.is_some() || is_returned_header(part);
+    let attached = part.message.iter().map(|attached| &attached.root);
+    (has_header && has_private_header(&part.content(message)))
+        || attached.chain(&part.children).any(|inner| has_private_part(inner, message))
+}
+
+fn is_calendar(part: &BodyPart) -> bool {
+    matches!((&*part.kind, &*part.subtype), ("text", "calendar") | ("application", "ics"))
+}
+
+fn is_returned_header(part: &BodyPart) -> bool {
+    matches!(&*part.subtype, "rfc822-headers" | "global-headers")
+}
+
+/// Looks only at single lines, so that a calendar that cannot be parsed stays private.
+fn has_private_class(calendar: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(calendar).to_ascii_uppercase().replace('\r', "");
+    let unfolded = text.replace("\n ", "").replace("\n\t", "");
+    unfolded.lines().filter_map(|line| line.strip_prefix("CLASS")).any(|rest| {
+        let value = rest.rsplit(':').next().unwrap_or_default().trim();
+        rest.starts_with([':', ';']) && matches!(value, "PRIVATE" | "CONFIDENTIAL")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_part(media_type: &str, content: &str) -> String {
+        format!(
+            "Content-Type: multipart/mixed; boundary=b\n\n--b\n\ntext\n--b\n\
+             Content-Type: {media_type}\n\n{content}\n--b--\n"
+        )
+    }
+
+    #[test]
+    fn header_event_or_attached_message_makes_a_message_private() {
+        let base64 = "application/ics\nContent-Transfer-Encoding: base64";
+        for (message, expected) in [
+            ("Sensitivity: Private\n\nx".to_owned(), true),
+            ("Subject: x\nsensitivity:\n private (Outlook)\n\nx".to_owned(), true),
+            ("X-Posthouse-Private: event\n\nx".to_owned(), true),
+            ("Sensitivity: Personal\n\nx".to_owned(), false),
+            ("Sensitivity: Company-Confidential\n\nx".to_owned(), false),
+            ("Subject: Private\n\nSensitivity: Private\nCLASS:PRIVATE".to_owned(), false),
+            (with_part("text/calendar", "UID:1\nCLASS:PRIVATE"), true),
+            (with_part("Text/Calendar", "class;x=\"a:b\":Confi\n dential"), true),
+            (with_part(base64, "Q0xBU1M6UFJJVkFURQ=="), true),
+            (with_part("text/calendar", "CLASS:PUBLIC\nSUMMARY:a\n CLASS:PRIVATE"), false),
+            (with_part("text/rfc822-headers", "Subject: x\nSensitivity: Private\n\n"), true),
+            (with_part("message/rfc822", "Subject: x\nSensitivity: Private\n\nx"), true),
+            (with_part("message/rfc822", "Content-Type: text/calendar\n\nCLASS:PRIVATE"), true),
+            (with_part("message/rfc822", "Subject: x\n\nx"), false),
+        ] {
+            let bytes = message.replace('\n', "\r\n").into_bytes();
+            assert_eq!(is_private(&bytes), expected, "{message}");
+            if !may_have_private_part(&MessageStructure::parse(&bytes).root) {
+                assert_eq!(has_private_header(&bytes), expected, "{message}");
+            }
+        }
+    }
+}
