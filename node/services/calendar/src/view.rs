@@ -79,8 +79,8 @@ impl CollectionView {
 
     /// Returns the suffix of ETags and sync tokens for the viewer's access level. Clients therefore
     /// fetch everything again when their access changes.
-    pub fn access_suffix(&self) -> &'static str {
-        match self.access {
+    pub fn access_suffix(&self) -> String {
+        let level = match self.access {
             None => "",
             Some(ShareAccess::Busy) => "-b",
             Some(ShareAccess::Read) => "-r",
@@ -88,7 +88,14 @@ impl CollectionView {
             Some(ShareAccess::Write) => "-w",
             Some(ShareAccess::Own) if self.shares_alarms() => "-oa",
             Some(ShareAccess::Own) => "-o",
-        }
+        };
+        format!("{level}{}", if self.shares_private() { "p" } else { "" })
+    }
+
+    /// Returns whether the viewer sees the private items of another account. When this changes,
+    /// clients must replace their copies.
+    pub fn shares_private(&self) -> bool {
+        self.access.is_some() && self.sees_private && !self.is_address_book()
     }
 
     /// Returns whether the viewer sees and sets the alarms, which always remind the owner.

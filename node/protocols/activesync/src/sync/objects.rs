@@ -27,6 +27,8 @@ const MAX_OBJECTS: usize = 50_000;
 const INCOMPLETE_TASKS: u8 = 8;
 /// Distinguishes the access of a viewer who sees another account's reminders.
 const SHARES_ALARMS: u8 = 0x20;
+/// Likewise for a viewer who sees the private items of another account.
+const SHARES_PRIVATE: u8 = 0x40;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ObjectPosition {
@@ -69,7 +71,8 @@ impl Filter {
 
 fn access_of(view: &CollectionView) -> Option<u8> {
     let alarms = if view.shares_alarms() { SHARES_ALARMS } else { 0 };
-    view.access.map(|access| access as u8 | alarms)
+    let private = if view.shares_private() { SHARES_PRIVATE } else { 0 };
+    view.access.map(|access| access as u8 | alarms | private)
 }
 
 impl ObjectPosition {
