@@ -112,7 +112,7 @@ pub(crate) fn is_event(item: &ObjectItem) -> bool {
 fn item_rights(folder: &Folder) -> Xml {
     let (may_write, sees_private) = match folder {
         Folder::Objects(one) => (one.view.allows(ShareAccess::Write), one.view.sees_private),
-        Folder::Mail(one) => (one.check_writable().is_ok(), true),
+        Folder::Mail(one) => (one.check_writable().is_ok(), one.view.sees_private()),
         Folder::Virtual(..) => (false, false),
     };
     let rights = [

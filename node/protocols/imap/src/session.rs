@@ -36,7 +36,7 @@ use std::{future::Future, sync::Arc};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountId, Directory};
-use posthouse_mailbox::{MailboxView, MailboxWriter};
+use posthouse_mailbox::{MailboxView, MailboxWriter, hides_private_mail};
 use posthouse_store::{
     CallError, CallResult, Folder, FolderId, MailboxClient, MailboxId, StoreTransport,
 };
@@ -480,8 +480,16 @@ impl<P: SessionBackend> ImapSession<P> {
         self.selected().ok_or(CommandError::bad("select a mailbox first"))
     }
 
+    /// Returns a client that omits the private messages that the user may not see.
     pub(crate) fn client(&self, mailbox: MailboxId) -> MailboxClient<'_> {
-        MailboxClient::new(&self.backend, mailbox)
+        MailboxClient::new(&self.backend, mailbox).hiding_private(self.hides_private(mailbox))
+    }
+
+    fn hides_private(&self, mailbox: MailboxId) -> bool {
+        let known = self.backend.directory().zip(self.mailbox);
+        known.is_some_and(|(directory, own)| {
+            hides_private_mail(directory, AccountId(own.0), mailbox)
+        })
     }
 
     /// Converts a mailbox name to the form that the store uses. Leading, trailing and repeated

@@ -21,7 +21,7 @@ const MAX_INLINE_BYTES: usize = 64 << 10;
 
 /// Reads the bytes of a message.
 pub async fn read(session: &ItemSession, folder: &MailFolder, item: &Item) -> Result<Bytes> {
-    Ok(session.service.stores.mailbox(folder.mailbox()).body(item.body).await?)
+    Ok(session.store_client(folder.mailbox()).body(item.body).await?)
 }
 
 /// Runs `work` on a message, on a blocking thread if the message is large.
@@ -44,7 +44,7 @@ pub async fn compute<T: Send + 'static>(
 
 /// Returns the UIDs of all messages in a folder, in ascending order.
 pub async fn all_uids(session: &ItemSession, folder: &MailFolder) -> Result<Vec<Uid>> {
-    let found = session.service.stores.mailbox(folder.mailbox()).uids(folder.folder.id).await?;
+    let found = session.store_client(folder.mailbox()).uids(folder.folder.id).await?;
     Ok(found.uids.iter().collect())
 }
 
@@ -58,7 +58,7 @@ pub async fn with_structure(
     folder: &MailFolder,
     uids: &[Uid],
 ) -> Result<Vec<(Item, MessageStructure)>> {
-    let client = session.service.stores.mailbox(folder.mailbox());
+    let client = session.store_client(folder.mailbox());
     let uids = UidSet::from_uids(uids.iter().copied());
     let items = client.items(folder.folder.id, uids, ItemParts { structure: true }).await?;
     let decode = |mut item: Item| {

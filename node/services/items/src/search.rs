@@ -18,7 +18,7 @@ pub async fn run_query(
 ) -> Result<(Vec<(MailFolder, Item)>, u64)> {
     let Some(first) = folders.first() else { return Ok((Vec::new(), 0)) };
     let scope = FolderScope::Only(folders.iter().map(|one| one.folder.id).collect());
-    let emails = session.service.stores.emails(first.mailbox(), scope);
+    let emails = first.view.emails(&session.service.stores, scope);
     let mut round = 0;
     let found = loop {
         round += 1;

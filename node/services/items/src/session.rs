@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::Identity;
 use posthouse_directory::{Account, Actor, MailboxAccess};
-use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter};
+use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter, hides_private_mail};
 use posthouse_store::{MailboxClient, MailboxId};
 use uuid::Uuid;
 
@@ -53,9 +53,12 @@ impl ItemSession {
         self.operation_id(&[&operation.to_be_bytes(), step.as_bytes()])
     }
 
-    /// Returns a client for reading a mailbox. It checks no rights.
+    /// Returns a client for reading a mailbox. It omits the private messages that the user may not
+    /// see, but checks no rights to folders.
     pub fn store_client(&self, mailbox: MailboxId) -> MailboxClient<'_> {
-        self.service.stores.mailbox(mailbox)
+        let ItemService { directory, stores, .. } = &*self.service;
+        let is_hidden = hides_private_mail(directory, self.account().id, mailbox);
+        stores.mailbox(mailbox).hiding_private(is_hidden)
     }
 
     /// Returns the writer through which the user changes the mail in a mailbox.

@@ -7,6 +7,8 @@ use posthouse_store::{
     Stores,
 };
 
+use crate::MailboxView;
+
 #[derive(Clone, Copy)]
 pub enum MailboxBackend<'a> {
     Node {
@@ -48,13 +50,13 @@ impl<'a> MailboxBackend<'a> {
 /// repetition with its first response.
 pub(crate) struct SingleWrite<'a> {
     pub(crate) backend: MailboxBackend<'a>,
-    pub(crate) mailbox: MailboxId,
+    pub(crate) view: &'a MailboxView,
     pub(crate) id: Option<RequestId>,
 }
 
 impl SingleWrite<'_> {
     pub(crate) fn client(&self) -> MailboxClient<'_> {
-        MailboxClient::new(self, self.mailbox)
+        self.view.restrict(MailboxClient::new(self, self.view.mailbox()))
     }
 }
 

@@ -26,7 +26,9 @@ impl FolderRights {
                 logged: BTreeSet::new(),
             });
         }
-        Ok(Self::from_folders(view, &view.all_folders(stores).await?))
+        let mut all = stores.mailbox(view.mailbox()).folders().await?;
+        all.retain(Folder::is_present);
+        Ok(Self::from_folders(view, &all))
     }
 
     pub(crate) fn from_folders(view: &MailboxView, all: &[Folder]) -> Self {

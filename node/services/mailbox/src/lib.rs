@@ -18,6 +18,7 @@ mod error;
 mod folder_name;
 mod folder_rights;
 pub mod news;
+mod private_mail;
 pub mod snooze;
 #[cfg(test)]
 mod tests;
@@ -29,5 +30,6 @@ pub use backend::MailboxBackend;
 pub use error::MailboxError;
 pub use folder_name::{ancestors, is_descendant};
 pub use folder_rights::FolderRights;
+pub use private_mail::hides_private_mail;
 pub use view::MailboxView;
 pub use writer::{CreatedFolder, Destination, FlagUpdate, MailboxWriter, NewFolder, Subscriptions};

@@ -62,7 +62,9 @@ impl MailboxView {
 
     /// Returns all existing mail folders, including those that are hidden from the viewer.
     pub async fn all_folders(&self, stores: &Stores) -> Result<Vec<Folder>, MailboxError> {
-        let all = stores.mailbox(self.mailbox()).folders().await?;
+        let client = stores.mailbox(self.mailbox());
+        let mut all = client.folders().await?;
+        self.recount(client, &mut all).await?;
         Ok(all.into_iter().filter(Folder::is_present).collect())
     }
 
@@ -77,14 +79,6 @@ impl MailboxView {
     /// Returns whether the viewer has been granted all rights to all folders.
     pub fn has_full_access(&self) -> bool {
         self.granted_access(FolderId(Share::ALL)) == Some(ShareAccess::Own)
-    }
-
-    /// Returns whether the viewer may see private messages. The members of a shared mailbox do, and
-    /// nothing in a public folder is private.
-    pub fn sees_private(&self) -> bool {
-        self.shared_access.as_ref().is_none_or(MailboxAccess::sees_private)
-            || self.owner.is_public()
-            || (self.owner.is_shared_mailbox() && self.has_full_access())
     }
 
     /// Returns whether the viewer may see the quota. Usage reveals information about all folders.

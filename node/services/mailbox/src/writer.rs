@@ -40,11 +40,11 @@ impl<'a> MailboxWriter<'a> {
     }
 
     fn client(&self) -> MailboxClient<'a> {
-        self.backend.client(self.view.mailbox())
+        self.view.restrict(self.backend.client(self.view.mailbox()))
     }
 
     fn single_write(&self, id: Option<RequestId>) -> SingleWrite<'a> {
-        SingleWrite { backend: self.backend, mailbox: self.view.mailbox(), id }
+        SingleWrite { backend: self.backend, view: self.view, id }
     }
 
     fn check_access(&self, folder: &Folder, needed: ShareAccess) -> Result<()> {

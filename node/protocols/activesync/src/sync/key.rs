@@ -28,7 +28,7 @@ pub(super) enum Position {
 
 fn fingerprint(collection: &Collection) -> [u8; 3] {
     let validity = match collection {
-        Collection::Mail(mail) => mail.folder.uid_validity,
+        Collection::Mail(mail) => mail.view.sync_validity(mail.folder.uid_validity),
         Collection::Objects(objects) => objects.view.folder.validity,
         Collection::Empty(_) => 0,
     };

@@ -77,7 +77,7 @@ fn effective_rights(folder: &Folder) -> Xml {
     let access = permissions::access(folder);
     let (may_write, may_manage) = (access >= ShareAccess::Write, access == ShareAccess::Own);
     let (holds_items, may_nest, may_delete, sees_private) = match folder {
-        Folder::Mail(_) => (true, may_manage, may_manage, true),
+        Folder::Mail(one) => (true, may_manage, may_manage, one.view.sees_private()),
         Folder::Objects(one) => {
             let is_own = one.view.access.is_none();
             (true, is_own, is_own, one.view.sees_private)

@@ -116,7 +116,7 @@ impl Filter {
                 parent: parent
                     .map_or(root(owner), |id| FolderRef { owner, key: FolderKey::Mail(*id) }),
                 name: one.folder.name.clone(),
-                validity: one.folder.uid_validity,
+                validity: one.view.sync_validity(one.folder.uid_validity),
                 modseq: one.folder.highest_modseq,
                 uid_next: one.folder.uid_next,
             };

@@ -66,7 +66,7 @@ pub(crate) async fn sync_folder_items(session: &Session, request: &Element) -> R
 
 fn read_state(request: &Element, folder: &Folder) -> Result<SyncState> {
     let validity = match folder {
-        Folder::Mail(one) => one.folder.uid_validity,
+        Folder::Mail(one) => one.view.sync_validity(one.folder.uid_validity),
         Folder::Objects(one) => one.view.folder.validity,
         Folder::Virtual(..) => 0,
     };

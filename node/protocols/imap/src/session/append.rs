@@ -25,6 +25,7 @@ impl<P: SessionBackend> ImapSession<P> {
         if self.selected() == Some((location.mailbox, folder)) {
             self.mark_dirty();
         }
+        let uid_validity = location.uid_validity(uid_validity);
         let uid = uids.first().copied().unwrap_or_default();
         Ok(OkResponse::code(format!("APPENDUID {uid_validity} {uid}")))
     }

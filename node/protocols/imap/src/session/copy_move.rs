@@ -56,7 +56,7 @@ impl<P: SessionBackend> ImapSession<P> {
             false => writer.copy_messages(&folder, &uids, to).await,
         };
         let copied = result.map_err(CommandError::for_destination)?;
-        Ok(copy_uid(copied.uid_validity, &copied.uids))
+        Ok(copy_uid(to.view.sync_validity(copied.uid_validity), &copied.uids))
     }
 
     pub(super) async fn copy(

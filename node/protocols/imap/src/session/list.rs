@@ -109,10 +109,10 @@ fn write_list<W: ResponseStream>(
 
 impl<P: SessionBackend> ImapSession<P> {
     /// Returns the user's folders, the remaining subscriptions of deleted folders, and shared
-    /// folders.
-    async fn list_folders(&self) -> Result<Vec<Folder>, CommandError> {
+    /// folders. Without `with_counters`, the counters may include hidden messages.
+    async fn list_folders(&self, with_counters: bool) -> Result<Vec<Folder>, CommandError> {
         let mut folders = self.client(self.own_mailbox()?).folders().await?;
-        self.add_shared_folders(&mut folders).await;
+        self.add_shared_folders(&mut folders, with_counters).await;
         Ok(folders)
     }
 
@@ -137,7 +137,7 @@ impl<P: SessionBackend> ImapSession<P> {
         for raw_pattern in &list.patterns {
             patterns.push(pattern(&reference, &self.decode_pattern(raw_pattern)?));
         }
-        let folders = self.list_folders().await?;
+        let folders = self.list_folders(list.return_status.is_some()).await?;
         check_list_cost(&patterns, &folders)?;
         let existing = folders.iter().filter(|folder| folder.is_present());
         let with_children = ancestor_names(existing.map(|folder| folder.name.as_str()));
@@ -196,7 +196,7 @@ impl<P: SessionBackend> ImapSession<P> {
         out: &mut ResponseOutput<W>,
     ) -> Result<OkResponse, CommandError> {
         let pattern = pattern(&self.decode_pattern(reference)?, &self.decode_pattern(raw_pattern)?);
-        let mut folders = self.list_folders().await?;
+        let mut folders = self.list_folders(false).await?;
         folders.retain(|folder| folder.subscribed);
         check_list_cost(std::slice::from_ref(&pattern), &folders)?;
         // If a subscribed folder does not match the pattern but an unsubscribed ancestor does, as

@@ -9,7 +9,9 @@ use std::collections::HashSet;
 use futures_util::{StreamExt as _, stream};
 use posthouse_directory::{Account, AccountId, Directory, ShareAccess};
 use posthouse_mailbox::{MailboxError, MailboxView, ancestors, is_descendant};
-use posthouse_store::{CallError, Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, Refusal};
+use posthouse_store::{
+    CallError, CallResult, Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, Refusal,
+};
 
 use super::{CommandError, ImapSession, ResponseOutput, ResponseStream, SessionBackend};
 
@@ -72,8 +74,13 @@ impl FolderLocation {
     }
 
     /// Returns the user's view of the mailbox if it belongs to another account.
-    fn shared_view(&self) -> Option<&MailboxView> {
+    pub(super) fn shared_view(&self) -> Option<&MailboxView> {
         self.view.as_ref().filter(|view| !view.is_own())
+    }
+
+    /// Converts the UIDVALIDITY in the store to the one that the client sees.
+    pub(super) fn uid_validity(&self, stored: u32) -> u32 {
+        self.shared_view().map_or(stored, |view| view.sync_validity(stored))
     }
 
     /// Returns whether the location is among the public folders of a domain.
@@ -232,20 +239,31 @@ impl<P: SessionBackend> ImapSession<P> {
             return Ok(());
         };
         let shared = MailboxView::shared(directory, AccountId(own.0), AccountId(view.mailbox.0));
+        let hides_private = shared.as_ref().is_none_or(|shared| !shared.sees_private());
         let access = shared.and_then(|shared| shared.granted_access(view.folder.id));
         view.read_only |= access < Some(ShareAccess::Write);
         match access {
+            Some(_) if hides_private != view.hides_private => {
+                Err(CommandError::Bye("your access to private messages has changed"))
+            }
             Some(_) => Ok(()),
             None => Err(CommandError::Bye("the selected mailbox is no longer shared with you")),
         }
     }
 
+    async fn folders_of(&self, view: &MailboxView, with_counters: bool) -> CallResult<Vec<Folder>> {
+        let mut all = self.backend.shared_folders(view.mailbox()).await?;
+        if with_counters {
+            view.recount(self.client(view.mailbox()), &mut all).await?;
+        }
+        Ok(all)
+    }
+
     /// Appends the shared folders and their ancestor names to the user's folders. Stores that do
     /// not respond are skipped, so that they cannot block access to the user's own mail.
-    pub(super) async fn add_shared_folders(&self, folders: &mut Vec<Folder>) {
-        let list_mount = async |mount: SharedMount| {
-            (self.backend.shared_folders(mount.view.mailbox()).await, mount)
-        };
+    pub(super) async fn add_shared_folders(&self, folders: &mut Vec<Folder>, with_counters: bool) {
+        let list_mount =
+            async |mount: SharedMount| (self.folders_of(&mount.view, with_counters).await, mount);
         let requests: Vec<_> = self.mounts().into_iter().map(list_mount).collect();
         let mut mounted = Vec::new();
         for (response, mount) in
@@ -260,6 +278,7 @@ impl<P: SessionBackend> ImapSession<P> {
                 // and sent mail in these folders.
                 purpose: FolderUse::None,
                 subscribed: mount.view.is_subscribed(&folder),
+                uid_validity: mount.view.sync_validity(folder.uid_validity),
                 ..folder
             }));
         }

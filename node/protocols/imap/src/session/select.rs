@@ -30,23 +30,30 @@ impl<P: SessionBackend> ImapSession<P> {
             (location.mailbox, select.read_only || access < ShareAccess::Write);
         // A failure to load the keywords is ignored, because the mailbox can be read without them.
         let keywords = self.client(mailbox).keywords(folder.id).await.unwrap_or_default();
-        self.selected = Some(FolderView::new(mailbox, folder.clone(), keywords, read_only));
+        let uid_validity = location.uid_validity(folder.uid_validity);
+        let mut view = FolderView::new(mailbox, folder, keywords, read_only);
+        if location.shared_view().is_some_and(|shared| !shared.sees_private()) {
+            let visible = self.client(mailbox).uids(view.folder.id).await?;
+            view.restrict_to(visible.uids.into(), visible.modseq);
+        }
+        let FolderView { exists, uid_next, modseq, .. } = view;
+        self.selected = Some(view);
         self.report_keywords(out)?;
         let w = &mut out.writer;
-        w.untagged(format_args!("{} EXISTS", folder.exists));
+        w.untagged(format_args!("{exists} EXISTS"));
         if !self.enabled.rev2 {
             w.untagged("0 RECENT");
         }
-        w.untagged(format_args!("OK [UIDVALIDITY {}] UIDs valid", folder.uid_validity));
-        w.untagged(format_args!("OK [UIDNEXT {}] predicted next UID", folder.uid_next));
-        let modseq = folder.highest_modseq.max(1);
+        w.untagged(format_args!("OK [UIDVALIDITY {uid_validity}] UIDs valid"));
+        w.untagged(format_args!("OK [UIDNEXT {uid_next}] predicted next UID"));
+        let modseq = modseq.max(1);
         w.untagged(format_args!("OK [HIGHESTMODSEQ {modseq}] highest modseq"));
         if self.enabled.rev2 {
             w.text("* LIST () \"/\" ");
             w.mailbox(&name);
             w.text("\r\n");
         }
-        if let Some(qresync) = select.qresync.filter(|q| q.uid_validity == folder.uid_validity) {
+        if let Some(qresync) = select.qresync.filter(|q| q.uid_validity == uid_validity) {
             self.resynchronise(&qresync, out).await?;
         }
         let code = if read_only { ResponseCode::ReadOnly } else { ResponseCode::ReadWrite };

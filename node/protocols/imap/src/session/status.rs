@@ -15,7 +15,12 @@ impl<P: SessionBackend> ImapSession<P> {
         out: &mut ResponseOutput<W>,
     ) -> Result<OkResponse, CommandError> {
         self.enabled.condstore |= items.contains(&StatusItem::HighestModSeq);
-        let opened = self.open(raw_name).await?;
+        let mut opened = self.open(raw_name).await?;
+        if let Some(view) = opened.location.shared_view() {
+            let folder = &mut opened.folder;
+            view.recount(self.client(view.mailbox()), std::slice::from_mut(folder)).await?;
+            folder.uid_validity = view.sync_validity(folder.uid_validity);
+        }
         self.write_status(&Folder { name: opened.client_name(), ..opened.folder }, items, out);
         Ok(OkResponse::ok())
     }

@@ -107,6 +107,8 @@ pub(crate) struct FolderView {
     /// The folder as it was in the store when it was selected.
     pub(crate) folder: Folder,
     pub(crate) read_only: bool,
+    /// Whether private messages were hidden when the folder was selected.
+    pub(crate) hides_private: bool,
     /// All changes up to this modseq have been reported.
     pub(crate) modseq: ModSeq,
     /// The lowest UID that has not been reported.
@@ -136,6 +138,7 @@ impl FolderView {
         Self {
             mailbox,
             read_only,
+            hides_private: false,
             keywords,
             modseq: folder.highest_modseq,
             uid_next: folder.uid_next,
@@ -148,6 +151,17 @@ impl FolderView {
             dirty: true,
             folder,
         }
+    }
+
+    /// Starts from the UIDs that are not private, as of `modseq`. [`Self::init_seq_map`] cannot be
+    /// used later, because the expunged UIDs include private ones.
+    pub(crate) fn restrict_to(&mut self, visible: RangeSet, modseq: ModSeq) {
+        self.hides_private = true;
+        self.modseq = modseq;
+        self.uid_next = self.uid_next.max(visible.last().unwrap_or(0).saturating_add(1));
+        let seq_map = SequenceMap::new(visible);
+        self.exists = seq_map.len();
+        self.seq_map = Some(seq_map);
     }
 
     /// Builds the sequence map from the folder's current UIDs, by excluding the messages that have

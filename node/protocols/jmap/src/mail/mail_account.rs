@@ -91,7 +91,7 @@ impl MailAccount {
         account: &JmapAccount,
     ) -> Result<Self, MethodError> {
         let rights = FolderRights::load(account, &context.stores).await?;
-        let emails = context.stores.emails(account.mailbox(), rights.read_scope().clone());
+        let emails = account.emails(&context.stores, rights.read_scope().clone());
         let (context, viewer, account) = (context.clone(), viewer.clone(), account.clone());
         Ok(Self { context, viewer, account, emails, rights })
     }
@@ -104,10 +104,13 @@ impl MailAccount {
         MailboxWriter::new(backend, &self.account, actor)
     }
 
-    /// Returns a suffix that invalidates state strings when the set of visible folders changes. The
-    /// store does not track rights.
+    /// Returns a suffix that invalidates state strings when the set of visible folders or the
+    /// access to private messages changes. The store does not track rights.
     fn state_suffix(&self) -> String {
         match self.rights.read_scope() {
+            scope if self.account.has_privacy_exception() => {
+                hash_suffix(&format!("{scope:?} private"))
+            }
             FolderScope::All => String::new(),
             FolderScope::Only(folders) => hash_suffix(&format!("{folders:?}")),
         }

@@ -51,6 +51,6 @@ impl MailboxWriter<'_> {
         let MailboxBackend::Node { stores, .. } = self.backend else {
             return Err(StoreError::Unreachable("the store has no email ids".into()).into());
         };
-        Ok(stores.emails(self.view.mailbox(), rights.read_scope().clone()))
+        Ok(self.view.emails(stores, rights.read_scope().clone()))
     }
 }

@@ -125,6 +125,7 @@ impl MailboxWriter<'_> {
         Box::pin(async move {
             let (folder, _) = self.subtree(id).await?;
             self.view.check_deletable(&folder)?;
+            self.check_nothing_hidden(std::slice::from_ref(&folder)).await?;
             self.discard_folder(&folder, subscriptions).await
         })
     }
@@ -218,12 +219,20 @@ impl MailboxWriter<'_> {
                 return Err(MailboxError::Protected);
             }
         }
+        self.check_nothing_hidden(&folders).await?;
         // In descending order of names, each folder precedes its parent.
         folders.sort_by(|one, other| other.name.cmp(&one.name));
         for folder in &folders {
             self.discard_folder(folder, Subscriptions::Automatic).await?;
         }
         Ok(())
+    }
+
+    /// Checks that deleting these folders would delete no message that is hidden from the user.
+    async fn check_nothing_hidden(&self, folders: &[Folder]) -> Result<()> {
+        let mut visible = folders.to_vec();
+        self.view.recount(self.client(), &mut visible).await?;
+        require(folders.iter().zip(&visible).all(|(all, visible)| all.exists == visible.exists))
     }
 
     async fn discard_folder(&self, folder: &Folder, subscriptions: Subscriptions) -> Result<()> {
