@@ -237,15 +237,24 @@ impl ItipReceiver {
         if delegates.is_empty() {
             return Ok(delegates);
         }
-        // Replies and cancellations need not state that the meeting is private, so the stored event
-        // is checked.
-        let existing = self.find_event(mailbox, &invitation.uid).await?.and_then(|found| found.1);
-        let is_private =
-            existing.is_some_and(|object| object.row.facts.flags & ObjectMetadata::PRIVATE != 0);
-        if is_private || invitation.is_private {
+        if invitation.is_private || self.is_private_only_in_calendar(mailbox, invitation).await? {
             delegates.retain(|one| self.directory.sees_private_items(AccountId(one.0), owner));
         }
         Ok(delegates)
+    }
+
+    /// Returns whether a message concerns a private event of its recipient without saying so.
+    /// Replies often lack CLASS, and an attendee can make their own copy of a meeting private.
+    pub async fn is_private_only_in_calendar(
+        &self,
+        mailbox: MailboxId,
+        invitation: &Invitation,
+    ) -> Result<bool, CalendarError> {
+        if invitation.is_private || self.stores.level() < Request::OBJECTS_LEVEL {
+            return Ok(false);
+        }
+        let existing = self.find_event(mailbox, &invitation.uid).await?.and_then(|found| found.1);
+        Ok(existing.is_some_and(|object| object.row.facts.flags & ObjectMetadata::PRIVATE != 0))
     }
 
     /// Returns a user's delegates, including the members of delegate groups.

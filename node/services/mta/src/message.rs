@@ -18,6 +18,7 @@ pub(crate) use long_lines::{is_composite, quoted_printable};
 pub use mdn::{MdnSpec, build_mdn, mdn_recipients};
 pub(crate) use notification::Notification;
 pub use submission::{CompletedMessage, complete_submission};
+pub(crate) use trace::with_private_mark;
 pub use trace::{ReceivedField, date_time, strip_delivery_fields, with_delivered_to, with_trace};
 
 /// Maximum size of a header in bytes.

@@ -186,6 +186,9 @@ async fn delegates_get_copies_and_only_they_can_act_for_the_owner() {
     submit(&site, "chen", "anna", &of_chen("PUBLISH", "file")).await;
     submit(&site, "chen", "anna", &of_chen("CANCEL", "private")).await;
     assert!(stored_event(&site, anna, "private").await.contains("CANCELLED"));
+    let mut marked = site.inbox("anna").await;
+    marked.retain(|message| message.contains("\r\nX-Posthouse-Private: event\r\n"));
+    assert!(marked.len() == 1 && marked[0].contains("METHOD:CANCEL"), "{marked:?}");
     let resent = "Resent-From: ben@example.test\r\nX-Posthouse-Proven: example.test\r\n";
     submit(&site, "ben", "anna", &format!("{resent}{}", of_chen("CANCEL", "open"))).await;
     assert!(!stored_event(&site, anna, "open").await.contains("CANCELLED"));

@@ -101,3 +101,11 @@ pub fn with_delivered_to(message: &[u8], to: Option<&str>) -> Option<Vec<u8>> {
     let line = to.map(delivered_to_field).unwrap_or_default();
     (before != line.as_bytes()).then(|| [path, line.as_bytes(), rest].concat())
 }
+
+/// Marks a scheduling message as private. The field follows `Return-Path` and `Delivered-To`.
+pub(crate) fn with_private_mark(message: &[u8]) -> Vec<u8> {
+    let (path, rest) = split_first_field(message, RETURN_PATH);
+    let (delivered_to, rest) = split_first_field(rest, DELIVERED_TO);
+    let line = format!("{}: event\r\n", posthouse_mime::privacy::PRIVATE_EVENT_FIELD);
+    [path, delivered_to, line.as_bytes(), rest].concat()
+}

@@ -1,14 +1,18 @@
 //! Delivers one copy of a spooled message to mailboxes that are in the same store.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
 use futures_util::{StreamExt, stream};
+use posthouse_calendar::{CalendarError, Invitation};
 use posthouse_cluster::GroupId;
 use posthouse_directory::AccountId;
 use posthouse_filter::rules::has_rules;
 use posthouse_store::{
-    CallError, DeliveryFolder, FolderDelivery, FolderUse, LocalRecipient, MailboxId, NewDelivery,
-    Refusal,
+    CallError, DeliveryFolder, FolderDelivery, FolderUse, LocalRecipient, MailboxId, Message,
+    NewDelivery, Refusal,
 };
 
 use super::{
@@ -18,6 +22,7 @@ use super::{
 use crate::{
     folder_selector::FolderSelector,
     mailboxes::create_mailboxes,
+    message::with_private_mark,
     queue::{
         QueueContext,
         retry::{DeliveryFailure, DeliveryOutcome},
@@ -39,6 +44,8 @@ struct StoreDelivery<'a> {
     spooled: SpooledMessage<'a>,
     /// The mailboxes that are still to receive the message, each with its recipient address.
     pending: BTreeMap<MailboxId, String>,
+    /// Like `pending`, for the mailboxes whose copy must be marked as private.
+    private: BTreeMap<MailboxId, String>,
     placements: HashMap<MailboxId, Vec<FolderDelivery>>,
     outcomes: MailboxOutcomes,
 }
@@ -59,6 +66,7 @@ impl QueueContext {
             target,
             spooled,
             pending: mailboxes,
+            private: BTreeMap::new(),
             placements: HashMap::new(),
             outcomes: MailboxOutcomes::new(),
         };
@@ -66,11 +74,24 @@ impl QueueContext {
         if let Some(invitation) = invitation {
             delivery.update_calendars(invitation).await;
         }
-        if let Err(outcome) = delivery.commit().await {
-            let failed = delivery.pending.into_keys().map(|mailbox| (mailbox, outcome.clone()));
-            delivery.outcomes.extend(failed);
+        let message = spooled.unpacked.unwrap_or(spooled.message);
+        delivery.deliver_pending(message).await;
+        if !delivery.private.is_empty() {
+            delivery.pending = std::mem::take(&mut delivery.private);
+            delivery.deliver_pending(&Message(with_private_mark(&message.0).into())).await;
         }
         delivery.outcomes
+    }
+
+    /// Returns the tracking note, and whether the mailbox's copy must be marked as private.
+    async fn update_calendar(
+        &self,
+        mailbox: MailboxId,
+        invitation: &Arc<Invitation>,
+        is_junk: bool,
+    ) -> Result<(Option<String>, bool), CalendarError> {
+        let needs_mark = self.itip.is_private_only_in_calendar(mailbox, invitation).await?;
+        Ok((self.itip.apply_to_calendar(mailbox, invitation, is_junk).await?, needs_mark))
     }
 }
 
@@ -126,21 +147,35 @@ impl StoreDelivery<'_> {
         let wanted: Vec<MailboxId> = wanted.collect();
         let schedule = async |mailbox| {
             let is_junk = placements.get(&mailbox).is_some_and(|all| all.iter().all(is_junk));
-            (mailbox, context.itip.apply_to_calendar(mailbox, invitation, is_junk).await)
+            (mailbox, context.update_calendar(mailbox, invitation, is_junk).await)
         };
         let mut scheduled = stream::iter(wanted.into_iter().map(schedule))
             .buffer_unordered(MAX_CONCURRENT_CALENDARS);
         while let Some((mailbox, outcome)) = scheduled.next().await {
-            let outcome = outcome.map(DeliveryOutcome::Delivered).unwrap_or_else(|error| {
-                self.pending.remove(&mailbox);
-                store_unavailable(error.to_string())
-            });
+            let outcome = match outcome {
+                Ok((note, needs_mark)) => {
+                    if needs_mark {
+                        self.private.extend(self.pending.remove_entry(&mailbox));
+                    }
+                    DeliveryOutcome::Delivered(note)
+                }
+                Err(error) => {
+                    self.pending.remove(&mailbox);
+                    store_unavailable(error.to_string())
+                }
+            };
             self.outcomes.insert(mailbox, outcome);
         }
     }
 
+    async fn deliver_pending(&mut self, message: &Message) {
+        if let Err(outcome) = self.commit(message).await {
+            self.outcomes.extend(self.pending.keys().map(|mailbox| (*mailbox, outcome.clone())));
+        }
+    }
+
     /// Stores the message. An error is the result for all mailboxes that are still pending.
-    async fn commit(&mut self) -> Result<(), DeliveryOutcome> {
+    async fn commit(&mut self, message: &Message) -> Result<(), DeliveryOutcome> {
         let stores = self.context.stores.with_timeout(STORE_TIMEOUT).without_archiving();
         let deferred = |status: &str, text: &str| {
             DeliveryOutcome::Deferred(DeliveryFailure::local(status, text))
@@ -149,7 +184,8 @@ impl StoreDelivery<'_> {
             if self.pending.is_empty() {
                 return Ok(());
             }
-            match stores.in_store(self.target).deliver_repeatable(self.new_delivery()).await {
+            match stores.in_store(self.target).deliver_repeatable(self.new_delivery(message)).await
+            {
                 Ok(duplicates) => {
                     let outcome = DeliveryOutcome::Delivered(Some(DUPLICATE_NOTE.to_owned()));
                     self.outcomes.extend(duplicates.into_iter().map(|id| (id, outcome.clone())));
@@ -174,14 +210,14 @@ impl StoreDelivery<'_> {
         Err(deferred("4.3.0", "cannot create the mailbox"))
     }
 
-    fn new_delivery(&self) -> NewDelivery<FolderDelivery> {
+    fn new_delivery(&self, message: &Message) -> NewDelivery<FolderDelivery> {
         let local = self.pending.keys().filter_map(|mailbox| self.placements.get(mailbox));
         NewDelivery {
             delivery: self.spooled.delivery,
             envelope: self.spooled.entry.envelope.clone(),
             local: local.flatten().cloned().collect(),
             relay: Vec::new(),
-            message: self.spooled.unpacked.unwrap_or(self.spooled.message).clone(),
+            message: message.clone(),
         }
     }
 
