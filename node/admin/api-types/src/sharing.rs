@@ -76,13 +76,17 @@ pub struct ShareInput {
     pub access: AccessLevel,
 }
 
-/// A delegate to add.
+/// A delegate to add or change.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = DeputyInput)]
 pub struct DelegateInput {
     /// Address, name or id of a user or a group.
     pub who: String,
+    /// Whether the delegate can see private messages, events, tasks and notes in the shared
+    /// folders. If omitted, a new delegate cannot, and an existing one keeps the permission.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub private_items: Option<bool>,
 }
 
 /// A mail folder.
@@ -109,6 +113,9 @@ pub struct MailFolderList {
     /// The owner's delegates, or the members of a shared mailbox.
     #[serde(rename = "deputies")]
     pub delegates: Vec<ColleagueView>,
+    /// The IDs of the delegates who can see private items.
+    #[serde(default)]
+    pub private_item_delegates: Vec<Uuid>,
 }
 
 /// The name of a public mail folder.

@@ -21,8 +21,11 @@ const FOLDERS: &[TableColumn<FolderRow>] = &[
     ("ENTRIES", |folder| json!(folder.entries)),
     ("SHARED WITH", |folder| json!(folder.shared_with)),
 ];
-const PEOPLE: &[TableColumn<ColleagueView>] =
-    &[("NAME", |who| json!(who.name)), ("ADDRESS", |who| json!(who.mail))];
+const DELEGATES: &[TableColumn<serde_json::Value>] = &[
+    ("NAME", |who| who["name"].clone()),
+    ("ADDRESS", |who| who["mail"].clone()),
+    ("PRIVATE ITEMS", |who| who["private_items"].clone()),
+];
 const MAILBOXES: &[TableColumn<SharedMailboxView>] = &[
     ("MAILBOX", |mailbox| json!(mailbox.account.mail)),
     ("DISPLAY NAME", |mailbox| json!(mailbox.account.display_name)),
@@ -135,6 +138,10 @@ pub enum DelegateCommand {
         user: String,
         /// The user or group, by address or name.
         who: String,
+        /// Whether the delegate can see private items in the shared folders. This also changes an
+        /// existing delegate.
+        #[arg(long, value_name = "BOOL")]
+        private_items: Option<bool>,
     },
     /// Remove a delegate.
     Remove {
@@ -330,11 +337,18 @@ pub(super) async fn delegate(session: &CliSession, command: DelegateCommand) -> 
     match command {
         DelegateCommand::List { user } => {
             let found = mail_folders(session, &home(session, &user).await?).await?;
-            session.print_rows(&json!(found.delegates), &found.delegates, None, PEOPLE)
+            let row = |who: &ColleagueView| {
+                let mut row = json!(who);
+                row["private_items"] = json!(found.private_item_delegates.contains(&who.id));
+                row
+            };
+            let rows: Vec<_> = found.delegates.iter().map(row).collect();
+            session.print_rows(&json!(rows), &rows, None, DELEGATES)
         }
-        DelegateCommand::Add { user, who } => {
+        DelegateCommand::Add { user, who, private_items } => {
             let path = format!("{}/deputies", home(session, &user).await?);
-            let all = session.post(&path, &DelegateInput { who: who.clone() }).await?;
+            let all =
+                session.post(&path, &DelegateInput { who: who.clone(), private_items }).await?;
             session.print_success(&format!("{who} is now a delegate of {user}."), &all)
         }
         DelegateCommand::Remove { user, who } => {

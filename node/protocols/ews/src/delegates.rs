@@ -36,7 +36,6 @@ const SELF: Error = Error::of("ErrorDelegateCannotAddOwner", "You cannot be your
 const NO_USER: Error = Error::of("ErrorDelegateNoUser", "A delegate must be a user or a group.");
 const TOO_MANY: Error =
     Error::of("ErrorAddDelegatesFailed", "The limit of delegates or shares has been reached.");
-const PRIVATE: Error = Error::of(INVALID, "Delegates cannot be allowed to view private items.");
 const COPIES: Error = Error::of(INVALID, "Delegates always receive copies of meeting messages.");
 const WHOLE_MAILBOX: Error = Error::of(
     INVALID,
@@ -181,11 +180,12 @@ impl<'a> Mailbox<'a> {
         };
         let journal = t("JournalFolderPermissionLevel").text("None");
         let levels = || self.folders.iter().map(level).chain([journal]);
+        let sees_private = self.directory.private_item_delegates(self.owner).contains(&delegate);
         let user = m("DelegateUser")
             .with(user_id(self.directory, delegate).ok_or(NO_USER)?)
             .with_all(with_levels.then(|| t("DelegatePermissions").with_all(levels())))
             .with(t("ReceiveCopiesOfMeetingMessages").text(true))
-            .with(t("ViewPrivateItems").text(false));
+            .with(t("ViewPrivateItems").text(sees_private));
         Ok(vec![user])
     }
 
@@ -201,7 +201,10 @@ impl<'a> Mailbox<'a> {
             (Action::Add, true) => return Err(EXISTS),
             (Action::Update, false) => return Err(NOT_DELEGATE),
             (Action::Add | Action::Update, _) => {
-                update.add_delegate().map_err(refused)?;
+                let sees_private = entry.text_of("ViewPrivateItems");
+                update
+                    .add_delegate(sees_private.as_deref().and_then(parse_bool))
+                    .map_err(refused)?;
                 self.requested_shares(delegate, entry)?
             }
             (Action::Remove, _) => {
@@ -223,9 +226,6 @@ impl<'a> Mailbox<'a> {
         user: &Element,
     ) -> Result<Vec<(u64, Option<ShareAccess>)>> {
         let flag = |name| user.text_of(name).and_then(|text| parse_bool(&text));
-        if flag("ViewPrivateItems") == Some(true) {
-            return Err(PRIVATE);
-        }
         let (mut changes, mut sees_meetings) = (Vec::new(), false);
         for folder in &self.folders {
             let name = folder.level;

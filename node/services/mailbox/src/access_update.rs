@@ -45,8 +45,8 @@ impl<'a> AccessUpdate<'a> {
     }
 
     /// Makes the grantee a delegate, or a member of a shared mailbox. Adding an existing delegate
-    /// succeeds.
-    pub fn add_delegate(&mut self) -> Result<(), AccessError> {
+    /// succeeds. `sees_private` sets the permission to see private items, and `None` keeps it.
+    pub fn add_delegate(&mut self, sees_private: Option<bool>) -> Result<(), AccessError> {
         if self.grantee == self.owner {
             return Err(AccessError::Owner);
         }
@@ -57,7 +57,8 @@ impl<'a> AccessUpdate<'a> {
         if all.len() >= Delegate::MAX && !all.contains(&self.grantee) {
             return Err(AccessError::TooManyDelegates);
         }
-        self.changes.push(self.delegate().set(true));
+        let current = self.directory.private_item_delegates(self.owner).contains(&self.grantee);
+        self.changes.push(self.delegate().grant(sees_private.unwrap_or(current)));
         Ok(())
     }
 

@@ -445,13 +445,17 @@ async fn delegates_are_added_changed_and_removed_with_their_shares() {
         (delegate("Add", "anna@example.test", "None", ""), "ErrorDelegateCannotAddOwner"),
         (delegate("Add", "@example.test", "None", ""), "ErrorDelegateNoUser"),
         (delegate("Add", "nobody@example.test", "None", ""), "ErrorDelegateNoUser"),
-        (delegate("Update", ben, "Editor", private), "ErrorInvalidDelegatePermission"),
+        (delegate("Update", ben, "Editor", private), "NoError"),
         (delegate("Update", ben, "None", no_copies), "ErrorInvalidDelegatePermission"),
         (delegate("Update", ben, "Reviewer", no_copies), "NoError"),
     ] {
         assert_eq!(anna.call(&request).await.codes(), ["NoError", code], "{request}");
     }
     assert_eq!(shares(&server), [(id, Read), (id, Read)]);
+    // The last update did not mention the permission, so it remains.
+    assert_eq!(anna.ok(&delegation("Get", "")).await.get("ViewPrivateItems"), "true");
+    anna.ok(&delegate("Update", ben, "Reviewer", &private.replace("true", "false"))).await;
+    assert!(!server.directory.sees_private_items(id, anna.id));
     let only =
         delegation("Update", "<DeliverMeetingRequests>DelegatesOnly</DeliverMeetingRequests>");
     assert_eq!(anna.call(&only).await.codes(), ["ErrorDelegateValidationFailed"]);

@@ -13,7 +13,7 @@ async fn new_delegate_is_subscribed_to_a_folder_that_is_shared_again() {
     node.change(Share::subscribe(ben, team, folder, Some(false))).await;
 
     let mut update = AccessUpdate::new(&node.directory, team, ben);
-    update.add_delegate().unwrap();
+    update.add_delegate(None).unwrap();
     update.share(folder, Some(ShareAccess::Read)).unwrap();
     update.apply(Actor::Account(team), None).await.unwrap();
 
@@ -27,8 +27,8 @@ async fn new_delegate_is_subscribed_to_a_folder_that_is_shared_again() {
 async fn delegate_must_be_another_account() {
     let Fixture { node, team, ben } = Fixture::start(AccountState::SHARED).await;
     let update = |grantee| AccessUpdate::new(&node.directory, team, grantee);
-    assert_eq!(update(team).add_delegate(), Err(AccessError::Owner));
+    assert_eq!(update(team).add_delegate(None), Err(AccessError::Owner));
     assert_eq!(update(team).share(Share::ALL, Some(ShareAccess::Read)), Err(AccessError::Owner));
-    assert_eq!(update(Share::EVERYBODY).add_delegate(), Err(AccessError::NotAnAccount));
+    assert_eq!(update(Share::EVERYBODY).add_delegate(None), Err(AccessError::NotAnAccount));
     assert_eq!(update(ben).remove_delegate(), Err(AccessError::NotDelegate));
 }

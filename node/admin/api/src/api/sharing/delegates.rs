@@ -39,8 +39,13 @@ async fn add_delegate(
 ) -> Result<Json<Vec<ColleagueView>>, Problem> {
     let (owner, delegate) = (home.owner.id, find_delegate(context, home, &input.who)?);
     let mut update = AccessUpdate::new(&context.directory, owner, delegate);
-    update.add_delegate()?;
-    let note = format!("added the delegate {}", colleague_view(context, delegate).name);
+    update.add_delegate(input.private_items)?;
+    let permission = match input.private_items {
+        Some(true) => ", who can see private items",
+        Some(false) => ", who cannot see private items",
+        None => "",
+    };
+    let note = format!("added the delegate {}{permission}", colleague_view(context, delegate).name);
     update.apply(home.actor.clone(), home.audit_entry(context, &note)).await?;
     Ok(Json(delegates(context, owner)))
 }

@@ -39,10 +39,12 @@ async fn list(
     home: &MailboxAccess,
 ) -> Result<Json<MailFolderList>, Problem> {
     let (folders, owner) = (home.mail_folders(context).await?, home.owner.id);
+    let permitted = context.directory.private_item_delegates(owner);
     Ok(Json(MailFolderList {
         items: folders.iter().map(|folder| view(context, home, folder)).collect(),
         all: shares(context, owner, Share::ALL),
         delegates: delegates(context, owner),
+        private_item_delegates: permitted.iter().map(|id| id.0).collect(),
     }))
 }
 

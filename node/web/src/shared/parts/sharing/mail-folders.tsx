@@ -24,7 +24,7 @@ export function MailFolders({ home, kind }: { home: Home; kind: "person" | "shar
         const open = found.items.find((one) => one.id === opened);
         return (
           <Stack gap="lg">
-            {kind !== "public" && <Paper withBorder p="md"><Deputies home={home} deputies={found.deputies} members={kind === "shared"} /></Paper>}
+            {kind !== "public" && <Paper withBorder p="md"><Deputies home={home} deputies={found.deputies} seePrivate={found.private_item_delegates ?? []} members={kind === "shared"} /></Paper>}
             <Paper withBorder p="md">
               <Shares home={home} folder="0" shares={found.all} events title={t("Access to all folders, calendars and address books")} />
               {kind === "person" && <Text size="xs" c="dimmed" mt="xs">{t("To grant Full Access to the mailbox, select “can manage”.")}</Text>}

@@ -1,4 +1,4 @@
-import { Button, Group, Paper, Select, Stack, Text, TextInput } from "@mantine/core";
+import { Button, Checkbox, Group, Paper, Select, Stack, Text, TextInput } from "@mantine/core";
 import { type ReactNode, useState } from "react";
 
 import { request, type Schemas } from "../../api/client";
@@ -80,12 +80,13 @@ export function Shares(props: { home: Home; folder: string; shares: Schemas["Sha
 }
 
 /** Who acts in the owner's name; of a shared mailbox, its members. */
-export function Deputies({ home, deputies, members }: { home: Home; deputies: Schemas["ColleagueView"][]; members?: boolean }) {
+export function Deputies({ home, deputies, seePrivate, members }: { home: Home; deputies: Schemas["ColleagueView"][]; seePrivate: string[]; members?: boolean }) {
   const [who, setWho] = useState("");
   const add = () => request("post", `${home}/deputies`, { who } satisfies Schemas["DeputyInput"]);
   const name = useChange(add, () => setWho(""));
   const addOnSave = useChange(add, () => setWho(""));
   useSection(who.trim() !== "", addOnSave.mutateAsync);
+  const permit = useChange((body: Schemas["DeputyInput"]) => request("post", `${home}/deputies`, body));
   const dismiss = useChange((id: string) => request("delete", `${home}/deputies/${id}`));
   const title = members ? t("Members") : t("Delegates");
   return (
@@ -99,6 +100,10 @@ export function Deputies({ home, deputies, members }: { home: Home; deputies: Sc
       <Stack gap="xs" role="list" aria-label={title}>
         {deputies.map((one) => (
           <Holder key={one.id} who={one}>
+            {!members && (
+              <Checkbox label={t("Can see private items")} checked={seePrivate.includes(one.id)} disabled={permit.isPending}
+                onChange={(e) => permit.mutate({ who: one.id, private_items: e.currentTarget.checked })} />
+            )}
             <Button variant="subtle" color="red" loading={dismiss.isPending && dismiss.variables === one.id} onClick={() => dismiss.mutate(one.id)}
               aria-label={members ? t("Remove member {name}", { name: one.name }) : t("Remove delegate {name}", { name: one.name })}>{t("Remove")}</Button>
           </Holder>
@@ -108,7 +113,7 @@ export function Deputies({ home, deputies, members }: { home: Home; deputies: Sc
         <Who label={members ? t("New member") : t("New delegate")} description={t("Name or address of a user or group")} value={who} set={setWho} give={() => name.mutate()} />
         <Button variant="default" disabled={who.trim() === ""} loading={name.isPending} onClick={() => name.mutate()}>{members ? t("Add member") : t("Add delegate")}</Button>
       </Group>
-      <ProblemAlert error={name.error ?? dismiss.error} />
+      <ProblemAlert error={name.error ?? permit.error ?? dismiss.error} />
     </Stack>
   );
 }
