@@ -2,9 +2,12 @@
 //! writes messages only through store clients that are restricted as this module decides.
 
 use posthouse_directory::{AccountId, Directory, MailboxAccess};
-use posthouse_store::{CallResult, Emails, Folder, FolderScope, MailboxClient, MailboxId, Stores};
+use posthouse_mime::privacy::is_private;
+use posthouse_store::{
+    CallResult, Emails, Flags, Folder, FolderScope, MailboxClient, MailboxId, Message, Stores,
+};
 
-use crate::MailboxView;
+use crate::{MailboxError, MailboxView, error::require};
 
 /// Distinguishes the two values of [`MailboxView::sync_validity`]. Some clients treat the highest
 /// bit as a sign.
@@ -61,6 +64,11 @@ impl MailboxView {
             }
         }
         Ok(())
+    }
+
+    /// Refuses a private draft from a viewer who could neither open nor send it afterwards.
+    pub(crate) fn check_draft(&self, message: &Message, flags: &Flags) -> Result<(), MailboxError> {
+        require(self.sees_private() || flags.system & Flags::DRAFT == 0 || !is_private(&message.0))
     }
 
     /// Returns whether [`Self::sees_private`] differs from what is usual for the other users of such

@@ -488,3 +488,50 @@ async fn reader_cannot_probe_for_the_hidden_grantees_of_a_folder() {
     assert_eq!(server.ben.call(&request).await, before);
     server.anna.ok(&request).await;
 }
+
+#[tokio::test]
+async fn view_private_items_reveals_mail_and_events_and_restarts_the_sync() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    server.change(Share::set(anna.id, Share::ALL, server.ben.id, Some(Read))).await;
+    let uid = anna.append("INBOX", "Subject: Doctor\r\nSensitivity: Private\r\n\r\nx\r\n").await;
+    let create = "<CreateItem><Items><t:CalendarItem><t:Subject>Doctor</t:Subject>\
+        <t:Sensitivity>Private</t:Sensitivity><t:Start>2097-03-25T08:00:00Z</t:Start>\
+        <t:End>2097-03-25T09:00:00Z</t:End></t:CalendarItem></Items></CreateItem>";
+    anna.ok(create).await;
+    let shape = "<ItemShape><t:BaseShape>AllProperties</t:BaseShape></ItemShape>";
+    let folder = |name: &str| {
+        format!(
+            "<t:DistinguishedFolderId Id='{name}'><t:Mailbox><t:EmailAddress>anna@example.test\
+             </t:EmailAddress></t:Mailbox></t:DistinguishedFolderId>"
+        )
+    };
+    let sync = |name: &str, state: &str| {
+        format!(
+            "<SyncFolderItems>{shape}<SyncFolderId>{}</SyncFolderId><SyncState>{state}</SyncState>\
+             </SyncFolderItems>",
+            folder(name)
+        )
+    };
+    let id = anna.message_id("INBOX", uid).await;
+    let inbox = folder("inbox");
+    let requests = [
+        format!("<GetItem>{shape}<ItemIds>{id}</ItemIds></GetItem>"),
+        format!(
+            "<FindItem Traversal='Shallow'>{shape}<ParentFolderIds>{inbox}</ParentFolderIds></FindItem>"
+        ),
+        sync("inbox", ""),
+        sync("calendar", ""),
+    ];
+    let resume = sync("inbox", &server.ben.ok(&sync("inbox", "")).await.get("SyncState"));
+    for (verb, is_permitted) in [("Add", false), ("Update", true), ("Update", false)] {
+        let permission = format!("<t:ViewPrivateItems>{is_permitted}</t:ViewPrivateItems>");
+        anna.ok(&delegate(verb, "ben@example.test", "Reviewer", &permission)).await;
+        for request in &requests {
+            let subjects = server.ben.call(request).await.texts("Subject");
+            assert_eq!(subjects == ["Doctor"], is_permitted, "{request}");
+        }
+        let code = if is_permitted { "ErrorInvalidSyncStateData" } else { "NoError" };
+        assert_eq!(server.ben.call(&resume).await.codes(), [code]);
+    }
+}

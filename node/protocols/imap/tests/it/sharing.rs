@@ -300,3 +300,44 @@ async fn quota_of_another_mailbox_needs_full_access() {
     ];
     run_script(&mut bob, &visible).await;
 }
+
+#[tokio::test]
+async fn private_messages_are_absent_until_the_owner_permits_them() {
+    const PRIVATE: &[u8] = b"Subject: Doctor\r\nSensitivity: Private\r\n\r\nsecret\r\n";
+    let (server, mut ada, mut bob) = setup_team_folder().await;
+    ada.append("Team", PRIVATE).await;
+    run_script(&mut ada, &[("SETACL Team bob lrswite", " OK"), ("SELECT Team", "2 EXISTS")]).await;
+    run_script(
+        &mut bob,
+        &[
+            ("STATUS Shared/ada/Team (MESSAGES UNSEEN)", "(MESSAGES 1 UNSEEN 1)"),
+            ("LIST \"\" Shared/ada/Team RETURN (STATUS (MESSAGES))", "(MESSAGES 1)"),
+            ("SELECT Shared/ada/Team", "* 1 EXISTS"),
+        ],
+    )
+    .await;
+    ada.append("Team", PRIVATE).await;
+    run_script(&mut ada, &[("UID MOVE 2 Trash", " OK")]).await;
+    run_script(
+        &mut bob,
+        &[
+            ("NOOP", "!EX"),
+            ("UID FETCH 1:* (ENVELOPE BODY.PEEK[])", "!Doctor"),
+            ("UID SEARCH RETURN (COUNT) TEXT secret", "COUNT 1"),
+            ("UID SORT (SUBJECT) UTF-8 SUBJECT Doctor", "!SORT 3"),
+            ("UID THREAD REFERENCES UTF-8 ALL", "!(3)"),
+            ("UID COPY 3 INBOX", "!COPYUID"),
+        ],
+    )
+    .await;
+
+    let stored = server.stores.mailbox(server.ada).folder("Team").await.unwrap().uid_validity;
+    let delegate = Delegate { owner: AccountId(server.ada.0), delegate: AccountId(server.bob.0) };
+    server.change(delegate.grant(true)).await;
+    let other_validity = format!("!UIDVALIDITY {stored}]");
+    run_script(
+        &mut server.login("bob").await,
+        &[("SELECT Shared/ada/Team", &other_validity), ("UID FETCH 3 ENVELOPE", "Doctor")],
+    )
+    .await;
+}

@@ -1,6 +1,6 @@
 //! Tests of own and shared folders (RFC 8621 §2, RFC 9670).
 
-use posthouse_directory::{AccountKind, AccountState, Share, ShareAccess, User};
+use posthouse_directory::{AccountKind, AccountState, Delegate, Share, ShareAccess, User};
 use posthouse_store::{FolderUse, MailboxId, Request};
 use serde_json::{Value, json};
 
@@ -296,4 +296,48 @@ async fn manager_of_one_folder_assigns_no_role_and_moves_nothing_by_renaming() {
     // The response lists only the properties that differ from the request.
     let created = response["created"]["quiet"].as_object().unwrap();
     assert!(!created.contains_key("isSubscribed"), "{response}");
+}
+
+#[tokio::test]
+async fn private_emails_are_absent_until_the_owner_permits_them() {
+    let server = TestServer::new().await;
+    let anna = &server.anna;
+    let inbox = anna.folder_with_role("inbox").await;
+    server.share_folder(&inbox, Some(ShareAccess::Write)).await;
+    let shared = async |name: &str, mut arguments: Value| {
+        arguments["accountId"] = json!(anna.account_id());
+        server.ben.call(name, arguments).await
+    };
+    let first = "Message-ID: <a@x>\r\nSubject: Nuts\r\n\r\nwalnuts";
+    server.append_message(anna.id, "INBOX", first).await;
+    let before = shared("Email/get", json!({})).await;
+    let open = json!([before["list"][0]["id"]]);
+    for private in [
+        "References: <a@x>\r\nSubject: Re: Nuts\r\nSensitivity: Private\r\n\r\nwalnuts",
+        "Subject: walnuts\r\nContent-Type: text/calendar\r\n\r\nCLASS:PRIVATE\r\n",
+    ] {
+        server.append_message(anna.id, "INBOX", private).await;
+    }
+    for filter in [json!({ "inMailbox": inbox }), json!({ "text": "walnuts" })] {
+        for collapse in [false, true] {
+            let query =
+                json!({ "filter": filter, "collapseThreads": collapse, "calculateTotal": true });
+            let found = shared("Email/query", query).await;
+            assert_eq!((&found["ids"], &found["total"]), (&open, &json!(1)), "{filter}");
+        }
+    }
+    let all = anna.call("Email/query", json!({})).await["ids"].take();
+    let found = shared("Email/get", json!({ "ids": all })).await;
+    assert_eq!(found["notFound"].as_array().unwrap().len(), 2);
+    assert_eq!(shared("Thread/get", json!({})).await["list"][0]["emailIds"], open);
+    let folder = shared("Mailbox/get", json!({})).await["list"][0].take();
+    for counter in ["totalEmails", "unreadEmails", "totalThreads", "unreadThreads"] {
+        assert_eq!(folder[counter], 1, "{counter}");
+    }
+    let since = json!({ "sinceState": before["state"] });
+    assert_eq!(shared("Email/changes", since.clone()).await["created"], json!([]));
+
+    server.change(Delegate { owner: anna.id, delegate: server.ben.id }.grant(true)).await;
+    assert_eq!(shared("Email/changes", since).await["type"], "cannotCalculateChanges");
+    assert_eq!(shared("Email/query", json!({})).await["ids"], all);
 }

@@ -19,6 +19,7 @@ impl MailboxWriter<'_> {
     ) -> BoxFuture<'a, Result<WithState<CreatedEmail>>> {
         Box::pin(async move {
             rights.check_writable(new.folder)?;
+            self.view.check_draft(&new.message, &new.flags)?;
             let emails = self.emails(rights)?;
             Ok(emails.create(new, if_in_state).await?)
         })

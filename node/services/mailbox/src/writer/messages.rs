@@ -43,6 +43,9 @@ impl MailboxWriter<'_> {
     ) -> BoxFuture<'a, Result<Appended>> {
         Box::pin(async move {
             self.check_destination(folder).await?;
+            for new in &messages {
+                self.view.check_draft(&new.message, &new.flags)?;
+            }
             Ok(self.single_write(id).client().append(folder, messages).await?)
         })
     }
@@ -100,6 +103,7 @@ impl MailboxWriter<'_> {
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             self.check_access(folder, ShareAccess::Write)?;
+            self.view.check_draft(&draft.message, &draft.flags)?;
             let write = self.single_write(Some(id));
             Ok(write.client().replace_draft_version(folder.id, uid, draft).await?)
         })

@@ -4,4 +4,5 @@
 mod access_update;
 mod folders;
 mod messages;
+mod private_mail;
 mod support;
