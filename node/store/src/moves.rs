@@ -32,7 +32,7 @@ pub use progress::{MovePhase, MoveProgress};
 pub use rate_limit::MoveRateLimit;
 pub use reclaim::MailboxReclaimer;
 pub use registry::{
-    MoveRegistry, MoveRequest, MoveStatus, MoveTransition, StoreClient, TransitionError,
+    MoveRegistry, MoveRequest, MoveStatus, MoveTransition, MoveTransport, TransitionError,
 };
 pub use runner::{LedStores, MoveRunner, MoveRunnerOptions};
 

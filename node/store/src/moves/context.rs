@@ -8,7 +8,7 @@ use posthouse_cluster::{Environment, GroupId};
 
 use super::{
     ExportRequest, ExportResponse, MoveProgress, MoveRegistry, MoveRequest, MoveStatus, MoveStep,
-    MoveTransition, StoreClient, TransitionError,
+    MoveTransition, MoveTransport, TransitionError,
 };
 use crate::{
     BodyHash, Call, Departure, MailboxId, Message, Refusal, Request, RequestId, Response,
@@ -64,7 +64,7 @@ pub(super) type OwnershipCheck = Arc<dyn Fn() -> bool + Send + Sync>;
 /// The request, dependencies and progress of one move.
 #[derive(Clone)]
 pub(super) struct MoveContext {
-    pub stores: Arc<dyn StoreClient>,
+    pub stores: Arc<dyn MoveTransport>,
     pub registry: Arc<dyn MoveRegistry>,
     pub env: Environment,
     pub request: MoveRequest,

@@ -14,7 +14,7 @@ use posthouse_cluster::Environment;
 
 use super::{
     ArrivalState, DepartureState, ExportRequest, ExportResponse, MovePhase, MoveProgress,
-    MoveRegistry, MoveRequest, MoveStatus, MoveStep, MoveTransition, StoreClient,
+    MoveRegistry, MoveRequest, MoveStatus, MoveStep, MoveTransition, MoveTransport,
     context::{MoveContext, MoveInterruption, OwnershipCheck, unexpected},
     copy::{MailboxCopier, RoundStats},
     rate_limit::{MoveRateLimit, RateSchedule},
@@ -66,7 +66,7 @@ impl MoveDriver {
     /// store.
     pub fn new(
         env: Environment,
-        stores: Arc<dyn StoreClient>,
+        stores: Arc<dyn MoveTransport>,
         registry: Arc<dyn MoveRegistry>,
         request: MoveRequest,
         rate_limit: MoveRateLimit,

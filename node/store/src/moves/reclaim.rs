@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use posthouse_cluster::{Environment, GroupId};
 
-use super::{ExportRequest, ExportResponse, MoveRegistry, MoveStep, StoreClient};
+use super::{ExportRequest, ExportResponse, MoveRegistry, MoveStep, MoveTransport};
 use crate::{Call, MailboxId, Refusal, Request, RequestId, Response, StoreError};
 
 /// Queries stores about a mailbox that has moved away.
 pub struct MailboxReclaimer<'a> {
-    pub stores: &'a dyn StoreClient,
+    pub stores: &'a dyn MoveTransport,
     pub registry: &'a dyn MoveRegistry,
     /// The clock and the random number generator.
     pub env: &'a Environment,

@@ -101,12 +101,12 @@ pub trait MoveRegistry: Send + Sync + 'static {
 }
 
 /// Access to the stores between which mailboxes are moved.
-pub trait StoreClient: Send + Sync + 'static {
+pub trait MoveTransport: Send + Sync + 'static {
     /// Executes a call on the leader of the store.
     fn call(&self, store: GroupId, call: Call) -> BoxFuture<Result<Response, StoreError>>;
 }
 
-impl StoreClient for Stores {
+impl MoveTransport for Stores {
     fn call(&self, store: GroupId, call: Call) -> BoxFuture<Result<Response, StoreError>> {
         let stores = self.clone();
         Box::pin(async move { stores.call_in(store, call).await })

@@ -16,7 +16,7 @@ use posthouse_cluster::{Backoff, Environment, GroupId};
 
 use super::{
     ExportRequest, ExportResponse, MoveDriver, MoveError, MoveId, MoveProgress, MoveRateLimit,
-    MoveRegistry, MoveRequest, MoveStatus, MoveStep, StoreClient, rate_limit::RateSchedule,
+    MoveRegistry, MoveRequest, MoveStatus, MoveStep, MoveTransport, rate_limit::RateSchedule,
 };
 use crate::{Call, Request, RequestId, Response};
 
@@ -59,7 +59,7 @@ pub struct MoveRunner {
 
 struct Inner {
     env: Environment,
-    stores: Arc<dyn StoreClient>,
+    stores: Arc<dyn MoveTransport>,
     registry: Arc<dyn MoveRegistry>,
     led_stores: LedStores,
     options: Mutex<MoveRunnerOptions>,
@@ -92,7 +92,7 @@ impl MoveRunner {
     /// Starts polling for moves until [`MoveRunner::stop`] is called.
     pub fn start(
         env: Environment,
-        stores: Arc<dyn StoreClient>,
+        stores: Arc<dyn MoveTransport>,
         registry: Arc<dyn MoveRegistry>,
         led_stores: LedStores,
         options: MoveRunnerOptions,

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use posthouse_cluster::GroupId;
 
 use super::{model::run_client_during_move, *};
-use crate::{ExportRequest, MoveOutcome, MoveStep, Refusal, StoreClient};
+use crate::{ExportRequest, MoveOutcome, MoveStep, MoveTransport, Refusal};
 
 fn send_step(bench: &mut TestBench, step: MoveStep) -> Response {
     bench.request(Request::Moving(step))
@@ -87,7 +87,7 @@ struct ReplayingProxy {
     recorded: Arc<Mutex<Vec<(GroupId, MoveStep)>>>,
 }
 
-impl StoreClient for ReplayingProxy {
+impl MoveTransport for ReplayingProxy {
     fn call(
         &self,
         store: GroupId,

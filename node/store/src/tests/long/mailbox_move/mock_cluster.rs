@@ -12,7 +12,7 @@ use posthouse_cluster::{Environment, GroupId, env::BoxFuture};
 use super::*;
 use crate::{
     MailboxReclaimer, MoveDriver, MoveError, MoveId, MoveOutcome, MoveRateLimit, MoveRegistry,
-    MoveRequest, MoveStatus, Refusal, StoreClient, StoreError, TransitionError, machine,
+    MoveRequest, MoveStatus, MoveTransport, Refusal, StoreError, TransitionError, machine,
 };
 
 /// An injected fault that leaves a request without a response.
@@ -317,7 +317,7 @@ fn request_name(request: &Request) -> &'static str {
     }
 }
 
-impl StoreClient for MockCluster {
+impl MoveTransport for MockCluster {
     fn call(&self, store: GroupId, call: Call) -> BoxFuture<Result<Response, StoreError>> {
         let name = request_name(&call.request);
         let response = self.intercept(name, Some(store), |state| state.bench(store.0).call(call));

@@ -9,7 +9,7 @@ use posthouse_cluster::{
 };
 
 use super::*;
-use crate::{MoveRateLimit, MoveRunner, MoveRunnerOptions, MoveStep, StoreClient, StoreError};
+use crate::{MoveRateLimit, MoveRunner, MoveRunnerOptions, MoveStep, MoveTransport, StoreError};
 
 async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     let deadline = tokio::time::Instant::now() + Duration::from_secs(60);
@@ -74,7 +74,7 @@ async fn runner_unfreezes_mailbox_left_frozen_by_ended_move() {
 /// Stores that respond to reads but never complete a move step.
 struct StalledStores(MockCluster);
 
-impl StoreClient for StalledStores {
+impl MoveTransport for StalledStores {
     fn call(&self, store: GroupId, call: Call) -> BoxFuture<Result<Response, StoreError>> {
         match call.request {
             Request::Moving(_) => Box::pin(std::future::pending()),
