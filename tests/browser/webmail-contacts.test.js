@@ -219,3 +219,41 @@ scenario("a note is saved as it is typed, outlasts an outage and a reload, and o
   await button("Undo").click();
   await becomes(async () => (await stored()).length, 2);
 });
+
+scenario("typing in a note keeps a title that was changed elsewhere", async () => {
+  await start("/notes");
+  const { page, button } = chen;
+  const stored = async () => (await chen.find("Note", {})).map(({ title, description }) => `${title}: ${description}`);
+  await button("New note").click();
+  await page.getByLabel("Title").and(page.locator(":focus")).waitFor();
+  await page.keyboard.type("Ideas\nCoffee");
+  await becomes(stored, ["Ideas: Coffee"]);
+  await page.getByRole("status").getByText("Saved", { exact: true }).waitFor();
+
+  await page.route("**/jmap/api", (route) => (route.request().postData().includes("Note/set") ? route.fulfill({ status: 502 }) : route.fallback()));
+  await page.keyboard.type(" and cake");
+  await page.getByText("Not saved yet").waitFor();
+  const [{ id }] = await chen.find("Note", {});
+  await chen.jmap("Note/set", { update: { [id]: { title: "Fair" } } });
+  await page.unroute("**/jmap/api");
+  await page.keyboard.type("s");
+  await becomes(stored, ["Fair: Coffee and cakes"]);
+});
+
+scenario("saving a contact keeps a number that was added elsewhere", async () => {
+  await start("/contacts");
+  const { page, dialog, button } = chen;
+  const field = (name) => dialog.getByRole("textbox", { name, exact: true });
+  const stored = async () => (await chen.find("ContactCard", { text: "Plumber" }))[0];
+  await button("New contact").click();
+  await field("First name").fill("Plumber");
+  await field("Phone 1").fill("111");
+  await button("Save").click();
+  await page.getByRole("article", { name: "Plumber" }).waitFor();
+
+  await button("Edit").click();
+  await field("Phone 1").fill("222");
+  await chen.jmap("ContactCard/set", { update: { [(await stored()).id]: { "phones/added": { number: "333" } } } });
+  await button("Save").click();
+  await becomes(async () => Object.values((await stored()).phones).map(({ number }) => number).sort(), ["222", "333"]);
+});

@@ -4,6 +4,7 @@ import { Temporal } from "temporal-polyfill";
 import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import type { Folder } from "../groupware/folders";
+import { rebased } from "../groupware/concurrent";
 import { asNew, changing, create, destroy, difference, getOne, inverse, isSame, orNull, type Patch, update } from "../groupware/records";
 import { call, isPassing, ownAccount, type SetAnswer, settled, whole } from "../jmap/client";
 import { notify } from "../notices";
@@ -56,7 +57,7 @@ export async function subjectOf(event: CalendarEvent, scope: Scope): Promise<Sub
 
 async function patched(event: CalendarEvent, changes: Patch): Promise<Undo> {
   const previous = await saveFiles(event.accountId, inverse(event, changes));
-  await patch(event, changes);
+  await patch(event, await rebased(EVENT, event.accountId, event.id, event, changes));
   return async () => patch(event, await previous());
 }
 

@@ -3,6 +3,7 @@ import { Button, FileButton, Group, NativeSelect, Textarea, TextInput } from "@m
 import { type ReactNode, useState } from "react";
 
 import { t } from "../../shared/language";
+import { rebased } from "../groupware/concurrent";
 import { Finder } from "../groupware/finder";
 import { DateInput } from "../groupware/date-input";
 import type { Folder } from "../groupware/folders";
@@ -182,7 +183,8 @@ export function CardEditor({ card, book: first, books, onSaved, onClose }: Props
     if (wrong) throw new Error(t("“{address}” is not a valid email address. Use the form name@example.com.", { address: wrong }));
     const id = await changing(CARD, async () => {
       if (!card.id) return create(CARD, book.accountId, { "@type": "Card", version: "1.0", ...record });
-      await update(CARD, book.accountId, card.id, difference({ ...tidy(card) }, record));
+      const patch = await rebased(CARD, book.accountId, card.id, card, difference({ ...tidy(card) }, record));
+      await update(CARD, book.accountId, card.id, patch);
       return card.id;
     });
     onSaved(book, id);

@@ -32,7 +32,7 @@ export interface Unsaved extends Words {
 
 const shelf = () => `posthouse-notes-${ownAccount()}`;
 export const wordsOf = ({ title, description }: Pick<Note, "title" | "description">): Words => ({ title: title ?? "", description: description ?? "" });
-const isSame = (a: Words, b: Words) => a.title.trim() === b.title.trim() && a.description.trim() === b.description.trim();
+const FIELDS = ["title", "description"] as const;
 
 function restored(): Record<string, Unsaved> {
   try {
@@ -81,15 +81,17 @@ export function typed(shown: Pick<Note, "accountId" | "notebookId" | "uid" | "ti
 
 export const forget = (accountId: string, uid: string) => keep(keyOf(accountId, uid), undefined);
 
-/** Says where the text is now, or nothing if the note has been changed elsewhere. */
+/** Says where the text is now, or nothing if an edited field has also been changed elsewhere. */
 async function store(note: Unsaved): Promise<string | undefined> {
   const { accountId, notebookId, uid } = note;
   const id = note.id ?? (await findAll<Note>(NOTE, accountId, { filter: { uid } }))[0]?.id;
   const { list: [there], state } = await call<Got<Note>>("Note/get", { accountId, ids: id ? [id] : [] });
   // also if somebody has deleted it meanwhile: what is typed is not lost
   if (!there) return create(NOTE, accountId, { "@type": "Note", notebookId, uid, ...wordsOf(note) });
-  if (!note.known.some((words) => isSame(words, wordsOf(there)))) return undefined;
-  await update(NOTE, accountId, there.id, { ...wordsOf(note) }, { ifInState: state });
+  const edited = FIELDS.filter((field) => note.known.some((words) => words[field] !== note[field]));
+  const isKnown = (field: keyof Words) => note.known.some((words) => words[field].trim() === wordsOf(there)[field].trim());
+  if (!edited.every(isKnown)) return undefined;
+  await update(NOTE, accountId, there.id, Object.fromEntries(edited.map((field) => [field, note[field]])), { ifInState: state });
   return there.id;
 }
 
