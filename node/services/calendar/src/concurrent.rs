@@ -4,7 +4,10 @@
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use posthouse_groupware::three_way::{self, Merged, Versions};
+use posthouse_groupware::{
+    Calendar, sharing,
+    three_way::{self, Merged, Versions},
+};
 use posthouse_store::{ModSeq, Object, ObjectSelector, Request};
 
 use crate::{CalendarError, CalendarService, CollectionView, NewContent};
@@ -200,12 +203,24 @@ impl CalendarService {
             let texts = Versions { base: &base[..], edited: &edited[..], current: &current[..] };
             Ok::<_, CalendarError>(match view.is_address_book() {
                 true => three_way::merge_cards(texts),
-                false => {
-                    three_way::merge_calendars(texts, &service.time_zones(&view), service.now())
-                }
+                false => service.merge_calendars(&view, texts),
             })
         };
         self.compute(false, merge).await
+    }
+
+    fn merge_calendars(&self, view: &CollectionView, texts: Versions<&[u8]>) -> Option<Merged> {
+        let zones = self.time_zones(view);
+        if view.manages_alarms() {
+            return three_way::merge_calendars(texts, &zones, self.now());
+        }
+        // The viewer was not sent the owner's alarms, so their absence is not a change.
+        let base = Calendar::parse(texts.base).ok()?;
+        let edited = Calendar::parse(texts.edited).ok()?;
+        let edited = sharing::with_owner_alarms(&edited, &base, &zones);
+        let texts =
+            Versions { base: texts.base, edited: edited.as_slice(), current: texts.current };
+        three_way::merge_calendars(texts, &zones, self.now())
     }
 }
 
