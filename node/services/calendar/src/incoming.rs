@@ -5,6 +5,7 @@
 //! delivery. A crash at any point therefore neither loses nor duplicates anything.
 
 mod addresses;
+mod files;
 mod invitation;
 mod refresh;
 mod room_booking;
@@ -14,7 +15,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use posthouse_cluster::Environment;
 use posthouse_directory::{AccountId, AccountKind, AccountState, Delegate, Directory};
 use posthouse_groupware::{
-    Calendar, MAX_SIZE, TimeZones, extract_metadata,
+    Calendar, TimeZones, extract_metadata,
     itip::{self, IgnoreReason, ReceiveResult},
 };
 use posthouse_store::{
@@ -134,24 +135,6 @@ impl ItipProcessor {
             Calendar::parse(&object).and_then(|object| extract_metadata(&object, &self.zones));
         let facts = found.map_err(|error| error.to_string())?;
         Ok(CalendarUpdate { object, facts, quiet, mail: Vec::new() })
-    }
-
-    /// Returns the update that a message makes to an account's calendar, or the reason why it makes
-    /// none.
-    fn plan(
-        &self,
-        account: AccountId,
-        invitation: &Invitation,
-        stored: Option<&[u8]>,
-    ) -> Result<CalendarUpdate, String> {
-        if let Some(Ok(complete)) = invitation.with_files.as_deref().map(Calendar::parse) {
-            let merged = self.merge_message(account, invitation, complete, stored)?;
-            // A change of one occurrence must take effect even if its files no longer fit.
-            if merged.0.len() <= MAX_SIZE {
-                return self.build_update(merged);
-            }
-        }
-        self.build_update(self.merge_message(account, invitation, invitation.event()?, stored)?)
     }
 
     /// Merges `incoming`, which is the event of `invitation`, like [`Self::merge`].
@@ -315,11 +298,12 @@ impl ItipReceiver {
             }
             let stored = existing.as_ref().and_then(|object| object.content.clone());
             let (account, message) = (AccountId(mailbox.0), invitation.clone());
+            let space = self.space_for_files(mailbox, invitation).await?;
             let plan = move |processor: &ItipProcessor| {
-                processor.plan(account, &message, stored.as_deref())
+                processor.plan(account, &message, stored.as_deref(), space)
             };
-            let change = match self.run_calendar_task(plan).await? {
-                Ok(change) => change,
+            let (change, note) = match self.run_calendar_task(plan).await? {
+                Ok(planned) => planned,
                 Err(reason) => return skip(&reason),
             };
             let precondition = existing
@@ -328,7 +312,7 @@ impl ItipReceiver {
             let name =
                 existing.map_or_else(|| object_name(uid, attempt > 0), |object| object.row.name);
             match self.store_update(mailbox, &folder, (name, precondition), change).await? {
-                UpdateResult::Stored => return Ok(Some("The calendar was updated.".to_owned())),
+                UpdateResult::Stored => return Ok(Some(note.to_owned())),
                 UpdateResult::Conflict => {}
                 UpdateResult::Rejected(reason) => return skip(&reason),
             }

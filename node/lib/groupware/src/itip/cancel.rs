@@ -43,6 +43,8 @@ pub(super) fn apply_cancel(
         if stored.find_override(id).is_none() {
             let part = stored.instance_component(id, owner.zones);
             let mut part = part.ok_or(IgnoreReason::UnknownEvent)?.into_static();
+            // A copy of the files of the series could exceed the size limit or the quota.
+            part.remove_property("ATTACH");
             mark_cancelled(&mut part, item);
             if !push_override(&mut changed, part) {
                 return Err(IgnoreReason::TooManyOverrides);

@@ -26,6 +26,8 @@ pub struct Invitation {
     text: String,
     /// The object with the files of the mail, if it refers to any. Rooms do not store them.
     pub(super) with_files: Option<Vec<u8>>,
+    /// The size of the mail from which the files were taken.
+    pub(super) mail_size: usize,
     pub(super) uid: String,
     /// The address in the From field.
     pub(super) address: String,
@@ -68,13 +70,15 @@ impl Invitation {
             is_authenticated: origin.is_authenticated,
             address: origin.from,
             with_files: None,
+            mail_size: 0,
             text,
         })
     }
 
     /// Adds the parts of the mail to which the event refers as its attachments.
     pub fn with_files_of(self, mail: &[u8]) -> Self {
-        Self { with_files: attachment::embed_parts(self.text.as_bytes(), mail), ..self }
+        let with_files = attachment::embed_parts(self.text.as_bytes(), mail);
+        Self { with_files, mail_size: mail.len(), ..self }
     }
 
     /// Returns the iCalendar text.
