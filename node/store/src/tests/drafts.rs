@@ -50,3 +50,22 @@ async fn edited_drafts_move_with_their_mailbox() {
         assert_eq!(state.bench(1).row_count("edited_drafts"), 0);
     });
 }
+
+#[test]
+fn pruning_tombstones_removes_only_the_records_of_deleted_drafts() {
+    let mut bench = TestBench::with_ada();
+    let folder = bench.folder(ADA, "Drafts").id;
+    edit_twice(&mut bench);
+    replace(&mut bench, 2);
+    bench.request(Request::Remove { mailbox: ADA, folder, uids: uid_set(&[5]) });
+    assert_eq!(draft_of(&mut bench, 2), Some((2, None)));
+    // Each isolated UID leaves a tombstone, of which a folder keeps 20,000.
+    bench.append_many(ADA, "Drafts", 20_000);
+    for first in [6, 7] {
+        let alternate: Vec<Uid> = (first..20_006).step_by(2).collect();
+        for uids in alternate.chunks(500).map(uid_set) {
+            bench.request(Request::Remove { mailbox: ADA, folder, uids });
+        }
+    }
+    assert_eq!([1, 2].map(|uid| draft_of(&mut bench, uid)), [Some((1, Some(4))), None]);
+}

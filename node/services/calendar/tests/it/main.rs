@@ -1,8 +1,10 @@
 //! Tests the rules that the calendar service applies for every protocol.
 #![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
 
+mod concurrent;
 mod delegates;
 mod folders;
+mod incoming_files;
 mod objects;
 mod renames;
 mod support;

@@ -121,3 +121,42 @@ async fn attachment_beyond_the_quota_or_the_size_limit_is_refused() {
     }
     assert_eq!(names(anna, &id).await, "a.txt");
 }
+
+#[tokio::test]
+async fn outdated_update_keeps_and_sends_the_current_attachments() {
+    for level in [41, 42, 43] {
+        let server = TestServer::at_level(level).await;
+        let anna = &server.anna;
+        let people = "ORGANIZER:mailto:anna@example.test\nATTENDEE:mailto:rita@example.org\n";
+        let id = put(anna, &format!("{SERIES}{AGENDA}{people}")).await;
+        let item = anna.get_item(&id, "").await;
+        anna.ok(&attach(&item, &file("b.txt", "budget"))).await;
+        anna.ok(&request("DeleteAttachment", &item)).await;
+        let mode = "ConflictResolution='AutoResolve' \
+            SendMeetingInvitationsOrCancellations='SendToAllAndSaveCopy'";
+        let fields = ["<t:Subject>Team</t:Subject>", "<t:Location>Hall</t:Location>"];
+        anna.ok(&update(mode, &item.find("ItemId").to_xml(), &fields)).await;
+        assert_eq!(names(anna, &id).await, "b.txt");
+        let (_, mail) = server.spool().await.pop().unwrap();
+        assert_eq!(mail.contains("Content-ID:"), level >= 42);
+        let invitation = calendar_with_files(mail.as_bytes()).unwrap().replace("\r\n ", "");
+        assert_contains(&invitation, &["LOCATION:Hall", ":YnVkZ2V0"]);
+    }
+}
+
+#[tokio::test]
+async fn accepting_an_invitation_copies_its_files() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let people = "ORGANIZER:mailto:olga@example.org\nATTENDEE:mailto:anna@example.test\n";
+    let itip = object(&format!("{SERIES}{people}DTSTAMP:20200101T000000Z\nATTACH:CID:1@x\n"))
+        .replace("VERSION", "METHOD:REQUEST\r\nVERSION");
+    let mail = format!(
+        "From: olga@example.org\r\nContent-Type: multipart/mixed; boundary=b\r\n\r\n\
+         --b\r\nContent-Type: text/calendar; method=REQUEST\r\n\r\n{itip}\r\n\
+         --b\r\nContent-Type: text/plain; name=a.txt\r\nContent-ID: <1@x>\r\n\r\nagenda\r\n--b--\r\n"
+    );
+    let invitation = anna.message_id("INBOX", anna.append("INBOX", &mail).await).await;
+    let id = anna.ok(&act("SaveOnly", "AcceptItem", &invitation, "")).await.id("ItemId");
+    assert_eq!(names(anna, &id).await, "a.txt");
+    assert_contains(&stored(anna).await, &[":YWdlbmRh"]);
+}

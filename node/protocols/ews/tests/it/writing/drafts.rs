@@ -1,5 +1,7 @@
 //! Tests that a draft and its attachments keep their ids.
 
+use posthouse_directory::{Share, ShareAccess};
+
 use super::{
     SAVE, add, attachment_names, create_attachment, delete_attachment, file, folder, set, stored,
     update,
@@ -63,6 +65,36 @@ async fn identical_attachments_are_deleted_in_any_order_and_only_once() {
             anna.ok(&request).await;
             assert_eq!(anna.call(&request).await.codes(), ["ErrorItemNotFound"], "{order:?}");
             assert_eq!(attachment_names(&stored(anna, "Drafts").await[0].1).len(), remaining);
+        }
+    }
+}
+
+#[tokio::test]
+async fn draft_keeps_its_id_from_level_41() {
+    for level in [40, 41] {
+        let TestServer { anna, .. } = &TestServer::at_level(level).await;
+        let id = new_draft(anna).await;
+        let first = id_of(&anna.get_item(&id, "").await, "ItemId");
+        let second = edit(anna, &id, "Second").await;
+        assert_eq!(second == first, level == 41);
+        let item = anna.get_item(&format!("<t:ItemId Id='{second}'/>"), "").await;
+        assert_eq!(item.get("Subject"), "Second");
+        assert_eq!(stored(anna, "Drafts").await.len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn first_id_gives_another_user_no_access_to_a_private_draft() {
+    let server = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &server;
+    let drafts = server.stores.mailbox(server.mailbox("anna")).folder("Drafts").await.unwrap();
+    server.change(Share::set(anna.id, drafts.id.0, ben.id, Some(ShareAccess::Write))).await;
+    for (header, code) in [("", "NoError"), ("Sensitivity: Private\r\n", "ErrorItemNotFound")] {
+        let id = add(anna, "Drafts", &format!("{header}Subject: First\r\n\r\n")).await;
+        edit(anna, &id, "Second").await;
+        let get = format!("<GetItem><ItemIds>{id}</ItemIds></GetItem>");
+        for request in [get, update(SAVE, &id, &set("Subject", "Third"))] {
+            assert_eq!(ben.call(&request).await.codes(), [code], "{request}");
         }
     }
 }

@@ -1,0 +1,73 @@
+//! Anna invites Ben with a file that may not fit into his calendar.
+
+use std::sync::Arc;
+
+use posthouse_calendar::{Invitation, ItipReceiver, MessageOrigin, MtaHooks};
+use posthouse_store::DeliveryId;
+
+use crate::support::{Fixture, MEETING, event, text};
+
+/// Applies an iTIP message and then stores its mail, as delivery does. Returns the tracking note and
+/// the event.
+async fn deliver(
+    fixture: &Fixture,
+    method: &str,
+    lines: &str,
+    file_size: usize,
+) -> (String, String) {
+    let Fixture { node, ben, .. } = fixture;
+    let itip = event("a", 9, &format!("{MEETING}\nATTACH:CID:1@x\n{lines}"))
+        .replace("VERSION", &format!("METHOD:{method}\r\nVERSION"));
+    let mail = format!("Content-ID: <1@x>\r\n\r\n{}", "x".repeat(file_size));
+    let from = "anna@example.test".to_owned();
+    let origin = MessageOrigin { from, sender: None, is_internal: true, is_authenticated: false };
+    let invitation = Invitation::parse(itip, origin).unwrap().with_files_of(mail.as_bytes());
+    let hooks = MtaHooks {
+        is_known_correspondent: |_, _| false,
+        is_list_member: |_, _, _| false,
+        derive_id: |_| DeliveryId(1),
+    };
+    let host = "mail.example.test".to_owned();
+    let receiver = ItipReceiver::new(
+        node.directory.clone(),
+        node.stores.clone(),
+        node.env.clone(),
+        host,
+        hooks,
+    );
+    let mailbox = node.mailbox("ben");
+    let note = receiver.apply_to_calendar(mailbox, &Arc::new(invitation), false).await.unwrap();
+    node.deliver(mailbox, mail.as_bytes()).await;
+    let calendar = fixture.calendar(ben, ben.id).await;
+    (note.unwrap(), text(&fixture.get(&calendar, "a.ics").await.unwrap()))
+}
+
+#[tokio::test]
+async fn file_that_does_not_fit_is_omitted_with_a_note() {
+    for (quota, size, reason, is_copied) in [
+        (Some(30_000), 10_000, "was updated.", true),
+        (Some(20_000), 10_000, "the mailbox quota.", false),
+        (Some(12_000), 10_000, "the mailbox quota.", false),
+        (None, 15 << 20, "size limit or is missing from the message.", false),
+    ] {
+        let fixture = Fixture::start().await;
+        fixture.node.create_mailbox(fixture.ben.id, quota).await;
+        let (note, stored) = deliver(&fixture, "REQUEST", "SUMMARY:Tea", size).await;
+        assert!(note.ends_with(reason), "{quota:?}: {note}");
+        assert_eq!(stored.contains("BASE64"), is_copied, "{quota:?}");
+    }
+}
+
+#[tokio::test]
+async fn occurrence_is_changed_and_cancelled_even_if_its_file_does_not_fit() {
+    let fixture = Fixture::start().await;
+    deliver(&fixture, "REQUEST", "RRULE:FREQ=DAILY", 8 << 20).await;
+    let lines = "RECURRENCE-ID:20900102T090000Z\nSEQUENCE:1\nLOCATION:Hall";
+    let (note, stored) = deliver(&fixture, "REQUEST", lines, 8 << 20).await;
+    assert!(note.ends_with("would exceed its size limit."), "{note}");
+    assert!(stored.contains("LOCATION:Hall") && stored.contains("BASE64"));
+    let (note, stored) =
+        deliver(&fixture, "CANCEL", "RECURRENCE-ID:20900103T090000Z\nSEQUENCE:2", 1).await;
+    assert_eq!(note, "The calendar was updated.");
+    assert!(stored.contains("STATUS:CANCELLED"));
+}
