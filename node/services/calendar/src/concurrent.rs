@@ -1,5 +1,5 @@
 //! Merges the edit of a client that has not seen an object's latest changes. See
-//! `docs/decisions/0050-concurrent-edits.md`.
+//! `docs/decisions/0048-concurrent-edits.md`.
 
 use std::{ops::Range, sync::Arc};
 
