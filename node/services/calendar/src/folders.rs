@@ -71,6 +71,7 @@ impl CalendarService {
         if only_calendars && folder.purpose != FolderUse::Calendar {
             return None;
         }
+        let has_private_permission = access >= ShareAccess::Read && opened.sees_private();
         Some(CollectionView {
             viewer: viewer.id.0,
             may_send: self.directory.acts_for(viewer.id, owner.id),
@@ -78,7 +79,8 @@ impl CalendarService {
             // `Own` access may read their private events.
             sees_private: (access == ShareAccess::Own
                 && (has_no_login(owner) || owner.is_public()))
-                || (access >= ShareAccess::Read && opened.sees_private()),
+                || has_private_permission,
+            has_private_permission,
             ..self.shared_view(CollectionView::for_owner(owner.id, folder, all), access)
         })
     }
@@ -91,6 +93,7 @@ impl CalendarService {
             access: Some(access),
             may_send: false,
             sees_private: false,
+            has_private_permission: false,
             ..own
         };
         if access == ShareAccess::Busy {

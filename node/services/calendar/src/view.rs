@@ -33,6 +33,8 @@ pub struct CollectionView {
     pub may_send: bool,
     /// Whether the viewer may read private events.
     pub sees_private: bool,
+    /// Whether `sees_private` comes from the owner's permission, and not from the access level.
+    pub(crate) has_private_permission: bool,
     /// Whether this is the owner's default folder of its kind. Invitations arrive in the default
     /// calendar.
     pub is_default: bool,
@@ -70,6 +72,7 @@ impl CollectionView {
             access: None,
             may_send: true,
             sees_private: true,
+            has_private_permission: false,
             is_default: is_default(folder, all),
             other_calendars: all.iter().filter(is_other).map(|one| one.id).collect(),
             masking_key: None,
@@ -92,10 +95,10 @@ impl CollectionView {
         format!("{level}{}", if self.shares_private() { "p" } else { "" })
     }
 
-    /// Returns whether the viewer sees the private items of another account. When this changes,
+    /// Returns whether the owner permits the viewer to see private items. When this changes,
     /// clients must replace their copies.
     pub fn shares_private(&self) -> bool {
-        self.access.is_some() && self.sees_private && !self.is_address_book()
+        self.has_private_permission && !self.is_address_book()
     }
 
     /// Returns whether the viewer sees and sets the alarms, which always remind the owner.

@@ -71,11 +71,12 @@ impl MailboxView {
         require(self.sees_private() || flags.system & Flags::DRAFT == 0 || !is_private(&message.0))
     }
 
-    /// Returns whether [`Self::sees_private`] differs from what is usual for the other users of such
-    /// a mailbox. Sync states must depend on this, so that clients start again when it changes.
+    /// Returns whether a person permits the viewer to see private messages. Sync states must depend
+    /// on this, so that clients start again when it changes. It is false for all grants that earlier
+    /// releases can make, so an upgrade keeps their sync states.
     pub fn has_privacy_exception(&self) -> bool {
         let is_personal = !self.owner.is_shared_mailbox() && !self.owner.is_public();
-        !self.is_own() && self.sees_private() == is_personal
+        !self.is_own() && is_personal && self.sees_private()
     }
 
     /// Returns the UIDVALIDITY under which the viewer's clients cache a folder.

@@ -305,3 +305,32 @@ async fn address_set_has_aliases_for_those_who_can_send_from_them() {
         assert_eq!(text.contains("href>mailto:sales@example.test<"), sees_alias, "{text}");
     }
 }
+
+#[tokio::test]
+async fn only_the_permission_for_private_items_changes_a_readers_etag_and_sync_token() {
+    let site = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &site;
+    anna.put_event("a", "SUMMARY:Doctor\nCLASS:PRIVATE").await;
+    let path = site.share(Some(ShareAccess::Read)).await;
+    let token = ben.sync(&path, "", "<getetag/>").await.element_texts("sync-token").remove(0);
+    for is_permitted in [false, true, false] {
+        site.change(Delegate { owner: anna.id, delegate: ben.id }.grant(is_permitted)).await;
+        let response = ben.get(&format!("{path}a.ics")).await;
+        assert_eq!(response.text.contains("Doctor"), is_permitted);
+        assert_eq!(response.header("etag").ends_with("-r\""), !is_permitted);
+        let resumed = ben.sync(&path, &token, "<getetag/>").await;
+        assert_eq!(resumed.has_element("valid-sync-token"), is_permitted);
+    }
+}
+
+#[tokio::test]
+async fn manager_of_a_shared_calendar_keeps_the_etags_of_earlier_releases() {
+    let site = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &site;
+    anna.put_event("a", "SUMMARY:Doctor\nCLASS:PRIVATE").await;
+    let state = AccountState::Disabled(AccountState::SHARED.into());
+    site.change(Change::SetState { account: anna.id, state }).await;
+    let response = ben.get(&format!("{}a.ics", site.share(Some(ShareAccess::Own)).await)).await;
+    assert!(response.text.contains("Doctor"), "{response:?}");
+    assert!(response.header("etag").ends_with("-o\""), "{response:?}");
+}

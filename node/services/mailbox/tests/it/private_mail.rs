@@ -50,13 +50,14 @@ async fn only_permitted_delegates_and_members_see_private_messages() {
     ] {
         add(&test, "INBOX", vec![item(OPEN, 0), item(PRIVATE, 0)]).await;
         test.grant(Share::ALL, Some(access)).await;
-        let hiding_validity = test.shared_view().sync_validity(7);
         let ben = Delegate { owner: test.team, delegate: test.ben };
         let changes = [ben.set(false), ben.grant(false), ben.grant(true), ben.set(false)];
         for (change, count) in changes.into_iter().zip(counts) {
             test.node.change(change).await;
             assert_eq!(visible_count(&test).await, count, "{access:?}");
-            assert_eq!(test.shared_view().sync_validity(7) == hiding_validity, count == 1);
+            let view = test.shared_view();
+            let is_permitted = count == 2 && !view.owner.is_shared_mailbox();
+            assert_eq!(view.sync_validity(7) != 7, is_permitted, "{access:?}");
         }
     }
 }
