@@ -195,8 +195,25 @@ impl DavContext {
         let target = WriteTarget::named(name.clone(), existing);
         match self.service.write(&request.viewer.account, &view, target, edit).await {
             Ok((stored, ())) => Ok(put_response(&view, stored, converted.is_some())),
-            Err(error) => Err(view.to_dav_error(error)),
+            Err(error) => Err(self.write_error(&request, &view, error).await),
         }
+    }
+
+    /// Converts the error of a PUT or DELETE. The service refuses a private object before the
+    /// conditional headers are checked, but their failure takes precedence.
+    async fn write_error(
+        self: &Arc<Self>,
+        request: &DavRequest,
+        view: &CollectionView,
+        error: CalendarError,
+    ) -> DavError {
+        if let CalendarError::Private(name) = &error
+            && let Ok(current) = self.fetch_object(view, name).await
+            && let Err(failed) = check_preconditions(request, view, current.as_ref())
+        {
+            return view.to_dav_error(failed);
+        }
+        view.to_dav_error(error)
     }
 
     pub(super) async fn delete(
@@ -243,8 +260,10 @@ impl DavContext {
             let checked = check_preconditions(request, view, Some(&current));
             ready(checked.map(|()| Update::Remove(notify)))
         };
-        let removed = self.service.update(&request.viewer.account, view, object, edit).await;
-        removed.map(drop).map_err(|error| view.to_dav_error(error))
+        match self.service.update(&request.viewer.account, view, object, edit).await {
+            Ok(_) => Ok(()),
+            Err(error) => Err(self.write_error(request, view, error).await),
+        }
     }
 
     /// Handles MOVE and COPY.

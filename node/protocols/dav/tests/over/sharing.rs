@@ -334,3 +334,22 @@ async fn manager_of_a_shared_calendar_keeps_the_etags_of_earlier_releases() {
     assert!(response.text.contains("Doctor"), "{response:?}");
     assert!(response.header("etag").ends_with("-o\""), "{response:?}");
 }
+
+#[tokio::test]
+async fn failed_precondition_precedes_the_refusal_of_a_private_object() {
+    let site = TestServer::new().await;
+    site.anna.put_event("a", "SUMMARY:Doctor\nCLASS:PRIVATE").await;
+    let path = format!("{}a.ics", site.share(Some(ShareAccess::Write)).await);
+    let current = site.ben.get(&path).await;
+    for (method, body) in [("PUT", event("a", "SUMMARY:Party")), ("DELETE", String::new())] {
+        for (condition, status) in [
+            (("if-match", "\"old\""), 412),
+            (("if-none-match", "*"), 412),
+            (("if-match", current.header("etag")), 403),
+        ] {
+            let headers = [("content-type", "text/calendar"), condition];
+            let response = site.ben.send(method, &path, &headers, &body).await;
+            assert_eq!(response.status, status, "{method} {condition:?}");
+        }
+    }
+}
