@@ -1,7 +1,7 @@
 //! Tests for iMIP: which invitations update a calendar, how rooms reply, and what message tracking
 //! records.
 
-use std::sync::LazyLock;
+use std::{sync::LazyLock, time::Duration};
 
 use posthouse_directory::{
     AccountId, AccountKind, BookingPolicy, Change, Delegate, GroupInfo, ResourceInfo, key, new_id,
@@ -14,7 +14,7 @@ use posthouse_store::{
 };
 use posthouse_testkit::eventually;
 
-use crate::support::{NextHop, TestServer, next_hop::WELL_BEHAVED};
+use crate::support::{NextHop, TestServer, enqueue_message, next_hop::WELL_BEHAVED};
 
 fn id(site: &TestServer, name: &str) -> AccountId {
     AccountId(site.mailbox(name).0)
@@ -409,4 +409,27 @@ async fn parts_of_an_invitation_become_attachments_of_the_event() {
     submit(&site, "ben", "anna", &format!("{message}\r\n--b--\r\n")).await;
     let event = stored_event(&site, id(&site, "anna"), "a").await;
     assert!(event.contains("FILENAME=a.txt:YWdlbmRh\r\n"), "{event}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn new_room_inherits_no_queued_booking() {
+    let site = TestServer::new().await;
+    site.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
+    let kind = || Some(AccountKind::Resource(ResourceInfo::default()));
+    let former = add(&site, "room", kind()).await;
+    // Ben's copy has the fields by which the queue recognises a local submission.
+    let people = "ORGANIZER:mailto:anna@example.test\nATTENDEE:mailto:room@example.test";
+    let invitation = mail("anna@example.test", "REQUEST", "a", &format!("{}\n{people}", day(3)));
+    submit(&site, "anna", "ben", &invitation).await;
+    let submitted = site.inbox("ben").await.remove(0);
+    let accepted = site.env.clock.now();
+    site.advance_clock(Duration::from_secs(1));
+    site.change(Change::RemoveAccount(former)).await;
+    let room = add(&site, "room", kind()).await;
+
+    for (at, is_booked) in [(accepted, false), (site.env.clock.now(), true)] {
+        enqueue_message(&site.stores, "room@example.test".into(), at, submitted.clone()).await;
+        site.wait_for_spool(<[_]>::is_empty).await;
+        assert_eq!(stored_event(&site, room, "a").await.contains("ACCEPTED"), is_booked);
+    }
 }

@@ -9,7 +9,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_cluster::GroupId;
 use posthouse_directory::{
     Account, AccountId, AccountKind, Actor, Change, GroupInfo, MailingList, MemberStatus,
-    PostingRule, ReplyToMode, SubscriptionPolicy, key, new_id,
+    PostingRule, ReplyToMode, SubscriptionPolicy, User, key, new_id,
 };
 use posthouse_filter::dkim::DkimKeys;
 use posthouse_mta::{List, MailingLists, dkim_secret_name};
@@ -19,7 +19,7 @@ use ring::{
     signature::{Ed25519KeyPair, KeyPair},
 };
 
-use crate::support::{NextHop, Script, TestServer, next_hop::WELL_BEHAVED};
+use crate::support::{NextHop, Script, TestServer, enqueue_at, next_hop::WELL_BEHAVED};
 
 const LIST: &str = "news@example.test";
 const BEN: &str = "ben@example.test";
@@ -458,4 +458,25 @@ async fn post_to_10000_members_is_stored_once_and_other_mail_passes_it() {
     anna.transaction(from, &[PAL], &message(from, "personal", "")).await;
     let subjects: Vec<_> = site.hop.wait(3).await.iter().map(|one| field(one, "Subject")).collect();
     assert_eq!(subjects, ["large", "large", "personal"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn new_list_inherits_no_queued_mail() {
+    let server = TestServer::new().await;
+    server.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
+    let former = server.add_user("news", User::default()).await;
+    let accepted = server.env.clock.now();
+    server.advance_clock(Duration::from_secs(1));
+    let account = server.directory.account(former).unwrap();
+    let renamed = Account { name: "maria".into(), ..Account::clone(&account) };
+    // The first change keeps the old address, and the second removes it.
+    server.put_account(renamed.clone()).await;
+    server.put_account(renamed).await;
+    add_list(&server, "news", &MailingList { moderators: vec![BEN.into()], ..options() }).await;
+
+    for address in [LIST, "news-owner@example.test"] {
+        enqueue_at(&server.stores, address.into(), accepted).await;
+    }
+    server.wait_for_spool(<[_]>::is_empty).await;
+    assert_eq!((server.inbox("maria").await.len(), server.inbox("ben").await.len()), (1, 0));
 }

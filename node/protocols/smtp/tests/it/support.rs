@@ -220,6 +220,16 @@ pub async fn enqueue(stores: &Stores, address: String) {
 
 /// Works like [`enqueue`], but as a node whose clock reads `at`.
 pub async fn enqueue_at(stores: &Stores, address: String, at: Timestamp) -> SpoolId {
+    let text = format!("Subject: to {address}\r\n\r\ntext\r\n");
+    enqueue_message(stores, address, at, text).await
+}
+
+pub async fn enqueue_message(
+    stores: &Stores,
+    address: String,
+    at: Timestamp,
+    text: String,
+) -> SpoolId {
     let request = Request::Deliver {
         envelope: Envelope {
             sender: "anna@example.test".into(),
@@ -229,7 +239,7 @@ pub async fn enqueue_at(stores: &Stores, address: String, at: Timestamp) -> Spoo
             utf8: false,
         },
         local: Vec::new(),
-        message: Message(format!("Subject: to {address}\r\n\r\ntext\r\n").into()),
+        message: Message(text.into()),
         relay: vec![RelayRecipient { address, original: None, notify: 6 }],
     };
     let call = Call { id: RequestId(Environment::real().random.u128()), at, request };

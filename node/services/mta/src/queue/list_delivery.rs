@@ -118,6 +118,21 @@ impl QueueContext {
         })
     }
 
+    /// Returns the present form of an address such as `news-owner`, if the name of the list had
+    /// another owner at acceptance. Such addresses have no history of their own.
+    pub(super) fn updated_service_address(
+        &self,
+        entry: &SpoolEntry,
+        address: &str,
+    ) -> Option<String> {
+        self.directory.list_address(address).filter(|to| to.function != ListFunction::Post)?;
+        let (local, host) = address.rsplit_once('@')?;
+        let (name, _) = local.split('+').next()?.rsplit_once('-')?;
+        let list = self.directory.updated_address(&format!("{name}@{host}"), entry.accepted)?;
+        let (new_name, new_host) = list.rsplit_once('@')?;
+        Some(format!("{new_name}{}@{new_host}", local.strip_prefix(name)?))
+    }
+
     /// Waits for a share of the connections if the sender is the bounce address of a list. Any
     /// client can claim that address, but only lowers the priority of its own mail.
     pub(super) async fn acquire_list_share(

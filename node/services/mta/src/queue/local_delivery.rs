@@ -141,13 +141,14 @@ impl QueueContext {
         if state.recipient.notify & FLAG_SENT_COPY != 0 {
             return Err(self.save_sent_copy((delivery, entry), &state.recipient, message).await);
         }
-        if let Some(outcome) = self.deliver_to_list((store, entry), &state.recipient, message).await
-        {
+        let address = self.current_address(entry, &state.recipient.address);
+        let recipient = RelayRecipient { address, ..state.recipient.clone() };
+        if let Some(outcome) = self.deliver_to_list((store, entry), &recipient, message).await {
             return Err(outcome);
         }
         let note = match itip {
             ItipContent::Invitation(invitation) => {
-                match self.itip.room_for_address(&state.recipient.address) {
+                match self.itip.room_for_address(&recipient.address) {
                     Some(room) => Some(self.deliver_to_room(room, store, entry, invitation).await?),
                     None => None,
                 }
@@ -301,11 +302,18 @@ impl QueueContext {
         Ok(route)
     }
 
+    /// Returns the present address of the account that `address` named at acceptance.
+    fn current_address(&self, entry: &SpoolEntry, address: &str) -> String {
+        let updated = self.directory.updated_address(address, entry.accepted);
+        updated
+            .or_else(|| self.updated_service_address(entry, address))
+            .unwrap_or_else(|| address.to_owned())
+    }
+
     /// Resolves the recipient against the current directory, but keeps the decisions that were made
     /// at acceptance.
     fn resolve(&self, entry: &SpoolEntry, recipient: &RelayRecipient) -> Resolution {
-        let updated = self.directory.updated_address(&recipient.address, entry.accepted);
-        let address = updated.as_ref().unwrap_or(&recipient.address);
+        let address = &self.current_address(entry, &recipient.address);
         if recipient.notify & FLAG_MAILBOX == 0 {
             return self.directory.resolve(address);
         }
