@@ -18,8 +18,8 @@ pub(crate) use long_lines::{is_composite, quoted_printable};
 pub use mdn::{MdnSpec, build_mdn, mdn_recipients};
 pub(crate) use notification::Notification;
 pub use submission::{CompletedMessage, complete_submission};
-pub(crate) use trace::with_private_mark;
 pub use trace::{ReceivedField, date_time, strip_delivery_fields, with_delivered_to, with_trace};
+pub(crate) use trace::{with_private_mark, with_sensitivity};
 
 /// Maximum size of a header in bytes.
 pub const MAX_HEADER: usize = 512 * 1024;

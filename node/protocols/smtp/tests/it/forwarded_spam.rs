@@ -138,3 +138,21 @@ async fn spam_that_was_queued_before_a_forward_was_set_is_held() {
         assert_eq!(recipients, Vec::from_iter(is_held.then_some("home@partner.test")));
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn digest_that_lists_a_private_message_is_private() {
+    for (sensitivity, expected) in [("Personal", false), ("Private", true)] {
+        let (server, _hop) = start().await;
+        let message = format!(
+            "Received: from mx.good.test (mx.good.test [192.0.2.1]) by relay.test with ESMTP\r\n\
+             From: {SPAMMER}\r\nDate: Thu, 24 Dec 2026 10:00:00 +0000\r\nMessage-ID: <1@x>\r\n\
+             Subject: Doctor\r\nSensitivity: {sensitivity}\r\n\r\ntext\r\n"
+        );
+        server.transfer().await.mail(SPAMMER, &["out@example.test"], &message).await;
+        server.wait_for_spool(<[_]>::is_empty).await;
+        let quarantine = Quarantine::new(server.mta.clone());
+        quarantine.send_digests(&[server.mailbox("anna")], Timestamp(u64::MAX), "").await;
+        let digest = server.wait_for_inbox("anna", 1).await.remove(0);
+        assert_eq!(posthouse_mime::privacy::is_private(digest.as_bytes()), expected);
+    }
+}

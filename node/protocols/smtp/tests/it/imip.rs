@@ -244,6 +244,7 @@ async fn store_event(site: &TestServer, owner: AccountId, uid: &str, lines: &str
     let (mailbox, message) = (MailboxId(owner.0), mail("", "", uid, lines));
     let text = message.split_once("\r\n\r\n").unwrap().1.replace("METHOD:\r\n", "");
     let calendar = Calendar::parse(text.as_bytes()).unwrap();
+    site.stores.mailbox(mailbox).create(posthouse_store::Quota::default()).await.unwrap();
     let folders = site.stores.mailbox(mailbox).object_folders_with_defaults(None).await.unwrap();
     let change = ObjectChange::Put {
         folder: folders.iter().find(|one| one.purpose == FolderUse::Calendar).unwrap().id,
@@ -432,4 +433,17 @@ async fn new_room_inherits_no_queued_booking() {
         site.wait_for_spool(<[_]>::is_empty).await;
         assert_eq!(stored_event(&site, room, "a").await.contains("ACCEPTED"), is_booked);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn delegates_copy_of_a_reply_to_a_private_meeting_is_private() {
+    let site = TestServer::new().await;
+    add(&site, "chen", None).await;
+    let owner = id(&site, "anna");
+    site.change(Delegate { owner, delegate: id(&site, "ben") }.grant(true)).await;
+    let attendee = "ATTENDEE;PARTSTAT=ACCEPTED:mailto:chen@example.test";
+    let lines = format!("{}\nORGANIZER:mailto:anna@example.test\n{attendee}", day(3));
+    store_event(&site, owner, "m", &format!("{lines}\nCLASS:PRIVATE")).await;
+    submit(&site, "chen", "anna", &mail("chen@example.test", "REPLY", "m", &lines)).await;
+    assert!(posthouse_mime::privacy::is_private(site.inbox("ben").await[0].as_bytes()));
 }

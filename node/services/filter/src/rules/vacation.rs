@@ -4,6 +4,7 @@ use posthouse_mime::{
     Header,
     compose::{MimeWriter, TransferEncoding, format_mailbox},
     format_date,
+    privacy::is_private,
 };
 
 use super::{
@@ -120,6 +121,10 @@ impl Vacation {
             references.push(parent.clone());
             let recent = references.split_off(references.len().saturating_sub(MAX_REFERENCES));
             writer = writer.field("In-Reply-To", &parent).field("References", &recent.join(" "));
+        }
+        // The reply can quote the subject.
+        if is_private(mail.message) {
+            writer = writer.field("Sensitivity", "Private");
         }
         let writer = writer.field("Auto-Submitted", "auto-replied").field("MIME-Version", "1.0");
         let mut text = with_crlf(&self.reason);
@@ -249,6 +254,15 @@ mod tests {
             let message = reply(forged);
             assert_eq!(names(&message), names(&plain), "{message}");
             assert_eq!(message.split_once("\r\n\r\n").unwrap().1, "Weg\r\nbis Montag\r\n");
+        }
+    }
+
+    #[test]
+    fn reply_to_a_private_message_is_private() {
+        let from = Mailbox { name: String::new(), address: "j@x.test".into() };
+        for (message, expected) in [("Sensitivity: Private\r\n\r\n", true), ("\r\n", false)] {
+            let mail = SieveInput { message: message.as_bytes(), ..SieveInput::default() };
+            assert_eq!(is_private(&Vacation::default().compose(&mail, &from)), expected);
         }
     }
 }

@@ -6,9 +6,10 @@ use posthouse_cluster::Timestamp;
 use posthouse_mime::{
     Header,
     compose::{MimeWriter, TransferEncoding},
+    privacy::is_private,
 };
 
-use super::{date_time, notification::wrap_lines, strip_delivery_fields};
+use super::{date_time, notification::wrap_lines, strip_delivery_fields, with_sensitivity};
 use crate::notices::{Catalogue, Text};
 
 /// The Action field of a recipient (RFC 3464 §2.3.3), ordered from most to least severe.
@@ -121,7 +122,7 @@ pub fn build_dsn(spec: &DsnSpec<'_>) -> Vec<u8> {
         .field("Content-Type", "text/plain; charset=utf-8")
         .body(TransferEncoding::EightBit, human_readable_part(spec).as_bytes());
     let parts = [text, status_part(spec), returned_part(spec, worst)];
-    MimeWriter::new()
+    let dsn = MimeWriter::new()
         .field("From", &format!("Mail Delivery System <mailer-daemon@{host}>"))
         .field("To", &format!("<{to}>"))
         .text_field("Subject", spec.texts.get(subject))
@@ -129,7 +130,8 @@ pub fn build_dsn(spec: &DsnSpec<'_>) -> Vec<u8> {
         .field("Message-ID", &format!("<{id}@{host}>"))
         .field("Auto-Submitted", "auto-replied")
         .field("MIME-Version", "1.0")
-        .multipart("multipart/report; report-type=delivery-status", &format!("=_{id}"), parts)
+        .multipart("multipart/report; report-type=delivery-status", &format!("=_{id}"), parts);
+    with_sensitivity(dsn, is_private(spec.original))
 }
 
 /// Builds the machine-readable part, which must not be encoded (RFC 3464 §2.1).

@@ -7,9 +7,10 @@ use posthouse_mime::{
     Header,
     compose::{MimeWriter, TransferEncoding, format_mailbox, single_line},
     parse_addresses,
+    privacy::is_private,
 };
 
-use super::strip_delivery_fields;
+use super::{strip_delivery_fields, with_sensitivity};
 use crate::notices::{Catalogue, Text};
 
 /// The maximum number of characters of the original subject that an MDN quotes.
@@ -84,13 +85,14 @@ pub fn build_mdn(spec: &MdnSpec, original: &[u8]) -> Vec<u8> {
     }
     let to: Vec<_> = spec.to.iter().map(|address| format_mailbox("", address)).collect();
     let media_type = format!("multipart/report; report-type={report_type}");
-    MimeWriter::new()
+    let mdn = MimeWriter::new()
         .field("From", &format_mailbox(&spec.name, &spec.from))
         .field("To", &to.join(", "))
         .text_field("Subject", &subject)
         .field("Auto-Submitted", "auto-replied")
         .field("MIME-Version", "1.0")
-        .multipart(&media_type, &format!("=_{:032x}", spec.id), parts)
+        .multipart(&media_type, &format!("=_{:032x}", spec.id), parts);
+    with_sensitivity(mdn, is_private(original))
 }
 
 /// Builds the machine-readable part, with its fields in the order of RFC 8098 §3.1.

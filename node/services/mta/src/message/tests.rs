@@ -252,3 +252,19 @@ fn parsers_survive_mutated_headers() {
         }
     }
 }
+
+#[test]
+fn reports_about_a_private_message_are_private() {
+    for (original, expected) in [
+        ("Subject: s\r\n\r\nx\r\n", false),
+        ("Subject: s\r\nSensitivity: Private\r\n\r\nx\r\n", true),
+        ("Subject: s\r\nContent-Type: text/calendar\r\n\r\nCLASS:PRIVATE\r\n", true),
+    ] {
+        let bytes = original.as_bytes();
+        for report in
+            [dsn("b@y.test", "550 no", bytes, false), build_mdn(&MdnSpec::default(), bytes)]
+        {
+            assert_eq!(posthouse_mime::privacy::is_private(&report), expected, "{original}");
+        }
+    }
+}

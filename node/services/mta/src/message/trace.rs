@@ -102,10 +102,19 @@ pub fn with_delivered_to(message: &[u8], to: Option<&str>) -> Option<Vec<u8>> {
     (before != line.as_bytes()).then(|| [path, line.as_bytes(), rest].concat())
 }
 
-/// Marks a scheduling message as private. The field follows `Return-Path` and `Delivered-To`.
+/// Marks a scheduling message as private.
 pub(crate) fn with_private_mark(message: &[u8]) -> Vec<u8> {
+    with_field(message, &format!("{}: event\r\n", posthouse_mime::privacy::PRIVATE_EVENT_FIELD))
+}
+
+/// Marks a notice as private if it quotes a private message.
+pub(crate) fn with_sensitivity(notice: Vec<u8>, is_private: bool) -> Vec<u8> {
+    if is_private { with_field(&notice, "Sensitivity: Private\r\n") } else { notice }
+}
+
+/// Inserts a field after `Return-Path` and `Delivered-To`.
+fn with_field(message: &[u8], line: &str) -> Vec<u8> {
     let (path, rest) = split_first_field(message, RETURN_PATH);
     let (delivered_to, rest) = split_first_field(rest, DELIVERED_TO);
-    let line = format!("{}: event\r\n", posthouse_mime::privacy::PRIVATE_EVENT_FIELD);
     [path, delivered_to, line.as_bytes(), rest].concat()
 }

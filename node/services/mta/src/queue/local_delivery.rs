@@ -12,7 +12,7 @@ use std::{
 };
 
 use futures_util::future::join_all;
-use posthouse_calendar::Invitation;
+use posthouse_calendar::{CalendarError, Invitation};
 use posthouse_cluster::GroupId;
 use posthouse_directory::{DeliveryTarget, QueuedRecipientFlags, Resolution};
 use posthouse_smtp_proto::Reply;
@@ -62,6 +62,8 @@ struct LocalRoute<'a> {
     relay: Vec<RelayRecipient>,
     /// The delegates who also receive an invitation.
     delegates: Vec<MailboxId>,
+    /// Those of them whose copy must be marked as private.
+    private_copies: Vec<MailboxId>,
     /// The result to report if the delegates could not be determined.
     delegate_error: Option<DeliveryOutcome>,
     /// The tracking note for a meeting message, if it is known before any calendar is read.
@@ -74,6 +76,8 @@ struct LocalRoute<'a> {
 struct InvitationTargets<'a> {
     invitation: &'a Arc<Invitation>,
     attendees: &'a BTreeSet<MailboxId>,
+    /// The delegates whose copy must be marked as private.
+    private_copies: &'a [MailboxId],
 }
 
 /// Mailboxes grouped by the value of their `Delivered-To` field.
@@ -110,8 +114,13 @@ impl QueueContext {
             ItipContent::Unusable(_) | ItipContent::Absent => None,
         };
         let by_store = self.group_by_store(&mut routes, invitation).await;
-        let targets =
-            invitation.map(|invitation| InvitationTargets { invitation, attendees: &attendees });
+        let private_copies: Vec<_> =
+            routes.iter().flat_map(|route| &route.private_copies).copied().collect();
+        let targets = invitation.map(|invitation| InvitationTargets {
+            invitation,
+            attendees: &attendees,
+            private_copies: &private_copies,
+        });
         let (unpacked, note) = unpack(&self.directory, &message.0)
             .await
             .map(|unpacked| (Message(unpacked.message.into()), unpacked.note))
@@ -179,8 +188,13 @@ impl QueueContext {
             if let Some(invitation) = invitation.filter(|_| route.note.is_none()) {
                 let mut all = Vec::new();
                 for own in &route.mailboxes {
-                    match self.itip.delegates(*own, invitation).await {
-                        Ok(delegates) => all.extend(delegates),
+                    match self.delegate_copies(*own, invitation).await {
+                        Ok((delegates, needs_mark)) => {
+                            if needs_mark {
+                                route.private_copies.extend(&delegates);
+                            }
+                            all.extend(delegates);
+                        }
                         Err(error) => {
                             route.delegate_error = Some(store_unavailable(error.to_string()))
                         }
@@ -197,6 +211,19 @@ impl QueueContext {
             }
         }
         by_store
+    }
+
+    /// Returns the delegates who receive an invitation, and whether their copies must be marked as
+    /// private. A delegate's own mailbox may be shared too.
+    async fn delegate_copies(
+        &self,
+        owner: MailboxId,
+        invitation: &Arc<Invitation>,
+    ) -> Result<(Vec<MailboxId>, bool), CalendarError> {
+        let delegates = self.itip.delegates(owner, invitation).await?;
+        let needs_mark = !delegates.is_empty()
+            && self.itip.is_private_only_in_calendar(owner, invitation).await?;
+        Ok((delegates, needs_mark))
     }
 
     /// Delivers to all stores concurrently, with one copy for each `Delivered-To` address.
@@ -272,8 +299,15 @@ impl QueueContext {
             return Err(DeliveryFailure::local("5.4.6", "alias or forwarding loop"));
         }
         let (mailboxes, relay, delegates) = (Vec::new(), Vec::new(), Vec::new());
-        let mut route =
-            LocalRoute { state, mailboxes, relay, delegates, delegate_error: None, note: None };
+        let mut route = LocalRoute {
+            state,
+            mailboxes,
+            relay,
+            delegates,
+            private_copies: Vec::new(),
+            delegate_error: None,
+            note: None,
+        };
         for target in resolution.targets {
             // With `FLAG_MAILBOX`, local delivery was chosen at acceptance, so the mail is not
             // redirected to the old server of a migration.

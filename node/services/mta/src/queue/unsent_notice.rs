@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::delivery_id::derive_id;
 use crate::{
-    message::{Notification, date_time},
+    message::{Notification, date_time, with_sensitivity},
     notices::{Catalogue, Text},
 };
 
@@ -54,8 +54,9 @@ pub fn unsent_notice(
     let text = format!("{}\n\n{}", texts.get(explanation), describe(held, &texts));
     let notice =
         Notification { host, id: delivery.0, at, from: &from, to: &to, subject, text: &text };
+    // The notice quotes the subject, and `held` does not say whether the message is private.
     let OutgoingMessage { envelope, message, .. } =
-        OutgoingMessage::new(delivery.0, "", &[], notice.build());
+        OutgoingMessage::new(delivery.0, "", &[], with_sensitivity(notice.build(), true));
     let local = vec![LocalRecipient { mailbox: held.owner, address: to }];
     NewDelivery { delivery, envelope, local, relay: Vec::new(), message }
 }

@@ -116,10 +116,12 @@ impl MailingLists {
             author = texts.format(Text::ListUnverified, &[("address", &author)]);
         }
         let values = [("address", &*author), ("subject", &subject), ("text", &quote)];
-        let notice = Notice::new(Text::ListApprovalSubject, Text::ListModerate, &values);
+        let notice = Notice::new(Text::ListApprovalSubject, Text::ListModerate, &values)
+            .quoting(&mail.message.0);
         self.send(list, trigger, &list.moderators(), notice.confirming(&token)).await?;
         if let Some(author) = mail.notified_author().filter(|_| list.options.notify_pending) {
-            let notice = Notice::new(Text::ListRequestSubject, Text::ListPostPending, &values);
+            let notice = Notice::new(Text::ListRequestSubject, Text::ListPostPending, &values)
+                .quoting(&mail.message.0);
             self.send(list, trigger, &[author.to_owned()], notice).await?;
         }
         Ok(())
@@ -163,7 +165,8 @@ impl MailingLists {
         let Some(author) = mail.notified_author() else { return Ok(()) };
         let store = self.mta.stores.store_of(held.mailbox);
         let values = [("subject", &*defang(&held.summary.subject))];
-        let notice = Notice::new(Text::ListRequestSubject, Text::ListPostRejected, &values);
+        let notice = Notice::new(Text::ListRequestSubject, Text::ListPostRejected, &values)
+            .quoting(&mail.message.0);
         let trigger = Trigger { store, delivery: held.record.release };
         self.send(list, trigger, &[author.to_owned()], notice).await
     }

@@ -10,7 +10,7 @@ use super::{
     rewrite::LOOP_FIELD,
 };
 use crate::{
-    message::{Notification, strip_delivery_fields},
+    message::{Notification, strip_delivery_fields, with_sensitivity},
     notices::Text,
 };
 
@@ -57,11 +57,17 @@ pub(super) struct Notice<'a> {
     pub(super) values: &'a [(&'a str, &'a str)],
     /// The token of the request that a reply confirms.
     pub(super) token: Option<&'a str>,
+    is_private: bool,
 }
 
 impl<'a> Notice<'a> {
     pub(super) fn new(subject: Text, text: Text, values: &'a [(&'a str, &'a str)]) -> Self {
-        Self { subject, text, values, token: None }
+        Self { subject, text, values, token: None, is_private: false }
+    }
+
+    /// Makes the notice private if the post that it quotes is.
+    pub(super) fn quoting(self, post: &[u8]) -> Self {
+        Self { is_private: posthouse_mime::privacy::is_private(post), ..self }
     }
 
     pub(super) fn confirming(self, token: &'a str) -> Self {
@@ -140,6 +146,7 @@ impl MailingLists {
             text: &texts.format(notice.text, &values),
         }
         .build();
+        let message = with_sensitivity(message, notice.is_private);
         let reply_to = notice.token.map(|_| format!("Reply-To: <{}>\r\n", address("confirm")));
         let fields = format!(
             "Return-Path: <>\r\nX-Auto-Response-Suppress: All\r\n{}",

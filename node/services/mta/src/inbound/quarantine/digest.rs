@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Rights, key};
+use posthouse_mime::privacy;
 use posthouse_store::{DeliveryId, HeldMessage, HoldReason, MailboxId};
 
 use super::{Quarantine, Result, explain_hold, unavailable};
@@ -82,11 +83,25 @@ impl Quarantine {
         let key = crate::ensure_srs_key(&self.0.directory, &self.0.auth).await;
         key.map_err(|error| unavailable(&error.to_string()))?;
         let text = self.digest_text(&texts, &new, public_url)?;
-        let sent = self.0.notify_user(&owner, digest_id(&new), &subject, &text).await;
+        let is_private = self.lists_private_message(&new).await;
+        let sent =
+            self.0.deliver_notification(&owner, digest_id(&new), &subject, &text, is_private).await;
         sent.map_err(|error| unavailable(&error))?;
         let uids = new.iter().map(|held| held.uid).collect();
         self.0.stores.mailbox(mailbox).mark_announced(uids).await?;
         Ok(true)
+    }
+
+    /// A digest shows the subject of each message and links to its text. A message that cannot be
+    /// read counts as private.
+    async fn lists_private_message(&self, new: &[HeldMessage]) -> bool {
+        for held in new.iter().rev().take(MAX_LISTED) {
+            let Ok(message) = self.body(held).await else { return true };
+            if self.0.env.blocking(move || privacy::is_private(&message)).await.unwrap_or(true) {
+                return true;
+            }
+        }
+        false
     }
 
     fn digest_text(

@@ -138,7 +138,10 @@ impl StoreDelivery<'_> {
 
     /// Applies an invitation to the calendars of its attendees.
     async fn update_calendars(&mut self, targets: InvitationTargets<'_>) {
-        let InvitationTargets { invitation, attendees } = targets;
+        let InvitationTargets { invitation, attendees, private_copies } = targets;
+        for delegate in private_copies.iter().filter(|mailbox| !attendees.contains(mailbox)) {
+            self.private.extend(self.pending.remove_entry(delegate));
+        }
         let (context, placements) = (self.context, &self.placements);
         let is_junk = |placed: &FolderDelivery| {
             placed.destination == DeliveryFolder::SpecialUse(FolderUse::Junk)
