@@ -1,7 +1,10 @@
 //! Builds a reply or forward from the client's own text and the original, which the client then
 //! need not download and upload again.
 
-use posthouse_mime::html::{escape_html, plain::to_html};
+use posthouse_mime::{
+    html::{escape_html, plain::to_html},
+    privacy::is_private,
+};
 
 use super::{
     BodyFormat, Mailbox, Message, NewAttachment,
@@ -26,10 +29,10 @@ pub struct Response<'m> {
 }
 
 impl Response<'_> {
-    /// Returns the client's message with only the threading fields added. This serves a client that
+    /// Returns the client's message with only the inherited fields added. This serves a client that
     /// has included the original itself.
     pub fn without_original(&self) -> Vec<u8> {
-        self.threading_fields().apply(self.own, None)
+        self.inherited_fields().apply(self.own, None)
     }
 
     /// Returns the client's message followed by the original's text and inline images. A forward
@@ -56,7 +59,7 @@ impl Response<'_> {
             }
             _ => Some(self.merged_content().into_entity()),
         };
-        self.threading_fields().apply(own, entity)
+        self.inherited_fields().apply(own, entity)
     }
 
     fn merged_content(&self) -> Content {
@@ -109,9 +112,13 @@ impl Response<'_> {
         lines.map(|(name, value)| format!("{name}: {value}\r\n")).collect()
     }
 
-    /// Returns the threading fields (RFC 5322 §3.6.4) that the client has not set.
-    fn threading_fields(&self) -> HeaderEdit {
+    /// Returns the sensitivity and the threading fields (RFC 5322 §3.6.4) that the client has not
+    /// set.
+    fn inherited_fields(&self) -> HeaderEdit {
         let mut edit = HeaderEdit::default();
+        if self.own.field("Sensitivity").is_none() && is_private(self.original.bytes) {
+            edit.set("Sensitivity", "Private");
+        }
         let Some(parent) = self.original.message_id() else { return edit };
         if self.kind == ResponseKind::Reply && self.own.field("In-Reply-To").is_none() {
             edit.set("In-Reply-To", &format!("<{parent}>"));
@@ -143,4 +150,24 @@ fn split_body(html: &str) -> (&str, &str, &str) {
     let (rest, tail) = html.split_at(end);
     let (head, body) = rest.split_at(start);
     (head, body, tail)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn response_to_a_private_message_is_private() {
+        let own = Message::parse(b"Subject: Re\r\n\r\nYes\r\n");
+        for (text, expected) in
+            [("Sensitivity: Private\r\n\r\nx", true), ("Subject: s\r\n\r\nx", false)]
+        {
+            let original = Message::parse(text.as_bytes());
+            for kind in [ResponseKind::Reply, ResponseKind::Forward] {
+                let response = Response { kind, own: &own, original: &original };
+                assert_eq!(is_private(&response.with_original()), expected);
+                assert_eq!(is_private(&response.without_original()), expected);
+            }
+        }
+    }
 }

@@ -28,10 +28,13 @@ interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Addres
   displayedBlobId?: string | null;
   "header:Delivered-To:asText": string | null;
   "header:Importance:asText": string | null;
+  "header:Sensitivity:asText": string | null;
+  "header:X-Posthouse-Private:asText": string | null;
   "header:Disposition-Notification-To:asText": string | null;
 }
 
 const PROPERTIES = ("blobId size from to cc bcc replyTo messageId inReplyTo references subject sentAt receivedAt keywords attachments textBody htmlBody bodyValues " +
+  "header:Sensitivity:asText header:X-Posthouse-Private:asText " +
   "mailboxIds displayedBlobId header:Delivered-To:asText header:Importance:asText header:Disposition-Notification-To:asText").split(" ");
 
 /** A draft, and the bytes of its pieces that had to be fetched. */
@@ -56,6 +59,7 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
   const own = [identity, ...mailbox, ...all.filter(({ isOwn }) => isOwn)];
   const isInSent = Object.keys(source.mailboxIds).some((id) => accountOf(accountId).folder(id)?.role === "sent");
   const draft = isDraft ? reopened(source, identity) : isEdited ? copyOf(source, identity) : answer(wish.kind, source, identity, own, isInSent);
+  if (/private/i.test(source["header:Sensitivity:asText"] ?? "") || source["header:X-Posthouse-Private:asText"]) draft.isPrivate = true;
   if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId, firstId: wish.emailId });
   if (!state) draft.answers = { accountId, emailId: wish.emailId };
   if (wish.kind === "attach" && source.bcc?.length) notify({ text: t("The attached message shows its Bcc recipients to everyone who receives it.") });

@@ -27,6 +27,8 @@ export interface Content extends Record<Field, Address[]> {
   body: string;
   pieces: Piece[];
   importance?: Importance;
+  /** Whether the draft quotes or continues a private message. */
+  isPrivate?: boolean;
   requestsReceipt?: boolean;
 }
 
@@ -100,6 +102,7 @@ export function emailOf(draft: Draft, folder: string) {
     // Outlook reads Importance (RFC 2156), and Thunderbird and Apple Mail read X-Priority.
     "header:Importance:asText": draft.importance,
     "header:X-Priority:asText": draft.importance && { high: "1", low: "5" }[draft.importance],
+    "header:Sensitivity:asText": draft.isPrivate ? "Private" : undefined,
     "header:Disposition-Notification-To:asAddresses": draft.requestsReceipt ? [draft.from] : undefined,
     textBody: part("plain"),
     ...(draft.isPlain ? { bodyValues: text } : { htmlBody: part("html"), bodyValues: { ...text, html: { value: outgoing(draft.body) } } }),
