@@ -237,6 +237,7 @@ impl From<AccessError> for Problem {
             AccessError::Owner => "",
             AccessError::NotAnAccount => "Specify individual users or groups.",
             AccessError::TooManyShares => "Share it with a group instead of individual users.",
+            AccessError::NeedsUpdate => "Update all nodes first.",
             AccessError::TooManyDelegates => "Add a group instead of individual users.",
         };
         Self::invalid("who", error.to_string()).remedy(remedy)

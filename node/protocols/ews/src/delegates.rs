@@ -83,6 +83,9 @@ fn refused(error: AccessError) -> Error {
     match error {
         AccessError::Owner => SELF,
         AccessError::NotAnAccount => NO_USER,
+        AccessError::NeedsUpdate => {
+            Error::of(INVALID, "Private items cannot be shared until all servers are updated.")
+        }
         AccessError::NotDelegate => NOT_DELEGATE,
         AccessError::TooManyShares | AccessError::TooManyDelegates => TOO_MANY,
     }

@@ -4,6 +4,7 @@
 use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, Delegate, Directory, Share, ShareAccess,
 };
+use posthouse_store::Request;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccessError {
@@ -17,6 +18,8 @@ pub enum AccessError {
     TooManyShares,
     #[error("the limit of {} delegates or members is reached", Delegate::MAX)]
     TooManyDelegates,
+    #[error("some nodes run a release that does not support access to private items")]
+    NeedsUpdate,
 }
 
 /// Collects changes and applies them in one command. It acts with the owner's rights, so only the
@@ -56,6 +59,12 @@ impl<'a> AccessUpdate<'a> {
         let all = self.directory.delegates_of(self.owner);
         if all.len() >= Delegate::MAX && !all.contains(&self.grantee) {
             return Err(AccessError::TooManyDelegates);
+        }
+        // A node with an earlier release would drop the permission when it changes the delegate.
+        if sees_private == Some(true)
+            && !self.directory.supports_level(Request::WITHOUT_PRIVATE_LEVEL)
+        {
+            return Err(AccessError::NeedsUpdate);
         }
         let current = self.directory.private_item_delegates(self.owner).contains(&self.grantee);
         self.changes.push(self.delegate().grant(sees_private.unwrap_or(current)));

@@ -172,3 +172,21 @@ async fn domain_admin_manages_shared_mailboxes_public_folders_and_rooms() {
     send(&mut client, &show, json!({"subscribed": true}), 204).await;
     assert_eq!(get(&mut client, "session/rooms").await[0]["subscribed"], true);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn request_without_private_items_keeps_the_permission() {
+    let node = TestNode::start().await;
+    node.user("anna", Rights::None, node.domain).await;
+    let berta = node.user("berta", Rights::None, node.domain).await;
+    let mut anna = node.login("anna").await;
+    let set = |value: bool| json!({"who": "berta", "private_items": value});
+    for (route, body, permitted) in [
+        ("deputies", json!({"who": "berta"}), json!([])),
+        ("delegates", set(true), json!([berta.0])),
+        ("deputies", json!({"who": "berta"}), json!([berta.0])),
+        ("delegates", set(false), json!([])),
+    ] {
+        send(&mut anna, &format!("POST session/{route}"), body, 200).await;
+        assert_eq!(get(&mut anna, "session/folders").await["private_item_delegates"], permitted);
+    }
+}
