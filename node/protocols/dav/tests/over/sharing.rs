@@ -353,3 +353,20 @@ async fn failed_precondition_precedes_the_refusal_of_a_private_object() {
         }
     }
 }
+
+#[tokio::test]
+async fn only_a_delegate_reads_and_replaces_the_owners_reminder() {
+    let site = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &site;
+    anna.put_event("a", ALARM).await;
+    let path = format!("{}a.ics", site.share(Some(ShareAccess::Write)).await);
+    for (is_delegate, trigger) in [(false, "-PT5M"), (true, "-PT9M")] {
+        site.change(Delegate { owner: anna.id, delegate: ben.id }.set(is_delegate)).await;
+        let response = ben.get(&path).await;
+        assert_eq!(response.text.contains("-PT5M"), is_delegate);
+        assert_eq!(response.header("etag").ends_with("-w\""), !is_delegate);
+        assert_eq!(ben.put(&path, &event("a", &ALARM.replace("5M", "9M"))).await.status, 204);
+        let stored = anna.get(&anna.path("calendar/a.ics")).await.text;
+        assert!(stored.contains(trigger) && stored.matches("TRIGGER").count() == 1, "{stored}");
+    }
+}

@@ -341,3 +341,17 @@ async fn private_messages_are_absent_until_the_owner_permits_them() {
     )
     .await;
 }
+
+#[tokio::test]
+async fn change_of_the_permission_for_private_items_ends_a_selected_session() {
+    let (server, mut ada, _) = setup_team_folder().await;
+    run_script(&mut ada, &[("SETACL Team bob lr", " OK")]).await;
+    let delegate = Delegate { owner: AccountId(server.ada.0), delegate: AccountId(server.bob.0) };
+    for is_permitted in [true, false] {
+        let mut bob = server.login("bob").await;
+        run_script(&mut bob, &[("SELECT Shared/ada/Team", "1 EXISTS")]).await;
+        server.change(delegate.grant(is_permitted)).await;
+        bob.send(b"f FETCH 1 ENVELOPE\r\n").await;
+        assert_eq!(bob.read_to_end().await, "* BYE your access to private messages has changed\n");
+    }
+}

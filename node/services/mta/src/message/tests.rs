@@ -1,7 +1,7 @@
 use std::collections::BTreeSet;
 
 use posthouse_cluster::Timestamp;
-use posthouse_mime::{Header, mailbox_list};
+use posthouse_mime::{Header, MessageStructure, mailbox_list, privacy};
 use posthouse_smtp_proto::{Address, Rejection, Reply, has_bare_line_ending};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
@@ -264,7 +264,49 @@ fn reports_about_a_private_message_are_private() {
         for report in
             [dsn("b@y.test", "550 no", bytes, false), build_mdn(&MdnSpec::default(), bytes)]
         {
-            assert_eq!(posthouse_mime::privacy::is_private(&report), expected, "{original}");
+            assert_eq!(privacy::is_private(&report), expected, "{original}");
+        }
+    }
+}
+
+/// Returns a message with random case and folding, which is private by its header or its event.
+fn classified_message(random: &mut StdRng, is_private: bool) -> String {
+    let value = if is_private { "private" } else { "public" };
+    let text = if random.random_bool(0.5) {
+        format!("sensitivity:\r\n {value}\r\n\r\nclass:private\r\n")
+    } else {
+        let mut line = format!("class;x=\"a:private\":{value}");
+        line.insert_str(random.random_range(1..line.len()), "\r\n ");
+        format!("content-type: text/calendar\r\n\r\nsummary:private\r\n{line}\r\n")
+    };
+    text.chars().map(|c| if random.random_bool(0.5) { c.to_ascii_uppercase() } else { c }).collect()
+}
+
+#[test]
+fn privacy_survives_case_folding_attaching_and_bouncing() {
+    for seed in 0..500 {
+        let mut random = StdRng::seed_from_u64(seed);
+        let expected = random.random_bool(0.5);
+        let mut message = classified_message(&mut random, expected);
+        for depth in 0..random.random_range(0..3_u8) {
+            message = format!(
+                "Content-Type: multipart/mixed; boundary=b{depth}\r\n\r\n--b{depth}\r\n\
+                 Content-Type: message/rfc822\r\n\r\n{message}\r\n--b{depth}--\r\n"
+            );
+        }
+        let mut bytes = message.into_bytes();
+        assert_eq!(privacy::is_private(&bytes), expected, "seed {seed}");
+        let bounce = dsn("b@y.test", "550 no", &bytes, random.random_bool(0.5));
+        assert_eq!(privacy::is_private(&bounce), expected, "seed {seed}");
+
+        // The store's shortcut must agree with the classifier for a damaged message too.
+        bytes.remove(random.random_range(0..bytes.len()));
+        if !privacy::may_have_private_part(&MessageStructure::parse(&bytes).root) {
+            assert_eq!(
+                privacy::has_private_header(&bytes),
+                privacy::is_private(&bytes),
+                "seed {seed}"
+            );
         }
     }
 }

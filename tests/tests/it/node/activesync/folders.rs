@@ -242,3 +242,33 @@ fn items_move_to_public_folders_and_other_calendars_once() -> Result<()> {
     );
     Ok(())
 }
+
+#[test]
+fn private_messages_follow_the_owners_permission() -> Result<()> {
+    let node = TestNode::start()?;
+    let mut owner = imap(&node, "bob")?;
+    owner.ok("CREATE Plans")?;
+    append(&mut owner, "Plans", "Budget", 0, "Hello.")?;
+    append(&mut owner, "Plans", "Doctor\r\nSensitivity: Private", 0, "Hello.")?;
+    owner.ok("SETACL Plans anna lr")?;
+    let permit = |value| node.json(["delegate", "add", "bob", "anna", "--private-items", value]);
+    permit("true")?;
+    let mut phone = Phone::set_up(&node, "anna", "phone")?;
+    let plans = phone.id_by_name("Plans")?;
+    let private = phone.sync(&plans)?.find(email::Subject, "Doctor")?;
+    let fetch = item_operations::ItemOperations.of([item_operations::Fetch.of([
+        item_operations::Store.text("Mailbox"),
+        air_sync::CollectionId.text(&plans),
+        air_sync::ServerId.text(&private),
+    ])]);
+    assert!(format!("{:?}", phone.send(&fetch)?).contains("Doctor"));
+
+    permit("false")?;
+    assert!(!format!("{:?}", phone.send(&fetch)?).contains("Doctor"));
+    let response = phone.send(&phone.sync_request(&plans, &[]))?;
+    let status = response.at(&[air_sync::Collections, air_sync::Collection, air_sync::Status]);
+    assert_eq!(status.map(Element::as_text), Some("3"));
+    let mut tablet = Phone::set_up(&node, "anna", "tablet")?;
+    assert_eq!(tablet.sync(&plans)?.values(email::Subject), ["Budget"]);
+    Ok(())
+}
