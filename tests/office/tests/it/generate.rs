@@ -1,0 +1,199 @@
+//! Derives a script from a seed. Only the model is consulted, so a seed always gives the same script.
+
+use rand::{
+    Rng, SeedableRng,
+    seq::{IndexedRandom, SliceRandom},
+};
+use rand_chacha::ChaCha8Rng;
+
+use crate::{
+    model::{Model, Outcome},
+    script::{
+        Access, Action, Field, Folder, Protocol, Response,
+        Role::{self, *},
+        Step, Verb,
+    },
+};
+
+/// The first free name is taken, so that a name is soon used again.
+const NAMES: &[&str] =
+    &["anna", "ben", "chen", "dora", "info", "attic", "eva", "finn", "gus", "hana"];
+/// Few hours make meetings compete for the room.
+const HOURS: &[u32] = &[9, 10];
+const ACTORS: &[Role] = &[Owner, Delegate, Delegate, Member1, Member2, Outsider, Admin];
+const OWNERS: &[Role] = &[Owner, Owner, Delegate, Member1, Member2, Shared];
+const GUESTS: &[Role] = &[Owner, Owner, Delegate, Member1, Member2, Shared, Outsider];
+const ADDRESSES: &[Role] = &[Alias, Alias, Group, GroupAlias, GroupAlias, List, List, Room];
+/// The number of random steps that are tried before an action is postponed.
+const ATTEMPTS: usize = 200;
+
+/// Returns each action with each protocol that supports it.
+pub(crate) fn combinations() -> Vec<(Verb, Protocol)> {
+    Verb::ALL.iter().flat_map(|verb| verb.protocols().iter().map(|by| (*verb, *by))).collect()
+}
+
+fn weight(verb: Verb) -> usize {
+    match verb {
+        Verb::Send | Verb::Invite | Verb::Edit | Verb::Rename | Verb::Join => 3,
+        Verb::Create | Verb::Enable | Verb::Rsvp => 2,
+        _ => 1,
+    }
+}
+
+pub(crate) fn script(seed: u64, length: usize) -> Vec<Step> {
+    let random = ChaCha8Rng::seed_from_u64(seed);
+    let mut generator = Generator { random, model: Model::after_setup(), steps: Vec::new() };
+    // Drawing without replacement covers all combinations in far fewer steps.
+    let mut deck = Vec::new();
+    while generator.steps.len() < length {
+        deck.shuffle(&mut generator.random);
+        match deck.iter().position(|&(verb, protocol)| generator.add(verb, protocol)) {
+            Some(index) => drop(deck.swap_remove(index)),
+            None => deck.extend(combinations().iter().flat_map(|one| vec![*one; weight(one.0)])),
+        }
+    }
+    generator.steps
+}
+
+struct Generator {
+    random: ChaCha8Rng,
+    model: Model,
+    steps: Vec<Step>,
+}
+
+impl Generator {
+    /// Adds a step that succeeds. A stale edit or a forbidden step may follow it.
+    fn add(&mut self, verb: Verb, protocol: Protocol) -> bool {
+        let is_accepted = |_: &Step, outcome| outcome == Outcome::Accepted;
+        if !self.add_where(verb, protocol, &is_accepted) {
+            return false;
+        }
+        let last = self.steps.last().unwrap().clone();
+        if matches!(verb, Verb::Answer | Verb::Rsvp | Verb::Edit) && self.one_in(2) {
+            let protocol = self.pick(Verb::Edit.protocols());
+            self.add_where(Verb::Edit, protocol, &|step, outcome| {
+                outcome == Outcome::Accepted && crate::run::misses(step, &last)
+            });
+        } else if self.one_in(5) {
+            // Most items are hidden from most users, so an unbiased choice would rarely test a reader.
+            if !self.add_where(verb, protocol, &|_, outcome| outcome == Outcome::Refused)
+                || self.one_in(2)
+            {
+                self.add_where(verb, protocol, &|_, outcome| outcome == Outcome::NoEffect);
+            }
+        }
+        true
+    }
+
+    fn add_where(
+        &mut self,
+        verb: Verb,
+        protocol: Protocol,
+        is_wanted: &dyn Fn(&Step, Outcome) -> bool,
+    ) -> bool {
+        for _ in 0..ATTEMPTS {
+            let actor = self.pick(ACTORS);
+            let Some(action) = self.action(verb, actor) else { break };
+            let step = Step { actor, protocol, action };
+            let mut next = self.model.clone();
+            if is_wanted(&step, next.apply(&step)) {
+                self.model = next;
+                self.steps.push(step);
+                return true;
+            }
+        }
+        false
+    }
+
+    fn pick<T: Copy>(&mut self, all: &[T]) -> T {
+        *all.choose(&mut self.random).unwrap()
+    }
+
+    fn one_in(&mut self, count: u32) -> bool {
+        self.random.random_ratio(1, count)
+    }
+
+    /// Returns one or two guests, and often one of `special`.
+    fn recipients(&mut self, special: &[Role]) -> Vec<Role> {
+        let mut all = vec![self.pick(GUESTS)];
+        all.extend(self.one_in(2).then(|| self.pick(GUESTS)));
+        all.extend((!self.one_in(3)).then(|| self.pick(special)));
+        all.dedup();
+        all
+    }
+
+    fn action(&mut self, verb: Verb, actor: Role) -> Option<Action> {
+        let new = self.steps.len() as u32 + 1;
+        let mailbox = self.pick(OWNERS);
+        let who = self.pick(Role::PEOPLE);
+        let of = self.pick(&[Shared, Group, List, Alias]);
+        let folder = self.pick(&[Folder::Inbox, Folder::Archive]);
+        let hour = self.pick(HOURS);
+        let response = self.pick(&Response::ALL[1..]);
+        let private = self.one_in(3);
+        let message = self.model.all_messages().choose(&mut self.random).copied();
+        let event = self.model.all_events().choose(&mut self.random).copied();
+        let name = NAMES.iter().find(|name| self.model.is_free(name)).map(ToString::to_string);
+        Some(match verb {
+            Verb::Send => {
+                let from = self.pick(&[actor, actor, mailbox, Alias]);
+                Action::Send { id: new, from, to: self.recipients(ADDRESSES), private }
+            }
+            Verb::Reply => Action::Reply {
+                id: new,
+                original: message?.0,
+                at: message?.1,
+                to: self.pick(GUESTS),
+            },
+            Verb::File => Action::File { id: message?.0, at: message?.1, to: mailbox.at(folder) },
+            Verb::Delete => Action::Delete { id: message?.0, at: message?.1 },
+            Verb::Draft => Action::Draft { id: new, at: mailbox.at(Folder::Drafts) },
+            Verb::Revise => Action::Revise { id: message?.0, at: message?.1, version: new },
+            Verb::Filter => Action::Filter { into: folder },
+            Verb::Forward => Action::Forward { to: self.pick(GUESTS) },
+            Verb::Share => Action::Share {
+                at: mailbox.at(self.pick(Folder::ALL)),
+                with: self.pick(&[who, who, Group]),
+                access: self.pick(Access::ALL),
+            },
+            Verb::Appoint if self.one_in(2) => Action::Appoint { who: Delegate, private: true },
+            Verb::Appoint => Action::Appoint { who, private },
+            Verb::Dismiss => Action::Dismiss { who },
+            Verb::Invite => {
+                let at =
+                    mailbox.at(self.pick(&[Folder::Calendar, Folder::Projects, Folder::Projects]));
+                Action::Invite { id: new, at, to: self.recipients(&[Room]), hour, private }
+            }
+            Verb::Edit => {
+                let field = self.pick(Field::ALL);
+                let value = if field == Field::Hour { hour } else { new };
+                Action::Edit { id: event?.0, at: event?.1, field, value, stale: self.one_in(2) }
+            }
+            Verb::Answer => Action::Answer { id: event?.0, at: event?.1, response },
+            Verb::Rsvp => {
+                let copy = self.model.delegated_invitations().choose(&mut self.random).copied();
+                let (id, at) = copy.filter(|_| self.one_in(2)).or(message)?;
+                Action::Rsvp { id, at, response }
+            }
+            Verb::Cancel => Action::Cancel { id: event?.0, at: event?.1 },
+            Verb::Subscribe => Action::Subscribe { to: Room },
+            Verb::AddCalendar => Action::AddCalendar { at: who.at(Folder::Projects) },
+            Verb::RemoveCalendar if self.one_in(20) => {
+                Action::RemoveCalendar { at: who.at(Folder::Projects) }
+            }
+            Verb::RemoveCalendar => Action::RemoveCalendar { at: event?.1 },
+            Verb::Rename => Action::Rename {
+                who: self.pick(Role::MAILBOXES),
+                name: name?,
+                keep: self.one_in(4),
+            },
+            Verb::RenameDomain => Action::RenameDomain { name: format!("office{new}.test") },
+            Verb::Disable => Action::Disable { who },
+            Verb::Enable => Action::Enable { who },
+            Verb::Remove => Action::Remove { who },
+            Verb::Create => Action::Create { who, name: name? },
+            Verb::Join => Action::Join { who, of },
+            Verb::Leave => Action::Leave { who, of },
+        })
+    }
+}

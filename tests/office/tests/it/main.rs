@@ -1,0 +1,15 @@
+//! The office test, which `docs/testing.md` describes.
+//!
+//! [`generate`] derives a [`script`] from a seed. [`run`] applies each step to the [`model`] and,
+//! through a [`client`], to the [`server`], and then compares the [`facts`] that both show.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod client;
+mod facts;
+mod generate;
+mod model;
+mod run;
+mod script;
+mod server;
+mod shrink;
+mod suite;

@@ -1,0 +1,264 @@
+//! The rules for meetings. The model stores each meeting once, so all of its copies must agree.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{
+    Inapplicable, Model, Result, allowed, applies,
+    mail::{Content, Message},
+};
+use crate::{
+    facts::{Event, Item, Topic},
+    script::{Access, Field, Folder, Place, Protocol, Response, Role},
+};
+
+#[derive(Clone)]
+pub(super) struct Meeting {
+    event: Event,
+    /// The calendars that have the meeting, each with its owner's reminder.
+    copies: BTreeMap<Place, Option<u32>>,
+    is_cancelled: bool,
+    has_removed_attendee: bool,
+}
+
+impl Meeting {
+    pub(super) fn new(id: u32, at: Place, to: &[Role], hour: u32, is_private: bool) -> Self {
+        let event = Event {
+            topic: Some(Topic::new(id)),
+            hour,
+            is_private,
+            organizer: Some(at.mailbox),
+            attendees: to.iter().map(|who| (*who, Response::Pending)).collect(),
+            ..Event::default()
+        };
+        Self {
+            event,
+            copies: [(at, None)].into(),
+            is_cancelled: false,
+            has_removed_attendee: false,
+        }
+    }
+
+    pub(super) fn forget(&mut self, who: Role) {
+        self.copies.retain(|at, _| at.mailbox != who);
+        self.event.organizer.take_if(|organizer| *organizer == who);
+        self.has_removed_attendee |= self.event.attendees.remove(&who).is_some();
+    }
+
+    fn is_open(&self) -> bool {
+        !self.is_cancelled && self.event.organizer.is_some()
+    }
+
+    fn has_room(&self) -> bool {
+        self.event.attendees.get(&Role::Room) == Some(&Response::Accepted)
+    }
+
+    fn message(&self) -> Message {
+        let ordinary = Message::ordinary(0, self.event.is_private);
+        Message { topic: self.event.topic.unwrap(), content: Content::OtherScheduling, ..ordinary }
+    }
+}
+
+impl Model {
+    fn meeting(&mut self, id: u32) -> &mut Meeting {
+        self.meetings.get_mut(&id).unwrap()
+    }
+
+    pub(super) fn invite(&mut self, actor: Role, at: Place, meeting: Meeting) -> Result {
+        applies(meeting.event.attendees.keys().all(|who| self.exists(*who) && *who != at.mailbox))?;
+        self.check_writable(actor, at)?;
+        allowed(self.acts_for(actor, at.mailbox))?;
+        let id = meeting.event.topic.unwrap().id;
+        self.meetings.insert(id, meeting);
+        self.request(id);
+        Ok(())
+    }
+
+    /// Delivers one scheduling message to its recipients and their delegates.
+    fn notify(&mut self, id: u32, to: &[Role], content: fn(Role) -> Content) {
+        let message = self.meetings[&id].message();
+        let mut deliveries: Vec<_> = to.iter().map(|who| (*who, *who)).collect();
+        for (&(owner, delegate), &sees_private) in &self.delegates {
+            let is_entitled = self.is_active(delegate) && self.acts_for(delegate, owner);
+            if to.contains(&owner) && is_entitled && (sees_private || !message.is_private) {
+                deliveries.push((delegate, owner));
+            }
+        }
+        let mut served = BTreeSet::from([Role::Room]);
+        for (reader, owner) in deliveries.into_iter().filter(|pair| served.insert(pair.0)) {
+            self.store(reader.at(Folder::Inbox), Message { content: content(owner), ..message });
+        }
+    }
+
+    fn notify_attendees(&mut self, id: u32, content: fn(Role) -> Content) {
+        for earlier in self.messages.iter_mut().filter(|one| one.topic.id == id) {
+            if let Content::Invitation(_) = earlier.content {
+                earlier.content = Content::OtherScheduling;
+            }
+        }
+        let meeting = self.meetings[&id].clone();
+        self.notify(id, &Vec::from_iter(meeting.event.attendees.keys().copied()), content);
+        if meeting.has_removed_attendee {
+            self.bounce(meeting.event.organizer.unwrap(), meeting.message());
+        }
+    }
+
+    /// Sends an invitation or an update. The room accepts unless another meeting has it at that hour.
+    fn request(&mut self, id: u32) {
+        self.notify_attendees(id, Content::Invitation);
+        let Event { attendees, hour, .. } = self.meetings[&id].event.clone();
+        for who in attendees.keys().filter(|who| **who != Role::Outsider) {
+            self.meeting(id).copies.entry(who.at(Folder::Calendar)).or_default();
+        }
+        if attendees.contains_key(&Role::Room) {
+            let is_taken = self.meetings.iter().any(|(other, meeting)| {
+                *other != id
+                    && meeting.is_open()
+                    && meeting.has_room()
+                    && meeting.event.hour == hour
+            });
+            let response = if is_taken { Response::Declined } else { Response::Accepted };
+            self.respond(id, Role::Room, response);
+        }
+    }
+
+    fn respond(&mut self, id: u32, attendee: Role, response: Response) {
+        let event = &mut self.meeting(id).event;
+        if event.attendees.insert(attendee, response) != Some(response) {
+            let organizer = event.organizer.unwrap();
+            self.notify(id, &[organizer], |_| Content::OtherScheduling);
+        }
+    }
+
+    /// Returns the meeting of which `at` has a copy.
+    fn open_event(&self, id: u32, at: Place) -> Result<Event> {
+        let meeting = self.meetings.get(&id).ok_or(Inapplicable)?;
+        applies(meeting.is_open() && meeting.copies.contains_key(&at) && at.mailbox != Role::Room)?;
+        Ok(meeting.event.clone())
+    }
+
+    fn check_schedules(&self, actor: Role, at: Place, event: &Event) -> Result {
+        self.check_item(actor, at, event.is_private)?;
+        allowed(self.acts_for(actor, at.mailbox))
+    }
+
+    fn shares_reminders(&self, user: Role, at: Place) -> bool {
+        self.acts_for(user, at.mailbox) && self.access(user, at) == Access::Write
+    }
+
+    pub(super) fn edit(
+        &mut self,
+        actor: Role,
+        id: u32,
+        at: Place,
+        field: Field,
+        value: u32,
+    ) -> Result {
+        let before = self.open_event(id, at)?;
+        let mut event = before.clone();
+        match field {
+            Field::Hour => event.hour = value,
+            Field::Title => event.topic = Some(Topic { id, version: value }),
+            Field::Location => event.location = Some(value),
+            Field::Reminder => {
+                self.check_item(actor, at, event.is_private)?;
+                self.meeting(id).copies.insert(at, Some(value));
+                return applies(self.shares_reminders(actor, at));
+            }
+        }
+        applies(event != before && event.organizer == Some(at.mailbox))?;
+        self.check_schedules(actor, at, &event)?;
+        if field == Field::Hour {
+            event.attendees.values_mut().for_each(|response| *response = Response::Pending);
+        }
+        self.meeting(id).event = event;
+        self.request(id);
+        Ok(())
+    }
+
+    pub(super) fn answer(&mut self, actor: Role, id: u32, at: Place, response: Response) -> Result {
+        let event = self.open_event(id, at)?;
+        applies(event.attendees.get(&at.mailbox).is_some_and(|before| *before != response))?;
+        self.check_schedules(actor, at, &event)?;
+        self.respond(id, at.mailbox, response);
+        Ok(())
+    }
+
+    /// The answer is that of the invited user, also if it is given on a delegate's copy.
+    pub(super) fn answer_invitation(
+        &mut self,
+        actor: Role,
+        id: u32,
+        at: Place,
+        response: Response,
+    ) -> Result {
+        let message = self.messages[self.find_message(id, at)?];
+        let Content::Invitation(attendee) = message.content else { return Err(Inapplicable) };
+        applies(self.may_read(actor, at, message.is_private))?;
+        let calendar = attendee.at(Folder::Calendar);
+        if at.mailbox != attendee {
+            // With several invited owners, the copy stands for any of them. After the delegation has
+            // ended, it is a forwarded invitation, and the model has no uninvited attendees.
+            let invited = self.open_event(id, calendar)?.attendees.into_keys();
+            let owners = invited.filter(|who| who.is_person() && self.acts_for(actor, *who));
+            applies(at.mailbox == actor && owners.eq([attendee]))?;
+        }
+        self.answer(actor, id, calendar, response)
+    }
+
+    pub(super) fn cancel(&mut self, actor: Role, by: Protocol, id: u32, at: Place) -> Result {
+        let event = self.open_event(id, at)?;
+        self.meeting(id).copies.remove(&at);
+        match event.attendees.get(&at.mailbox) {
+            None => self.call_off(id, at),
+            // An EWS client declines with a separate request.
+            Some(Response::Accepted | Response::Tentative) if by != Protocol::Ews => {
+                self.respond(id, at.mailbox, Response::Declined)
+            }
+            // Nothing is sent, so the actor need not be a delegate.
+            Some(_) => return self.check_item(actor, at, event.is_private),
+        }
+        self.check_schedules(actor, at, &event)
+    }
+
+    /// Removes the organiser's copy.
+    fn call_off(&mut self, id: u32, at: Place) {
+        let meeting = self.meeting(id);
+        meeting.copies.remove(&at);
+        meeting.is_cancelled = true;
+        self.notify_attendees(id, |_| Content::OtherScheduling);
+    }
+
+    pub(super) fn remove_calendar(&mut self, actor: Role, at: Place) -> Result {
+        applies(self.manages(actor, at) && at.folder == Folder::Projects)?;
+        self.shares.retain(|(place, _), _| *place != at);
+        for (id, _) in self.all_events().into_iter().filter(|(_, place)| *place == at) {
+            self.call_off(id, at);
+        }
+        applies(self.folders.remove(&at))
+    }
+
+    pub(super) fn events_in(&self, user: Role, at: Place) -> Vec<Item> {
+        let show = |meeting: &Meeting| {
+            let reminder = meeting.copies.get(&at)?.filter(|_| self.shares_reminders(user, at));
+            let event = match self.may_read(user, at, meeting.event.is_private) {
+                true => Event { reminder, ..meeting.event.clone() },
+                false => Event { hour: meeting.event.hour, is_private: true, ..Event::default() },
+            };
+            let is_shown =
+                !meeting.is_cancelled && (at.mailbox != Role::Room || meeting.has_room());
+            is_shown.then_some(Item::Event(event))
+        };
+        self.meetings.values().filter_map(show).collect()
+    }
+
+    pub(super) fn has_meeting(&self, user: Role, id: u32) -> bool {
+        self.meetings.get(&id).is_some_and(|meeting| {
+            meeting.copies.keys().any(|at| self.may_read(user, *at, meeting.event.is_private))
+        })
+    }
+
+    pub(crate) fn all_events(&self) -> Vec<(u32, Place)> {
+        let open = self.meetings.iter().filter(|(_, meeting)| meeting.is_open());
+        open.flat_map(|(id, meeting)| meeting.copies.keys().map(|at| (*id, *at))).collect()
+    }
+}

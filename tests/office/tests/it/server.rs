@@ -1,0 +1,199 @@
+//! A node with the real protocol servers. Its interface blocks, so the rest of the test has no futures.
+
+mod http;
+
+use std::{cell::RefCell, net::SocketAddr, sync::Arc};
+
+use axum::{
+    Router,
+    body::{Body, Bytes, to_bytes},
+    http::{Request, Response},
+};
+use posthouse_auth::TlsSessionInfo;
+use posthouse_directory::{AccountId, Change, NodeInfo, Rights, StoreId, StoreInfo, User};
+use posthouse_http::{Peer, resolve_deferred};
+use posthouse_imap::{ImapContext, ImapServices};
+use posthouse_managesieve::ManageSieveContext;
+use posthouse_mta::{List, MailingLists, Mta};
+use posthouse_pop3::{Pop3Context, Pop3Services};
+use posthouse_smtp::{SmtpContext, session::ListenerMode};
+use posthouse_testkit::{DOMAIN, HOST, LineConnection, TestNode};
+use tokio::{net::TcpListener, runtime::Runtime};
+use tower::ServiceExt;
+
+use crate::{
+    facts::{Fact, Item, Topic},
+    script::{Folder, Role},
+};
+
+pub(crate) const OUTSIDER: &str = "olga@outside.test";
+
+#[derive(Clone, Copy)]
+pub(crate) enum Port {
+    Smtp,
+    Submissions,
+    Imaps,
+    Pop3s,
+    Sieve,
+}
+
+pub(crate) struct Server {
+    runtime: Runtime,
+    node: TestNode,
+    lists: MailingLists,
+    router: Router,
+    addresses: [SocketAddr; 5],
+    responses: RefCell<String>,
+    is_traced: bool,
+}
+
+impl Server {
+    pub(crate) fn start() -> Self {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let node = runtime.block_on(TestNode::builder().start());
+        runtime.block_on(Box::pin(configure(&node)));
+        let services = runtime.block_on(node.start_services());
+        let ports = [Port::Smtp, Port::Submissions, Port::Imaps, Port::Pop3s, Port::Sieve];
+        Self {
+            lists: MailingLists::new(services.mta.clone(), String::new),
+            router: runtime.block_on(async { http::router(&node, &services) }),
+            addresses: ports.map(|port| runtime.block_on(listen(&node, &services.mta, port))),
+            responses: RefCell::default(),
+            is_traced: std::env::var_os("POSTHOUSE_OFFICE_TRACE").is_some(),
+            runtime,
+            node,
+        }
+    }
+
+    pub(crate) fn trace(&self, label: &str, text: &str) {
+        if self.is_traced {
+            println!("{label} {text}");
+        }
+    }
+
+    /// Records a response, so that it can be searched for content that its recipient may not see.
+    pub(crate) fn record(&self, response: &str) {
+        self.trace("<", response);
+        self.responses.borrow_mut().push_str(response);
+    }
+
+    pub(crate) fn take_responses(&self) -> String {
+        self.responses.take()
+    }
+
+    pub(crate) fn settle(&self) {
+        self.runtime.block_on(self.node.settle());
+    }
+
+    pub(crate) fn http(&self, mut request: Request<Body>) -> Response<Bytes> {
+        let local = self.addresses[0];
+        request.extensions_mut().insert(Peer::new(local, local, Some(TlsSessionInfo::default())));
+        self.runtime.block_on(async {
+            let response = self.router.clone().oneshot(request).await.unwrap();
+            let (head, body) = resolve_deferred(response).await.into_parts();
+            Response::from_parts(head, to_bytes(body, usize::MAX).await.unwrap())
+        })
+    }
+
+    pub(crate) fn connect(&self, port: Port) -> LineConnection {
+        let tls = (!matches!(port, Port::Smtp | Port::Sieve)).then_some(&self.node.certificate);
+        self.runtime.block_on(LineConnection::open(self.addresses[port as usize], tls))
+    }
+
+    pub(crate) fn start_tls(&self, connection: LineConnection) -> LineConnection {
+        self.runtime.block_on(async { connection.start_tls(&self.node.certificate).await })
+    }
+
+    pub(crate) fn write_line(&self, connection: &mut LineConnection, line: &str) {
+        self.trace(">", line);
+        self.runtime.block_on(connection.send(format!("{line}\r\n").as_bytes()));
+    }
+
+    pub(crate) fn read_line(&self, connection: &mut LineConnection) -> Option<String> {
+        self.runtime.block_on(connection.read_line()).inspect(|line| self.record(line))
+    }
+
+    /// Returns the id and the current name of the domain.
+    pub(crate) fn domain(&self) -> (String, String) {
+        (self.node.domain.0.to_string(), self.node.directory.domains()[0].name.clone())
+    }
+
+    pub(crate) fn account_id(&self, name: &str) -> String {
+        let account = self.node.directory.address_owner(&format!("{name}@{DOMAIN}"));
+        account.map(|account| account.id.0.to_string()).unwrap_or_default()
+    }
+
+    /// Returns the held posts and the messages in the queue, in the form of `Model::held`.
+    pub(crate) fn held(&self, list: &str) -> Vec<Fact> {
+        let fact = |holder: Role, text: &str| {
+            let message = |topic| Item::Message { topic, is_answered: false };
+            Fact(holder.at(Folder::Inbox), Topic::find(text).map_or(Item::Bounce, message))
+        };
+        let list =
+            List::load(&self.node.directory, AccountId(self.account_id(list).parse().unwrap()))
+                .unwrap();
+        let posts = self.runtime.block_on(Box::pin(self.lists.held_posts(&list))).unwrap();
+        let mut held: Vec<_> =
+            posts.iter().map(|post| fact(Role::List, &post.summary.subject)).collect();
+        for entry in self.runtime.block_on(self.node.spool()) {
+            let is_outgoing = entry.recipients.iter().any(|to| to.recipient.address == OUTSIDER);
+            let text = self.runtime.block_on(self.node.spooled_message(entry.id));
+            held.push(fact(if is_outgoing { Role::Outsider } else { Role::Admin }, &text));
+        }
+        held
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.runtime.block_on(self.node.shutdown());
+    }
+}
+
+/// Does what the setup of a new installation does.
+async fn configure(node: &TestNode) {
+    let info = NodeInfo { id: 1, host: HOST.into(), site: "main".into(), ..NodeInfo::default() };
+    let store = StoreInfo { id: StoreId(1), home: 1, replicas: vec![1], ..StoreInfo::default() };
+    node.change(Change::SetLevel(posthouse_cluster::LEVEL)).await;
+    node.change(Change::All(vec![Change::PutNode(info), Change::PutStore(store)])).await;
+    node.set("smtp.restrict_through_aliases", "true").await;
+    node.set("auth.lockout.account_failures", "1000").await;
+    node.add_user("admin", User { rights: Rights::Full, ..User::default() }).await;
+}
+
+async fn listen(node: &TestNode, mta: &Arc<Mta>, port: Port) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let socket = listener.into();
+    let directory = node.directory.clone();
+    let auth = node.auth.clone();
+    let stores = node.stores.clone();
+    let tls = node.certificate.server.clone();
+    let limiter = node.limiter.clone();
+    let env = node.env.clone();
+    let host = HOST.to_owned();
+    let stop = node.stop.clone();
+    let smtp = || Arc::new(SmtpContext::new(mta.clone(), Default::default()));
+    node.spawn(match port {
+        Port::Smtp => posthouse_smtp::serve(socket, ListenerMode::Transfer, smtp(), stop),
+        Port::Submissions => {
+            posthouse_smtp::serve(socket, ListenerMode::SubmissionTls, smtp(), stop)
+        }
+        Port::Imaps => {
+            let source_url = String::new();
+            let all = ImapServices { directory, auth, stores, tls, limiter, env, host, source_url };
+            let mode = posthouse_imap::TlsMode::Implicit;
+            posthouse_imap::serve(socket, mode, ImapContext::new(all), stop)
+        }
+        Port::Pop3s => {
+            let all = Pop3Services { directory, auth, stores, tls, limiter, env, host };
+            let mode = posthouse_pop3::TlsMode::Implicit;
+            posthouse_pop3::serve(socket, mode, Pop3Context::new(all), stop)
+        }
+        Port::Sieve => {
+            let context = ManageSieveContext { directory, auth, tls, limiter };
+            posthouse_managesieve::serve(socket, Arc::new(context), stop)
+        }
+    });
+    address
+}
