@@ -745,6 +745,10 @@ settings! {
     /// Publish the free/busy times of users at an Internet free/busy URL, which Outlook reads
     /// without signing in.
     FREE_BUSY_PUBLISH = "calendar.publish_free_busy", SettingType::Bool, "false", since 17;
+    /// Whether delegates who can edit, members of shared mailboxes and room managers see and set
+    /// the owner's reminders. After a change, their clients download those calendars again. Setup
+    /// turns this on.
+    DELEGATE_REMINDERS = "calendar.delegate_reminders", SettingType::Bool, "false", since 44;
     /// Maximum number of entries that one LDAP search of the global address list returns.
     LDAP_SIZE_LIMIT = "ldap.size_limit", integer(10, 1_000_000), "5000";
     /// Time limit of one LDAP search of the global address list, in seconds.

@@ -59,6 +59,7 @@ impl SyncKey {
     }
 
     /// Returns `None` unless the text is a key of this collection that does not lie in its future.
+    /// A key also ends when the user gains access to the owner's reminders.
     pub(super) fn decode(text: &str, collection: &Collection) -> Option<Self> {
         let key: Self = postcard::from_bytes(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?;
         let is_possible = match (key.position, collection) {
@@ -67,6 +68,7 @@ impl SyncKey {
             }
             (Position::Objects(position), Collection::Objects(objects)) => {
                 position.modseq <= objects.view.folder.modseq
+                    && !position.lacks_alarms(&objects.view)
             }
             (Position::Empty, Collection::Empty(_)) => true,
             _ => false,

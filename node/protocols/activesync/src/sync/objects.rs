@@ -90,6 +90,11 @@ impl ObjectPosition {
         Self { known, modseq, after: None, access: access_of(view), complete_for: None }
     }
 
+    /// Returns whether the device's copies lack reminders that its edits would now remove.
+    pub(super) fn lacks_alarms(&self, view: &CollectionView) -> bool {
+        view.shares_alarms() && self.access.is_some_and(|access| access & SHARES_ALARMS == 0)
+    }
+
     /// Makes the next plan compare the snapshot with the folder, even if the folder is unchanged.
     pub(super) fn mark_incomplete(&mut self) {
         self.complete_for = None;

@@ -21,10 +21,12 @@ pub(super) fn content_etag(view: &CollectionView, body: BodyHash) -> String {
     format!("\"{hash}{}\"", view.access_suffix())
 }
 
-pub(super) fn schedule_tag(object: &Object) -> String {
-    format_schedule_tag(object.row.id, object.row.schedule)
+pub(super) fn schedule_tag(view: &CollectionView, object: &Object) -> String {
+    format_schedule_tag(view, object.row.id, object.row.schedule)
 }
 
-pub(super) fn format_schedule_tag(id: ObjectId, schedule: u64) -> String {
-    format!("\"{}-{schedule}\"", id.0)
+/// A copy that lacks the owner's alarms must not match once saving it would remove them.
+pub(super) fn format_schedule_tag(view: &CollectionView, id: ObjectId, schedule: u64) -> String {
+    let suffix = if view.shares_alarms() { "-a" } else { "" };
+    format!("\"{}-{schedule}{suffix}\"", id.0)
 }

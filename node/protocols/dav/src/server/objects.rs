@@ -37,7 +37,7 @@ fn put_response(view: &CollectionView, stored: PutResult, is_converted: bool) ->
     let status = if stored.is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT };
     let mut response = status.into_response();
     let tag = stored.body.filter(|_| !is_converted).map(|body| content_etag(view, body));
-    let schedule = Some(format_schedule_tag(stored.id, stored.schedule_modseq));
+    let schedule = Some(format_schedule_tag(view, stored.id, stored.schedule_modseq));
     for (name, tag) in [(header::ETAG, tag), (SCHEDULE_TAG, schedule)] {
         if let Some(Ok(tag)) = tag.map(|tag| tag.parse()) {
             response.headers_mut().insert(name, tag);
@@ -85,7 +85,7 @@ fn check_preconditions(
     current: Option<&Object>,
 ) -> Result<(), CalendarError> {
     let tag = current.map(|object| etag(view, object));
-    let schedule = current.map(schedule_tag);
+    let schedule = current.map(|object| schedule_tag(view, object));
     let checked = request.headers.preconditions.check(tag.as_deref(), schedule.as_deref(), false);
     checked.map_err(|_| Refusal::PreconditionFailed.into())
 }
@@ -109,7 +109,7 @@ impl DavContext {
                     (header::CONTENT_TYPE, content_type(object.row.facts.kind).to_owned()),
                     (header::ETAG, tag),
                     (header::LAST_MODIFIED, http_date(modified_seconds(&object))),
-                    (SCHEDULE_TAG, schedule_tag(&object)),
+                    (SCHEDULE_TAG, schedule_tag(&view, &object)),
                 ];
                 let is_cheap =
                     (view.access.is_none() && !view.is_address_book()) || are_cheap([&object]);

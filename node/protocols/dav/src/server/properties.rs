@@ -441,7 +441,7 @@ fn object_property<'a>(
         dav::GET_CONTENT_LENGTH if view.access.is_none() => Some(object.size.to_string().into()),
         dav::GET_LAST_MODIFIED => Some(http_date(modified_seconds(object)).into()),
         cal::SCHEDULE_TAG if view.home_kind() == HomeKind::Calendars => {
-            Some(schedule_tag(object).into())
+            Some(schedule_tag(view, object).into())
         }
         _ => None,
     }

@@ -142,6 +142,9 @@ export const SECTIONS: Section[] = [
     "smtp.max_hops": [t("Maximum hop count"), t("A message with more Received header fields is treated as a mail loop.")],
     "mailbox.quota_bytes": [t("Default mailbox quota"), t("This quota applies to users without an individual quota. New users receive it as their individual quota. 0 means unlimited.")],
   } },
+  { at: "/limits", title: t("Shared calendars and task lists"), settings: {
+    "calendar.delegate_reminders": [t("Delegates can see and set reminders"), t("This also applies to members of shared mailboxes and to room managers. After a change, their clients download those calendars again.")],
+  } },
   { at: "/limits", title: t("Connections"), settings: {
     "sessions.per_address": [t("Maximum connections per IP address or user"), t("This limit applies to each service. Connections that have signed in do not count towards the limit of the IP address.")],
     "sessions.total": [t("Maximum connections per service"), ""],

@@ -352,3 +352,27 @@ fn a_deletion_that_overlaps_with_its_repetition_succeeds() -> Result<()> {
     assert!(phone_with(&node, "14.1", "iPhone")?.sync(&book)?.items.is_empty());
     Ok(())
 }
+
+#[test]
+fn a_delegates_key_is_valid_until_reminders_are_shared() -> Result<()> {
+    let node = TestNode::start()?;
+    let set = |value| node.json(["setting", "set", "calendar.delegate_reminders", value]);
+    set("false")?;
+    Phone::set_up(&node, "bob", "phone")?;
+    let own = Phone::set_up(&node, "anna", "tablet")?.folders;
+    node.json(["folder", "share", "bob", "Calendar", "anna", "--access", "write"])?;
+    let mut phone = Phone::set_up(&node, "anna", "phone")?;
+    // Type 13 is a calendar other than the default one.
+    let shared = phone.id(13);
+    assert!(!own.contains_key(&shared));
+    phone.sync(&shared)?;
+    node.json(["delegate", "add", "bob", "anna"])?;
+    for (value, is_refused) in [("false", false), ("true", true)] {
+        set(value)?;
+        let response = phone.connection.send(&phone.sync_request(&shared, &[]))?;
+        let path = [air_sync::Collections, air_sync::Collection, air_sync::Status];
+        let status = response.as_ref().and_then(|one| one.at(&path)).map(Element::as_text);
+        assert_eq!(status == Some("3"), is_refused, "{response:?}");
+    }
+    Ok(())
+}
