@@ -4184,7 +4184,10 @@ export interface paths {
         /** Renames one of the caller's calendars or address books. */
         put: operations["rename_own_calendar"];
         post?: never;
-        /** Removes one of the caller's calendars or address books with all its contents. */
+        /**
+         * Removes one of the caller's calendars or address books with all its contents.
+         *     Its meetings are cancelled or declined.
+         */
         delete: operations["remove_own_calendar"];
         options?: never;
         head?: never;
@@ -6085,7 +6088,10 @@ export interface paths {
         /** Renames a user's calendar or address book. */
         put: operations["rename_user_calendar"];
         post?: never;
-        /** Removes a user's calendar or address book with all its contents. */
+        /**
+         * Removes a user's calendar or address book with all its contents.
+         *     Its meetings are cancelled or declined.
+         */
         delete: operations["remove_user_calendar"];
         options?: never;
         head?: never;
@@ -7459,7 +7465,14 @@ export interface components {
              */
             enabled: boolean;
             /**
-             * @description The first day, such as `2026-12-24`. If empty, replies start immediately.
+             * @description The exclusive end in RFC 3339 format, or an empty string for no end. It overrides `until`.
+             *     If it is omitted, the stored time is kept as long as `until` is unchanged. The API returns
+             *     it as `away_ends_at`.
+             * @default null
+             */
+            ends_at: string | null;
+            /**
+             * @description The first day in UTC, such as `2026-12-24`. If empty, replies start immediately.
              * @default
              */
             from: string;
@@ -7475,6 +7488,13 @@ export interface components {
              */
             outside: string;
             /**
+             * @description The exact start in RFC 3339 format, or an empty string to start immediately. It overrides
+             *     `from`. If it is omitted, the stored time is kept as long as `from` is unchanged. The API
+             *     returns it as `away_starts_at`.
+             * @default null
+             */
+            starts_at: string | null;
+            /**
              * @description The subject. If empty, the subject of the incoming message is used with a prefix.
              * @default
              */
@@ -7485,7 +7505,7 @@ export interface components {
              */
             text: string;
             /**
-             * @description The last day. If empty, replies continue until they are turned off.
+             * @description The last day in UTC. If empty, replies continue until they are turned off.
              * @default
              */
             until: string;
@@ -9097,8 +9117,13 @@ export interface components {
              */
             total: number;
         };
-        /** @description A delegate to add. */
+        /** @description A delegate to add or change. */
         DeputyInput: {
+            /**
+             * @description Whether the delegate can see private messages, events, tasks and notes in the shared
+             *     folders. If omitted, a new delegate cannot, and an existing one keeps the permission.
+             */
+            private_items?: boolean | null;
             /** @description Address, name or id of a user or a group. */
             who: string;
         };
@@ -10443,6 +10468,8 @@ export interface components {
             deputies: components["schemas"]["ColleagueView"][];
             /** @description The folders, sorted by name. */
             items: components["schemas"]["MailFolderView"][];
+            /** @description The IDs of the delegates who can see private items. */
+            private_item_delegates?: string[];
         };
         /** @description The name of a public mail folder. */
         MailFolderName: {
@@ -13494,11 +13521,18 @@ export interface components {
         };
         /** @description A user's mail rules. */
         SortingView: {
+            /** @description The exclusive end of the out-of-office reply in RFC 3339 format; empty if there is none. */
+            away_ends_at?: string;
             /**
              * @description The HTML version of the out-of-office reply; empty if there is none. It is not part of
              *     `rules`, so that a client which changes only the text does not store it again.
              */
             away_html?: string;
+            /**
+             * @description The start of the out-of-office reply in RFC 3339 format; empty if there is none. It is not
+             *     part of `rules`, so that it does not override a day that a client changes.
+             */
+            away_starts_at?: string;
             /**
              * @description The name of the active script if the web UI did not generate it or it was edited by hand;
              *     otherwise empty.
