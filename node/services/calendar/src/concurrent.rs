@@ -112,7 +112,7 @@ impl CalendarService {
         if let Some(error) = failure.filter(|_| applied.is_empty() && !overwrites) {
             return Err(error);
         }
-        if let Some(AppliedEdit { base, content, .. }) = smallest_edit(applied) {
+        if let Some(AppliedEdit { base, content, .. }) = unambiguous_edit(applied) {
             let texts = Versions { base, edited: content.text.clone(), current: text_of(current) };
             let merged = self.merge_texts(view, texts).await?;
             if let Some(merged) = merged.filter(|merged| overwrites || !merged.has_conflict) {
@@ -224,12 +224,10 @@ impl CalendarService {
     }
 }
 
-/// Chooses the base from which an upload differs least, and the newest one among equals.
-///
-/// Returns `None` if the upload equals an older version. The user has then either changed nothing or
-/// deliberately restored that version, and the second must not be reported as stored.
-fn smallest_edit(newest_first: Vec<AppliedEdit>) -> Option<AppliedEdit> {
-    let (index, edit) =
-        newest_first.into_iter().enumerate().min_by_key(|(_, edit)| edit.changes)?;
-    (index == 0 || edit.changes > 0).then_some(edit)
+/// Returns the edit of the newest version, unless the upload is closer to an older one. The client
+/// then either has that version or has restored some of its values, and a guess could lose a change.
+fn unambiguous_edit(newest_first: Vec<AppliedEdit>) -> Option<AppliedEdit> {
+    let mut edits = newest_first.into_iter();
+    let newest = edits.next()?;
+    edits.all(|older| older.changes >= newest.changes).then_some(newest)
 }

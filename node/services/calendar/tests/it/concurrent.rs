@@ -50,3 +50,19 @@ async fn version_that_was_private_is_no_base_for_another_user() {
         assert_eq!(merged.is_some(), is_merged, "{base}");
     }
 }
+
+#[tokio::test]
+async fn possible_revert_is_a_conflict_if_the_base_is_unknown() {
+    let fixture = Fixture::start().await;
+    let view = fixture.annas_calendar().await;
+    fixture.put(&view, "a.ics", event("a", 9, "SUMMARY:Old")).await.unwrap();
+    let current = fixture.put(&view, "a.ics", event("a", 9, "SUMMARY:New")).await.unwrap();
+    let copy = ClientCopy { may_be_older: true, ..ClientCopy::at(current.row.modseq) };
+    for (title, is_merged) in [("New", true), ("Old", false)] {
+        let text = event("a", 9, &format!("SUMMARY:{title}\nLOCATION:Hall"));
+        let edit = |_| ready(Ok::<_, CalendarError>(NewContent::new(text.clone(), false)));
+        let merged =
+            fixture.service.merge_edit(&view, &current, &copy, OnConflict::Refuse, edit).await;
+        assert_eq!(merged.unwrap().is_some(), is_merged, "{title}");
+    }
+}

@@ -70,7 +70,7 @@ fn whole_items_merge_by_field_and_own_changes_are_no_conflict() -> Result<()> {
 }
 
 #[test]
-fn change_after_the_phones_own_move_is_merged() -> Result<()> {
+fn change_after_the_phones_own_move_is_stored_unless_it_is_ambiguous() -> Result<()> {
     let node = TestNode::start()?;
     let dav = DavClient::new(&node, Vec::new(), "anna")?;
     let path = format!("/dav/cal/{}/sport/", dav.id);
@@ -91,7 +91,9 @@ fn change_after_the_phones_own_move_is_merged() -> Result<()> {
             let command = change(&moved, with_field(&copy, calendar::Subject.text("new")));
             phone.send(&phone.sync_request(&to, &[command]))?;
             let stored = &other.sync(&to)?.items[&moved];
-            assert_eq!(stored.text_of(calendar::Subject), Some("new"), "{version}");
+            // A stale upload cannot be distinguished from one that resets the sensitivity.
+            let subject = if is_stale { "old" } else { "new" };
+            assert_eq!(stored.text_of(calendar::Subject), Some(subject), "{version}");
             assert_eq!(stored.text_of(calendar::Sensitivity) == Some("2"), is_stale, "{version}");
         }
     }
