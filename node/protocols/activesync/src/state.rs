@@ -38,7 +38,7 @@ pub struct CollectionState {
 pub(crate) struct DraftVersion {
     /// A hash of the server id or the client id by which the device has named the draft.
     pub(crate) name: u64,
-    /// A hash of the command that wrote this version.
+    /// A hash of the command that wrote this version or, in a second entry, of its content.
     pub(crate) command: u64,
     pub(crate) uid: u32,
 }

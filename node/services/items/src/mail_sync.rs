@@ -95,6 +95,14 @@ impl MailPosition {
         self.low <= self.top && self.top <= folder.uid_next
     }
 
+    /// Returns the modseq up to which the client has been sent the changes of one message.
+    pub fn modseq_of(&self, id: Uid) -> ModSeq {
+        match self.round {
+            Round::Changes { modseq, after } if id <= after => modseq,
+            _ => self.modseq,
+        }
+    }
+
     pub fn has_passed(&self, uid: u64) -> bool {
         uid < u64::from(self.top)
     }

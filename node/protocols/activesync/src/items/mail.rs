@@ -13,7 +13,7 @@ use posthouse_items::mail::{change_state, compute, draft::keeps_ids, is_draft, r
 use posthouse_mime::may_have_calendar;
 use posthouse_store::{Item, Uid};
 
-pub(crate) use draft::{add, change as change_draft, is_edit};
+pub(crate) use draft::{DraftCopy, add, change as change_draft, is_edit};
 pub(crate) use file_reference::{PartRef, parse_file_reference};
 pub(crate) use render::{METHOD_FILE, METHOD_MESSAGE, addresses, importance, names};
 

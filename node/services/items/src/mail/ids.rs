@@ -23,6 +23,11 @@ impl EditedDrafts {
         found.map_or(uid, |draft| draft.first)
     }
 
+    /// Returns whether the content of any of the drafts has changed after `modseq`.
+    pub fn has_edit_after(&self, modseq: ModSeq) -> bool {
+        self.0.iter().any(|(draft, _)| draft.edited > modseq)
+    }
+
     pub(crate) fn versions(&self) -> UidSet {
         UidSet::from_ranges(self.0.iter().flat_map(|(draft, _)| draft.versions().0))
     }

@@ -3,8 +3,8 @@
 use anyhow::{Context, Result};
 use posthouse_tests::{
     activesync::{
-        CALENDAR, CONTACTS, Element, NOTES, Phone, TASKS, change,
-        tags::{air_sync, calendar, contacts, notes, tasks},
+        CALENDAR, CONTACTS, DRAFTS, Element, NOTES, Phone, TASKS, change,
+        tags::{air_sync, calendar, contacts, email, notes, tasks},
     },
     cluster::{TIMEOUT, wait},
     dav::{DavClient, day, event},
@@ -130,4 +130,23 @@ fn attendees_reply_is_no_conflict() -> Result<()> {
     assert_eq!(upload(&mut phone, &id, &item, fields)?, None);
     assert!(meeting_of(&anna)?.1.contains("PARTSTAT=ACCEPTED"));
     wait_for(&bob, "SUMMARY:new").map(drop)
+}
+
+#[test]
+fn stale_edit_of_a_draft_is_a_conflict() -> Result<()> {
+    let node = TestNode::start()?;
+    let mut phone = Phone::set_up(&node, "anna", "one")?;
+    let mut other = Phone::set_up(&node, "anna", "two")?;
+    let drafts = phone.id(DRAFTS);
+    let subject = |text: &str| vec![email::Subject.text(text)];
+    phone.sync(&drafts)?;
+    let id = phone.add(&drafts, subject("first"))?;
+    other.sync(&drafts)?;
+    for text in ["second", "third"] {
+        assert_eq!(upload(&mut phone, &drafts, &id, subject(text))?, None);
+    }
+    assert_eq!(upload(&mut other, &drafts, &id, subject("stale"))?, Some(7));
+    assert_eq!(other.sync(&drafts)?.find(email::Subject, "third")?, id);
+    assert_eq!(upload(&mut other, &drafts, &id, subject("fourth"))?, None);
+    Ok(())
 }

@@ -14,7 +14,7 @@ use posthouse_items::{
     },
     send::Attempt,
 };
-use posthouse_store::{Flags, FolderUse, Item, Uid};
+use posthouse_store::{Flags, FolderUse, Item, ModSeq, Uid, UidSet};
 
 use super::{
     PartRef, flags, parse_file_reference,
@@ -53,6 +53,19 @@ pub(crate) struct SavedDraft {
     pub(crate) id: Uid,
     /// The children of `ApplicationData` in the response.
     pub(crate) data: Vec<Element>,
+}
+
+/// What the server knows about a device's copy of a draft.
+pub(crate) struct DraftCopy {
+    /// The device has been sent the edits up to this modseq.
+    pub(crate) modseq: ModSeq,
+    /// The hash of the last version that the device has written.
+    pub(crate) written: Option<u64>,
+}
+
+async fn content_hash(session: &Session, draft: &Bytes) -> Result<u64> {
+    let hash = compute(session, draft, blake3::hash).await?;
+    Ok(u64::from_be_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default()))
 }
 
 /// The content of a Sync `Add` or `Change` command.
@@ -118,10 +131,12 @@ pub(crate) async fn add(
 }
 
 /// Executes a Sync `Change` command that edits or sends a draft. A sent draft has no result.
+/// The command is a conflict if `copy` lacks the edit of another client.
 pub(crate) async fn change(
     session: &Session,
     folder: &MailFolder,
     id: Uid,
+    copy: &mut DraftCopy,
     command: &Element,
     operation: u128,
 ) -> Result<Option<SavedDraft>> {
@@ -136,7 +151,7 @@ pub(crate) async fn change(
             }
             other => other?,
         };
-        match change_version(session, folder, id, item, command, operation).await {
+        match change_version(session, folder, id, item, copy, command, operation).await {
             Err(Error::Conflict) => {}
             result => return result,
         }
@@ -149,6 +164,7 @@ async fn change_version(
     folder: &MailFolder,
     id: Uid,
     item: Item,
+    copy: &mut DraftCopy,
     command: &Element,
     operation: u128,
 ) -> Result<Option<SavedDraft>> {
@@ -161,6 +177,12 @@ async fn change_version(
     }
     let added = edit.added();
     let stored = read(session, folder, &item).await?;
+    let edits = folder.edited_drafts(session, UidSet::from_uids([item.uid])).await?;
+    if edits.has_edit_after(copy.modseq)
+        && copy.written != Some(content_hash(session, &stored).await?)
+    {
+        return Err(Error::Conflict);
+    }
     let draft = edit.compose(session, stored.clone(), operation).await?;
     let mut refusal = None;
     // Sending comes first, because it may succeed in a mailbox that has no room for another version.
@@ -177,6 +199,7 @@ async fn change_version(
     let flags = flags::apply(command, item.flags);
     let id =
         replace(session, folder, item.uid, draft.clone(), flags, operation).await?.unwrap_or(id);
+    copy.written = Some(content_hash(session, &draft).await?);
     if let Some(error) = refusal {
         return Err(error);
     }

@@ -1,17 +1,18 @@
 //! Executes the commands that a device sends for a mail folder.
 
 use posthouse_items::mail;
-use posthouse_store::{Item, Uid};
+use posthouse_store::{Item, ModSeq, Uid};
 
 use super::{Added, Upload, server_id, status_of};
 use crate::{
     collection::{MailFolder, MailIds},
     error::{Result, status::SUCCESS},
-    items,
+    items::{self, mail::DraftCopy},
     session::Session,
     state::DraftVersion,
     sync::{
         commands,
+        key::Position,
         plan::{Action, Target},
     },
     wbxml::{
@@ -21,7 +22,7 @@ use crate::{
 };
 
 /// Only the responses to the latest requests can have been lost.
-const MAX_DRAFT_VERSIONS: usize = 32;
+const MAX_DRAFT_VERSIONS: usize = 64;
 
 fn name_of(session: &Session, server_id: &str) -> u64 {
     session.operation_id(&[server_id.as_bytes()]) as u64
@@ -37,6 +38,15 @@ fn note_version(target: &mut Target, version: DraftVersion) {
     drafts.retain(|other| other.name != version.name);
     drafts.drain(..drafts.len().saturating_sub(MAX_DRAFT_VERSIONS - 1));
     drafts.push(version);
+}
+
+/// Returns what the device has of a draft. The hash of its last write is noted under `content_name`.
+fn copy_of(target: &Target, id: Uid, content_name: u64) -> DraftCopy {
+    let modseq = match target.key.position {
+        Position::Mail(position) if !target.state.options.client_wins => position.modseq_of(id),
+        _ => ModSeq::MAX,
+    };
+    DraftCopy { modseq, written: last_version(target, content_name).map(|version| version.command) }
 }
 
 /// Returns the id of the message that a command means.
@@ -92,9 +102,17 @@ impl Upload {
             let before = folder.item_by_id(session, id).await?;
             items::mail::change_flags(session, folder, before.uid, change, operation).await?;
             self.expect_flags(session, id, &before, change);
-        } else if let Some(draft) =
-            items::mail::change_draft(session, folder, id, change, operation).await?
-        {
+            return Ok(());
+        }
+        let content_name = session.operation_id(&[b"draft content", &id.to_be_bytes()]) as u64;
+        let mut copy = copy_of(target, id, content_name);
+        let result =
+            items::mail::change_draft(session, folder, id, &mut copy, change, operation).await;
+        // A version is also written if sending is refused.
+        if let Some(hash) = copy.written {
+            note_version(target, DraftVersion { name: content_name, command: hash, uid: id });
+        }
+        if let Some(draft) = result? {
             note_version(target, DraftVersion { name, command, uid: draft.id });
             if !draft.data.is_empty() {
                 self.respond(change, SUCCESS, Some(air_sync::ApplicationData.of(draft.data)));
