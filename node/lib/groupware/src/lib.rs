@@ -76,4 +76,4 @@ pub use vcard_file::split_cards;
 pub use vcard_version::{VCardVersion, upgrade_vcard_21};
 
 /// The PRODID of the objects that this server generates.
-pub(crate) const PRODID: &str = "-//Posthouse//Calendar//EN";
+pub const PRODID: &str = "-//Posthouse//Calendar//EN";

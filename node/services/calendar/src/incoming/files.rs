@@ -2,7 +2,7 @@
 //! the delivery of the mail take precedence over them.
 
 use posthouse_directory::AccountId;
-use posthouse_groupware::{Calendar, MAX_SIZE};
+use posthouse_groupware::{Calendar, MAX_SIZE, attachment};
 use posthouse_store::{MailboxId, QuotaUsage};
 
 use super::{CalendarUpdate, Invitation, ItipProcessor, ItipReceiver};
@@ -18,6 +18,8 @@ const TOO_LARGE: &str = "The calendar was updated. The attachments are only in t
     the event would exceed its size limit.";
 const OVER_QUOTA: &str = "The calendar was updated. The attachments are only in the message, because \
     a copy would exceed the mailbox quota.";
+const NOT_KEPT: &str = "The calendar was updated. The attachments were not copied to the new \
+    version, because it would exceed the size limit or the mailbox quota.";
 
 /// Returns the tracking note for an iTIP message that is applied in this form.
 fn note_for(message: &Calendar<'_>) -> &'static str {
@@ -37,7 +39,7 @@ impl ItipReceiver {
         mailbox: MailboxId,
         invitation: &Invitation,
     ) -> Result<u64, CalendarError> {
-        if invitation.with_files.is_none() {
+        if invitation.with_files.is_none() && !invitation.keeps_files {
             return Ok(0);
         }
         let QuotaUsage { usage, quota } = self.stores.mailbox(mailbox).quota().await?;
@@ -68,6 +70,27 @@ impl ItipProcessor {
             }
             note = if size > MAX_SIZE { TOO_LARGE } else { OVER_QUOTA };
         }
-        Ok((self.build_update(self.merge_message(account, invitation, event, stored)?)?, note))
+        let (mut object, only_replies) = self.merge_message(account, invitation, event, stored)?;
+        if let Some(stored) = stored.filter(|_| invitation.keeps_files) {
+            let limit = space_for_files.saturating_add(stored.len() as u64).min(MAX_SIZE as u64);
+            if !self.restore_files(&mut object, stored, limit) {
+                note = NOT_KEPT;
+            }
+        }
+        Ok((self.build_update((object, only_replies))?, note))
+    }
+
+    /// Adds the files of `stored` to `object`. Returns false if the result would exceed `limit` bytes.
+    fn restore_files(&self, object: &mut Vec<u8>, stored: &[u8], limit: u64) -> bool {
+        let restored = Calendar::parse(object.as_slice())
+            .and_then(|new| attachment::restore(&new, &Calendar::parse(stored)?, &self.zones));
+        match restored {
+            Ok(Some(complete)) if complete.len() as u64 <= limit => {
+                *object = complete;
+                true
+            }
+            Ok(None) => true,
+            _ => false,
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use posthouse_directory::{AccountId, AccountKind, DeliveryTarget, Directory};
 use posthouse_groupware::{
-    Calendar, attachment,
+    Calendar, PRODID, attachment,
     itip::{self, IgnoreReason},
     sharing,
 };
@@ -28,6 +28,8 @@ pub struct Invitation {
     pub(super) with_files: Option<Vec<u8>>,
     /// The size of the mail from which the files were taken.
     pub(super) mail_size: usize,
+    /// A local user's client has composed this REQUEST without files, of which it may be unaware.
+    pub(super) keeps_files: bool,
     pub(super) uid: String,
     /// The address in the From field.
     pub(super) address: String,
@@ -56,7 +58,12 @@ impl Invitation {
         let is_method = |method: &str| calendar.root().has_value("METHOD", method);
         // Tasks and journal entries from others are not applied to the calendar.
         let uid = calendar.uid().filter(|_| calendar.items().all(|item| item.is("VEVENT")));
+        let keeps_files = origin.is_internal
+            && is_method("REQUEST")
+            && !calendar.root().has_value("PRODID", PRODID)
+            && calendar.items().all(|item| item.properties_named("ATTACH").next().is_none());
         Ok(Self {
+            keeps_files,
             uid: uid.ok_or_else(|| IgnoreReason::NoEvent.to_string())?,
             author: itip::author(&calendar),
             organizer: itip::organizer(&calendar),

@@ -16,7 +16,8 @@ async fn deliver(
     file_size: usize,
 ) -> (String, String) {
     let Fixture { node, ben, .. } = fixture;
-    let itip = event("a", 9, &format!("{MEETING}\nATTACH:CID:1@x\n{lines}"))
+    let attach = if file_size == 0 { "" } else { "ATTACH:CID:1@x\n" };
+    let itip = event("a", 9, &format!("{MEETING}\n{attach}{lines}"))
         .replace("VERSION", &format!("METHOD:{method}\r\nVERSION"));
     let mail = format!("Content-ID: <1@x>\r\n\r\n{}", "x".repeat(file_size));
     let from = "anna@example.test".to_owned();
@@ -70,4 +71,12 @@ async fn occurrence_is_changed_and_cancelled_even_if_its_file_does_not_fit() {
         deliver(&fixture, "CANCEL", "RECURRENCE-ID:20900103T090000Z\nSEQUENCE:2", 1).await;
     assert_eq!(note, "The calendar was updated.");
     assert!(stored.contains("STATUS:CANCELLED"));
+}
+
+#[tokio::test]
+async fn update_that_a_client_mails_without_files_keeps_them() {
+    let fixture = Fixture::start().await;
+    deliver(&fixture, "REQUEST", "SUMMARY:Tea", 100).await;
+    let (_, stored) = deliver(&fixture, "REQUEST", "SEQUENCE:1\nLOCATION:Hall", 0).await;
+    assert!(stored.contains("LOCATION:Hall") && stored.contains("BASE64"), "{stored}");
 }
