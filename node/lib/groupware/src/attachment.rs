@@ -14,7 +14,10 @@ use std::{
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD_NO_PAD};
-use ical::tree::{cst::IcalItem, line::IcalLine};
+use ical::tree::{
+    cst::{IcalCst, IcalItem},
+    line::IcalLine,
+};
 
 pub(crate) use self::mail::split_into_parts;
 pub use self::mail::{calendar_with_files, embed_parts};
@@ -29,6 +32,8 @@ use crate::{
 
 /// The number of hexadecimal digits of a digest.
 pub(crate) const DIGEST_LEN: usize = 32;
+/// Marks an override that lacks the files of its series only because of the size limit.
+pub(crate) const FILES_OMITTED: &str = "X-POSTHOUSE-FILES-OMITTED";
 /// The parameters for the file name: that of RFC 8607, Outlook's and Apple's.
 const NAME_PARAMETERS: [&str; 3] = ["FILENAME", "X-FILENAME", "X-APPLE-FILENAME"];
 
@@ -111,6 +116,19 @@ pub fn restore(
         part.items.splice(end..end, missing.into_iter().map(IcalItem::Prop));
     }
     Ok((added_bytes > 0).then(|| changed.to_bytes()))
+}
+
+/// Removes the files from a new override that only records a reply, if `calendar` has no room for
+/// another copy. The series still has them.
+pub(crate) fn omit_if_too_large(part: &mut IcalCst<'_>, calendar: &Calendar<'_>) {
+    let has_files = Component(part).properties().any(is_inline);
+    if has_files
+        && calendar.tree.to_bytes().len() + part.to_bytes().len() + mail::RESERVED_BYTES > MAX_SIZE
+    {
+        part.items
+            .retain(|item| !matches!(item, IcalItem::Prop(line) if is_inline(Property(line))));
+        part.items.insert(0, IcalItem::Prop(IcalLine::text(FILES_OMITTED, "TRUE")));
+    }
 }
 
 /// Returns the recurrence ID of each of [`Calendar::components`].

@@ -26,7 +26,7 @@ const MAX_PARTS: usize = 100;
 /// The maximum length in bytes of a file name or a media type that is copied to or from a header.
 const MAX_LABEL_BYTES: usize = 255;
 /// The part of [`MAX_SIZE`] that files leave free for replies and reminders.
-const RESERVED_BYTES: usize = 256 << 10;
+pub(super) const RESERVED_BYTES: usize = 256 << 10;
 /// An upper bound for the parameters that a property takes from a part.
 const MAX_PARAMETER_BYTES: usize = 12 * MAX_LABEL_BYTES;
 

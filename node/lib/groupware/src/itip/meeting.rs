@@ -7,6 +7,7 @@ use ical::tree::cst::{IcalCst, IcalItem};
 
 use super::object::{DateTimeFormat, create_override};
 use crate::{
+    attachment::FILES_OMITTED,
     calendar::{Calendar, MAX_SIZE},
     calendar_user,
     content_line::{Component, EditProperties, Property},
@@ -51,7 +52,15 @@ impl MeetingItem<'_> {
         self.recurrence_id
             .is_some_and(|recurrence_id| !self.timing.is_rescheduled(recurrence_id, &master.timing))
             && self.location == master.location
-            && self.texts == master.texts
+            && (self.texts == master.texts || self.lacks_only_files_of(master))
+    }
+
+    fn lacks_only_files_of(&self, master: &Self) -> bool {
+        let is_expected = |text: &&String| {
+            !text.starts_with("ATTACH:") || self.texts.binary_search(*text).is_ok()
+        };
+        self.part.property(FILES_OMITTED).is_some()
+            && master.texts.iter().filter(is_expected).eq(&self.texts)
     }
 
     /// Returns the ATTENDEE property that has one of `addresses`.

@@ -20,6 +20,7 @@ use super::{
     personal::is_plain_copy,
 };
 use crate::{
+    attachment::omit_if_too_large,
     calendar::Calendar,
     calendar_user::{NEEDS_ACTION, email_address, partstat},
     content_line::{EditProperties, Property, set_parameter},
@@ -112,6 +113,7 @@ fn reply_override(
         return None;
     }
     let mut part = create_override(new.calendar, master.part.0, id, owner.zones)?.into_static();
+    omit_if_too_large(&mut part, new.calendar);
     for (address, line) in attendee_lines(&mut part) {
         if let Some(reply) = replies.get(&address).filter(|_| !owner.addresses.contains(&address)) {
             copy_reply(line, *reply);

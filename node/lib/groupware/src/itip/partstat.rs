@@ -8,6 +8,7 @@ use super::{
     object::{component_at, create_override, participant_lines},
 };
 use crate::{
+    attachment::omit_if_too_large,
     calendar::Calendar,
     calendar_user,
     content_line::{Component, Property, set_parameter},
@@ -39,7 +40,8 @@ pub fn with_partstat(
         Some(id) => match (meeting.find_override(id), meeting.master()) {
             (Some(item), _) => vec![item.index],
             (None, series) => {
-                let part = create_override(calendar, series?.part.0, id, owner.zones)?;
+                let mut part = create_override(calendar, series?.part.0, id, owner.zones)?;
+                omit_if_too_large(&mut part, calendar);
                 changed.tree.items.push(IcalItem::Component(Box::new(part)));
                 vec![changed.tree.items.len() - 1]
             }

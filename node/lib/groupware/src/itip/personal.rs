@@ -9,6 +9,7 @@ use super::{
     state,
 };
 use crate::{
+    attachment::omit_if_too_large,
     calendar::{Calendar, MAX_COMPONENTS},
     content_line::{Component, EditProperties, Property},
     recurrence::RecurrenceSet,
@@ -144,6 +145,7 @@ pub(super) fn recreate_overrides(
             return None;
         }
         let mut part = create_override(message.calendar, template, id, owner.zones)?.into_static();
+        omit_if_too_large(&mut part, message.calendar);
         let is_series_reply = item.partstat(owner.addresses) == before.partstat(owner.addresses);
         let is_rescheduled = item.timing.is_rescheduled(id, &master.timing)
             || (is_series_reply && stored.is_moved(master));

@@ -13,6 +13,7 @@ use super::{
     },
 };
 use crate::{
+    attachment::omit_if_too_large,
     calendar::Calendar,
     calendar_user::{email_address, find_attendee, partstat},
     content_line::{Component, Property, set_parameter},
@@ -87,6 +88,7 @@ fn update_components(
         let Some(mut part) = target.instance_component(id, owner.zones) else { continue };
         update(&mut part, series, owner);
         if update(&mut part, from, owner) {
+            omit_if_too_large(&mut part, changed);
             is_changed |= push_override(changed, part.into_static());
         }
     }

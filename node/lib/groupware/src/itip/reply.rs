@@ -12,6 +12,7 @@ use super::{
     receive::dtstamp,
 };
 use crate::{
+    attachment::omit_if_too_large,
     calendar::Calendar,
     calendar_user::{NEEDS_ACTION, partstat},
     content_line::{Property, set_parameter},
@@ -102,6 +103,7 @@ fn add_override(
 ) -> Result<usize, IgnoreReason> {
     let part = stored.instance_component(id, owner.zones);
     let mut part = part.ok_or(IgnoreReason::UnknownEvent)?.into_static();
+    omit_if_too_large(&mut part, changed);
     for item in part.items.iter_mut().filter(|_| is_range) {
         if let IcalItem::Prop(line) = item
             && Property(line).is("RECURRENCE-ID")

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use posthouse_calendar::{Invitation, ItipReceiver, MessageOrigin, MtaHooks};
+use posthouse_groupware::{Calendar, TimeZones, itip};
 use posthouse_store::DeliveryId;
 
 use crate::support::{Fixture, MEETING, event, text};
@@ -79,4 +80,30 @@ async fn update_that_a_client_mails_without_files_keeps_them() {
     deliver(&fixture, "REQUEST", "SUMMARY:Tea", 100).await;
     let (_, stored) = deliver(&fixture, "REQUEST", "SEQUENCE:1\nLOCATION:Hall", 0).await;
     assert!(stored.contains("LOCATION:Hall") && stored.contains("BASE64"), "{stored}");
+}
+
+#[test]
+fn reply_to_an_occurrence_is_recorded_even_if_the_files_do_not_fit_twice() {
+    let lines =
+        "RECURRENCE-ID:20900102T090000Z\nATTENDEE;PARTSTAT=DECLINED:mailto:ben@example.test";
+    let reply = event("a", 9, lines).replace("VERSION", "METHOD:REPLY\r\nVERSION");
+    let reply = Calendar::parse(reply.as_bytes()).unwrap();
+    let addresses = ["anna@example.test".to_owned()];
+    let zones = TimeZones::default();
+    for (size, copies) in [(100, 2), (11 << 20, 1)] {
+        let file = format!("ATTACH;ENCODING=BASE64;VALUE=BINARY:{}", "A".repeat(size));
+        let stored = event("a", 9, &format!("{MEETING}\nRRULE:FREQ=DAILY\n{file}"));
+        let stored = Calendar::parse(stored.as_bytes()).unwrap();
+        let owner = itip::CalendarOwner {
+            addresses: &addresses,
+            zones: &zones,
+            now: 0,
+            previous_stamp: None,
+        };
+        let result = itip::receive(&reply, Some(&stored), "ben@example.test", owner);
+        let itip::ReceiveResult::Store { object, .. } = result else { panic!("ignored: {size}") };
+        let object = String::from_utf8(object).unwrap();
+        assert!(object.contains("PARTSTAT=DECLINED"), "{size}");
+        assert_eq!(object.matches("BASE64").count(), copies);
+    }
 }
