@@ -114,6 +114,8 @@ impl Attempt {
             origin(session, self.key ^ (u128::from(client_id) << 64 | u128::from(content)));
         let complete = move |bytes: &[u8]| {
             let message = Message::parse(bytes);
+            let cleaned = message.without_ordinals();
+            let message = cleaned.as_deref().map_or(message, Message::parse);
             let from = message.envelope_sender().filter(|from| from.address.contains('@'));
             let sender = from.as_ref().unwrap_or(&origin.author).address.clone();
             (Bytes::from(complete_header(&message, &origin)), sender, message.recipients())

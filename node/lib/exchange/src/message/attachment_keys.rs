@@ -41,17 +41,47 @@ impl Message<'_> {
         remaining
     }
 
+    /// Returns the message without the fields that preserve keys, or `None` if it has none. Signed
+    /// content is left unchanged.
+    pub fn without_ordinals(&self) -> Option<Vec<u8>> {
+        let prefix = format!("{ORDINAL_FIELD}:");
+        let mut result = Vec::new();
+        let mut copied = 0;
+        let mut pending = vec![&self.structure.root];
+        while let Some(part) = pending.pop() {
+            let mut at = part.header as usize;
+            for line in
+                self.bytes.get(at..part.body as usize)?.split_inclusive(|byte| *byte == b'\n')
+            {
+                if line.starts_with(prefix.as_bytes()) {
+                    result.extend_from_slice(self.bytes.get(copied..at)?);
+                    copied = at + line.len();
+                }
+                at += line.len();
+            }
+            if part.kind == "multipart" && part.subtype != "signed" {
+                pending.extend(part.children.iter().rev());
+            }
+        }
+        result.extend_from_slice(self.bytes.get(copied..).filter(|_| copied > 0)?);
+        Some(result)
+    }
+
     fn keys(&self) -> Vec<Key> {
         let mut next = HashMap::<u64, u64>::new();
+        let mut unused = HashMap::<u64, u64>::new();
         let mut used = HashSet::new();
         let mut keys = Vec::new();
         for attachment in self.attachments() {
             let hash = self.hash_of(&attachment);
             let implied = next.entry(hash).or_default();
             let mut ordinal = self.stated_ordinal(&attachment).map_or(*implied, u64::from);
-            while !used.insert((hash, ordinal)) {
-                ordinal += 1;
+            let above_all = unused.entry(hash).or_default();
+            if used.contains(&(hash, ordinal)) {
+                ordinal = *above_all;
             }
+            used.insert((hash, ordinal));
+            *above_all = (ordinal + 1).max(*above_all);
             *implied = ordinal + 1;
             keys.push(Key { hash, ordinal });
         }
@@ -74,5 +104,20 @@ impl Message<'_> {
         }
         let hash = hasher.update(&self.content_of(attachment)).finalize();
         u64::from_be_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeated_ordinals_give_distinct_keys_and_are_removed_for_sending() {
+        let field = "X-Attachment-Ordinal: 1\r\n";
+        let parts = format!("--b\r\n{field}Content-Type: application/pdf\r\n\r\nPDF\r\n").repeat(3);
+        let text = format!("Content-Type: multipart/mixed; boundary=b\r\n\r\n{parts}--b--\r\n");
+        let message = Message::parse(text.as_bytes());
+        assert_eq!(message.keys().iter().map(|key| key.ordinal).collect::<Vec<_>>(), [1, 2, 3]);
+        assert_eq!(message.without_ordinals(), Some(text.replace(field, "").into_bytes()));
     }
 }

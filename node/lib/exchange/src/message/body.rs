@@ -1,6 +1,8 @@
 //! Divides the parts of a message into its body and its attachments, and converts between plain
 //! text and HTML.
 
+use std::collections::HashSet;
+
 use posthouse_mime::{
     BodyPart, decode_words,
     html::{plain::to_html, to_text, to_visible_text},
@@ -115,10 +117,11 @@ impl Message<'_> {
     pub fn attachments(&self) -> Vec<Attachment<'_>> {
         let body = [self.body_parts(BodyFormat::Text), self.body_parts(BodyFormat::Html)].concat();
         let has_html = body.iter().copied().any(is_html);
+        let body: HashSet<_> = body.into_iter().map(std::ptr::from_ref).collect();
         let mut leaves = Vec::new();
         collect_leaves(&self.structure.root, "", &mut leaves);
         let attachments = leaves.into_iter().zip(1..).filter_map(|((part, parent), number)| {
-            let is_body = body.iter().any(|one| std::ptr::eq(*one, part))
+            let is_body = body.contains(&std::ptr::from_ref(part))
                 || (parent == "alternative" && is_text(part));
             let is_signature = parent == "signed" && part.subtype.ends_with("-signature");
             let is_inline = has_html
