@@ -1,6 +1,6 @@
 //! Recognises private messages, which are hidden from other users of their mailbox.
 
-use crate::{BodyPart, Header, MessageStructure};
+use crate::{BodyPart, Header, MessageStructure, tnef::Tnef};
 
 /// The field that marks a scheduling message as private, if only the recipient's calendar says that
 /// its event is private.
@@ -18,6 +18,7 @@ pub fn has_private_header(message: &[u8]) -> bool {
 /// Returns whether [`is_private`] depends on more than the header of a message with this root part.
 pub fn may_have_private_part(part: &BodyPart) -> bool {
     is_calendar(part)
+        || is_tnef(part)
         || is_returned_header(part)
         || part.message.is_some()
         || part.children.iter().any(may_have_private_part)
@@ -33,6 +34,9 @@ fn has_private_part(part: &BodyPart, message: &[u8]) -> bool {
     if is_calendar(part) {
         return has_private_class(&part.content(message));
     }
+    if is_tnef(part) {
+        return Tnef::parse(&part.content(message)).is_some_and(|tnef| tnef.is_private);
+    }
     let has_header = part.message.is_some() || is_returned_header(part);
     let attached = part.message.iter().map(|attached| &attached.root);
     (has_header && has_private_header(&part.content(message)))
@@ -41,6 +45,10 @@ fn has_private_part(part: &BodyPart, message: &[u8]) -> bool {
 
 fn is_calendar(part: &BodyPart) -> bool {
     matches!((&*part.kind, &*part.subtype), ("text", "calendar") | ("application", "ics"))
+}
+
+fn is_tnef(part: &BodyPart) -> bool {
+    matches!((&*part.kind, &*part.subtype), ("application", "ms-tnef" | "vnd.ms-tnef"))
 }
 
 fn is_returned_header(part: &BodyPart) -> bool {
@@ -60,12 +68,36 @@ fn has_private_class(calendar: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tnef::testing;
 
     fn with_part(media_type: &str, content: &str) -> String {
         format!(
             "Content-Type: multipart/mixed; boundary=b\n\n--b\n\ntext\n--b\n\
              Content-Type: {media_type}\n\n{content}\n--b--\n"
         )
+    }
+
+    #[test]
+    fn winmail_dat_makes_a_message_private() {
+        let header = b"Content-Type: application/ms-tnef\r\n\r\n";
+        let sensitivity = |value: u8| vec![3, 0, 0x36, 0, value, 0, 0, 0];
+        let private = |value: u8| {
+            [vec![0x0b, 0, 0, 0x80], vec![0; 20], vec![0x06, 0x85, 0, 0, value, 0, 0, 0]].concat()
+        };
+        for (property, expected) in [
+            (sensitivity(1), false),
+            (sensitivity(2), true),
+            (sensitivity(3), false),
+            (private(0), false),
+            (private(1), true),
+        ] {
+            let stream = testing::stream(&[testing::message(&[property])]);
+            let message = [header.as_slice(), stream.as_slice()].concat();
+            assert!(may_have_private_part(&MessageStructure::parse(&message).root));
+            assert_eq!(is_private(&message), expected, "{stream:?}");
+            // Unpacking must keep the file that states the privacy.
+            assert_eq!(Tnef::parse(&stream).unwrap().has_only_files_and_body(), !expected);
+        }
     }
 
     #[test]

@@ -20,16 +20,21 @@ pub(super) const ATT_ATTACHMENT: u32 = 0x0006_9005;
 
 /// Property ids (MS-OXPROPS).
 const MESSAGE_CLASS: u32 = 0x001a;
+const SENSITIVITY: u32 = 0x0036;
 const BODY: u32 = 0x1000;
 const RTF_COMPRESSED: u32 = 0x1009;
 const HTML: u32 = 0x1013;
 const INTERNET_CODEPAGE: u32 = 0x3fde;
+const PRIVATE: u32 = 0x8506;
 const VOTING_BUTTONS: u32 = 0x8520;
 const ATTACH_DATA: u32 = 0x3701;
 const ATTACH_METHOD: u32 = 0x3705;
 const ATTACH_LONG_FILENAME: u32 = 0x3707;
 const ATTACH_MIME_TAG: u32 = 0x370e;
 const ATTACH_CONTENT_ID: u32 = 0x3712;
+
+/// The value of [`SENSITIVITY`] for a private item (MS-OXCMSG §2.2.1.13).
+const SENSITIVITY_PRIVATE: u32 = 2;
 
 pub(super) const SIGNATURE: &[u8] = &[0x78, 0x9f, 0x3e, 0x22];
 /// The maximum number of attachments that are read from one stream.
@@ -43,6 +48,8 @@ pub struct Tnef<'a> {
     pub attachments: Vec<TnefAttachment<'a>>,
     /// The stream is malformed or exceeds a limit, so that its end was not read.
     pub is_truncated: bool,
+    /// The sender has marked the message or meeting as private.
+    pub is_private: bool,
     /// The stream has a wrong checksum, a malformed property list or voting buttons.
     has_unread_data: bool,
     /// The message class, in lower case.
@@ -96,6 +103,7 @@ impl<'a> Tnef<'a> {
         let mut tnef = Self {
             attachments: Vec::new(),
             is_truncated: false,
+            is_private: false,
             has_unread_data: false,
             class: String::new(),
             encoding: WINDOWS_1252,
@@ -111,11 +119,11 @@ impl<'a> Tnef<'a> {
     }
 
     /// Returns whether the stream is an ordinary message that consists only of files and a body.
-    /// Meeting requests, tasks and damaged streams, for example, do not.
+    /// Meeting requests, tasks, private messages and damaged streams, for example, do not.
     pub fn has_only_files_and_body(&self) -> bool {
         let is_file = |file: &TnefAttachment<'_>| file.content.is_some() && !file.is_object;
         matches!(self.class.as_str(), "" | "ipm.note" | "ipm.microsoft mail.note")
-            && !(self.is_truncated || self.has_unread_data)
+            && !(self.is_truncated || self.has_unread_data || self.is_private)
             && self.attachments.iter().all(is_file)
     }
 
@@ -199,6 +207,8 @@ impl<'a> Tnef<'a> {
             HTML => self.html = Some(property),
             RTF_COMPRESSED => self.rtf = Some(property.value),
             INTERNET_CODEPAGE => self.html_encoding = code_page(property.value),
+            SENSITIVITY => self.is_private |= property.integer() == Some(SENSITIVITY_PRIVATE),
+            PRIVATE => self.is_private |= property.value.first().is_some_and(|byte| *byte != 0),
             VOTING_BUTTONS => self.has_unread_data = true,
             _ => {}
         }
