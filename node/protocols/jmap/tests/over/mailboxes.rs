@@ -327,6 +327,10 @@ async fn private_emails_are_absent_until_the_owner_permits_them() {
         }
     }
     let all = anna.call("Email/query", json!({})).await["ids"].take();
+    for id in all.as_array().unwrap() {
+        let email = anna.get_email(id.as_str().unwrap(), &["isPrivate"]).await;
+        assert_eq!(email["isPrivate"], *id != open[0], "{id}");
+    }
     let found = shared("Email/get", json!({ "ids": all })).await;
     assert_eq!(found["notFound"].as_array().unwrap().len(), 2);
     assert_eq!(shared("Thread/get", json!({})).await["list"][0]["emailIds"], open);

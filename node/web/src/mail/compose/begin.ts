@@ -25,17 +25,15 @@ interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Addres
   mailboxIds: Record<string, boolean>;
   keywords: Record<string, boolean>;
   quotedHtml?: string;
+  isPrivate?: boolean;
   displayedBlobId?: string | null;
   "header:Delivered-To:asText": string | null;
   "header:Importance:asText": string | null;
-  "header:Sensitivity:asText": string | null;
-  "header:X-Posthouse-Private:asText": string | null;
   "header:Disposition-Notification-To:asText": string | null;
 }
 
 const PROPERTIES = ("blobId size from to cc bcc replyTo messageId inReplyTo references subject sentAt receivedAt keywords attachments textBody htmlBody bodyValues " +
-  "header:Sensitivity:asText header:X-Posthouse-Private:asText " +
-  "mailboxIds displayedBlobId header:Delivered-To:asText header:Importance:asText header:Disposition-Notification-To:asText").split(" ");
+  "isPrivate mailboxIds displayedBlobId header:Delivered-To:asText header:Importance:asText header:Disposition-Notification-To:asText").split(" ");
 
 /** A draft, and the bytes of its pieces that had to be fetched. */
 export type Begun = [Draft, Map<string, Blob>];
@@ -59,7 +57,7 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
   const own = [identity, ...mailbox, ...all.filter(({ isOwn }) => isOwn)];
   const isInSent = Object.keys(source.mailboxIds).some((id) => accountOf(accountId).folder(id)?.role === "sent");
   const draft = isDraft ? reopened(source, identity) : isEdited ? copyOf(source, identity) : answer(wish.kind, source, identity, own, isInSent);
-  if (/private/i.test(source["header:Sensitivity:asText"] ?? "") || source["header:X-Posthouse-Private:asText"]) draft.isPrivate = true;
+  if (source.isPrivate) draft.isPrivate = true;
   if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId, firstId: wish.emailId });
   if (!state) draft.answers = { accountId, emailId: wish.emailId };
   if (wish.kind === "attach" && source.bcc?.length) notify({ text: t("The attached message shows its Bcc recipients to everyone who receives it.") });
@@ -80,7 +78,7 @@ async function asKept({ accountId, emailId }: { accountId: string; emailId: stri
   const details = queries.getQueryData<Details>(["email-details", accountId, emailId]);
   if (!header || !details) throw error;
   const view = await globalThis.caches?.match(viewAddress(accountId, emailId), { ignoreSearch: true });
-  const source = { ...header, replyTo: details.replyTo, attachments: [], htmlBody: [], quotedHtml: (await view?.text()) ?? "" };
+  const source = { ...header, replyTo: details.replyTo, isPrivate: details.isPrivate, attachments: [], htmlBody: [], quotedHtml: (await view?.text()) ?? "" };
   return { accountId, state: "", list: [source as unknown as Source], notFound: [] };
 }
 

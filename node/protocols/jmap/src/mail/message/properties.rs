@@ -7,7 +7,7 @@ use std::{
 
 use posthouse_filter::verdict_header::{SenderTrust, StoredVerdict};
 use posthouse_groupware::Calendar;
-use posthouse_mime::{BodyPart, Header, MailEnvelope};
+use posthouse_mime::{BodyPart, Header, MailEnvelope, privacy::is_private};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -47,11 +47,12 @@ const SUMMARY_PROPERTIES: [&str; 10] = [
 /// The remaining properties that are returned by default.
 const OTHER_DEFAULT_PROPERTIES: [&str; 7] =
     ["references", "sender", "replyTo", "bodyValues", "textBody", "htmlBody", "attachments"];
-const OPTIONAL_PROPERTIES: [&str; 8] = [
+const OPTIONAL_PROPERTIES: [&str; 9] = [
     "headers",
     "bodyStructure",
     "trust",
     "rating",
+    "isPrivate",
     "remotePictures",
     "invitation",
     "files",
@@ -265,6 +266,7 @@ impl<'a> EmailPropertyBuilder<'a> {
             "preview" => {
                 json!(view::single_line_text(self.message).chars().take(256).collect::<String>())
             }
+            "isPrivate" => json!(is_private(&self.message.bytes)),
             "trust" => sender_trust(&header),
             "rating" => {
                 StoredVerdict::from_header(&header).map_or(Value::Null, |found| spam_score(&found))

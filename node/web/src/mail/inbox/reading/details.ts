@@ -33,9 +33,10 @@ export interface Details extends Content {
   "header:List-Id:asText"?: string | null;
   "header:Disposition-Notification-To:asAddresses"?: Address[] | null;
   oneClickUnsubscribe?: string | null;
+  isPrivate?: boolean;
 }
 export const DETAILS = [
-  "sender", "replyTo", "bcc", "files", "smimeSignature", "trust", "rating", "remotePictures", "invitation",
+  "sender", "replyTo", "bcc", "files", "smimeSignature", "trust", "rating", "remotePictures", "invitation", "isPrivate",
   "header:Content-Type:asText", "header:Importance:asText", "header:X-Priority:asText", "header:List-Unsubscribe:asURLs",
   "blobId", "oneClickUnsubscribe", "header:List-Id:asText", "header:Disposition-Notification-To:asAddresses",
 ];
