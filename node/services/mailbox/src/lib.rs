@@ -26,6 +26,7 @@ mod view;
 mod writer;
 
 pub use access_update::{AccessError, AccessUpdate};
+pub use activity_log::PRIVATE_SUBJECT;
 pub use backend::MailboxBackend;
 pub use error::MailboxError;
 pub use folder_name::{ancestors, is_descendant};

@@ -42,6 +42,13 @@ async fn delegate_sends_as_owner_and_owner_gets_a_sent_copy() {
         audit_log[0].contains("anna@example.test") && audit_log[0].contains("Sent\r\n- offer"),
         "{audit_log:?}"
     );
+    let private = format!("Sensitivity: Private\r\n{from_ben}");
+    let sent = client.mail("ben@example.test", &["anna@example.test"], &private).await;
+    assert!(sent.starts_with("250"), "{sent}");
+    site.wait_for_spool(|spool| spool.is_empty()).await;
+    site.settle().await;
+    let audit_log = site.folder("ben", SharedMailboxAuditEntry::FOLDER).await;
+    assert!(audit_log[1].contains("Sent\r\n- (subject withheld)"), "{audit_log:?}");
 
     site.change(Delegate { owner: ben, delegate: anna }.set(false)).await;
     assert!(client.command("MAIL FROM:<ben@example.test>").await.starts_with("55"));

@@ -1,16 +1,20 @@
 //! Writes the activity log of a shared mailbox.
 
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use posthouse_directory::Actor;
 use posthouse_store::{
-    Folder, Item, ItemParts, MessageStructure, SharedMailboxAuditEntry, Uid, UidSet,
+    Email, Folder, FolderId, Item, ItemParts, MessageStructure, SharedMailboxAuditEntry, Uid,
+    UidSet,
 };
 
 use super::MailboxWriter;
 use crate::{
     MailboxBackend,
-    activity_log::{self, ActivityLogAction},
+    activity_log::{self, ActivityLogAction, PRIVATE_SUBJECT},
     error::Result,
 };
 
@@ -21,6 +25,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) struct Sample {
     requested: UidSet,
     found: Vec<Item>,
+    non_private: BTreeSet<Uid>,
 }
 
 impl Sample {
@@ -29,7 +34,14 @@ impl Sample {
     fn entry(&self, action: ActivityLogAction<'_>, affected: &UidSet) -> SharedMailboxAuditEntry {
         let is_new =
             |item: &&Item| affected.contains(item.uid) && !action.is_flagged_in(&item.flags);
-        let subjects: Vec<_> = self.found.iter().filter(is_new).map(subject_of).collect();
+        let subject = |item: &Item| {
+            if self.non_private.contains(&item.uid) {
+                subject_of(item)
+            } else {
+                PRIVATE_SUBJECT.to_owned()
+            }
+        };
+        let subjects: Vec<_> = self.found.iter().filter(is_new).map(subject).collect();
         let count = subjects.len() as u64 + affected.minus(&self.requested).count();
         SharedMailboxAuditEntry { subjects, count, ..action.entry() }
     }
@@ -51,7 +63,37 @@ impl MailboxWriter<'_> {
             UidSet::from_uids(uids.iter().copied().take(SharedMailboxAuditEntry::MAX_SUBJECTS));
         let parts = ItemParts { structure: true };
         let found = self.client().items(folder.id, requested.clone(), parts).await?;
-        Ok(Some(Sample { requested, found }))
+        let non_private = self.non_private(folder.id, requested.clone()).await;
+        Ok(Some(Sample { requested, found, non_private }))
+    }
+
+    /// Replaces the subjects of private emails before an entry lists them.
+    pub(super) async fn withhold_private_subjects(&self, emails: &mut [Email]) {
+        let mut by_folder: BTreeMap<FolderId, BTreeSet<Uid>> = BTreeMap::new();
+        for email in &*emails {
+            by_folder.entry(email.folder).or_default().insert(email.uid);
+        }
+        for (folder, uids) in by_folder {
+            let non_private = self.non_private(folder, UidSet::from_uids(uids)).await;
+            for email in &mut *emails {
+                if email.folder == folder
+                    && !non_private.contains(&email.uid)
+                    && let Some(structure) = &mut email.structure
+                {
+                    structure.envelope.subject = Some(PRIVATE_SUBJECT.to_owned());
+                }
+            }
+        }
+    }
+
+    /// Returns the messages that are known not to be private. The result is empty if the store does
+    /// not answer in time, because classifying a large folder must not make an action fail.
+    async fn non_private(&self, folder: FolderId, uids: UidSet) -> BTreeSet<Uid> {
+        let MailboxBackend::Node { stores, .. } = self.backend else { return BTreeSet::new() };
+        let stores = stores.with_timeout(WRITE_TIMEOUT);
+        let client = stores.mailbox(self.view.mailbox()).hiding_private(true);
+        let items = client.items(folder, uids, ItemParts::default()).await.unwrap_or_default();
+        items.iter().map(|item| item.uid).collect()
     }
 
     pub(super) async fn record_messages(

@@ -39,6 +39,7 @@ impl MailboxWriter<'_> {
                 let ids = edits.iter().map(|(id, _)| *id).collect();
                 logged = emails.get(ids, true).await?.value;
                 logged.retain(|email| rights.is_logged(email.folder));
+                self.withhold_private_subjects(&mut logged).await;
             }
             let edited = emails.edit(edits.to_vec(), if_in_state, rights.email_rights()).await?;
             for entry in activity_log::entries_for_edits(&logged, edits, &edited.value) {

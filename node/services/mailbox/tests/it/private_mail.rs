@@ -119,3 +119,22 @@ async fn draft_that_becomes_private_is_not_found_by_its_first_uid() {
         assert_eq!(drafts[0].1.is_none(), hides);
     }
 }
+
+#[tokio::test]
+async fn activity_log_withholds_private_subjects() {
+    let test = Fixture::start(AccountState::SHARED).await;
+    let items = [OPEN, PRIVATE, OPEN, PRIVATE].map(|text| item(text, 0));
+    let folder = add(&test, "INBOX", items.into()).await;
+    let view = test.owner_view(test.team);
+    let writer = test.writer(&view);
+    for uid in [1, 2] {
+        writer.delete_messages(&folder, &[uid]).await.unwrap();
+    }
+    let rights = FolderRights::load(&view, &test.node.stores).await.unwrap();
+    let emails = test.node.stores.emails(view.mailbox(), FolderScope::All);
+    for uid in [3, 4] {
+        let id = emails.get_by_uid(folder.id, vec![uid]).await.unwrap().value[0].id;
+        writer.edit_emails(&rights, &[(id, EmailEdit::Destroy)], None).await.unwrap();
+    }
+    assert_eq!(test.activity_log().await, ["Deleted: x", "Deleted: (subject withheld)"].repeat(2));
+}

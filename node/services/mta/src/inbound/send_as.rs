@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use posthouse_directory::{Account, AccountId};
-use posthouse_mime::{Header, MailAddress, parse_addresses};
+use posthouse_mailbox::PRIVATE_SUBJECT;
+use posthouse_mime::{Header, MailAddress, parse_addresses, privacy::is_private};
 use posthouse_smtp_proto::{Rejection, Reply};
 use posthouse_store::{MailboxId, RelayRecipient, Request, SharedMailboxAuditEntry};
 
@@ -85,12 +86,16 @@ impl Mta {
         };
         let is_shared = self.directory.account(mailbox).is_some_and(|one| one.is_shared_mailbox());
         let person = self.directory.account(person).filter(|_| is_shared)?;
-        let header = Header::parse(message);
+        let subject = if is_private(message) {
+            Some(PRIVATE_SUBJECT.to_owned())
+        } else {
+            Header::parse(message).subject()
+        };
         let audit_entry = SharedMailboxAuditEntry {
             name: person.display_name_or_login().to_owned(),
             address: self.directory.address_of(&person).unwrap_or_default(),
             what: "Sent".to_owned(),
-            subjects: header.subject().into_iter().collect(),
+            subjects: subject.into_iter().collect(),
             count: 1,
         };
         Some((MailboxId(mailbox.0), audit_entry))
