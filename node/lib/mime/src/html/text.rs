@@ -125,8 +125,11 @@ impl Converter {
         if let Some(link) = self.link.take()
             && !shows_target(&self.text[link.start..], &link.target)
         {
+            // A label that is a block has already ended its line.
+            let label = self.text[link.start..].trim_end_matches('\n');
+            let line_breaks = self.text.split_off(link.start + label.len());
             let opening = if self.is_within_line() { " <" } else { "<" };
-            self.text.extend([opening, link.target.as_str(), ">"]);
+            self.text.extend([opening, link.target.as_str(), ">", line_breaks.as_str()]);
         }
     }
 }
