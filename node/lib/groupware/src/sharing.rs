@@ -39,10 +39,11 @@ const DISCLOSED_PROPERTIES: [&str; 20] = [
 /// Returns whether an object is private. One private instance makes the whole object private,
 /// because the other instances would reveal its content.
 pub fn is_private(calendar: &Calendar<'_>) -> bool {
-    let has_private_class = |item: Component<'_>| {
-        ["PRIVATE", "CONFIDENTIAL"].iter().any(|class| item.has_value("CLASS", class))
-    };
     calendar.items().any(has_private_class)
+}
+
+pub(crate) fn has_private_class(item: Component<'_>) -> bool {
+    ["PRIVATE", "CONFIDENTIAL"].iter().any(|class| item.has_value("CLASS", class))
 }
 
 /// Returns an object for a user who may not read private events. A private object keeps only its

@@ -44,7 +44,11 @@ fn has_private_part(part: &BodyPart, message: &[u8]) -> bool {
 }
 
 fn is_calendar(part: &BodyPart) -> bool {
-    matches!((&*part.kind, &*part.subtype), ("text", "calendar") | ("application", "ics"))
+    matches!(
+        (&*part.kind, &*part.subtype),
+        ("text", "calendar" | "x-vcalendar") | ("application", "ics")
+    ) || (part.subtype == "octet-stream"
+        && part.file_name().is_some_and(|name| name.to_ascii_lowercase().ends_with(".ics")))
 }
 
 fn is_tnef(part: &BodyPart) -> bool {
@@ -112,6 +116,9 @@ mod tests {
             ("Subject: Private\n\nSensitivity: Private\nCLASS:PRIVATE".to_owned(), false),
             (with_part("text/calendar", "UID:1\nCLASS:PRIVATE"), true),
             (with_part("Text/Calendar", "class;x=\"a:b\":Confi\n dential"), true),
+            (with_part("text/x-vcalendar", "CLASS:PRIVATE"), true),
+            (with_part("application/octet-stream; name=a.ICS", "CLASS:PRIVATE"), true),
+            (with_part("application/octet-stream; name=a.txt", "CLASS:PRIVATE"), false),
             (with_part(base64, "Q0xBU1M6UFJJVkFURQ=="), true),
             (with_part("text/calendar", "CLASS:PUBLIC\nSUMMARY:a\n CLASS:PRIVATE"), false),
             (with_part("text/rfc822-headers", "Subject: x\nSensitivity: Private\n\n"), true),

@@ -10,7 +10,7 @@ use ical::tree::{
     wire::IcalWire,
 };
 
-use super::{CalendarOwner, ItipMethod};
+use super::{CalendarOwner, ItipMethod, personal::keep_private};
 use crate::{
     calendar::{Calendar, MAX_COMPONENTS},
     calendar_user,
@@ -81,6 +81,7 @@ pub(super) fn build_object<'c>(
     }
     tree.items.extend(parts.into_iter().map(|part| IcalItem::Component(Box::new(part))));
     zones.add_missing_vtimezones(&mut tree, now);
+    keep_private(&mut tree, calendar);
     normalise_lines(&mut tree);
     tree.to_bytes()
 }

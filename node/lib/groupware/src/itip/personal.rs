@@ -13,7 +13,7 @@ use crate::{
     calendar::{Calendar, MAX_COMPONENTS},
     content_line::{Component, EditProperties, Property},
     recurrence::RecurrenceSet,
-    sharing::is_private,
+    sharing::{has_private_class, is_private},
 };
 
 /// Name prefixes of the properties that the attendee controls.
@@ -193,14 +193,15 @@ pub(super) fn stays_declined(
         || (!stored.is_moved(item) && item.sequence <= sequence)
 }
 
-/// Keeps a private object private when an update removes the only override that carried the CLASS.
-pub(super) fn keep_private(new: &mut Calendar<'_>, stored: &Meeting<'_>) {
-    if is_private(new) || !is_private(stored.calendar) {
+/// Keeps an update or an excerpt of a private object private, if it lacks the components that
+/// carry the CLASS.
+pub(super) fn keep_private(new: &mut IcalCst<'_>, stored: &Calendar<'_>) {
+    if Component(new).components().any(has_private_class) || !is_private(stored) {
         return;
     }
-    let strictest = stored.calendar.items().max_by_key(|part| strictness(*part));
+    let strictest = stored.items().max_by_key(|part| strictness(*part));
     let Some(strictest) = strictest else { return };
-    for item in &mut new.tree.items {
+    for item in &mut new.items {
         if let IcalItem::Component(part) = item
             && !Component(part).is("VTIMEZONE")
         {

@@ -336,7 +336,7 @@ fn replace_series<'c>(
     let overrides = overrides.into_iter().map(|part| IcalItem::Component(Box::new(part)));
     new.tree.items.extend(overrides);
     state::set_attendee_exdates(&mut new, Some(series.part), &exdates, owner.zones);
-    personal::keep_private(&mut new, stored);
+    personal::keep_private(&mut new.tree, stored.calendar);
     finalise(new, message, Some(stored), owner)
 }
 
