@@ -2,7 +2,7 @@
 
 use posthouse_cluster::Timestamp;
 
-use crate::{AccountId, Directory};
+use crate::{AccountId, Directory, former_address::is_placeholder};
 
 impl Directory {
     /// Returns whether [`Self::updated_address`] can change any address.
@@ -16,6 +16,12 @@ impl Directory {
     pub fn updated_address(&self, address: &str, stored: Timestamp) -> Option<String> {
         let now = self.inner.environment.clock.now();
         self.read(|index| index.updated_address(address, stored, now))
+    }
+
+    /// Returns whether an address is known to stand for an account that has been removed.
+    pub fn names_removed_account(&self, address: &str) -> bool {
+        let last_owner = self.past_and_present_owners(address).pop();
+        is_placeholder(address) || last_owner.is_some_and(|id| self.account(id).is_none())
     }
 
     /// Returns the accounts that have or had exactly this address, including removed ones.

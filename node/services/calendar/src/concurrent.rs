@@ -104,8 +104,12 @@ impl CalendarService {
             let versions = history.get(index..).unwrap_or_default();
             let Some(version) = self.rebuild_copy(view, versions, copy).await? else { continue };
             let base = text_of(&version);
-            match Box::pin(edit(version)).await {
-                Ok(content) => applied.push(self.measure(view, base, content).await?),
+            match Box::pin(edit(version.clone())).await {
+                Ok(mut content) => {
+                    let readdressed = self.readdress_edit(Some(&version), &content.text).await?;
+                    content.text = readdressed.unwrap_or(content.text);
+                    applied.push(self.measure(view, base, content).await?);
+                }
                 Err(error) => failure = failure.or(Some(error)),
             }
         }
@@ -178,6 +182,24 @@ impl CalendarService {
             object.content = Some(merged.text.into());
         }
         Ok(Some(object))
+    }
+
+    /// Returns the version of a meeting before its latest replies, if its participants may have had
+    /// other addresses then. A client can save an edit of that version without a conflict.
+    pub(crate) async fn version_before_replies(
+        &self,
+        view: &CollectionView,
+        current: Option<&Object>,
+    ) -> Result<Option<Object>, CalendarError> {
+        let current = current.filter(|object| object.row.schedule < object.row.modseq);
+        let Some(current) = current.filter(|_| self.directory.has_former_addresses()) else {
+            return Ok(None);
+        };
+        let history = self.history(view, current).await?;
+        match history.iter().find(|version| version.row.schedule == current.row.schedule) {
+            Some(version) => self.load_version(view, version).await,
+            None => Ok(None),
+        }
     }
 
     async fn measure(

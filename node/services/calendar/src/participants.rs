@@ -2,13 +2,18 @@
 //! whenever they are read, and the next write saves them. See
 //! `docs/decisions/0046-references-follow-accounts.md`.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
-use posthouse_cluster::Environment;
+use posthouse_cluster::{Environment, Timestamp};
 use posthouse_directory::Directory;
 use posthouse_groupware::{Calendar, itip};
 use posthouse_store::{Object, ObjectKind};
 
-use crate::{CalendarError, CalendarService, MAX_INLINE_BYTES, workers::WorkerPermits};
+use crate::{
+    CalendarError, CalendarService, MAX_INLINE_BYTES, are_cheap, is_cheap_data,
+    workers::WorkerPermits,
+};
 
 fn event_text(object: &Object) -> Option<&[u8]> {
     object.content.as_deref().filter(|_| object.row.facts.kind == ObjectKind::Event)
@@ -69,16 +74,42 @@ impl CalendarService {
         with_current_addresses(&self.directory, &self.env, &self.state.workers, objects).await
     }
 
+    /// Updates the participants of an iTIP message that was delivered at the time `received`.
+    pub async fn readdress_message(
+        self: &Arc<Self>,
+        text: Bytes,
+        received: Timestamp,
+    ) -> Result<Bytes, CalendarError> {
+        if !self.directory.has_former_addresses() {
+            return Ok(text);
+        }
+        let is_cheap = is_cheap_data(&text);
+        let update = move |service: &Self| {
+            let current = |address: &str| service.directory.updated_address(address, received);
+            Ok(replace(&text, current).unwrap_or(text))
+        };
+        self.compute(is_cheap, update).await
+    }
+
     /// Updates the participants of an event from a client, which may have fetched `before` while it
     /// still had the old addresses. Returns `None` if nothing changes.
-    pub(crate) fn update_sent_addresses(
-        &self,
+    pub(crate) async fn readdress_edit(
+        self: &Arc<Self>,
         before: Option<&Object>,
-        sent: &[u8],
-    ) -> Option<Bytes> {
+        sent: &Bytes,
+    ) -> Result<Option<Bytes>, CalendarError> {
         if !self.directory.has_former_addresses() {
-            return None;
+            return Ok(None);
         }
+        let is_cheap = is_cheap_data(sent) && are_cheap(before);
+        let before = before.cloned();
+        let sent = sent.clone();
+        let update =
+            move |service: &Self| Ok(service.update_sent_addresses(before.as_ref(), &sent));
+        self.compute(is_cheap, update).await
+    }
+
+    fn update_sent_addresses(&self, before: Option<&Object>, sent: &[u8]) -> Option<Bytes> {
         let now = self.env.clock.now();
         let mut stored = now;
         // The current participants that the client does not list.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use posthouse_directory::Directory;
+use posthouse_directory::{AddressHistory, Directory};
 use posthouse_groupware::{
     Calendar,
     booking::{self, BookingDecision, Room},
@@ -16,13 +16,15 @@ use posthouse_store::{
 
 use crate::{CalendarError, CalendarService, CollectionView, folders::is_resource};
 
-/// Returns whether the organizer of a booking is a local address that does not exist any more.
-/// Resources ignore such bookings.
+/// Returns whether the organizer of a booking has been removed. Resources ignore such bookings.
+/// An unknown address is no proof of that, because it may have been an alias.
 pub fn is_orphaned_booking(directory: &Directory, booked: &Calendar<'_>) -> bool {
     let organizer = booked.items().find_map(|item| email_address(item.property("ORGANIZER")?));
     organizer.is_some_and(|organizer| {
         let host = organizer.rsplit_once('@').map_or("", |(_, host)| host);
-        directory.domain_by_name(host).is_some()
+        let has_history = directory.supports_level(AddressHistory::LEVEL);
+        (!has_history || directory.names_removed_account(&organizer))
+            && directory.domain_by_name(host).is_some()
             && directory.address_owner(&organizer).is_none()
             && directory.resolve(&organizer).targets.is_empty()
     })

@@ -102,6 +102,13 @@ impl CalendarService {
         };
         let is_restored = restored.is_some();
         let text = restored.unwrap_or(text);
+        let base = self.version_before_replies(view, existing.as_ref()).await?;
+        let readdressed = self.readdress_edit(base.as_ref().or(existing.as_ref()), &text).await?;
+        let is_readdressed = readdressed.is_some();
+        let text = readdressed.unwrap_or(text);
+        // The device must receive the new address. In its next edit, the former one would name the
+        // account that has it now.
+        let device = device.filter(|_| !is_readdressed);
         let is_cheap = is_cheap_data(&text) && are_cheap(&existing);
         let (actor, target) = (viewer.clone(), view.clone());
         let prepare = move |service: &Self| match target.is_address_book() {
@@ -109,7 +116,7 @@ impl CalendarService {
             false => service.prepare_event(&actor, &target, existing.as_ref(), text, agent),
         };
         let mut prepared = self.compute(is_cheap, prepare).await?;
-        prepared.is_rewritten |= is_restored;
+        prepared.is_rewritten |= is_restored || is_readdressed;
         check_delegate(view, &prepared.mail)?;
         if self.is_resource_calendar(view) {
             precondition = self.booking_precondition(view, name, replaced).await?;
@@ -283,9 +290,6 @@ impl CalendarService {
         let zones = self.time_zones(view);
         let old = before.and_then(|object| object.content.as_deref());
         let old = old.and_then(|old| Calendar::parse(old).ok());
-        let readdressed = self.update_sent_addresses(before, &sent);
-        let is_readdressed = readdressed.is_some();
-        let sent = readdressed.unwrap_or(sent);
         let mut new = Calendar::parse(&sent)?;
         let has_duplicates = new.remove_duplicates();
         let other = match (view.manages_alarms(), &old) {
@@ -322,7 +326,7 @@ impl CalendarService {
         }
         let other = scheduled.replacement.map(Bytes::from).or_else(|| other.clone());
         Ok(PreparedPut {
-            is_rewritten: is_readdressed || other.is_some(),
+            is_rewritten: other.is_some(),
             text: other.unwrap_or_else(|| sent.clone()),
             facts: found,
             keeps_schedule_tag: scheduled.only_replies,

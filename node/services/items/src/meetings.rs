@@ -12,7 +12,7 @@ use posthouse_exchange::{
 };
 use posthouse_groupware::{Calendar, attachment::calendar_with_files, itip::ParticipationStatus};
 use posthouse_mailbox::MailboxView;
-use posthouse_store::{FolderUse, Object, ObjectId, ObjectSelector, Uid};
+use posthouse_store::{FolderUse, Item, Object, ObjectId, ObjectSelector, Uid};
 
 use crate::{
     Class, ItemError, ItemSession, MailFolder, ObjectFolder, Result, mail, objects::OwnerContext,
@@ -179,19 +179,27 @@ fn open_mailbox(session: &ItemSession, owner: AccountId) -> Result<MailboxView> 
     }
 }
 
+/// Returns the iTIP text of a message with the present addresses of its participants.
+pub async fn readdressed(session: &ItemSession, message: &Item, itip: String) -> Result<String> {
+    let text = session.service.calendar.readdress_message(itip.into(), message.received).await?;
+    Ok(String::from_utf8_lossy(&text).into_owned())
+}
+
 /// Finds the meeting in the calendars of the invitation's addressee.
 async fn find_by_invitation(
     session: &ItemSession,
     folder: &MailFolder,
     uid: Uid,
 ) -> Result<Target> {
-    let message = mail::read(session, folder, &folder.item(session, uid).await?).await?;
+    let item = folder.item(session, uid).await?;
+    let message = mail::read(session, folder, &item).await?;
     let read = move |_: &_| {
         let text = calendar_with_files(&message).ok_or(ItemError::NoSuchItem)?;
         let uid = Calendar::parse(text.as_bytes()).ok().and_then(|calendar| calendar.uid());
         Ok::<_, ItemError>((uid.ok_or(ItemError::NoSuchItem)?, text))
     };
     let (uid, text) = session.service.calendar.compute(false, read).await?;
+    let text = readdressed(session, &item, text).await?;
     let mailbox = open_mailbox(session, addressee(session, folder, &text).await?.id)?;
     let invitation = Some(text);
     let mut calendars = session.object_folders(&mailbox).await?;

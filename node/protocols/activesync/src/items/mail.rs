@@ -40,7 +40,10 @@ pub(crate) async fn render(
         false => None,
     };
     let meeting = match calendar {
-        Some(text) => Box::pin(meeting_request::describe(session, folder, &text)).await,
+        Some(text) => {
+            let text = posthouse_items::meetings::readdressed(session, item, text).await?;
+            Box::pin(meeting_request::describe(session, folder, &text)).await
+        }
         None => None,
     };
     let context = render::Context {

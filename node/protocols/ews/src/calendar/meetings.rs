@@ -161,6 +161,7 @@ pub(crate) async fn describe_meeting(
     shape: &Shape,
     mut element: Xml,
 ) -> Result<Xml> {
+    let itip = meetings::readdressed(session, &item.item, itip).await?;
     let owner = meetings::displayed_addressee(session, &item.folder, &itip).await;
     let Some(Described { message, sequence, mut fields }) =
         describe(session, owner.id, itip).await?
@@ -315,6 +316,7 @@ async fn remove_cancelled(session: &Session, target: &Item) -> Result<()> {
             let bytes = mail::read(session, &item.folder, &item.item).await?;
             let itip = mail::compute(session, &bytes, calendar_text).await?;
             let itip = itip.ok_or(INVALID_REFERENCE)?;
+            let itip = meetings::readdressed(session, &item.item, itip).await?;
             let owner = meetings::addressee(session, &item.folder, &itip).await?.id;
             let mailbox = session.mailbox(owner).ok_or(Error::DENIED)?;
             let described = describe(session, owner, itip).await?;

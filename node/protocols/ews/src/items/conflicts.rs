@@ -56,9 +56,11 @@ pub(super) async fn edited_object(
 }
 
 /// Returns whether an edit may include properties that the user has not changed. A client that sets
-/// a single property, or appends to one, sends only its changes.
+/// a single value, or appends to a list, sends only its changes.
 fn may_repeat_values(edit: &Edit<'_>) -> bool {
-    edit.fields.len() > 1 && !edit.fields.iter().any(|field| field.appends)
+    let lists = ["RequiredAttendees", "OptionalAttendees", "Resources"];
+    let sets_attendees = lists.iter().any(|name| edit.field(name).is_some());
+    (edit.fields.len() > 1 || sets_attendees) && !edit.fields.iter().any(|field| field.appends)
 }
 
 async fn apply_edit(

@@ -53,13 +53,16 @@ pub(crate) async fn read(
 }
 
 /// Returns a blob in iCalendar format. If it is a part of a message, it includes the other parts
-/// to which it refers.
+/// to which it refers, and its participants have their present addresses.
 pub(super) async fn read_calendar(
     mail: &MailAccount,
     id: &str,
 ) -> Result<Option<Bytes>, MethodError> {
-    let Some(text) = blobs::read(mail, id).await? else { return Ok(None) };
+    let Some(mut text) = blobs::read(mail, id).await? else { return Ok(None) };
     let Some((parent, _)) = id.rsplit_once('-') else { return Ok(Some(text)) };
+    if let Some(email) = blobs::email_of(mail, id).await? {
+        text = mail.context.calendar_service.readdress_message(text, email.received).await?;
+    }
     let message = blobs::read(mail, parent).await?.unwrap_or_default();
     let embed = move |_: &CalendarService| {
         Ok::<_, MethodError>(Some(embed_parts(&text, &message).map_or(text, Bytes::from)))

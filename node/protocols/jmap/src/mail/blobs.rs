@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::body::Bytes;
-use posthouse_store::{BodyHash, CallError, EmailId, FolderScope};
+use posthouse_store::{BodyHash, CallError, Email, EmailId, FolderScope};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -50,7 +50,7 @@ pub(crate) async fn read(mail: &MailAccount, id: &str) -> Result<Option<Bytes>, 
     let path: Option<Vec<u64>> = segments.map(ids::parse_number).collect();
     let Some(path) = path.filter(|path| path.len() <= MAX_DEPTH) else { return Ok(None) };
     let whole = match first {
-        Some(("m", number)) => match mail.email(&format!("e{number}")).await? {
+        Some(("m", _)) => match email_of(mail, id).await? {
             Some(email) => mail.message_bytes(&email).await?,
             None => None,
         },
@@ -81,6 +81,14 @@ pub(crate) async fn read(mail: &MailAccount, id: &str) -> Result<Option<Bytes>, 
         })
     };
     run_blocking(&mail.context, &mail.viewer, extract).await
+}
+
+/// Returns the email to which a blob belongs, if there is one.
+pub(crate) async fn email_of(mail: &MailAccount, id: &str) -> Result<Option<Email>, MethodError> {
+    match id.split('-').next().and_then(|first| first.strip_prefix('m')) {
+        Some(number) => mail.email(&format!("e{number}")).await,
+        None => Ok(None),
+    }
 }
 
 /// Returns those of the given blobs that exist, or `None` if they total more than `max` bytes. A

@@ -1,10 +1,15 @@
 //! Tests that meetings and bookings stay with their accounts when addresses change their owner.
 
-use std::time::Duration;
+use std::{future::ready, time::Duration};
 
-use posthouse_calendar::{CollectionView, NotifyScope, PutRequest};
-use posthouse_directory::{Account, AccountKind, AccountState, Change, ResourceInfo, User};
-use posthouse_store::Object;
+use posthouse_calendar::{
+    CalendarError, ClientCopy, CollectionView, NewContent, NotifyScope, OnConflict, PutRequest,
+    Update,
+};
+use posthouse_directory::{
+    Account, AccountKind, AccountState, AliasInfo, Change, ResourceInfo, User,
+};
+use posthouse_store::{DeviceId, Object};
 use posthouse_testkit::{Services, TestNode};
 
 fn meeting(uid: &str, organizer: &str, attendee: &str) -> String {
@@ -128,5 +133,92 @@ async fn update_with_old_addresses_reaches_the_same_people() {
 
         office.put("ben", "2", meeting("2", "ben", "mary")).await;
         assert!(office.object("mary", "2").await.is_some());
+    }
+}
+
+#[tokio::test]
+async fn merged_edit_with_an_old_address_keeps_the_attendee() {
+    let office = Office::start().await;
+    let cached = meeting("1", "ben", "mary");
+    office.put("ben", "1", cached.clone()).await;
+    let copy = ClientCopy::at(office.object("ben", "1").await.unwrap().row.modseq);
+    office.rename_mary().await;
+    office.node.add_user("mary", User::default()).await;
+    office.put("ben", "1", office.text("ben", "1").await.replace("First", "Second")).await;
+
+    let view = office.calendar("ben").await;
+    let current = office.object("ben", "1").await.unwrap();
+    let edited = cached.replace("RRULE", "LOCATION:Hall\r\nRRULE");
+    let edit = |_| ready(Ok::<_, CalendarError>(NewContent::new(edited.clone(), true)));
+    let merge =
+        office.services.calendar.merge_edit(&view, &current, &copy, OnConflict::Refuse, edit);
+    let merged = merge.await.unwrap().unwrap();
+    let text = String::from_utf8_lossy(&merged.text).replace("\r\n ", "");
+    let found = ["Second", "Hall", "maria@", "mary@"].map(|word| text.contains(word));
+    assert_eq!(found, [true, true, true, false], "{text}");
+}
+
+#[tokio::test]
+async fn device_that_sends_an_old_address_receives_the_new_one() {
+    let office = Office::start().await;
+    office.put("ben", "1", meeting("1", "ben", "mary")).await;
+    office.rename_mary().await;
+    let ben = office.node.directory.user_by_login("ben").unwrap();
+    let view = office.calendar("ben").await;
+    let device = Some(DeviceId(7));
+    for (attendee, up_to_date) in [("mary", None), ("maria", device)] {
+        let text = meeting("1", "ben", attendee).replace("First", attendee);
+        let edit = |_| {
+            let content = NewContent { device, ..NewContent::new(text.clone(), false) };
+            ready(Ok::<_, CalendarError>(Update::Store(content)))
+        };
+        let object = office.object("ben", "1").await.unwrap();
+        office.services.calendar.update(&ben, &view, object, edit).await.unwrap();
+        assert_eq!(office.object("ben", "1").await.unwrap().row.changed_by, up_to_date);
+    }
+}
+
+#[tokio::test]
+async fn old_address_keeps_its_meaning_after_a_reply() {
+    let office = Office::start().await;
+    let cached = meeting("1", "ben", "mary");
+    office.put("ben", "1", cached.clone()).await;
+    office.rename_mary().await;
+    office.node.add_user("mary", User::default()).await;
+    let accepted = meeting("1", "ben", "maria").replace("ATTENDEE", "ATTENDEE;PARTSTAT=ACCEPTED");
+    office.put("maria", "1", accepted).await;
+    assert!(office.text("ben", "1").await.contains("ACCEPTED"));
+
+    office.put("ben", "1", cached.replace("First", "Second")).await;
+    assert!(office.text("maria", "1").await.contains("Second"));
+    assert!(office.node.inbox("mary").await.is_empty());
+}
+
+#[tokio::test]
+async fn booking_outlives_the_alias_of_its_organizer() {
+    let office = Office::start().await;
+    let alias = AccountKind::Alias(AliasInfo { targets: vec!["mary@example.test".into()] });
+    let alias = office.node.add_account("desk", alias, AccountState::Enabled).await;
+    office.put("mary", "1", meeting("1", "desk", "room")).await;
+    office.node.change(Change::RemoveAccount(alias)).await;
+    assert!(!office.books("ben", "2").await);
+}
+
+#[tokio::test]
+async fn update_of_one_occurrence_is_as_private_as_its_series() {
+    let office = Office::start().await;
+    let series = meeting("1", "ben", "mary");
+    let event = &series[series.find("BEGIN:VEVENT").unwrap()..];
+    let occurrence = event.replace("RRULE:FREQ=WEEKLY", "RECURRENCE-ID:20260105T090000Z");
+    let series = series.replace("RRULE", "CLASS:PRIVATE\r\nRRULE");
+    for title in ["Second", "Third"] {
+        let text = series.replace("END:VCALENDAR\r\n", &occurrence.replace("First", title));
+        office.put("ben", "1", text.replace("20260105", "20960105")).await;
+    }
+    let inbox = office.node.inbox("mary").await;
+    assert!(inbox.len() > 1);
+    for message in inbox {
+        let itip = posthouse_groupware::calendar_text(message.as_bytes()).unwrap();
+        assert!(itip.contains("CLASS:PRIVATE"), "{itip}");
     }
 }
