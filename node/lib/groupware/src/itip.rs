@@ -31,7 +31,7 @@ pub use partstat::{ParticipationStatus, with_partstat};
 pub use receive::{IgnoreReason, ReceiveResult, receive, receive_external};
 pub use refresh::refresh_attendees;
 pub use state::{has_unsent_change, next_stamp, with_last_sent, with_unsent_change};
-pub use status::with_schedule_status;
+pub use status::{notified_attendees, with_schedule_status};
 
 use crate::{
     calendar::Calendar,

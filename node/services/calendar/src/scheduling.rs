@@ -5,7 +5,7 @@ use std::sync::Arc;
 use posthouse_directory::{Account, AccountKind, DeliveryTarget};
 use posthouse_groupware::{
     Calendar,
-    itip::{self, CalendarOwner, SchedulingResult},
+    itip::{self, CalendarOwner, ItipMessage, SchedulingResult},
 };
 use posthouse_store::{Object, ObjectMetadata, ObjectSelector, Refusal};
 
@@ -73,6 +73,23 @@ impl CalendarService {
         Ok(scheduled)
     }
 
+    /// Returns the alias under which a calendar's owner has sent the invitations to a meeting, if it
+    /// is no longer among the owner's addresses.
+    pub fn lost_alias(&self, meeting: &Calendar<'_>, own: &[String]) -> Option<String> {
+        let organizer = itip::organizer(meeting).filter(|address| !own.contains(address))?;
+        let notified = itip::notified_attendees(meeting);
+        if notified.is_empty() || notified.iter().any(|address| own.contains(address)) {
+            return None;
+        }
+        // A meeting of another user may have been copied or transferred to this calendar.
+        let holder = self.directory.address_owner(&organizer);
+        let is_alias = holder
+            .is_none_or(|one| matches!(one.kind, AccountKind::Alias(_) | AccountKind::Group(_)))
+            && !self.directory.names_removed_account(&organizer)
+            && self.directory.resolve(&organizer).local_domain;
+        is_alias.then_some(organizer)
+    }
+
     fn has_external_organizer(&self, meeting: &Calendar<'_>) -> bool {
         let is_contact = |holder: &Account| matches!(holder.kind, AccountKind::Contact(_));
         let is_local = |target: &DeliveryTarget| matches!(target, DeliveryTarget::Mailbox(_));
@@ -124,5 +141,20 @@ impl CalendarService {
             }
         }
         Ok(unsent)
+    }
+}
+
+/// Rejects a change that requires messages from a [lost alias](CalendarService::lost_alias). They
+/// must not be sent, because a client can forge the evidence that its user once had the address.
+pub(crate) fn check_lost_alias(
+    alias: Option<&str>,
+    messages: &[ItipMessage],
+) -> Result<(), CalendarError> {
+    match alias {
+        Some(alias) if !messages.is_empty() => Err(CalendarError::SendDenied(format!(
+            "The attendees cannot be notified, because the organiser can no longer send as \
+             {alias}. Ask an administrator to make the organiser the only target of that alias."
+        ))),
+        _ => Ok(()),
     }
 }

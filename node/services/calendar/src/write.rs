@@ -14,7 +14,9 @@ use posthouse_store::{
 
 use crate::{
     CalendarError, CalendarService, CollectionView, NewContent, are_cheap, is_cheap_data, modified,
-    scheduling::SchedulingAgent, stamps::Removal, uid::check_same_uid,
+    scheduling::{SchedulingAgent, check_lost_alias},
+    stamps::Removal,
+    uid::check_same_uid,
 };
 
 /// The cluster level from which every node copies the MIME parts of an invitation to its event.
@@ -309,7 +311,9 @@ impl CalendarService {
             .any(|item| item.property("ORGANIZER").is_some());
         let mut scheduled = itip::SchedulingResult::default();
         if is_meeting && agent != SchedulingAgent::Unscheduled {
-            let addresses = self.addresses_in(view.owner, &seen);
+            let mut addresses = self.addresses_in(view.owner, &seen);
+            let lost_alias = old.as_ref().and_then(|old| self.lost_alias(old, &addresses));
+            addresses.extend(lost_alias.clone());
             if view.access.is_some() && old.is_none() {
                 self.check_organizer(viewer, &calendar, &addresses)?;
                 check_private_invitation(view, &calendar, &addresses)?;
@@ -320,6 +324,7 @@ impl CalendarService {
             let owner =
                 itip::CalendarOwner { addresses: &addresses, zones: &zones, now, previous_stamp };
             scheduled = self.schedule((old.as_ref(), &calendar), owner, sequence, agent)?;
+            check_lost_alias(lost_alias.as_deref(), &scheduled.messages)?;
         }
         if let Some(instead) = &scheduled.replacement {
             found = extract_metadata(&Calendar::parse(instead)?, &zones)?;
@@ -371,11 +376,14 @@ impl CalendarService {
         let write = move |service: &Self| {
             let Ok(calendar) = Calendar::parse(&text) else { return Ok(Vec::new()) };
             let zones = service.time_zones(&view);
-            let addresses = service.addresses_in(view.owner, &[&calendar]);
+            let mut addresses = service.addresses_in(view.owner, &[&calendar]);
+            let lost_alias = service.lost_alias(&calendar, &addresses);
+            addresses.extend(lost_alias.clone());
             let now = service.now();
             let owner =
                 itip::CalendarOwner { addresses: &addresses, zones: &zones, now, previous_stamp };
             let messages = itip::on_remove(&calendar, owner, send_reply)?;
+            check_lost_alias(lost_alias.as_deref(), &messages)?;
             // Even a removal without messages takes away the record of the replies sent so far.
             let stamp = itip::next_stamp(Some(&calendar), owner);
             let removal = Removal { stamp, sequence: itip::cancel_sequence(&calendar) };

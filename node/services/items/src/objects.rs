@@ -48,6 +48,10 @@ impl OwnerContext {
             .filter(|_| object.row.facts.flags & ObjectMetadata::MEETING != 0);
         if let Some(meeting) = content.and_then(|content| Calendar::parse(content).ok()) {
             self.owner_addresses.extend(service.addresses_in(owner, &[&meeting]));
+            // The owner remains the organizer, so that a change is refused instead of being saved
+            // without messages.
+            let lost_alias = service.lost_alias(&meeting, &self.owner_addresses);
+            self.owner_addresses.extend(lost_alias);
         }
         self
     }

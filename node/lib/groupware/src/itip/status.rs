@@ -48,3 +48,15 @@ pub fn with_schedule_status(
     }
     is_changed.then(|| changed.to_bytes())
 }
+
+/// Returns the attendees, other than the organizer, who have a SCHEDULE-STATUS. Only the organizer's
+/// copy of a meeting has any, because messages do not carry the parameter.
+pub fn notified_attendees(calendar: &Calendar<'_>) -> Vec<String> {
+    let organizer = super::organizer(calendar);
+    let lines = calendar.items().flat_map(|item| item.properties_named("ATTENDEE"));
+    lines
+        .filter(|line| line.parameter(SCHEDULE_STATUS).is_some())
+        .filter_map(email_address)
+        .filter(|address| Some(address) != organizer.as_ref())
+        .collect()
+}

@@ -222,3 +222,45 @@ async fn update_of_one_occurrence_is_as_private_as_its_series() {
         assert!(itip.contains("CLASS:PRIVATE"), "{itip}");
     }
 }
+
+#[tokio::test]
+async fn changes_under_a_lost_alias_are_refused() {
+    let alias_of = |names: &[&str]| {
+        let targets = names.iter().map(|name| format!("{name}@example.test")).collect();
+        AccountKind::Alias(AliasInfo { targets })
+    };
+    for successor in [None, Some(alias_of(&["mary", "chen"])), Some(alias_of(&["chen"]))] {
+        let office = Office::start().await;
+        let service = &office.services.calendar;
+        office.node.add_user("chen", User::default()).await;
+        let desk =
+            office.node.add_account("desk", alias_of(&["mary"]), AccountState::Enabled).await;
+        office.put("mary", "1", meeting("1", "desk", "ben")).await;
+        office.node.change(Change::RemoveAccount(desk)).await;
+        if let Some(alias) = successor {
+            office.node.add_account("desk", alias, AccountState::Enabled).await;
+        }
+
+        let mary = office.node.directory.user_by_login("mary").unwrap();
+        let view = office.calendar("mary").await;
+        let object = office.object("mary", "1").await.unwrap();
+        let request = PutRequest {
+            name: "1.ics".into(),
+            existing: Some(object.clone()),
+            text: meeting("1", "desk", "ben").replace("First", "Second").into(),
+            send_messages: true,
+        };
+        let changed = service.put_object(&mary, &view, request).await.map(drop);
+        let removed = service.remove_object(&mary, &view, &object, NotifyScope::All).await;
+        for result in [changed, removed] {
+            assert!(matches!(result, Err(CalendarError::SendDenied(_))), "{result:?}");
+        }
+
+        for (user, notify) in [("mary", NotifyScope::Nobody), ("ben", NotifyScope::All)] {
+            let viewer = office.node.directory.user_by_login(user).unwrap();
+            let view = office.calendar(user).await;
+            let object = office.object(user, "1").await.unwrap();
+            service.remove_object(&viewer, &view, &object, notify).await.unwrap();
+        }
+    }
+}
