@@ -69,6 +69,11 @@ pub(crate) fn placeholder(account: AccountId) -> String {
 
 /// Returns whether the local part of an address is a [`placeholder`].
 pub(crate) fn is_placeholder(address: &str) -> bool {
-    let id = address.strip_prefix("deleted.").and_then(|rest| rest.get(..Simple::LENGTH));
-    id.is_some_and(|id| Uuid::try_parse(id).is_ok())
+    placeholder_account(address).is_some()
+}
+
+/// Returns the account for which an address stands, if its local part is a [`placeholder`].
+pub(crate) fn placeholder_account(address: &str) -> Option<AccountId> {
+    let id = address.strip_prefix("deleted.")?.get(..Simple::LENGTH)?;
+    Uuid::try_parse(id).ok().map(AccountId)
 }

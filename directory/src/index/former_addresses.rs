@@ -8,7 +8,7 @@ use super::Index;
 use crate::{
     AccountId, AddressHistory, DocumentSpace, DomainId, FormerDomainName, FormerOwner,
     claim::{DomainLookup, mail_key},
-    former_address::placeholder,
+    former_address::{placeholder, placeholder_account},
     key, name,
 };
 
@@ -63,6 +63,7 @@ impl Index {
             .map(|name| name.domain);
         let domain = lost_by.or_else(|| self.domain_by_name(&host))?;
         self.address_of_former_owner(domain, &local, stored, now)
+            .or_else(|| self.first_local_address(placeholder_account(&local)?))
             .or_else(|| self.qualify(lost_by?, &local))
             .filter(|updated| !updated.eq_ignore_ascii_case(address))
     }

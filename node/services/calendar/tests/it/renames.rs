@@ -264,3 +264,19 @@ async fn changes_under_a_lost_alias_are_refused() {
         }
     }
 }
+
+#[tokio::test]
+async fn stored_placeholder_follows_a_restored_organizer() {
+    let office = Office::start().await;
+    office.put("mary", "1", meeting("1", "mary", "ben")).await;
+    let mary = office.node.directory.user_by_login("mary").unwrap();
+    office.node.change(Change::RemoveAccount(mary.id)).await;
+    office.node.add_user("mary", User::default()).await;
+    let copy = office.text("ben", "1").await;
+    assert!(copy.contains("mailto:deleted."), "{copy}");
+    office.put("ben", "1", copy.replace("SUMMARY", "CATEGORIES:Work\r\nSUMMARY")).await;
+
+    office.node.put_account(Account { name: "back".into(), ..Account::clone(&mary) }).await;
+    let copy = office.text("ben", "1").await;
+    assert!(copy.contains("mailto:back@") && !copy.contains("mailto:deleted."), "{copy}");
+}
