@@ -92,7 +92,10 @@ pub fn decode(bytes: &[u8], charset: Option<&str>, tld: &str) -> Result<DecodedT
         let empty = |half: usize| bytes.iter().skip(half).step_by(2).filter(|b| **b == 0).count();
         let encoding = if empty(1) >= empty(0) { UTF_16LE } else { UTF_16BE };
         let (text, _, broken) = encoding.decode(bytes);
-        if broken || text.contains('\0') {
+        // 8-bit text with a stray zero byte can be valid UTF-16, but then loses its line feeds.
+        let line_feeds = bytes.split(|byte| *byte == b'\n').count() - 1;
+        let has_lost_lines = line_feeds > empty(0) + empty(1) && text.matches('\n').count() < 2;
+        if broken || has_lost_lines || text.contains('\0') {
             return Err("the file is not a text file: save the table as CSV".into());
         }
         return Ok(CodePage::Standard(encoding).decode(bytes));
@@ -204,6 +207,16 @@ mod tests {
             let with_bom = [half(0xfeff).to_vec(), bytes.clone()].concat();
             assert_eq!(decode(&bytes, None, "").unwrap().text, text);
             assert_eq!(decode(&with_bom, None, "").unwrap().text, text);
+        }
+    }
+
+    #[test]
+    fn stray_zero_byte_is_not_taken_for_utf16() {
+        let text = b"Group,Members\nsales,anna\n";
+        for at in 0..=text.len() {
+            let mut bytes = text.to_vec();
+            bytes.insert(at, 0);
+            assert!(decode(&bytes, None, "").unwrap_err().contains("not a text file"), "{at}");
         }
     }
 

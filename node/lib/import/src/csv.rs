@@ -114,12 +114,15 @@ fn read_records(mut rest: &str, separator: char) -> impl Iterator<Item = Result<
     std::iter::from_fn(move || {
         while !rest.is_empty() {
             line += 1;
+            // A table that was copied from Markdown can include the lines that enclose it.
+            let starts_with_fence = rest.starts_with("```");
             let (fields, after) = match record(std::mem::take(&mut rest), separator) {
                 Ok(parsed) => parsed,
                 Err(problem) => return Some(Err(format!("line {line}: {problem}"))),
             };
             rest = after;
-            if fields.iter().any(|field| !field.is_empty()) {
+            let is_fence = starts_with_fence && fields.len() == 1;
+            if !is_fence && fields.iter().any(|field| !field.is_empty()) {
                 return Some(Ok(Record { line, fields }));
             }
         }
@@ -287,6 +290,13 @@ mod tests {
             assert!(error.contains(expected), "{error}");
         }
         assert_eq!(parse("", ';').unwrap(), []);
+    }
+
+    #[test]
+    fn markdown_fences_are_skipped() {
+        let records = Table::new("```csv\na;b\n```;c\n\"```\"\n```\n").records(None).unwrap();
+        let lines: Vec<_> = records.iter().map(|record| record.line).collect();
+        assert_eq!(lines, [2, 3, 4]);
     }
 
     #[test]

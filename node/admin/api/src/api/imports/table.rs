@@ -103,7 +103,8 @@ impl ImportTable {
         let Some(header) = header else {
             let found = records[0].fields.iter().take(10).map(String::as_str).collect::<Vec<_>>();
             return Err(format!(
-                "the first line must contain the column headings, including Name; found: {}",
+                "the first line must contain the column headings, including Name for users, \
+                 Group and Members for groups, or Alias and Target for aliases; found: {}",
                 found.join(" | ").chars().take(200).collect::<String>()
             ));
         };
@@ -299,6 +300,12 @@ mod tests {
             let table = read_table(&text).unwrap_or_else(|error| panic!("{error}"));
             assert_eq!((table.users.len(), table.lists.len()), (5, 0), "{heading}");
         }
+    }
+
+    #[test]
+    fn error_names_the_columns_of_an_alias_table() {
+        let error = read_table("Alias\nx1@x.test\nx2@x.test\nx3\n").map(drop).unwrap_err();
+        assert!(error.contains("Alias and Target"), "{error}");
     }
 
     #[test]
