@@ -6,7 +6,7 @@ use posthouse_filter::rules::{
     MAX_SCRIPTS, OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office,
 };
 use posthouse_items::out_of_office::{
-    closed_period, external_text, plain_text, schedule, set_texts,
+    OPEN_END, closed_period, external_text, plain_text, schedule, set_texts,
 };
 
 use crate::{
@@ -124,8 +124,12 @@ fn merge(stored: &OutOfOffice, settings: &Element) -> Result<OutOfOffice> {
             reply.set_period(None, None);
         }
         "Scheduled" => {
-            let time = |name| settings.required("Duration")?.required(name)?.time_value();
-            let (start, end) = (time("StartTime")?, time("EndTime")?);
+            let period = settings.required("Duration")?;
+            let start = period.required("StartTime")?.time_value()?;
+            let end = period.required("EndTime")?;
+            // .NET's `DateTime.MaxValue` is beyond the range of a timestamp.
+            let is_open = end.text().trim().starts_with("9999-12-31T");
+            let end = if is_open { OPEN_END } else { end.time_value()? };
             schedule(&mut reply, start, end).map_err(|_| INVALID_PERIOD)?;
         }
         _ => return Err(state.invalid()),

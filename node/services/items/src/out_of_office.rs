@@ -10,7 +10,8 @@ use crate::{ItemError, Result};
 
 /// A period must have both ends, so an open one is sent as 2000-01-01 or 2100-01-01.
 const OPEN_START: i64 = 946_684_800;
-const OPEN_END: i64 = 4_102_444_800;
+/// The end of a period that does not end.
+pub const OPEN_END: i64 = 4_102_444_800;
 
 /// Returns the start and the end of the reply's period, if it has either.
 pub fn closed_period(reply: &OutOfOffice) -> Option<(i64, i64)> {

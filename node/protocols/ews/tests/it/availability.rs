@@ -247,6 +247,8 @@ async fn settings_are_stored_in_the_shared_reply() {
     let (start, end) = ("2027-02-01T09:00:00", "2027-02-03T17:00:00Z");
     let html = "<html><body>I am <b>away</b></body></html>";
     let scheduled = settings("Scheduled", "All", html, "Ask <brian@example.test>");
+    let endless = period("Duration", (start, "9999-12-31T23:59:59.9999999Z"));
+    assert_eq!(set(scheduled.clone() + &endless).await.until, "");
     let reply = set(scheduled.clone() + &period("Duration", (start, end))).await;
     assert_eq!((&*reply.text, reply.html.as_deref()), ("I am away", Some(html)));
     assert_eq!((&*reply.from, &*reply.until), ("2027-02-01", "2027-02-03"));
