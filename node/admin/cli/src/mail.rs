@@ -179,6 +179,9 @@ pub(super) async fn rules(session: &CliSession, command: RulesCommand) -> Result
                     None | Some("") => end.map(|at| at.as_second()),
                     Some(day) => Some(end_of_utc_day(day)?),
                 };
+                if end.is_some_and(|end| end <= Timestamp::now().as_second()) {
+                    eprintln!("Warning: the period has already ended, so no replies will be sent.");
+                }
                 // Clearing the period makes both times explicit, so the server keeps no stored one.
                 rules.away.set_period(None, None);
                 rules.away.set_period(start, end);
