@@ -3,11 +3,15 @@
 #[cfg(test)]
 mod tests;
 
+use ammonia::Url;
+
 use super::{
-    links::{shows_target, target_as_text},
+    links::{parse_target, shows_target, target_as_text},
     tokenizer::{HtmlToken, HtmlTokenizer, decode_entities},
 };
 
+/// The maximum length of a base URL, which is repeated for every relative link.
+const MAX_BASE_BYTES: usize = 256;
 /// The elements that start and end a line.
 #[rustfmt::skip]
 const BLOCK_ELEMENTS: &[&str] = &[
@@ -46,6 +50,7 @@ struct Converter {
     has_pending_space: bool,
     is_preformatted: bool,
     link: Option<OpenLink>,
+    base: Option<Url>,
 }
 
 struct OpenLink {
@@ -62,6 +67,10 @@ impl Converter {
                 HtmlToken::Text(encoded) => self.push_text(&decode_entities(encoded)),
                 HtmlToken::Start("a", attributes) if self.keeps_links => {
                     self.open_link(&attributes)
+                }
+                HtmlToken::Start("base", attributes) if self.base.is_none() => {
+                    let base = href_of(&attributes).and_then(parse_target);
+                    self.base = base.filter(|url| url.as_str().len() <= MAX_BASE_BYTES);
                 }
                 HtmlToken::End("a") => self.close_link(),
                 HtmlToken::Start("br", _) => self.text.push('\n'),
@@ -116,8 +125,9 @@ impl Converter {
     fn open_link(&mut self, attributes: &[(&str, String)]) {
         // Links cannot be nested, so a start tag ends the previous link.
         self.close_link();
-        let href = attributes.iter().find(|(name, _)| *name == "href");
-        let target = href.and_then(|(_, href)| target_as_text(href));
+        let Some(href) = href_of(attributes) else { return };
+        let resolved = || target_as_text(self.base.as_ref()?.join(href).ok()?.as_str());
+        let target = target_as_text(href).or_else(resolved);
         self.link = target.map(|target| OpenLink { target, start: self.text.len() });
     }
 
@@ -132,4 +142,8 @@ impl Converter {
             self.text.extend([opening, link.target.as_str(), ">", line_breaks.as_str()]);
         }
     }
+}
+
+fn href_of<'a>(attributes: &'a [(&str, String)]) -> Option<&'a str> {
+    attributes.iter().find(|(name, _)| *name == "href").map(|(_, value)| value.as_str())
 }

@@ -55,6 +55,7 @@ fn blocks_end_lines_and_white_space_is_collapsed() {
         ("<title>a</title><script>b</script><xml>c</xml>1 < 2&#32;&amp;lt;", "1 < 2 &lt;"),
         ("<object>a</object><svg><title>x</title><text>b</text></svg>", "a b"),
         ("<a href=sip:1>a </a>b <a href=sip:2>c</a>.", "a <sip:1> b c <sip:2>."),
+        ("<head><base href='http://x.test/a/'></head><a href=b>c</a>", "c <http://x.test/a/b>"),
         ("<a href=sip:1><div>a</div></a>b", "a <sip:1>\r\nb"),
         ("<a href=sip:1>a <a href=sip:2>b", "a <sip:1> b <sip:2>"),
     ] {
