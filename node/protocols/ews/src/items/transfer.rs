@@ -33,8 +33,11 @@ pub(crate) enum Action {
     Junk { is_junk: bool, moves: bool },
 }
 
-/// The item at its new place, if it has one.
+/// The item at its new place, if it has one that the user can see.
 type Outcome = Result<Option<Item>>;
+
+/// The resulting messages by their former UIDs. A private one can be hidden in its new mailbox.
+type NewItems = HashMap<Uid, Option<Item>>;
 
 pub(crate) async fn delete_item(session: &Session, request: &Element) -> Result<Xml> {
     let to_trash =
@@ -131,8 +134,8 @@ impl Transfer<'_> {
         outcomes
     }
 
-    /// Applies the action to messages, and returns the resulting ones by their former UIDs.
-    async fn in_folder(&self, from: &MailFolder, uids: &[Uid]) -> Result<HashMap<Uid, Item>> {
+    /// Applies the action to messages of one folder.
+    async fn in_folder(&self, from: &MailFolder, uids: &[Uid]) -> Result<NewItems> {
         let session = self.session;
         match &self.action {
             Action::Delete { to_trash } => {
@@ -156,7 +159,7 @@ impl Transfer<'_> {
         uids: &[Uid],
         is_junk: bool,
         moves: bool,
-    ) -> Result<HashMap<Uid, Item>> {
+    ) -> Result<NewItems> {
         let (session, name) = (self.session, if is_junk { "junkemail" } else { "inbox" });
         from.check_writable()?;
         let to = match moves {
@@ -174,7 +177,7 @@ impl Transfer<'_> {
         from: &MailFolder,
         uids: &[Uid],
         to: &MailFolder,
-    ) -> Result<HashMap<Uid, Item>> {
+    ) -> Result<NewItems> {
         from.check_writable()?;
         let pairs = match (from.mailbox(), from.folder.id) == (to.mailbox(), to.folder.id) {
             true => uids.iter().map(|uid| (*uid, *uid)).collect(),
@@ -183,11 +186,7 @@ impl Transfer<'_> {
         self.read_new(to, pairs).await
     }
 
-    async fn read_new(
-        &self,
-        to: &MailFolder,
-        pairs: Vec<(Uid, Uid)>,
-    ) -> Result<HashMap<Uid, Item>> {
+    async fn read_new(&self, to: &MailFolder, pairs: Vec<(Uid, Uid)>) -> Result<NewItems> {
         let former: HashMap<_, _> = pairs.into_iter().map(|(old, new)| (new, old)).collect();
         let uids = UidSet::from_uids(former.keys().copied());
         // A draft that has stayed in its folder keeps its id.
@@ -199,16 +198,18 @@ impl Transfer<'_> {
             let id = drafts.id_of(item.uid);
             Some((
                 *former.get(&item.uid)?,
-                Item::Message(MessageItem { folder: to.clone(), id, item }),
+                Some(Item::Message(MessageItem { folder: to.clone(), id, item })),
             ))
         };
-        Ok(items.into_iter().filter_map(entry).collect())
+        let mut new: NewItems = former.values().map(|old| (*old, None)).collect();
+        new.extend(items.into_iter().filter_map(entry));
+        Ok(new)
     }
 
-    fn outcome(&self, new: &HashMap<Uid, Item>, uid: Uid) -> Outcome {
+    fn outcome(&self, new: &NewItems, uid: Uid) -> Outcome {
         match self.action {
             Action::Delete { .. } => Ok(None),
-            _ => new.get(&uid).cloned().map(Some).ok_or(Error::NO_SUCH_ITEM),
+            _ => new.get(&uid).cloned().ok_or(Error::NO_SUCH_ITEM),
         }
     }
 

@@ -5,7 +5,7 @@ mod state;
 
 use bytes::Bytes;
 use posthouse_items::{MailFolder, mail, send::SentCopy};
-use posthouse_store::{FlagChange, Flags, Message, NewItem};
+use posthouse_store::{FlagChange, Flags, Message, NewItem, UidSet};
 
 use self::{reply::Reply, state::StateEdit};
 use super::{compose::ContentEdit, draft};
@@ -72,10 +72,10 @@ pub(crate) async fn create(
     }
     let message = if is_mime { message } else { draft::complete(session, message).await? };
     let saved = save(session, folder, message, state.initial_flags(is_draft), edit).await?;
-    if nested.is_some() {
-        extended::store(session, None, Subject::Item(&saved), edit).await?;
+    if let Some(saved) = saved.as_ref().filter(|_| nested.is_some()) {
+        extended::store(session, None, Subject::Item(saved), edit).await?;
     }
-    Ok(Some(saved))
+    Ok(saved)
 }
 
 /// Outlook for Mac nests a whole message in a reply or forward. Returns the properties of both.
@@ -87,13 +87,14 @@ fn with_nested_message(item: &Element) -> Result<Option<Edit<'_>>> {
     Ok(Some(edit))
 }
 
+/// Returns `None` if the stored message is private, and therefore hidden from the user.
 async fn save(
     session: &Session,
     folder: Option<&Folder>,
     message: Bytes,
     flags: Flags,
     edit: &Edit<'_>,
-) -> Result<Item> {
+) -> Result<Option<Item>> {
     draft::check_size(session, &message)?;
     let folder = match folder {
         // The Outbox holds nothing, so a message waits in Drafts until its client sends it.
@@ -110,7 +111,8 @@ async fn save(
     };
     let messages = vec![NewItem { message: Message(message), flags, received }];
     let uid = mail::append(session, &folder, messages, session.new_operation()).await?;
-    Ok(Item::Message(MessageItem { id: uid, item: folder.item(session, uid).await?, folder }))
+    let item = folder.items(session, UidSet::from_uids([uid])).await?.pop();
+    Ok(item.map(|item| Item::Message(MessageItem { id: uid, item, folder })))
 }
 
 /// The server sends no read receipts. The keyword of RFC 3503 keeps other clients from sending one.

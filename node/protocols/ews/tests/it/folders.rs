@@ -490,6 +490,24 @@ async fn reader_cannot_probe_for_the_hidden_grantees_of_a_folder() {
 }
 
 #[tokio::test]
+async fn storing_a_message_that_is_then_hidden_succeeds() {
+    let server = TestServer::new().await;
+    server.change(Share::set(server.anna.id, Share::ALL, server.ben.id, Some(Write))).await;
+    let inbox = "<t:DistinguishedFolderId Id='inbox'><t:Mailbox><t:EmailAddress>anna@example.test\
+        </t:EmailAddress></t:Mailbox></t:DistinguishedFolderId>";
+    let create = format!(
+        "<CreateItem MessageDisposition='SaveOnly'><SavedItemFolderId>{inbox}</SavedItemFolderId>\
+         <Items><t:PostItem><t:Sensitivity>Private</t:Sensitivity></t:PostItem></Items></CreateItem>"
+    );
+    assert!(server.ben.ok(&create).await.texts("ItemId").is_empty());
+    let find = format!(
+        "<FindItem Traversal='Shallow'><ItemShape><t:BaseShape>IdOnly</t:BaseShape></ItemShape>\
+         <ParentFolderIds>{inbox}</ParentFolderIds></FindItem>"
+    );
+    assert_eq!(server.anna.ok(&find).await.texts("ItemId").len(), 1);
+}
+
+#[tokio::test]
 async fn view_private_items_reveals_mail_and_events_and_restarts_the_sync() {
     let server = TestServer::new().await;
     let anna = &server.anna;
