@@ -71,7 +71,7 @@ fn wanted_members(
         wanted.insert(address, (String::new(), MemberStatus::Subscribed));
     }
     for address in validate::lines("remove", &input.remove)? {
-        if list.status(&address).is_none() {
+        if list.status(&address).is_none() && !list.is_in_group(&address) {
             return Err(Problem::invalid("remove", format!("{address} is not on the list")));
         }
         wanted.insert(list.canonical(&address), (String::new(), MemberStatus::Unsubscribed));

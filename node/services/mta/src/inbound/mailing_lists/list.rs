@@ -142,9 +142,10 @@ impl List {
         ListMember::key(self.id, address)
     }
 
-    /// Returns whether the owner of the address is a direct or nested member of the group.
+    /// Returns whether the owner of the address is a direct or nested member of the group, even a
+    /// disabled one.
     pub fn is_in_group(&self, address: &str) -> bool {
-        let owner = self.directory.address_owner(address).filter(|one| one.state.is_in_use());
+        let owner = self.directory.address_owner(address);
         owner.is_some_and(|owner| self.directory.memberships(owner.id).contains(&self.id))
     }
 
@@ -155,7 +156,10 @@ impl List {
             Err(_) => Some(MemberStatus::Suspended),
         };
         let status = self.spellings(address).iter().find_map(stored);
-        status.or_else(|| self.is_in_group(address).then_some(MemberStatus::Subscribed))
+        status.or_else(|| {
+            let is_in_use = self.directory.address_owner(address)?.state.is_in_use();
+            (is_in_use && self.is_in_group(address)).then_some(MemberStatus::Subscribed)
+        })
     }
 
     /// Returns the changes that remove all documents of an address.
