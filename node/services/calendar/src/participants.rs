@@ -2,7 +2,7 @@
 //! whenever they are read, and the next write saves them. See
 //! `docs/decisions/0046-references-follow-accounts.md`.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
 use posthouse_cluster::{Environment, Timestamp};
@@ -109,6 +109,34 @@ impl CalendarService {
         self.compute(is_cheap, update).await
     }
 
+    /// Returns the participants that `listed` does not name by any of their present addresses.
+    fn unlisted(
+        &self,
+        participants: Vec<String>,
+        mut listed: Vec<String>,
+        stored: Timestamp,
+    ) -> Vec<String> {
+        let directory = &self.directory;
+        let person = |address: &String| {
+            let primary =
+                directory.address_owner(address).and_then(|one| directory.address_of(&one));
+            primary.unwrap_or_else(|| address.clone())
+        };
+        loop {
+            let named: BTreeSet<_> = listed.iter().map(person).collect();
+            let mut missing = participants.clone();
+            missing.retain(|address| !named.contains(&person(address)));
+            // An address that stands for its former owner does not also name its present one.
+            let count = listed.len();
+            listed.retain(|address| {
+                directory.updated_address(address, stored).is_none_or(|one| !missing.contains(&one))
+            });
+            if listed.len() == count {
+                return missing;
+            }
+        }
+    }
+
     fn update_sent_addresses(&self, before: Option<&Object>, sent: &[u8]) -> Option<Bytes> {
         let now = self.env.clock.now();
         let mut stored = now;
@@ -118,10 +146,8 @@ impl CalendarService {
             && let Some(updated) = event_text(before)
             && *blake3::hash(updated).as_bytes() != before.body.0
         {
-            let listed = participants_of(sent);
             stored = before.changed;
-            missing = participants_of(updated);
-            missing.retain(|address| listed.binary_search(address).is_err());
+            missing = self.unlisted(participants_of(updated), participants_of(sent), stored);
         }
         replace(sent, |address| {
             let former_owner = self.directory.updated_address(address, stored);

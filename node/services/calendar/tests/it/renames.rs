@@ -137,6 +137,22 @@ async fn update_with_old_addresses_reaches_the_same_people() {
 }
 
 #[tokio::test]
+async fn old_addresses_keep_their_meaning_if_one_passes_to_another_participant() {
+    let office = Office::start().await;
+    let cached = meeting("1", "ben", "mary");
+    office.put("ben", "1", cached.clone()).await;
+    office.rename_mary().await;
+    let ben = office.node.directory.user_by_login("ben").unwrap();
+    let renamed = Account { name: "mary".into(), ..Account::clone(&ben) };
+    office.node.put_account(renamed.clone()).await;
+    office.node.put_account(renamed).await;
+    office.node.add_user("ben", User::default()).await;
+
+    office.put("mary", "1", cached.replace("First", "Second")).await;
+    assert!(office.text("maria", "1").await.contains("Second"));
+}
+
+#[tokio::test]
 async fn merged_edit_with_an_old_address_keeps_the_attendee() {
     let office = Office::start().await;
     let cached = meeting("1", "ben", "mary");
