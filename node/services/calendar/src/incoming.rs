@@ -25,7 +25,7 @@ use posthouse_store::{
 
 use crate::{
     CalendarError, folders::create_mailbox, participants::with_current_addresses,
-    workers::WorkerPermits,
+    with_addresses_of, workers::WorkerPermits,
 };
 
 pub use invitation::{Invitation, MessageOrigin};
@@ -103,6 +103,11 @@ impl ItipProcessor {
         stored: Option<&Calendar<'_>>,
         sender: &str,
     ) -> Result<(Vec<u8>, bool), IgnoreReason> {
+        // The organizer's addresses prevail.
+        let copy = stored.filter(|_| !incoming.root().has_value("METHOD", "REPLY"));
+        let aligned = copy.and_then(|copy| with_addresses_of(&self.directory, copy, incoming));
+        let aligned = aligned.as_deref().and_then(|text| Calendar::parse(text).ok());
+        let stored = aligned.as_ref().or(stored);
         self.as_owner(account, (incoming, stored), |owner| {
             itip::receive(incoming, stored, sender, owner)
         })

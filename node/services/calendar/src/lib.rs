@@ -52,6 +52,7 @@ pub use global_address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressLis
 pub use incoming::{
     BookingResult, Invitation, ItipReceiver, MessageOrigin, MtaHooks, unchanged_note,
 };
+pub use participants::with_addresses_of;
 pub use proposals::ProposalRequest;
 pub use room_booking::is_orphaned_booking;
 pub use scheduling::SchedulingAgent;

@@ -2,7 +2,10 @@
 //! whenever they are read, and the next write saves them. See
 //! `docs/decisions/0046-references-follow-accounts.md`.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use posthouse_cluster::{Environment, Timestamp};
@@ -33,6 +36,31 @@ fn replace(text: &[u8], replacement: impl Fn(&str) -> Option<String>) -> Option<
 
 fn participants_of(text: &[u8]) -> Vec<String> {
     Calendar::parse(text).map(|event| itip::participants(&event)).unwrap_or_default()
+}
+
+/// Returns `copy` with the addresses by which `other` names the same accounts, if any differ. A former
+/// address becomes the primary one when a copy is written, and copies are written at different times.
+pub fn with_addresses_of(
+    directory: &Directory,
+    copy: &Calendar<'_>,
+    other: &Calendar<'_>,
+) -> Option<Vec<u8>> {
+    if !directory.has_former_addresses() {
+        return None;
+    }
+    let own = itip::participants(copy);
+    let others = itip::participants(other);
+    let account = |address: &str| directory.address_owner(address).map(|owner| owner.id);
+    let new = others.iter().filter(|address| own.binary_search(address).is_err());
+    let new: BTreeMap<_, _> =
+        new.filter_map(|address| Some((account(address)?, address.clone()))).collect();
+    if new.is_empty() {
+        return None;
+    }
+    itip::with_participant_addresses(copy, |address| {
+        let is_common = others.binary_search_by(|one| one.as_str().cmp(address)).is_ok();
+        if is_common { None } else { new.get(&account(address)?).cloned() }
+    })
 }
 
 fn update_all(directory: &Directory, mut objects: Vec<Object>) -> Vec<Object> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use posthouse_calendar::{
-    CalendarError, CalendarService, NewContent, Update, WriteTarget, are_cheap,
+    CalendarError, CalendarService, NewContent, Update, WriteTarget, are_cheap, with_addresses_of,
 };
 use posthouse_directory::{Account, AccountId};
 use posthouse_exchange::{
@@ -230,7 +230,11 @@ async fn with_response(session: &ItemSession, target: Target, answer: &Answer) -
         let meeting =
             Calendar::parse(text.unwrap_or_default()).map_err(|_| ItemError::NoSuchItem)?;
         context.owner_addresses.extend(service.addresses_in(owner, &[&meeting]));
-        request.apply(&context, content.as_deref(), invitation.as_deref())
+        let aligned = invitation.as_deref().and_then(|text| {
+            let message = Calendar::parse(text.as_bytes()).ok()?;
+            String::from_utf8(with_addresses_of(&service.directory, &message, &meeting)?).ok()
+        });
+        request.apply(&context, content.as_deref(), aligned.as_deref().or(invitation.as_deref()))
     };
     let text = service.compute(is_cheap, change).await?;
     Ok(NewContent::new(text, answer.sends_reply).replacing(stored.as_ref()))

@@ -11,7 +11,7 @@ use super::{
     CalendarUpdate, Invitation, ItipProcessor, ItipReceiver, MAX_CONFLICT_RETRIES, UpdateResult,
     invitation::account_at,
 };
-use crate::CalendarError;
+use crate::{CalendarError, with_addresses_of};
 
 /// The maximum number of local attendees whose copies are refreshed. Each reply rewrites every
 /// copy, so the cost of a meeting grows with the square of this number.
@@ -55,6 +55,8 @@ impl ItipProcessor {
         copy: &[u8],
     ) -> Option<CalendarUpdate> {
         let (source, copy) = (Calendar::parse(source).ok()?, Calendar::parse(copy).ok()?);
+        let aligned = with_addresses_of(&self.directory, &copy, &source);
+        let copy = aligned.as_deref().map_or(Ok(copy), Calendar::parse).ok()?;
         let refreshed = self.as_owner(account, (&source, Some(&copy)), |owner| {
             itip::refresh_attendees(&source, &copy, owner)
         });
