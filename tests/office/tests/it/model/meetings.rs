@@ -16,6 +16,9 @@ pub(super) struct Meeting {
     event: Event,
     /// The calendars that have the meeting, each with its owner's reminder.
     copies: BTreeMap<Place, Option<u32>>,
+    /// The attendees who accepted, deleted their copy without a reply, and then got a new one. That
+    /// copy has no response, because an organiser cannot accept for an attendee.
+    asked_again: BTreeSet<Role>,
     is_cancelled: bool,
     has_removed_attendee: bool,
 }
@@ -33,6 +36,7 @@ impl Meeting {
         Self {
             event,
             copies: [(at, None)].into(),
+            asked_again: BTreeSet::new(),
             is_cancelled: false,
             has_removed_attendee: false,
         }
@@ -42,6 +46,14 @@ impl Meeting {
         self.copies.retain(|at, _| at.mailbox != who);
         self.event.organizer.take_if(|organizer| *organizer == who);
         self.has_removed_attendee |= self.event.attendees.remove(&who).is_some();
+    }
+
+    fn copy_of(&self, who: Role) -> Event {
+        let mut event = self.event.clone();
+        if self.asked_again.contains(&who) {
+            event.attendees.insert(who, Response::Pending);
+        }
+        event
     }
 
     fn is_open(&self) -> bool {
@@ -106,8 +118,14 @@ impl Model {
     fn request(&mut self, id: u32) {
         self.notify_attendees(id, Content::Invitation);
         let Event { attendees, hour, .. } = self.meetings[&id].event.clone();
-        for who in attendees.keys().filter(|who| **who != Role::Outsider) {
-            self.meeting(id).copies.entry(who.at(Folder::Calendar)).or_default();
+        let meeting = self.meeting(id);
+        for (&who, &response) in attendees.iter().filter(|(who, _)| **who != Role::Outsider) {
+            let at = who.at(Folder::Calendar);
+            let has_accepted = matches!(response, Response::Accepted | Response::Tentative);
+            if has_accepted && !meeting.copies.contains_key(&at) {
+                meeting.asked_again.insert(who);
+            }
+            meeting.copies.entry(at).or_default();
         }
         if attendees.contains_key(&Role::Room) {
             let is_taken = self.meetings.iter().any(|(other, meeting)| {
@@ -122,6 +140,7 @@ impl Model {
     }
 
     fn respond(&mut self, id: u32, attendee: Role, response: Response) {
+        self.meeting(id).asked_again.remove(&attendee);
         let event = &mut self.meeting(id).event;
         if event.attendees.insert(attendee, response) != Some(response) {
             let organizer = event.organizer.unwrap();
@@ -208,7 +227,7 @@ impl Model {
     pub(super) fn cancel(&mut self, actor: Role, by: Protocol, id: u32, at: Place) -> Result {
         let event = self.open_event(id, at)?;
         self.meeting(id).copies.remove(&at);
-        match event.attendees.get(&at.mailbox) {
+        match self.meetings[&id].copy_of(at.mailbox).attendees.get(&at.mailbox) {
             None => self.call_off(id, at),
             // An EWS client declines with a separate request.
             Some(Response::Accepted | Response::Tentative) if by != Protocol::Ews => {
@@ -241,7 +260,7 @@ impl Model {
         let show = |meeting: &Meeting| {
             let reminder = meeting.copies.get(&at)?.filter(|_| self.shares_reminders(user, at));
             let event = match self.may_read(user, at, meeting.event.is_private) {
-                true => Event { reminder, ..meeting.event.clone() },
+                true => Event { reminder, ..meeting.copy_of(at.mailbox) },
                 false => Event { hour: meeting.event.hour, is_private: true, ..Event::default() },
             };
             let is_shown =
