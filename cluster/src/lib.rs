@@ -59,7 +59,11 @@
 /// 42. Invitations that carry attachments as MIME parts.
 /// 43. Earlier versions of objects, for merging concurrent edits.
 /// 44. Reading a mailbox without its private messages.
-pub const LEVEL: u32 = 44;
+/// 45. The sites of users and rooms.
+/// 46. The sites of stores, and the handover between two nodes.
+/// 47. Blocks that a site without a quorum has imposed on accounts.
+/// 48. Documents in the store of their mailbox.
+pub const LEVEL: u32 = 48;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
