@@ -201,6 +201,10 @@ pub enum Change {
     /// A condition that fails the enclosing [`Change::All`] if the domain has more than `max` users
     /// after the preceding changes.
     IfUsersAtMost { domain: DomainId, max: u32 },
+
+    // Level 48.
+    /// Removes documents that the stores of their mailboxes have taken over, without audit entries.
+    ReleaseDocuments { space: DocumentSpace, keys: Vec<Vec<u8>> },
 }
 
 impl Change {
@@ -280,6 +284,7 @@ impl Change {
             Self::IfWatermark { .. } => 16,
             Self::CountSpamMarkings { .. } => 19,
             Self::IfUsersAtMost { .. } => 25,
+            Self::ReleaseDocuments { .. } => 48,
         }
     }
 }

@@ -202,7 +202,8 @@ impl Directory {
     /// Waits until this node has applied every change that any node acknowledged before the call.
     /// It fails within a few seconds if this node cannot reach a quorum.
     pub async fn catch_up(&self) -> Result<(), ChangeError> {
-        submit::read_barrier(&self.inner.group, &*self.inner.environment.clock).await
+        let Inner { group, environment, network, .. } = &*self.inner;
+        submit::read_barrier(group, &*environment.clock, &**network).await
     }
 
     /// Ensures that the cluster level is at least `needed`. A single node raises the level

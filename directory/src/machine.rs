@@ -39,6 +39,7 @@ pub(crate) use backup::RESTORE_ACTOR;
 pub(crate) use backup::write_backup as write_copy;
 pub use backup::{BACKUP_FILE, RestoredCluster, init_cluster_from_backup, lost_audit_entries};
 pub(crate) use bayes::{read_bayes_table, read_bayes_totals};
+pub(crate) use references::updated_document;
 
 pub(crate) use validate::validate_account as check_account;
 
@@ -290,6 +291,9 @@ impl CommandContext<'_> {
                 self.put_ephemeral(space, key, value, expires.0, only_new)
             }
             Change::PutDocument { space, key, value } => self.put_document(space, key, value),
+            Change::ReleaseDocuments { space, keys } => {
+                keys.into_iter().try_for_each(|key| self.write_document(space, key, None))
+            }
             Change::IfUnchanged { account, changed } => self.check_unchanged(account, changed),
             Change::IfWatermark { source, watermark } => self.check_watermark(source, watermark),
             Change::IfUsersAtMost { domain, max } => self.check_user_count(domain, max),
@@ -398,6 +402,7 @@ fn affects_administrators(change: &Change) -> bool {
         | Change::PutEphemeral { .. }
         | Change::PurgeExpired(_)
         | Change::PutDocument { .. }
+        | Change::ReleaseDocuments { .. }
         | Change::SetPublished { .. }
         | Change::Train(_)
         | Change::CountSpamMarkings { .. }

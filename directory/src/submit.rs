@@ -23,7 +23,7 @@ pub(crate) async fn submit(
     network: &dyn Network,
     command: Bytes,
 ) -> Result<Bytes, ChangeError> {
-    if !wait_for_quorum(group, clock).await {
+    if is_cut_off(group, clock, network) || !wait_for_quorum(group, clock).await {
         return Err(read_only_error(group, network));
     }
     tokio::select! {
@@ -60,7 +60,14 @@ pub(crate) fn read_only_error(group: &Group, network: &dyn Network) -> ChangeErr
 }
 
 /// Runs a read barrier, and gives up after [`QUORUM_TIMEOUT`].
-pub(crate) async fn read_barrier(group: &Group, clock: &dyn Clock) -> Result<(), ChangeError> {
+pub(crate) async fn read_barrier(
+    group: &Group,
+    clock: &dyn Clock,
+    network: &dyn Network,
+) -> Result<(), ChangeError> {
+    if is_cut_off(group, clock, network) {
+        return Err(ChangeError::NoQuorum(String::new()));
+    }
     tokio::select! {
         biased;
         result = group.read_barrier() => {
@@ -68,6 +75,20 @@ pub(crate) async fn read_barrier(group: &Group, clock: &dyn Clock) -> Result<(),
         }
         () = clock.sleep(QUORUM_TIMEOUT) => Err(ChangeError::NoQuorum(String::new())),
     }
+}
+
+/// Returns whether the quorum is known to be missing, because too many voters have been unreachable
+/// for as long as a change would wait.
+fn is_cut_off(group: &Group, clock: &dyn Clock, network: &dyn Network) -> bool {
+    if group.status().quorum {
+        return false;
+    }
+    let now = clock.monotonic();
+    let voters = group.members().voters;
+    let lost = network.peers().into_iter().filter(|peer| {
+        !peer.reachable && voters.contains(&peer.node) && now >= peer.since + QUORUM_TIMEOUT
+    });
+    !voters.is_empty() && lost.count() * 2 >= voters.len()
 }
 
 /// Returns whether a quorum exists or appears within [`QUORUM_TIMEOUT`].

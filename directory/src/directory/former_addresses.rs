@@ -2,7 +2,7 @@
 
 use posthouse_cluster::Timestamp;
 
-use crate::{AccountId, Directory, former_address::is_placeholder};
+use crate::{AccountId, Directory, DocumentSpace, former_address::is_placeholder, machine};
 
 impl Directory {
     /// Returns whether [`Self::updated_address`] can change any address.
@@ -16,6 +16,20 @@ impl Directory {
     pub fn updated_address(&self, address: &str, stored: Timestamp) -> Option<String> {
         let now = self.inner.environment.clock.now();
         self.read(|index| index.updated_address(address, stored, now))
+    }
+
+    /// Applies [`Self::updated_address`] to the references in a document of a store. Returns `None`
+    /// if the document needs no change.
+    pub fn updated_document(
+        &self,
+        space: DocumentSpace,
+        text: &str,
+        stored: Timestamp,
+    ) -> Option<String> {
+        if !self.has_former_addresses() {
+            return None;
+        }
+        machine::updated_document(space, text, |address| self.updated_address(address, stored))
     }
 
     /// Returns whether an address is known to stand for an account that has been removed.

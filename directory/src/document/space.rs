@@ -204,11 +204,18 @@ document_spaces! {
     FormerDomainName: "former domain name", "former domain name", 40, Nothing;
     /// The [`crate::LostAddresses`] of an account, which may have been removed. Key: account.
     LostAddresses: "lost addresses", "list of former addresses", 40, Nothing;
+    /// When and from where a device last connected. Only stores hold this space and the next two.
+    /// Key: as for [`Self::Device`].
+    DeviceActivity: "device activity", "device activity record", 48, Account;
+    /// A record of Sieve's `vacation` or `duplicate`. Key: account id, then a hash, 16 bytes each.
+    DuplicateRecord: "duplicate record", "Sieve duplicate record", 48, Account;
+    /// Audit entries that wait for the directory. Key: account id, then a random id, 16 bytes each.
+    PendingAudit: "pending audit", "pending audit entry", 48, Account;
 }
 
 impl DocumentSpace {
     /// Returns the space that has this database key.
-    pub(crate) fn from_key(key: &str) -> Option<Self> {
+    pub fn from_key(key: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|space| space.key() == key)
     }
 

@@ -27,6 +27,7 @@ use crate::{
     former_address::placeholder,
 };
 use replacements::{LocalAddress, Replacements};
+pub(crate) use rewrite::updated_document;
 
 /// What a command has done to addresses so far. It is evaluated at the end of the command, so that
 /// intermediate states, such as those of two users who swap their addresses, have no effect.

@@ -2,6 +2,7 @@
 //! of its [`Response`]. A refusal is an error, so a caller cannot mistake it for success.
 
 mod deliveries;
+mod documents;
 mod export;
 mod mail;
 mod objects;

@@ -3,6 +3,7 @@
 
 mod archive;
 mod delivery_dedup;
+mod documents;
 mod drafts;
 mod emails;
 mod folders;
@@ -285,6 +286,7 @@ impl ApplyContext<'_> {
             SpoolUpdate { id, outcomes, due, dsn } => {
                 self.spool_update(id, outcomes, due, dsn.map(|dsn| *dsn), &bodies)
             }
+            ChangeDocuments { mailbox, change } => self.change_documents(mailbox, change),
             ChangeSubmission(change) => self.change_submission(change, &bodies),
             SpoolRetry { id } => self.spool_retry(id),
             SpoolRemove { id } => self.spool_remove(id),
@@ -313,6 +315,7 @@ impl ApplyContext<'_> {
             | Search { .. }
             | Keywords { .. }
             | EditedDrafts { .. }
+            | Documents(_)
             | Request::Quota { .. }
             | Spool { .. }
             | SpoolBody { .. }

@@ -18,6 +18,7 @@ use crate::{
 mod audit_log;
 mod context;
 mod copy;
+mod documents;
 mod driver;
 mod emails;
 mod lost_store;
@@ -214,6 +215,12 @@ pub enum MoveChunk {
         folder: FolderId,
         drafts: Vec<crate::EditedDraft>,
     },
+
+    // --- level 48 ---
+    /// New and changed documents.
+    Documents(Vec<crate::DocumentRow>),
+    /// Removes all documents except those with these versions.
+    RetainDocuments(Vec<ModSeq>),
 }
 
 /// A position in the order of (modseq, UID).
@@ -356,6 +363,13 @@ pub enum ExportRequest {
     /// Reads a chunk of the edited drafts whose latest UID is above `after`. Returns
     /// [`ExportResponse::EditedDrafts`].
     EditedDrafts { mailbox: MailboxId, folder: FolderId, after: Uid },
+
+    // --- level 48 ---
+    /// Reads a page of the documents whose versions are above `after`. Returns
+    /// [`ExportResponse::Documents`].
+    Documents { mailbox: MailboxId, after: ModSeq },
+    /// Lists the versions of all documents. Returns [`ExportResponse::DocumentVersions`].
+    DocumentVersions { mailbox: MailboxId },
 }
 
 /// The response to an [`ExportRequest`].
@@ -420,6 +434,10 @@ pub enum ExportResponse {
     },
     /// Edited drafts ordered by their latest UID. Requires cluster level 41.
     EditedDrafts(Vec<crate::EditedDraft>),
+    /// Documents ordered by their version. Requires cluster level 48.
+    Documents(crate::DocumentPage),
+    /// Versions in ascending order. Requires cluster level 48.
+    DocumentVersions(Vec<ModSeq>),
 }
 
 /// The state of a move in its source store.

@@ -4,6 +4,7 @@ pub(crate) mod archive;
 pub(crate) mod audit_log;
 mod base_subject;
 mod candidates;
+pub(crate) mod documents;
 pub(crate) mod drafts;
 pub(crate) mod emails;
 mod envelope_search;

@@ -462,6 +462,12 @@ pub enum Request {
         counted: FolderScope,
         request: Box<Request>,
     },
+
+    // --- level 48: must not be sent below `DOCUMENTS_LEVEL` ---
+    /// Reads documents. Returns [`Response::Documents`].
+    Documents(crate::DocumentQuery),
+    /// Writes or removes documents of a mailbox.
+    ChangeDocuments { mailbox: MailboxId, change: crate::DocumentChange },
 }
 
 /// The target of [`Request::RenewSyncState`].
@@ -525,6 +531,8 @@ impl Request {
             | Self::Append { mailbox, .. }
             | Self::ReplaceDraft { mailbox, .. }
             | Self::EditedDrafts { mailbox, .. }
+            | Self::Documents(crate::DocumentQuery::InMailbox { mailbox, .. })
+            | Self::ChangeDocuments { mailbox, .. }
             | Self::SetFlags { mailbox, .. }
             | Self::Copy { mailbox, .. }
             | Self::Move { mailbox, .. }
@@ -567,6 +575,7 @@ impl Request {
             | Self::Sweep
             | Self::RenewSyncState(RenewalScope::Store)
             | Self::Submissions(_)
+            | Self::Documents(crate::DocumentQuery::InStore { .. })
             | Self::Quarantine(crate::QuarantineQuery::Mailboxes)
             | Self::Archive(_)
             | Self::ChangeArchive(_)

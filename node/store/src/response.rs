@@ -166,6 +166,8 @@ pub enum Response {
     },
     /// Edited drafts, each with its latest version if that exists. Requires cluster level 41.
     EditedDrafts(Vec<(crate::EditedDraft, Option<Item>)>),
+    /// Requires cluster level 48.
+    Documents(crate::DocumentPage),
 }
 
 /// The reason why a request was refused.
@@ -223,6 +225,9 @@ pub enum Refusal {
     /// The changes since the given state are not available. Requires cluster level 10.
     #[error("the changes since that state are no longer available")]
     StateTooOld,
+    /// The mailbox has no room for more documents in this space. Requires cluster level 48.
+    #[error("the mailbox has no room for more data of the kind {0:?}")]
+    DocumentsFull(String),
 }
 
 impl Refusal {
@@ -281,4 +286,6 @@ pub enum Event {
     Spool,
     /// Events were missed, so subscribers must poll everything that they watch for changes.
     Missed,
+    /// Settings of a mailbox, such as its rules, have changed. Requires cluster level 48.
+    Documents { mailbox: MailboxId },
 }

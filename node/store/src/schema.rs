@@ -18,6 +18,7 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     Migration::Compatible(STEP_7),
     Migration::Compatible(STEP_8),
     Migration::Compatible(STEP_9),
+    Migration::Compatible(STEP_10),
 ];
 
 const STEP_1: &str = "
@@ -384,4 +385,44 @@ CREATE TABLE edited_drafts (
     PRIMARY KEY (folder, latest),
     UNIQUE (folder, first)
 ) WITHOUT ROWID;
+";
+
+/// Adds [`crate::DocumentRow`]. The tables stay empty until all replicas support them.
+const STEP_10: &str = "
+CREATE TABLE documents (
+    mailbox         INTEGER NOT NULL,
+    space           TEXT NOT NULL,
+    key             BLOB NOT NULL,
+    version         INTEGER NOT NULL,
+    written         INTEGER NOT NULL,
+    expires         INTEGER,
+    has_predecessor INTEGER NOT NULL,
+    value           TEXT
+);
+CREATE UNIQUE INDEX documents_by_key ON documents (mailbox, space, key);
+CREATE INDEX documents_by_version ON documents (mailbox, version);
+CREATE INDEX documents_by_space ON documents (space, key);
+CREATE INDEX documents_by_expiry ON documents (mailbox, space, expires) WHERE expires IS NOT NULL;
+
+-- a document counts as its value and 256 bytes, and a tombstone as nothing
+CREATE TABLE document_usage (
+    mailbox     INTEGER NOT NULL,
+    space       TEXT NOT NULL,
+    bytes       INTEGER NOT NULL,
+    PRIMARY KEY (mailbox, space)
+) WITHOUT ROWID;
+CREATE TRIGGER document_added AFTER INSERT ON documents BEGIN
+    INSERT INTO document_usage VALUES
+        (new.mailbox, new.space, coalesce(length(CAST(new.value AS BLOB)) + 256, 0))
+        ON CONFLICT (mailbox, space) DO UPDATE SET bytes = bytes + excluded.bytes;
+END;
+CREATE TRIGGER document_changed AFTER UPDATE OF value ON documents BEGIN
+    UPDATE document_usage SET bytes = bytes + coalesce(length(CAST(new.value AS BLOB)) + 256, 0)
+        - coalesce(length(CAST(old.value AS BLOB)) + 256, 0)
+        WHERE mailbox = old.mailbox AND space = old.space;
+END;
+CREATE TRIGGER document_removed AFTER DELETE ON documents BEGIN
+    UPDATE document_usage SET bytes = bytes - coalesce(length(CAST(old.value AS BLOB)) + 256, 0)
+        WHERE mailbox = old.mailbox AND space = old.space;
+END;
 ";

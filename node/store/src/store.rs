@@ -465,6 +465,7 @@ impl Request {
                 | Self::Search { .. }
                 | Self::Keywords { .. }
                 | Self::EditedDrafts { .. }
+                | Self::Documents(_)
                 | Self::Quota { .. }
                 | Self::Spool { .. }
                 | Self::SpoolBody { .. }

@@ -1,6 +1,7 @@
 //! Presents all stores of the cluster as one. The protocols use this instead of a single [`Store`].
 
 mod archive;
+mod document_cache;
 mod events;
 mod locate;
 mod recent_copies;
@@ -70,6 +71,7 @@ struct Inner {
     /// The stores that were unreachable on the last attempt.
     down: RwLock<BTreeSet<GroupId>>,
     recent_copies: recent_copies::RecentCopies,
+    documents: document_cache::DocumentCache,
 }
 
 /// A replica on this node.
@@ -95,6 +97,7 @@ impl Stores {
             env,
             locator,
             local: RwLock::default(),
+            documents: document_cache::DocumentCache::new(events.subscribe()),
             events,
             spam_feedback,
             transfers: ChunkedTransfers::default(),
@@ -245,7 +248,14 @@ impl Stores {
                 .then(|| SpamFeedback::action_for_request(&call.request))
                 .flatten();
             let verdicts = SpamFeedback::verdicts(&call.request);
+            let changed_documents = match &call.request {
+                Request::ChangeDocuments { mailbox, change } if change.notifies() => Some(*mailbox),
+                _ => None,
+            };
             let response = self.call_following_moves(call).await;
+            if let Some(mailbox) = changed_documents {
+                self.inner.documents.invalidate(mailbox);
+            }
             if let (Some(verdicts), Ok(response)) = (verdicts, &response) {
                 for spam_feedback in SpamFeedback::from_edits(verdicts, response) {
                     let _ = self.inner.spam_feedback.send(spam_feedback);

@@ -5,6 +5,7 @@
 mod compression;
 mod corrupt_input;
 mod deliveries;
+mod documents;
 mod drafts;
 mod emails;
 mod folders;

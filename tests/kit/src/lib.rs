@@ -33,6 +33,7 @@ mod accounts;
 mod builder;
 mod certificate;
 mod connection;
+mod documents;
 mod environment;
 mod mail;
 mod node;

@@ -58,21 +58,58 @@ const FIELDS: &[(DocumentSpace, &[&[Step]])] = &[
 /// The field of a stored Sieve script that maps addresses in its text to their replacements.
 const MOVED_ADDRESSES: &str = "moved_addresses";
 
+/// Knows the new text of the addresses that have changed.
+trait AddressChanges {
+    fn new_text(&self, text: &str, home: Option<DomainId>) -> CommandResult<Option<String>>;
+}
+
+impl AddressChanges for Replacements<'_> {
+    fn new_text(&self, text: &str, home: Option<DomainId>) -> CommandResult<Option<String>> {
+        self.get(text, home)
+    }
+}
+
+impl<F: Fn(&str) -> Option<String>> AddressChanges for F {
+    fn new_text(&self, text: &str, _: Option<DomainId>) -> CommandResult<Option<String>> {
+        Ok(self(text))
+    }
+}
+
+/// Returns a document of a store as the state machine would have rewritten it, or `None` if it
+/// needs no change.
+pub(crate) fn updated_document(
+    space: DocumentSpace,
+    text: &str,
+    updated_address: impl Fn(&str) -> Option<String>,
+) -> Option<String> {
+    let paths = FIELDS.iter().find(|(known, _)| *known == space).map(|(_, paths)| *paths);
+    if paths.is_none() && space != DocumentSpace::SieveScript {
+        return None;
+    }
+    let mut document = serde_json::from_str(text).ok()?;
+    let mut edit = Edit::new(&updated_address, None);
+    match paths {
+        Some(paths) => paths.iter().try_for_each(|path| edit.field(&mut document, path)).ok()?,
+        None => edit.script(&mut document).ok()?,
+    }
+    (!edit.changes.is_empty()).then(|| document.to_string())
+}
+
 /// Replaces the addresses of one record, and collects the changes for the audit log.
 struct Edit<'a> {
-    replacements: &'a Replacements<'a>,
+    replacements: &'a dyn AddressChanges,
     /// The domain of unqualified names, if the record can have any.
     home: Option<DomainId>,
     changes: BTreeSet<String>,
 }
 
 impl<'a> Edit<'a> {
-    fn new(replacements: &'a Replacements<'a>, home: Option<DomainId>) -> Self {
+    fn new(replacements: &'a dyn AddressChanges, home: Option<DomainId>) -> Self {
         Self { replacements, home, changes: BTreeSet::new() }
     }
 
     fn address(&mut self, text: &mut String) -> CommandResult<()> {
-        if let Some(new) = self.replacements.get(text, self.home)? {
+        if let Some(new) = self.replacements.new_text(text, self.home)? {
             self.changes.insert(format!("{text} → {new}"));
             *text = new;
         }

@@ -35,6 +35,9 @@ pub struct LeaverMailView {
     /// externally. A leaver's forwards are suspended unless `outside` is set.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rule_forwards: Vec<String>,
+    /// The user's mailbox did not respond, so `rule_forwards` is unknown.
+    #[serde(default)]
+    pub rules_unchecked: bool,
 }
 
 /// The handling to set for a leaver's mail.

@@ -15,6 +15,7 @@ use posthouse_certificates::admin::CertificateContext;
 use posthouse_cluster::{Environment, GroupStatus, Timestamp};
 use posthouse_devices::DeviceService;
 use posthouse_directory::Directory;
+use posthouse_documents::MailboxDocuments;
 use posthouse_store::Stores;
 
 pub use backups::{BackupBytes, BackupControl, BackupRequest, Backups, NoBackups};
@@ -81,6 +82,16 @@ pub struct HttpContext {
 }
 
 impl HttpContext {
+    /// Returns the settings in a mailbox. The caller checks the rights.
+    pub(crate) fn documents(&self, owner: posthouse_directory::AccountId) -> MailboxDocuments<'_> {
+        MailboxDocuments::new(&self.directory, &self.stores, owner)
+    }
+
+    /// Returns the stores for a read without which the request can still be answered.
+    pub(crate) fn impatient_stores(&self) -> Stores {
+        self.stores.with_timeout(std::time::Duration::from_secs(1))
+    }
+
     /// Returns the context in which certificates are administered.
     pub(crate) fn certificates(&self) -> CertificateContext {
         CertificateContext {

@@ -272,9 +272,10 @@ impl From<Refusal> for Problem {
             Refusal::NoSuchMailbox(_) | Refusal::NoSuchFolder | Refusal::NotFound => {
                 StatusCode::NOT_FOUND
             }
-            Refusal::FolderExists | Refusal::FolderInUse | Refusal::OverQuota(_) => {
-                StatusCode::CONFLICT
-            }
+            Refusal::FolderExists
+            | Refusal::FolderInUse
+            | Refusal::OverQuota(_)
+            | Refusal::DocumentsFull(_) => StatusCode::CONFLICT,
             Refusal::BadName | Refusal::Limit(_) => StatusCode::UNPROCESSABLE_ENTITY,
             Refusal::Moving(_) | Refusal::Moved { .. } => StatusCode::SERVICE_UNAVAILABLE,
             Refusal::OutOfSequence(_)

@@ -39,19 +39,22 @@ async fn fallback(
     if request.uri.path().starts_with(API_PREFIX) {
         return Problem::not_found("operation").into_response();
     }
-    let page = || match &context {
-        Some(context) => app_page(ui, context, &request),
-        None => ui.setup_page(),
+    let page = async {
+        match &context {
+            Some(context) => app_page(ui, context, &request).await,
+            None => ui.setup_page(),
+        }
     };
     ui.serve(&request, page).await
 }
 
-fn app_page(ui: &WebUi, context: &HttpContext, request: &Parts) -> Response {
+async fn app_page(ui: &WebUi, context: &HttpContext, request: &Parts) -> Response {
     let host = headers::host(&request.uri, &request.headers);
-    ui.app_page(request, host.as_deref().unwrap_or(&context.host), || {
+    ui.app_page(request, host.as_deref().unwrap_or(&context.host), async {
         let peer = request.extensions.get::<Peer>().cloned().unwrap_or_else(Peer::unknown);
         let caller = Caller::from_cookie(context, &peer, &request.headers);
-        let data = BootstrapData::new(context, caller.as_ref(), &peer, host.as_deref());
+        let data = BootstrapData::new(context, caller.as_ref(), &peer, host.as_deref()).await;
         serde_json::to_string(&data).unwrap_or_default()
     })
+    .await
 }

@@ -75,6 +75,9 @@ pub(super) async fn describe_forwards(session: &CliSession, user: impl Display) 
         Ok(view) => view,
         Err(error) => return Some(format!("The user's forwards cannot be read: {error:#}")),
     };
+    if view.rules_unchecked {
+        return Some("The user's forwards cannot be read: the mailbox is unreachable.".to_owned());
+    }
     let verb = if view.outside { "still forward" } else { "no longer forward" };
     let addresses = view.rule_forwards.join(", ");
     (!addresses.is_empty()).then(|| format!("The user's mail rules {verb} mail to {addresses}."))

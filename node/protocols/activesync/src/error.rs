@@ -6,6 +6,7 @@ use posthouse_directory::ChangeError;
 use posthouse_exchange::appointment::AppointmentError;
 use posthouse_items::ItemError;
 use posthouse_mailbox::MailboxError;
+use posthouse_store::CallError;
 
 use crate::{
     commands::{folder_edit, send_mail::submission},
@@ -94,4 +95,4 @@ macro_rules! from_item_error {
     )*};
 }
 
-from_item_error!(AppointmentError, CalendarError, ChangeError, MailboxError);
+from_item_error!(AppointmentError, CalendarError, CallError, ChangeError, MailboxError);

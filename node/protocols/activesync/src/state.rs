@@ -1,11 +1,13 @@
 //! The replicated state of a device's synchronisation. It is written only when it changes, and
 //! synchronising mail does not change it.
 //!
-//! The documents are in the directory, under the user, the device, a name and a suffix. The name is
+//! The documents are in the user's mailbox, under the user, the device, a name and a suffix. The name is
 //! the id of a collection, [`HIERARCHY`] or [`PING`].
 
 use base64::{Engine, engine::general_purpose::STANDARD_NO_PAD};
 use posthouse_directory::{Actor, Change, Document, DocumentSpace};
+use posthouse_documents::{DocumentSet, MailboxDocuments};
+use posthouse_store::DocumentKeys;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{
@@ -96,7 +98,7 @@ impl Digest {
 
 /// The documents of one device that have the same name.
 pub(crate) struct State<'a> {
-    session: &'a Session,
+    documents: MailboxDocuments<'a>,
     prefix: Vec<u8>,
 }
 
@@ -104,7 +106,7 @@ impl<'a> State<'a> {
     pub(crate) fn new(session: &'a Session, name: &str) -> Self {
         let (account, device) = session.device_key();
         Self {
-            session,
+            documents: session.documents(account),
             prefix: [account.0.as_bytes(), device.0.as_bytes(), name.as_bytes(), b"\0"].concat(),
         }
     }
@@ -117,18 +119,34 @@ impl<'a> State<'a> {
         [&self.key(b"s")[..], &digest.0].concat()
     }
 
-    /// Reads the document from this node's replica. An unreadable one counts as missing.
-    pub(crate) fn get<T: Document<Key = Vec<u8>>>(&self) -> Option<T> {
-        self.session.server.directory.get(self.key(b"")).ok().flatten()
+    /// Returns whether the documents are known to be writable and recent.
+    pub(crate) fn is_available(&self) -> bool {
+        self.documents.is_available()
+    }
+
+    /// Makes later reads see what another node has just written.
+    pub(crate) async fn catch_up(&self) -> Result<()> {
+        Ok(self.documents.catch_up().await?)
+    }
+
+    /// Reads the document. An unreadable one counts as missing.
+    pub(crate) async fn get<T: Document<Key = Vec<u8>>>(&self) -> Result<Option<T>> {
+        Ok(self.documents.get(self.key(b"")).await?)
     }
 
     /// Reads a document that another node may have just written.
     async fn get_latest<T: Document<Key = Vec<u8>>>(&self, key: Vec<u8>) -> Result<Option<T>> {
-        let directory = &self.session.server.directory;
-        if !directory.contains::<T>(key.clone()) {
-            directory.catch_up().await?;
+        let is_final = self.documents.is_in_store();
+        let found = self.documents.get(key.clone()).await?;
+        if found.is_some() || is_final {
+            return Ok(found);
         }
-        Ok(directory.get(key).ok().flatten())
+        self.catch_up().await?;
+        Ok(self.documents.get(key).await?)
+    }
+
+    async fn with_prefix(&self, suffix: &[u8]) -> Result<DocumentSet> {
+        Ok(self.documents.select(Snapshot::SPACE, DocumentKeys::Prefix(self.key(suffix))).await?)
     }
 
     /// Returns the state of a collection, or `None` if the device has never synchronised it.
@@ -141,7 +159,7 @@ impl<'a> State<'a> {
         &self,
         document: &T,
     ) -> Result<()> {
-        if self.get().as_ref() == Some(document) {
+        if self.get().await?.as_ref() == Some(document) {
             return Ok(());
         }
         self.write(Change::put(self.key(b""), document)).await
@@ -161,16 +179,16 @@ impl<'a> State<'a> {
     }
 
     /// Returns the keys and serial numbers of the snapshots, newest first.
-    fn snapshots(&self) -> Vec<(Vec<u8>, u64)> {
-        let all = self.session.server.directory.get_prefixed::<Snapshot>(&self.key(b"s"));
+    async fn snapshots(&self) -> Result<Vec<(Vec<u8>, u64)>> {
+        let all = self.with_prefix(b"s").await?.get_all::<Snapshot>();
         let mut all: Vec<_> = all.into_iter().map(|(key, one)| (key, one.serial)).collect();
         all.sort_by_key(|(_, serial)| std::cmp::Reverse(*serial));
-        all
+        Ok(all)
     }
 
     /// Returns whether the newest snapshot has this digest, or `None` if there is no snapshot.
-    pub(crate) fn is_newest(&self, digest: Digest) -> Option<bool> {
-        self.snapshots().first().map(|(key, _)| *key == self.snapshot_key(digest))
+    pub(crate) async fn is_newest(&self, digest: Digest) -> Result<Option<bool>> {
+        Ok(self.snapshots().await?.first().map(|(key, _)| *key == self.snapshot_key(digest)))
     }
 
     /// Stores a value as the newest snapshot. `base`, to which a repeated request refers, is kept.
@@ -184,7 +202,7 @@ impl<'a> State<'a> {
             return Ok(digest);
         }
         let (key, base, mut others) =
-            (self.snapshot_key(digest), self.snapshot_key(base), self.snapshots());
+            (self.snapshot_key(digest), self.snapshot_key(base), self.snapshots().await?);
         let serial = others.first().map_or(0, |(_, serial)| serial + 1);
         let value =
             STANDARD_NO_PAD.encode(postcard::to_allocvec(value).map_err(Error::conversion)?);
@@ -200,17 +218,17 @@ impl<'a> State<'a> {
 
     /// Removes all documents of this name.
     pub(crate) async fn remove(&self) -> Result<()> {
-        let all = self.session.server.directory.documents(Snapshot::SPACE, &self.prefix);
+        let all = self.with_prefix(b"").await?;
         if all.is_empty() {
             return Ok(());
         }
         self.write(Change::All(
-            all.into_iter().map(|(key, _)| Change::remove::<Snapshot>(key)).collect(),
+            all.iter().map(|(key, _)| Change::remove::<Snapshot>(key.clone())).collect(),
         ))
         .await
     }
 
     async fn write(&self, change: Change) -> Result<()> {
-        Ok(self.session.server.directory.change(Actor::System("ActiveSync".into()), change).await?)
+        Ok(self.documents.change(Actor::System("ActiveSync".into()), change).await?)
     }
 }

@@ -1,12 +1,13 @@
-//! What clients store beyond the item model, as documents of the directory under the mailbox's owner.
+//! What clients store beyond the item model, as documents of the mailbox.
 //!
-//! Every node holds the directory in memory, so each [`Pool`] of a mailbox has a size limit.
+//! A cluster that has not reached the level of those keeps them in the directory. Every node holds
+//! that in memory, so each [`Pool`] then has a small size limit.
 
 use std::sync::Arc;
 
 use posthouse_directory::{AccountId, Actor, Change, Document, DocumentSpace, ShareAccess};
 use posthouse_items::MailFolder;
-use posthouse_store::Uid;
+use posthouse_store::{DocumentKeys, Uid};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -40,7 +41,7 @@ impl Pool {
 
 /// The key of a document.
 pub(crate) struct Key {
-    owner: AccountId,
+    pub(crate) owner: AccountId,
     pool: Pool,
     pub(crate) bytes: Vec<u8>,
 }
@@ -60,17 +61,20 @@ impl Key {
         Some(postcard::take_from_bytes(other.strip_prefix(&*self.prefix())?).ok()?.0)
     }
 
-    /// Reads the document from this node's replica. An unreadable one counts as missing.
-    pub(crate) fn get<T: Document<Key = Vec<u8>>>(&self, session: &Session) -> Option<T> {
-        session.service.directory.get(self.bytes.clone()).ok().flatten()
+    /// Reads the document. An unreadable one counts as missing.
+    pub(crate) async fn get<T: Document<Key = Vec<u8>>>(
+        &self,
+        session: &Session,
+    ) -> Result<Option<T>> {
+        Ok(session.documents(self.owner).get(self.bytes.clone()).await?)
     }
 
     /// Returns the keys and texts of the other documents in the pool.
-    pub(crate) fn others(&self, session: &Session) -> Vec<(Vec<u8>, Arc<str>)> {
-        let mut all =
-            session.service.directory.documents(DocumentSpace::ClientData, &self.prefix());
-        all.retain(|(key, _)| *key != self.bytes);
-        all
+    pub(crate) async fn others(&self, session: &Session) -> Result<Vec<(Vec<u8>, Arc<str>)>> {
+        let keys = DocumentKeys::Prefix(self.prefix());
+        let all = session.documents(self.owner).select(DocumentSpace::ClientData, keys).await?;
+        let others = all.iter().filter(|(key, _)| **key != self.bytes);
+        Ok(others.map(|(key, stored)| (key.clone(), stored.text.clone())).collect())
     }
 
     /// Returns by how many bytes the pool would exceed its capacity with this document.
@@ -79,19 +83,23 @@ impl Key {
         (used + size + OVERHEAD).saturating_sub(self.pool.capacity())
     }
 
-    /// Returns the changes that store a document, and that drop the least recently written ones if
-    /// the pool is full. They then free an eighth of it, so that most writes decode no other document.
-    pub(crate) fn put_evicting<T: Document<Key = Vec<u8>>>(
+    /// Returns the changes that store a document. In the directory, they also drop the least recently
+    /// written ones if the pool is full. They then free an eighth of it, so that most writes decode no
+    /// other document.
+    pub(crate) async fn put<T: Document<Key = Vec<u8>>>(
         &self,
         session: &Session,
         document: &T,
-    ) -> Vec<Change> {
+    ) -> Result<Vec<Change>> {
         #[derive(Deserialize)]
         struct Age {
             written: u64,
         }
         let mut changes = vec![Change::put(self.bytes.clone(), document)];
-        let mut others = self.others(session);
+        if session.documents(self.owner).is_in_store() {
+            return Ok(changes);
+        }
+        let mut others = self.others(session).await?;
         let excess = self.excess(&others, stored_size(document));
         if excess > 0 {
             let written = |text: &str| serde_json::from_str(text).map_or(0, |age: Age| age.written);
@@ -105,7 +113,7 @@ impl Key {
                 changes.push(Change::remove::<T>(key));
             }
         }
-        changes
+        Ok(changes)
     }
 }
 
@@ -113,9 +121,9 @@ pub(crate) fn stored_size(document: &impl Serialize) -> usize {
     serde_json::to_string(document).map_or(0, |text| text.len())
 }
 
-pub(crate) async fn write(session: &Session, changes: Vec<Change>) -> Result<()> {
+pub(crate) async fn write(session: &Session, owner: AccountId, changes: Vec<Change>) -> Result<()> {
     let actor = Actor::Account(session.account().id);
-    Ok(session.service.directory.change(actor, Change::All(changes)).await?)
+    Ok(session.documents(owner).change(actor, Change::All(changes)).await?)
 }
 
 /// Checks the right to read or write what is stored on a folder. A virtual folder cannot be shared,
@@ -148,13 +156,17 @@ fn replacement_key(folder: &MailFolder, uid: Uid) -> Key {
 }
 
 /// Returns the UID in the current id of a draft that has a [`Replacement`], or else `uid`.
-pub(crate) fn current_uid(session: &Session, folder: &MailFolder, mut uid: Uid) -> Uid {
-    while let Some(next) = replacement_key(folder, uid).get::<Replacement>(session)
+pub(crate) async fn current_uid(
+    session: &Session,
+    folder: &MailFolder,
+    mut uid: Uid,
+) -> Result<Uid> {
+    while let Some(next) = replacement_key(folder, uid).get::<Replacement>(session).await?
         && next.uid > uid
     {
         uid = next.uid;
     }
-    uid
+    Ok(uid)
 }
 
 /// Records that a draft has a new id.
@@ -164,9 +176,10 @@ pub(crate) async fn record_replacement(
     old: Uid,
     new: Uid,
 ) -> Result<()> {
-    if current_uid(session, folder, old) == new {
+    if current_uid(session, folder, old).await? == new {
         return Ok(());
     }
     let replacement = Replacement { written: session.service.env.clock.now().0, uid: new };
-    write(session, replacement_key(folder, old).put_evicting(session, &replacement)).await
+    let key = replacement_key(folder, old);
+    write(session, key.owner, key.put(session, &replacement).await?).await
 }

@@ -1,10 +1,12 @@
 //! Extended properties: the common ones are derived from the item model, and all others are stored.
 
+mod cleanup;
 mod derived;
 mod uri;
 
 use std::{borrow::Cow, collections::BTreeMap};
 
+pub use cleanup::{remove_orphaned_properties, run_property_cleanup};
 pub(crate) use derived::{IMPORTANCES, SENSITIVITIES, Source};
 use posthouse_directory::{Change, Document, DocumentSpace, ShareAccess};
 use posthouse_store::FolderId;
@@ -55,7 +57,7 @@ pub(crate) enum Subject<'a> {
 }
 
 /// What identifies an item in its mailbox. New variants go last.
-#[derive(Serialize)]
+#[derive(Serialize, Deserialize)]
 enum ItemName {
     /// The hash of a message, which a move by any protocol keeps.
     Message([u8; 32]),
@@ -105,18 +107,21 @@ impl Subject<'_> {
     }
 
     /// Returns the stored values that the user may read.
-    fn stored(self, session: &Session) -> Values {
+    async fn stored(self, session: &Session) -> Result<Values> {
         match self.check_access(ShareAccess::Read) {
-            Ok(()) => self.all_values(session),
-            Err(_) => Values::new(),
+            Ok(()) => self.all_values(session).await,
+            Err(_) => Ok(Values::new()),
         }
     }
 
     /// An occurrence has the values of its series until it is given its own.
-    fn all_values(self, session: &Session) -> Values {
+    async fn all_values(self, session: &Session) -> Result<Values> {
         let (own, series) = self.keys();
-        let found = own.get::<Properties>(session).or_else(|| series?.get(session));
-        found.map(|properties| properties.values).unwrap_or_default()
+        let found = match (own.get::<Properties>(session).await?, series) {
+            (None, Some(series)) => series.get(session).await?,
+            (found, _) => found,
+        };
+        Ok(found.map(|properties| properties.values).unwrap_or_default())
     }
 }
 
@@ -131,24 +136,27 @@ pub(crate) fn with_sources(shape: &Shape) -> Cow<'_, Shape> {
 
 /// Returns the requested `ExtendedProperty` elements that have a value. `fields` is the subject's
 /// element, rendered with [`with_sources`].
-pub(crate) fn render(
+pub(crate) async fn render(
     session: &Session,
     subject: Subject<'_>,
     fields: &Xml,
     shape: &Shape,
-) -> Vec<Xml> {
-    let mut stored = None;
+) -> Result<Vec<Xml>> {
+    let stored = match shape.extended.iter().any(|uri| Source::of(subject, uri).is_none()) {
+        true => subject.stored(session).await?,
+        false => Values::new(),
+    };
     let property = |uri: &ExtendedUri| {
         if let Some(source) = Source::of(subject, uri) {
             return uri.property(&source.values(subject, fields));
         }
-        match stored.get_or_insert_with(|| subject.stored(session)).get(&uri.key) {
+        match stored.get(&uri.key) {
             Some(values) => uri.property(values),
             None if uri.key == HIDDEN => uri.property(&[false.to_string()]),
             None => None,
         }
     };
-    shape.extended.iter().filter_map(property).collect()
+    Ok(shape.extended.iter().filter_map(property).collect())
 }
 
 /// Checks the values of an edit, so that it is refused before any part of it takes effect.
@@ -162,7 +170,7 @@ pub(crate) fn validate(edit: &Edit<'_>) -> Result<()> {
 /// later failure would leave a new item or a new version of a draft whose id the client never learns.
 pub(crate) async fn check_quorum(session: &Session, edit: &Edit<'_>) -> Result<()> {
     if edit.extended.iter().any(|(uri, _)| Source::of_message(uri).is_none()) {
-        session.service.directory.catch_up().await?;
+        session.documents(session.account().id).catch_up().await?;
     }
     Ok(())
 }
@@ -197,14 +205,16 @@ pub(crate) async fn store(
         subject.check_writable()?;
     }
     // Another node may have just written the properties. Most items have none to carry over, so this
-    // node's replica is enough to decide that while the directory has no quorum.
-    let caught_up = session.service.directory.catch_up().await;
+    // node's replica is enough to decide that while a directory that holds them has no quorum.
+    let caught_up = session.documents(key.owner).catch_up().await;
     if !edits.is_empty() {
         caught_up?;
     }
-    let old = subject.all_values(session);
+    let old = subject.all_values(session).await?;
     let mut values = old.clone();
-    values.extend(previous.map(|previous| previous.stored(session)).unwrap_or_default());
+    if let Some(previous) = previous {
+        values.extend(previous.stored(session).await?);
+    }
     edits.into_iter().try_for_each(|change| apply(&mut values, change))?;
     if values == old {
         return Ok(());
@@ -212,18 +222,19 @@ pub(crate) async fn store(
     subject.check_writable().and(check_size(&values))?;
     let written = session.service.env.clock.now().0;
     let mut changes = match values.is_empty() && series.is_none() {
-        true => vec![Change::remove::<Properties>(key.bytes)],
-        false => key.put_evicting(session, &Properties { written, values }),
+        true => vec![Change::remove::<Properties>(key.bytes.clone())],
+        false => key.put(session, &Properties { written, values }).await?,
     };
-    // The versions of a draft would otherwise displace the properties of other items.
+    // Each version of a draft would otherwise keep a copy until the next cleanup.
     if let (Some(old @ Subject::Item(Item::Message(from))), Subject::Item(Item::Message(to))) =
         (previous, subject)
         && from.item.body != to.item.body
+        && from.folder.view.owner.id == key.owner
         && old.check_access(ShareAccess::Write).is_ok()
     {
         changes.push(Change::remove::<Properties>(old.keys().0.bytes));
     }
-    client_data::write(session, changes).await
+    client_data::write(session, key.owner, changes).await
 }
 
 /// Returns whether a written property is stored. Only `messages` applies derived ones, so those of

@@ -36,7 +36,7 @@ pub(crate) async fn get_folder(session: &Session, request: &Element) -> Result<X
                 Some(tree) if tree.node(id.key).is_ok() => tree,
                 _ => Tree::read(session, id.owner).await?,
             };
-            let folder = render::render(session, tree.node(id.key)?, &shape);
+            let folder = render::render(session, tree.node(id.key)?, &shape).await?;
             trees.insert(id.owner, tree);
             Ok(vec![m("Folders").with(folder)])
         };
@@ -60,14 +60,14 @@ pub(crate) async fn find_folder(session: &Session, request: &Element) -> Result<
             let (tested, mut matches) = (query.shape(), Vec::new());
             for node in candidates {
                 consume_budget().await;
-                let is_match = query.matches(&render::render(session, node, &tested));
+                let is_match = query.matches(&render::render(session, node, &tested).await?);
                 matches.extend(is_match.then_some(node));
             }
             let (page, root) = query.page(matches);
             let mut folders = t("Folders");
             for node in page {
                 consume_budget().await;
-                folders.children.push(render::render(session, node, &shape));
+                folders.children.push(render::render(session, node, &shape).await?);
             }
             Ok(vec![root.with(folders)])
         };

@@ -101,7 +101,7 @@ pub(crate) async fn render(session: &Session, item: &Item, shape: &Shape) -> Res
         let folder = item.folder();
         element.children.extend([folder.id("ParentFolderId"), item_rights(&folder)]);
     }
-    let extended = extended::render(session, Subject::Item(item), &element, shape);
+    let extended = extended::render(session, Subject::Item(item), &element, shape).await?;
     Ok(messages::without_repeated_recipients(fields::arrange(element.with_all(extended), shape)))
 }
 

@@ -41,6 +41,7 @@ mod xml;
 use std::sync::Arc;
 
 pub use endpoint::router;
+pub use extended::{remove_orphaned_properties, run_property_cleanup};
 #[doc(hidden)]
 pub use fuzz::{FUZZ_SEEDS, fuzz};
 use posthouse_auth::Authenticator;

@@ -1,13 +1,14 @@
 //! GetUserOofSettings and SetUserOofSettings, over the out-of-office reply of the web UI and of JMAP.
 
-use posthouse_directory::{AccountId, Actor, ChangeError};
+use posthouse_directory::{AccountId, Actor};
 use posthouse_exchange::{merge::is_same_text, note::text_to_html, recurrence::DAY};
 use posthouse_filter::rules::{
-    MAX_SCRIPTS, OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office,
+    MAX_SCRIPTS, OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office, user_scripts,
 };
 use posthouse_items::out_of_office::{
     OPEN_END, closed_period, external_text, plain_text, schedule, set_texts,
 };
+use posthouse_store::CallError;
 
 use crate::{
     error::{Error, Result},
@@ -20,9 +21,11 @@ const INVALID_PERIOD: Error =
     Error::of("ErrorInvalidScheduledOofDuration", "The period must end after it starts.");
 
 pub(crate) async fn get_user_oof_settings(session: &Session, request: &Element) -> Result<Xml> {
-    let (result, content) = match owner(session, request) {
-        Ok(owner) => {
-            let settings = render(&out_of_office(&session.service.directory, owner), session.now());
+    let scripts =
+        async { Result::<_>::Ok(user_scripts(session.documents(owner(session, request)?)).await?) };
+    let (result, content) = match scripts.await {
+        Ok(scripts) => {
+            let settings = render(&out_of_office(&scripts), session.now());
             (Ok(Vec::new()), vec![settings, m("AllowExternalOof").text("All")])
         }
         Err(error) => (Err(error), Vec::new()),
@@ -89,22 +92,24 @@ fn document(html: String) -> String {
 
 async fn set(session: &Session, request: &Element) -> Result<()> {
     let (directory, owner) = (&session.service.directory, owner(session, request)?);
-    let stored = out_of_office(directory, owner);
+    let scripts = user_scripts(session.documents(owner)).await?;
+    let stored = out_of_office(&scripts);
     let reply = merge(&stored, request.required("UserOofSettings")?)?;
     if reply == stored {
         return Ok(());
     }
-    let change = set_out_of_office(directory, owner, reply).map_err(|error| match error {
-        OutOfOfficeError::Forbidden(reason) | OutOfOfficeError::InvalidText(reason) => {
-            refusal(reason)
-        }
-        OutOfOfficeError::TooManyScripts => {
-            refusal(format!("the limit of {MAX_SCRIPTS} Sieve scripts has been reached"))
-        }
-        OutOfOfficeError::InvalidPeriod => INVALID_PERIOD,
-    })?;
-    match directory.change(Actor::Account(session.account().id), change).await {
-        Err(ChangeError::Refused(reason)) => Err(refusal(reason)),
+    let change =
+        set_out_of_office(directory, owner, &scripts, reply).map_err(|error| match error {
+            OutOfOfficeError::Forbidden(reason) | OutOfOfficeError::InvalidText(reason) => {
+                refusal(reason)
+            }
+            OutOfOfficeError::TooManyScripts => {
+                refusal(format!("the limit of {MAX_SCRIPTS} Sieve scripts has been reached"))
+            }
+            OutOfOfficeError::InvalidPeriod => INVALID_PERIOD,
+        })?;
+    match session.documents(owner).change(Actor::Account(session.account().id), change).await {
+        Err(CallError::Refused(reason)) if !reason.is_transient() => Err(refusal(reason)),
         result => Ok(result?),
     }
 }

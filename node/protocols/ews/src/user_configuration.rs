@@ -14,7 +14,7 @@ use crate::{
     xml::{Element, ElementExt, Xml, m, t},
 };
 
-/// The limit of the directory for one document.
+/// The limit for one document.
 const MAX_BYTES: usize = 256 << 10;
 const MAX_PER_MAILBOX: usize = 200;
 const TYPES: &str = "DateTime Boolean Byte String Integer32 UnsignedInteger32 Integer64 \
@@ -127,8 +127,8 @@ impl Target {
         let hash = blake3::hash(name.to_lowercase().as_bytes());
         let key = Key::new(owner, Pool::Configurations, &(key, hash.as_bytes()));
         // Another node may have just written the object.
-        session.service.directory.catch_up().await?;
-        Ok(Self { folder, name: name.to_owned(), stored: key.get(session), key })
+        session.documents(owner).catch_up().await?;
+        Ok(Self { folder, name: name.to_owned(), stored: key.get(session).await?, key })
     }
 
     /// Returns an id that no item has, because the object is not an item of its folder.
@@ -152,7 +152,7 @@ impl Target {
             return Ok(());
         }
         let fits = |all: &[_]| all.len() < MAX_PER_MAILBOX && self.key.excess(all, size) == 0;
-        let (mut others, mut changes) = (self.key.others(session), Vec::new());
+        let (mut others, mut changes) = (self.key.others(session).await?, Vec::new());
         if !fits(&others) {
             for (key, text) in std::mem::take(&mut others) {
                 match self.is_orphan(session, &key).await {
@@ -165,7 +165,7 @@ impl Target {
             return Err(FULL);
         }
         changes.push(Change::put(self.key.bytes.clone(), &new));
-        client_data::write(session, changes).await
+        client_data::write(session, self.key.owner, changes).await
     }
 
     /// Returns whether the folder of another object has been deleted. Only the owner of the mailbox
@@ -213,7 +213,11 @@ pub(crate) async fn update_user_configuration(session: &Session, request: &Eleme
 pub(crate) async fn delete_user_configuration(session: &Session, request: &Element) -> Result<Xml> {
     let target = Target::look_up(session, request, ShareAccess::Write).await?;
     target.stored.as_ref().ok_or(NOT_FOUND)?;
-    client_data::write(session, vec![Change::remove::<UserConfiguration>(target.key.bytes)])
-        .await?;
+    client_data::write(
+        session,
+        target.key.owner,
+        vec![Change::remove::<UserConfiguration>(target.key.bytes)],
+    )
+    .await?;
     Ok(response::single("DeleteUserConfiguration", Ok(Vec::new())))
 }

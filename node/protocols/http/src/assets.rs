@@ -54,7 +54,7 @@ impl WebUi {
 
     /// Serves the static file at the request's path. Any other path outside `assets/` gets the
     /// response of `page`, because the web UI routes on the client.
-    pub async fn serve(&self, request: &Parts, page: impl FnOnce() -> Response) -> Response {
+    pub async fn serve(&self, request: &Parts, page: impl Future<Output = Response>) -> Response {
         if !matches!(request.method, Method::GET | Method::HEAD) {
             return StatusCode::METHOD_NOT_ALLOWED.into_response();
         }
@@ -69,7 +69,7 @@ impl WebUi {
             }
             Some(file) => asset(self, name, file, &request.headers).await,
             None if name.starts_with("assets/") => StatusCode::NOT_FOUND.into_response(),
-            None => page(),
+            None => page.await,
         }
     }
 
@@ -80,17 +80,17 @@ impl WebUi {
 
     /// Returns the admin console or webmail, depending on the path, or redirects to the right one
     /// at `host`. `bootstrap_json` returns the data that is embedded in the page.
-    pub fn app_page(
+    pub async fn app_page(
         &self,
         request: &Parts,
         host: &str,
-        bootstrap_json: impl FnOnce() -> String,
+        bootstrap_json: impl Future<Output = String>,
     ) -> Response {
         let Parts { uri, extensions, .. } = request;
         let port = extensions.get::<AdminPort>().copied();
         match UiRoute::from_path(uri.path(), port, host) {
-            UiRoute::AdminConsole => page(&self.admin_html, &bootstrap_json()),
-            UiRoute::Webmail => page(&self.webmail_html, &bootstrap_json()),
+            UiRoute::AdminConsole => page(&self.admin_html, &bootstrap_json.await),
+            UiRoute::Webmail => page(&self.webmail_html, &bootstrap_json.await),
             UiRoute::Redirect(location) => {
                 let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
                 // The redirect is temporary so that browsers do not cache it, because the server

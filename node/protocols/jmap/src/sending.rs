@@ -14,8 +14,9 @@ mod vacation;
 
 use std::sync::Arc;
 
-use posthouse_directory::{Change, ChangeError};
+use posthouse_directory::Change;
 use posthouse_filter::rules::{MAX_SCRIPT_SIZE, MAX_SCRIPTS, extensions};
+use posthouse_store::{CallError, Refusal};
 use serde_json::{Value, json};
 
 pub(crate) use identity::find as find_identity;
@@ -145,7 +146,7 @@ async fn states(
     let mut all = Vec::new();
     let may_send = may_send_from(context, viewer, account);
     if may_send && wants("Identity") {
-        all.push(("Identity", state_of(&identity::records(context, viewer, account))));
+        all.push(("Identity", state_of(&identity::records(context, viewer, account).await?)));
     }
     if may_send && wants("EmailSubmission") {
         all.push(("EmailSubmission", submission::state(context, viewer).await?));
@@ -154,13 +155,13 @@ async fn states(
         all.push(("Quota", state_of(&quota::records(context, account).await?)));
     }
     if account.is_own() && wants("Preferences") {
-        all.push(("Preferences", state_of(&[preferences::record(context, viewer)])));
+        all.push(("Preferences", state_of(&[preferences::record(context, viewer).await?])));
     }
     if account.is_own() && wants("VacationResponse") {
-        all.push(("VacationResponse", state_of(&[vacation::record(context, viewer)])));
+        all.push(("VacationResponse", state_of(&[vacation::record(context, viewer).await?])));
     }
     if account.is_own() && wants("SieveScript") {
-        all.push(("SieveScript", state_of(&sieve::records(context, viewer))));
+        all.push(("SieveScript", state_of(&sieve::records(context, viewer).await?)));
     }
     Ok(all)
 }
@@ -209,11 +210,14 @@ fn string_property<'a>(record: &'a Object, name: &str) -> Result<&'a str, SetErr
     }
 }
 
-/// Applies a directory change on behalf of the viewer.
-async fn change_directory(call: &MethodCall, change: Change) -> Result<(), SetError> {
-    let result = call.context.directory.change(call.viewer.actor(), change).await;
+/// Changes the viewer's own settings.
+async fn change_settings(call: &MethodCall, change: Change) -> Result<(), SetError> {
+    let result = call.context.documents(call.viewer.id()).change(call.viewer.actor(), change).await;
     result.map_err(|error| match error {
-        ChangeError::Refused(_) => SetError::forbidden(error.to_string()),
+        CallError::Refused(Refusal::DocumentsFull(_)) => {
+            SetError::new("overQuota", error.to_string())
+        }
+        CallError::Refused(Refusal::Limit(_)) => SetError::forbidden(error.to_string()),
         _ => MethodError::new("serverUnavailable", error.to_string()).into(),
     })
 }

@@ -11,8 +11,10 @@ use posthouse_auth::{
     LoginOrigin, RegisteredConnection, SaslProfile, ServerTls, SessionWatch,
 };
 use posthouse_directory::{Actor, Change, Directory, key};
-use posthouse_filter::rules::{extensions, scripts};
+use posthouse_documents::MailboxDocuments;
+use posthouse_filter::rules::{extensions, policy_violation, user_scripts};
 use posthouse_net::{ClientSocket, ListenSocket, Listener, ServerFuture, Stream};
+use posthouse_store::Stores;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     time::timeout,
@@ -41,8 +43,9 @@ const SASL_PROFILE: SaslProfile =
 
 /// The state shared by all ManageSieve connections.
 pub struct ManageSieveContext {
-    /// The directory, which stores the scripts.
     pub directory: Directory,
+    /// The stores, whose mailboxes hold the scripts.
+    pub stores: Stores,
     pub auth: Authenticator,
     /// The server certificate.
     pub tls: ServerTls,
@@ -301,18 +304,26 @@ impl ManageSieveConnection {
             None => return self.reject("log in first").await,
         };
         let directory = &self.context.directory;
+        let documents = MailboxDocuments::new(directory, &self.context.stores, owner);
+        let scripts = match user_scripts(documents).await {
+            Ok(scripts) => scripts,
+            Err(error) => {
+                let reason = encode_string(&error.to_string());
+                return self.send(&format!("NO (TRYLATER) {reason}\r\n")).await;
+            }
+        };
         if let ScriptCommand::Put(_, text) | ScriptCommand::Check(text) = &command
-            && let Some(reason) = posthouse_filter::rules::policy_violation(directory, owner, text)
+            && let Some(reason) = policy_violation(directory, owner, &scripts, text)
         {
             return self.send(&format!("NO {}\r\n", encode_string(&reason))).await;
         }
-        let result = run(command, owner.0, &scripts(directory, owner.0));
+        let result = run(command, owner.0, &scripts);
         if result.may_redirect {
             tracing::info!(target: "security", account = ?owner.0, address = %self.origin.address, "new mail rule forwards mail");
         }
         if !result.changes.is_empty() {
             let change_result =
-                directory.change(Actor::Account(owner), Change::All(result.changes)).await;
+                documents.change(Actor::Account(owner), Change::All(result.changes)).await;
             if let Err(error) = change_result {
                 return self.reject(&error.to_string()).await;
             }

@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use posthouse_directory::{Appearance, UserPermissions};
-use posthouse_filter::rules::active_script;
 use posthouse_managesieve::{ManageSieveContext, serve};
 use posthouse_testkit::{HOST, TestNode};
 use tokio::{
@@ -35,6 +34,7 @@ async fn client_uploads_and_activates_a_script() {
     let mut node = TestNode::builder().users(&["anna"]).start().await;
     let context = ManageSieveContext {
         directory: node.directory.clone(),
+        stores: node.stores.clone(),
         auth: node.auth.clone(),
         tls: node.certificate.server.clone(),
         limiter: node.limiter.clone(),
@@ -79,7 +79,10 @@ async fn client_uploads_and_activates_a_script() {
     assert!(response.starts_with("NO") && response.contains("disabled mail rules"), "{response}");
     assert_eq!(send_command(&mut stream, "LOGOUT\r\n").await, "OK\r\n");
     let anna = node.mailbox("anna").0;
-    assert_eq!(active_script(&node.directory, anna).unwrap().text, "discard;");
+    assert_eq!(
+        node.active_script(posthouse_directory::AccountId(anna)).await.unwrap().text,
+        "discard;"
+    );
     node.stop.cancel();
     running.await.unwrap();
     node.shutdown().await;

@@ -12,10 +12,10 @@ use futures_util::{
 };
 use posthouse_cluster::{Environment, GroupId};
 use posthouse_store::{
-    AuditLogRow, BodyHash, CallError, CallResult, Folder, FolderId, FolderState, FolderUse, Item,
-    MailEnvelope, MailboxId, MailboxState, Message, ModSeq, MoveStep, MovedEmail, MovedItem,
-    ObjectRow, Property, Refusal, Request, Response, StoreClient, StoreError, StoreTransport,
-    Stores, SyncPosition, Uid, UidSet,
+    AuditLogRow, BodyHash, CallError, CallResult, DOCUMENTS_LEVEL, DocumentRow, Folder, FolderId,
+    FolderState, FolderUse, Item, MailEnvelope, MailboxId, MailboxState, Message, ModSeq, MoveStep,
+    MovedEmail, MovedItem, ObjectRow, Property, Refusal, Request, Response, StoreClient,
+    StoreError, StoreTransport, Stores, SyncPosition, Uid, UidSet,
 };
 
 use crate::BackupError;
@@ -300,6 +300,21 @@ impl<'a> MailboxReader<'a> {
             }
             Err(NotFound) => Ok(None),
         }
+    }
+
+    /// Returns the next documents in the order of their versions. `after` starts at 0, and becomes
+    /// `None` at the end.
+    pub(crate) async fn next_documents(
+        &self,
+        after: &mut Option<ModSeq>,
+    ) -> Result<Option<Vec<DocumentRow>>, BackupError> {
+        let Some(start) = after.filter(|_| self.stores.level() >= DOCUMENTS_LEVEL) else {
+            return Ok(None);
+        };
+        let page = self.client().export_documents(self.mailbox, start).await;
+        let Ok(page) = classify(page)? else { return Ok(None) };
+        *after = page.rows.last().filter(|_| page.more).map(|row| row.version);
+        Ok((!page.rows.is_empty()).then_some(page.rows))
     }
 
     /// Returns the envelopes of the given messages, omitting those that were deleted or cannot be

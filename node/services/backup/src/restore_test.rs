@@ -157,7 +157,7 @@ impl RestoreTest<'_> {
     async fn test_mailboxes(&mut self, point: &Arc<RestorePoint>) -> Result<()> {
         let (mut batch, mut bytes): (MailboxSelection, u64) = Default::default();
         for mailbox in &point.mailboxes {
-            let MailboxManifest { folders, audit_log } =
+            let MailboxManifest { folders, audit_log, documents } =
                 match self.repository.read_manifest(mailbox.manifest).await {
                     Ok(list) => list,
                     Err(BackupError::MissingOrDamaged(_)) => {
@@ -180,7 +180,7 @@ impl RestoreTest<'_> {
                         let folders = std::mem::replace(&mut some, bare.clone());
                         batch.push((
                             mailbox.clone(),
-                            Some(MailboxManifest { folders, audit_log: Vec::new() }),
+                            Some(MailboxManifest { folders, ..MailboxManifest::default() }),
                         ));
                         self.test_batch(point, std::mem::take(&mut batch)).await?;
                         bytes = 0;
@@ -189,7 +189,10 @@ impl RestoreTest<'_> {
                     some[at].segments.push(segment);
                 }
             }
-            batch.push((mailbox.clone(), Some(MailboxManifest { folders: some, audit_log })));
+            batch.push((
+                mailbox.clone(),
+                Some(MailboxManifest { folders: some, audit_log, documents }),
+            ));
             self.report.mailboxes += 1;
             self.progress.lock().done += 1;
         }

@@ -5,6 +5,8 @@ use std::time::Duration;
 use posthouse_api_types::{ConnectionKind, ConnectionList, ConnectionSearch, ConnectionView};
 use posthouse_auth::{Authenticator, ConnectionInfo, WebSessionId, WebSessionInfo};
 use posthouse_directory::{AccountId, ChangeError, Directory};
+use posthouse_documents::MailboxDocuments;
+use posthouse_store::Stores;
 use uuid::Uuid;
 
 const MAX_LIMIT: usize = 1000;
@@ -17,6 +19,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct NodeConnections<'a> {
     pub auth: &'a Authenticator,
     pub directory: &'a Directory,
+    pub stores: &'a Stores,
     pub host: &'a str,
 }
 
@@ -41,8 +44,8 @@ impl NodeConnections<'_> {
         let found = self.auth.web_sessions().into_iter().find(|one| session_id(one.id) == id);
         if let Some(session) = found {
             self.auth.end_web_session(session.id).await?;
-            posthouse_push::remove_session_subscriptions(self.directory, session.user, session.id)
-                .await;
+            let documents = MailboxDocuments::new(self.directory, self.stores, session.user);
+            posthouse_push::remove_session_subscriptions(documents, session.id).await;
         }
         Ok(true)
     }

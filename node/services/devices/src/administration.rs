@@ -1,6 +1,7 @@
 //! Lists devices, and applies the decisions of administrators and users.
 
 use posthouse_directory::{AccountId, Actor, Change, ChangeError, DocumentSpace};
+use posthouse_store::CallError;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -35,6 +36,8 @@ pub enum DeviceError {
     Reserved,
     #[error(transparent)]
     Change(#[from] ChangeError),
+    #[error(transparent)]
+    Store(#[from] CallError),
 }
 
 /// Everything that is known about a device.
@@ -50,11 +53,14 @@ pub struct DeviceStatus {
 }
 
 impl DeviceService {
-    /// Returns the devices of one user or of all users, the most recently used first.
-    pub fn list(&self, account: Option<AccountId>) -> Vec<DeviceStatus> {
+    /// Returns the devices of one user or of all users, the most recently used first. If a store
+    /// does not respond, its devices show the time at which their registration last changed.
+    pub async fn list(&self, account: Option<AccountId>) -> Vec<DeviceStatus> {
+        let activity = self.activity(account).await;
         let prefix = account.map(|account| account.0.as_bytes().to_vec()).unwrap_or_default();
         let policy = Policy::load(&self.directory);
-        let status = |(key, device): (_, Device)| {
+        let status = |(key, mut device): (_, Device)| {
+            activity.apply(key, &mut device);
             let key = device_key(key);
             DeviceStatus {
                 key,
@@ -109,11 +115,12 @@ impl DeviceService {
         if self.has_open_wipe(key) {
             return Err(DeviceError::WipePending);
         }
+        self.remove_state(key).await?;
         let text = format!("removed {}", self.describe(key.0, &device));
         Ok(self.apply_audited(actor, self.removal(key), text).await?)
     }
 
-    /// Returns the changes that remove the existing documents of a device.
+    /// Returns the changes that remove the existing documents of a device from the directory.
     pub(crate) fn removal(&self, key: DeviceKey) -> Vec<Change> {
         use DocumentSpace as Space;
         let prefix = key_bytes(key);

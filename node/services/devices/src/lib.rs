@@ -2,9 +2,11 @@
 //! diagnosis.
 //!
 //! Decisions and device records are documents in the directory, so all nodes treat a device alike.
+//! A device's sync state and last request are documents of the user's mailbox.
 //! Traces, request counts and the last sync keys exist only in the memory of each node.
 #![forbid(unsafe_code)]
 
+mod activity;
 mod administration;
 mod admission;
 pub mod api;
@@ -22,6 +24,7 @@ mod wipe;
 
 use std::sync::Arc;
 
+pub use activity::DeviceActivity;
 pub use administration::{DeviceError, DeviceStatus, Requester};
 pub use admission::{Admission, DeviceRequest, Refusal};
 pub use loops::LoopingDevice;
@@ -30,6 +33,7 @@ pub use policy::{KeyStage, PinPolicy, Policy, PolicyState};
 use posthouse_auth::Authenticator;
 use posthouse_cluster::{Environment, Node, NodeId, network::Network};
 use posthouse_directory::{AccountId, Actor, Change, ChangeError, Directory};
+use posthouse_store::Stores;
 pub use record::{AccessState, Device, DeviceInformation, UserOptions};
 use tokio::sync::watch;
 pub use trace::{MAX_TRACE_DURATION, Trace, TraceEntry};
@@ -53,6 +57,7 @@ pub type DeviceKey = (AccountId, DeviceId);
 /// The device service. Each node has one instance.
 pub struct DeviceService {
     directory: Directory,
+    stores: Stores,
     auth: Authenticator,
     env: Environment,
     node: NodeId,
@@ -67,7 +72,12 @@ pub struct DeviceService {
 impl DeviceService {
     /// Creates the service, which starts to answer the other nodes. The caller runs
     /// [`Self::run_maintenance`].
-    pub fn start(node: &Node, directory: Directory, auth: Authenticator) -> Arc<Self> {
+    pub fn start(
+        node: &Node,
+        directory: Directory,
+        stores: Stores,
+        auth: Authenticator,
+    ) -> Arc<Self> {
         let (sender, mut decisions) = watch::channel(());
         let updates = directory.updates();
         let run = move |sender: watch::Sender<()>| {
@@ -80,6 +90,7 @@ impl DeviceService {
         decisions.mark_unchanged();
         let service = Arc::new(Self {
             directory,
+            stores,
             auth,
             env: node.environment().clone(),
             node: node.id(),

@@ -9,7 +9,7 @@ use posthouse_directory::{
 use posthouse_jobs::{Job, Leadership, fail_run};
 
 use crate::{
-    AccessState, Device, DeviceService, Requester, UserOptions, Wipe, WipeState,
+    AccessState, Device, DeviceError, DeviceService, Requester, UserOptions, Wipe, WipeState,
     record::{StoredKey, device_key},
     system_actor,
 };
@@ -105,6 +105,10 @@ impl DeviceService {
                 continue;
             }
             if wipe.state != WipeState::Pending && self.access(key) == AccessState::Allowed {
+                // A wiped device starts anew, so state that remains is merely unused.
+                if let Err(error) = self.remove_state(key).await {
+                    tracing::debug!(%error, "cannot remove the sync state of a device");
+                }
                 changes.extend(self.removal(key));
             } else {
                 changes.push(Change::remove::<Wipe>(stored));
@@ -117,17 +121,21 @@ impl DeviceService {
 
     /// Removes the devices that have not connected for the configured time. A block and a wipe
     /// request must outlast any absence, so their devices stay.
-    pub(crate) async fn remove_inactive(&self, now: Timestamp) -> Result<(), ChangeError> {
+    pub(crate) async fn remove_inactive(&self, now: Timestamp) -> Result<(), DeviceError> {
         let days = self.directory.integer(key::ACTIVESYNC_INACTIVE_DAYS);
         let limit = Duration::from_secs(days * 24 * 3600);
         let now = self.directory.clock_status().adjust_for(now, limit);
-        for (stored, device) in self.directory.get_all::<Device>() {
-            if days == 0 || now.since(device.last_sync) < limit {
+        let activity = self.activity(None).await;
+        for (stored, mut device) in self.directory.get_all::<Device>() {
+            activity.apply(stored, &mut device);
+            let key = device_key(stored);
+            let is_known = !activity.unknown.contains(&self.store_of(key.0));
+            if days == 0 || !is_known || now.since(device.last_sync) < limit {
                 continue;
             }
-            let key = device_key(stored);
             let _lock = self.lock_records(key.0).await?;
             if self.access(key) != AccessState::Blocked && !self.has_wipe(key) {
+                self.remove_state(key).await?;
                 let device = self.describe(key.0, &device);
                 let text = format!("removed {device}, which has not connected for {days} days");
                 self.apply_audited(system_actor(), self.removal(key), text).await?;

@@ -29,6 +29,8 @@ pub(crate) struct DeviceMemory {
     last_used: Duration,
     /// The earliest time at which this node updates the device's record again.
     pub(crate) next_update: Duration,
+    /// The wall-clock time of the last request that this node has recorded.
+    pub(crate) activity_recorded: posthouse_cluster::Timestamp,
     pub(crate) loops: LoopDetector,
     sync_keys: HashMap<String, String>,
 }

@@ -13,7 +13,7 @@ use crate::{
 
 pub(crate) const RECORD_LOCKS: usize = 32;
 /// The resolution of [`Device::last_sync`].
-const LAST_SYNC_INTERVAL: Duration = Duration::from_secs(5 * 60);
+pub(crate) const LAST_SYNC_INTERVAL: Duration = Duration::from_secs(5 * 60);
 /// The shortest interval between two updates of a record by one node. It limits the writes that a
 /// client causes by varying its description.
 const MIN_UPDATE_INTERVAL: Duration = Duration::from_secs(10);
@@ -27,7 +27,13 @@ impl DeviceService {
     ) -> Result<bool, ChangeError> {
         let (key, seen) = (request.key, self.record_from(request));
         let Some(known) = self.device(key) else { return self.register(key, seen).await };
-        if is_outdated(&known, &seen) && self.directory.has_quorum() && self.may_update(key) {
+        let is_due = if self.documents(key.0).is_in_store() {
+            self.note_activity(key, &known, &seen);
+            has_new_facts(&known, &seen)
+        } else {
+            is_outdated(&known, &seen)
+        };
+        if is_due && self.directory.has_quorum() && self.may_update(key) {
             let service = self.clone();
             tokio::spawn(async move {
                 let update = service.update(key, |known| *known = merged(known, seen));
@@ -174,9 +180,14 @@ fn merged(known: &Device, seen: Device) -> Device {
 /// Returns whether a request justifies a write. A new address alone does not, because phones change
 /// networks often.
 fn is_outdated(known: &Device, seen: &Device) -> bool {
-    let same_time = Device { last_sync: known.last_sync, address: known.address, ..seen.clone() };
     seen.last_sync.0.abs_diff(known.last_sync.0) >= LAST_SYNC_INTERVAL.as_millis() as u64
-        || merged(known, same_time) != *known
+        || has_new_facts(known, seen)
+}
+
+/// Returns whether more than the time and the address differ.
+fn has_new_facts(known: &Device, seen: &Device) -> bool {
+    let same_time = Device { last_sync: known.last_sync, address: known.address, ..seen.clone() };
+    merged(known, same_time) != *known
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 use parking_lot::Mutex;
 use posthouse_auth::{AuthOptions, Authenticator, LoginOrigin, TlsSessionInfo};
 use posthouse_cluster::{
-    Environment, Node, NodeId, NodeOptions,
+    Environment, GroupId, Node, NodeId, NodeOptions,
     env::BoxFuture,
     network::{LinkError, Network, NoNetwork, PeerState, RequestHandler, Service},
 };
@@ -15,6 +15,7 @@ use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Actor, Change, Directory,
     DirectoryOptions, DocumentSpace, Domain, DomainId, SettingChange, User, key, new_id,
 };
+use posthouse_store::{Store, StoreOptions, Stores};
 use tokio::time::timeout;
 
 use crate::{
@@ -76,7 +77,14 @@ impl Fixture {
         let options =
             AuthOptions { folder: folder.path().into(), host: "mail.example.test".into() };
         let auth = Authenticator::open(directory.clone(), options).await.unwrap();
-        let service = DeviceService::start(&node, directory, auth);
+        let options = StoreOptions {
+            group: GroupId(1),
+            folder: folder.path().join("store"),
+            bootstrap: true,
+            readers: 1,
+        };
+        let stores = Stores::single(Store::open(&node, options).await.unwrap());
+        let service = DeviceService::start(&node, directory, stores, auth);
         Self { service, user, _node: node, _folder: folder }
     }
 
@@ -125,9 +133,9 @@ impl Fixture {
         Some(Policy::load(&self.service.directory).key(self.key(id), stage))
     }
 
-    fn ids(&self) -> Vec<String> {
+    async fn ids(&self) -> Vec<String> {
         let mut ids =
-            Vec::from_iter(self.service.list(None).into_iter().map(|s| s.device.client_id));
+            Vec::from_iter(self.service.list(None).await.into_iter().map(|s| s.device.client_id));
         ids.sort();
         ids
     }
@@ -135,7 +143,8 @@ impl Fixture {
     async fn put_sync_state(&self, device: DeviceKey) {
         let key = [key_bytes(device), b"inbox".to_vec()].concat();
         let (space, value) = (DocumentSpace::DeviceSyncState, Some("{}".to_owned()));
-        self.change(Change::PutDocument { space, key, value }).await;
+        let change = Change::PutDocument { space, key, value };
+        self.service.documents(self.user).change(actor(), change).await.unwrap();
     }
 }
 
@@ -152,7 +161,7 @@ async fn default_access_applies_only_to_new_devices() {
     assert_eq!([it.admit("new").await, it.admit("THIRD").await], [Quarantined, Allowed]);
     it.set(key::ACTIVESYNC_MAX_DEVICES, "3").await;
     assert_eq!(it.admit("fourth").await, Refused(Refusal::TooManyDevices));
-    assert_eq!(it.ids(), ["new", "old", "third"]);
+    assert_eq!(it.ids().await, ["new", "old", "third"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -160,7 +169,7 @@ async fn android_probe_gets_no_record_no_policy_and_no_items() {
     let it = Fixture::start().await;
     it.set(key::ACTIVESYNC_PIN_REQUIRED, "true").await;
     assert_eq!(it.admit("validate").await, Quarantined);
-    assert!(it.ids().is_empty());
+    assert!(it.ids().await.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -197,8 +206,12 @@ async fn client_that_cannot_enforce_the_policy_needs_the_setting() {
     assert_eq!(it.service.admit(&outlook).await.unwrap(), Allowed);
     assert_eq!(it.admit_with_key("a", partial).await, Allowed);
     assert_eq!(it.admit("phone").await, Refused(Refusal::NotProvisioned), "phones are still asked");
-    let state = |id| it.service.list(None).iter().find(|s| s.key == it.key(id)).unwrap().policy;
-    assert_eq!([state("a"), state("outlook")], [PolicyState::Partial, PolicyState::NotApplied]);
+    let state =
+        async |id| it.service.list(None).await.iter().find(|s| s.key == it.key(id)).unwrap().policy;
+    assert_eq!(
+        [state("a").await, state("outlook").await],
+        [PolicyState::Partial, PolicyState::NotApplied]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -321,11 +334,13 @@ async fn inactive_device_is_removed_with_its_sync_state_unless_blocked_or_wiped(
     it.service.request_wipe(actor(), Administrator, wiped, WipeKind::Account).await.unwrap();
     let after = |days: u64| it.service.env.clock.now().after(Duration::from_secs(days * 86_400));
     it.service.remove_inactive(after(179)).await.unwrap();
-    assert_eq!(it.ids().len(), 3);
+    assert_eq!(it.ids().await.len(), 3);
     it.service.remove_inactive(after(181)).await.unwrap();
-    assert_eq!(it.ids(), ["blocked", "wiped"]);
-    let states = it.service.directory.documents(DocumentSpace::DeviceSyncState, &[]);
-    assert!(matches!(&states[..], [(key, _)] if key.starts_with(&key_bytes(blocked))));
+    assert_eq!(it.ids().await, ["blocked", "wiped"]);
+    let states = it.service.documents(it.user).load(DocumentSpace::DeviceSyncState).await.unwrap();
+    assert!(
+        matches!(&Vec::from_iter(states.iter())[..], [(key, _)] if key.starts_with(&key_bytes(blocked)))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -476,4 +491,29 @@ async fn sync_keys_and_traces_are_gathered_from_the_nodes_that_respond() {
     it.service.add_to_trace(it.user, || "Ping".into());
     let trace = it.service.trace(it.user).await;
     assert_eq!((trace.entries.len(), trace.silent), (2, vec![NodeId(3), NodeId(4)]));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn activity_in_the_mailbox_is_listed_and_keeps_a_device() {
+    let it = Fixture::start().await;
+    let phone = it.add("phone").await;
+    let registered = it.service.device(phone).unwrap();
+    let after = |days: u64| registered.last_sync.after(Duration::from_secs(days * 86_400));
+    let mut events = it.service.stores.events();
+    let seen = Device { last_sync: after(100), ..registered.clone() };
+    it.service.note_activity(phone, &registered, &seen);
+    let recorded = async {
+        while it.service.list(Some(it.user)).await[0].device != seen {
+            tokio::task::yield_now().await;
+        }
+    };
+    timeout(TIMEOUT, recorded).await.unwrap();
+    assert_eq!(it.service.device(phone).unwrap(), registered);
+    while let Ok(event) = events.try_recv() {
+        assert!(!matches!(event, posthouse_store::Event::Documents { .. }));
+    }
+    for (days, remaining) in [(181, 1), (281, 0)] {
+        it.service.remove_inactive(after(days)).await.unwrap();
+        assert_eq!(it.ids().await.len(), remaining);
+    }
 }

@@ -35,7 +35,8 @@ pub use mail_rules::{
 pub use out_of_office::{OutOfOfficeError, out_of_office, set_out_of_office};
 pub use policy::{external_forwards, is_external, policy_violation, reaches_external};
 pub use script_store::{
-    MAX_SCRIPTS, StoredScript, WEB_UI_SCRIPT, activate_script, active_script, has_rules, scripts,
+    MAX_SCRIPTS, StoredScript, WEB_UI_SCRIPT, activate_script, active_script, admin_scripts,
+    has_rules, user_scripts,
 };
 pub use sieve_actions::{DuplicateId, SieveAction, SieveHost, SieveInput, SieveResult};
 pub use sieve_interpreter::{MAX_SCRIPT_SIZE, SieveScript, extensions};

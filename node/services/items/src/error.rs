@@ -70,7 +70,7 @@ impl From<Refusal> for ItemError {
             Refusal::FolderExists => Self::FolderExists,
             Refusal::FolderInUse => Self::Denied,
             Refusal::NotFound => Self::NoSuchItem,
-            Refusal::OverQuota(_) => Self::OverQuota,
+            Refusal::OverQuota(_) | Refusal::DocumentsFull(_) => Self::OverQuota,
             Refusal::PreconditionFailed | Refusal::UidConflict(_) => Self::Conflict,
             Refusal::BadName => Self::Malformed,
             Refusal::Limit(_) if !refusal.is_unfinished() => Self::conversion(refusal),

@@ -4,6 +4,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::Identity;
 use posthouse_directory::{Account, Actor, MailboxAccess};
+use posthouse_documents::MailboxDocuments;
 use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter, hides_private_mail};
 use posthouse_store::{MailboxClient, MailboxId};
 use uuid::Uuid;
@@ -28,6 +29,11 @@ pub struct ItemSession {
 impl ItemSession {
     pub fn account(&self) -> &Arc<Account> {
         &self.identity.account
+    }
+
+    /// Returns the settings and client state of a mailbox. The caller checks the rights.
+    pub fn documents(&self, owner: AccountId) -> MailboxDocuments<'_> {
+        MailboxDocuments::new(&self.service.directory, &self.service.stores, owner)
     }
 
     /// Returns the current time in seconds since the Unix epoch.

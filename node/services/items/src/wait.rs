@@ -38,7 +38,7 @@ async fn forward_events(service: Arc<ItemService>, mut events: broadcast::Receiv
         match event {
             Ok(Event::Folder { mailbox, .. }) => wake(mailbox, 0),
             Ok(Event::Folders { mailbox }) => wake(mailbox, 1),
-            Ok(Event::Spool) => {}
+            Ok(Event::Spool | Event::Documents { .. }) => {}
             Ok(Event::Missed) | Err(RecvError::Lagged(_)) => {
                 mailboxes.keys().for_each(|one| wake(*one, 0))
             }

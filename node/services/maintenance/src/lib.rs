@@ -2,6 +2,7 @@
 #![forbid(unsafe_code)]
 
 mod dkim_keys;
+mod documents;
 mod etrn;
 mod machine_accounts;
 mod quota_warnings;
@@ -33,6 +34,7 @@ pub fn start(
     let scrub = parts.env.supervise("scrub", parts.clone(), scrubber::run);
     tasks.spawn_interruptible(low_priority::run("scrub", scrub));
     tasks.spawn_job("write-back", parts, write_back::run);
+    tasks.spawn_job("mailbox-documents", parts, documents::run);
     tasks.spawn_job("snooze", parts, snooze::run);
     tasks.spawn_job("machine-accounts", parts, machine_accounts::run);
     tasks.spawn_graceful_job("dkim-keys", &context, |it, stop| {

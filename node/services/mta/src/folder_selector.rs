@@ -2,22 +2,42 @@
 //! owner's allow and block lists.
 
 use std::{
+    collections::{HashMap, HashSet},
     net::{IpAddr, Ipv4Addr},
     sync::OnceLock,
 };
 
+use futures_util::{StreamExt, stream};
 use posthouse_directory::{AccountId, Directory, DocumentSpace};
+use posthouse_documents::MailboxDocuments;
 use posthouse_filter::{
     auth_results::{AUTHENTICATED_DOMAIN_FIELD, CLIENT_FIELD, JUNK_IN_FIELD},
-    rules::{ListMatch, SenderIdentity, resolved_sender_list},
+    rules::{ListMatch, SenderIdentity, SenderList, has_rules},
     verdict::is_junk,
 };
 use posthouse_mime::Header;
-use posthouse_store::{FolderUse, MailboxId};
+use posthouse_store::{CallResult, FolderUse, MailboxId, Stores};
 use uuid::Uuid;
 
 /// Maximum number of From addresses that are compared with allow and block lists.
 pub(crate) const MAX_AUTHORS: usize = 10;
+
+/// The number of mailboxes whose settings are read concurrently.
+const CONCURRENT_READS: usize = 16;
+
+/// Returns whether Sieve scripts apply to a mailbox, and its owner's sender list. An unreadable list
+/// leaves the decision to the spam filter.
+async fn read_settings(
+    directory: &Directory,
+    stores: &Stores,
+    mailbox: MailboxId,
+) -> CallResult<(MailboxId, bool, Option<SenderList>)> {
+    let documents = MailboxDocuments::new(directory, stores, AccountId(mailbox.0));
+    let lists = documents.load_cached(DocumentSpace::SenderList).await?;
+    let list = lists.get::<SenderList>(mailbox.0).ok().flatten();
+    let list = list.and_then(|list| list.resolved(directory).ok());
+    Ok((mailbox, has_rules(directory, documents).await?, list))
+}
 
 /// The author of a message, as this server recorded it in the header.
 struct AuthorInfo {
@@ -33,6 +53,10 @@ pub(crate) struct FolderSelector<'a> {
     /// The ids of domains for whose users the message is junk despite the overall verdict.
     junk_in: Vec<Uuid>,
     author: OnceLock<AuthorInfo>,
+    /// The sender lists of the mailboxes that have been loaded.
+    lists: HashMap<MailboxId, SenderList>,
+    /// The loaded mailboxes to which Sieve scripts apply.
+    with_rules: HashSet<MailboxId>,
 }
 
 impl<'a> FolderSelector<'a> {
@@ -40,7 +64,37 @@ impl<'a> FolderSelector<'a> {
         let header = Header::parse(message);
         let ids =
             header.all(JUNK_IN_FIELD).filter_map(|field| header.text(&field).trim().parse().ok());
-        Self { message, is_junk: is_junk(message), junk_in: ids.collect(), author: OnceLock::new() }
+        Self {
+            message,
+            is_junk: is_junk(message),
+            junk_in: ids.collect(),
+            author: OnceLock::new(),
+            lists: HashMap::new(),
+            with_rules: HashSet::new(),
+        }
+    }
+
+    /// Reads the settings of mailboxes, which must precede any question about them.
+    pub(crate) async fn load(
+        &mut self,
+        directory: &Directory,
+        stores: &Stores,
+        mailboxes: Vec<MailboxId>,
+    ) -> CallResult<()> {
+        let reads =
+            stream::iter(mailboxes).map(|mailbox| read_settings(directory, stores, mailbox));
+        let mut reads = reads.buffer_unordered(CONCURRENT_READS);
+        while let Some(settings) = reads.next().await {
+            let (mailbox, has_rules, list) = settings?;
+            self.with_rules.extend(has_rules.then_some(mailbox));
+            self.lists.extend(list.map(|list| (mailbox, list)));
+        }
+        Ok(())
+    }
+
+    /// Returns whether Sieve scripts choose the folder instead.
+    pub(crate) fn has_rules(&self, mailbox: MailboxId) -> bool {
+        self.with_rules.contains(&mailbox)
     }
 
     fn author(&self) -> &AuthorInfo {
@@ -92,15 +146,13 @@ impl<'a> FolderSelector<'a> {
     }
 
     /// Returns the folder that the owner's allow or block list selects, if it differs from the
-    /// default folder. An unreadable list leaves the decision to the spam filter.
+    /// default folder.
     pub(crate) fn list_override(
         &self,
         directory: &Directory,
         mailbox: MailboxId,
     ) -> Option<FolderUse> {
-        directory.document(DocumentSpace::SenderList, mailbox.0.as_bytes())?;
-        let who = self.identity();
-        let folder = match resolved_sender_list(directory, mailbox.0).ok()?.check(&who)? {
+        let folder = match self.lists.get(&mailbox)?.check(&self.identity())? {
             ListMatch::Allowed => FolderUse::Inbox,
             ListMatch::Blocked => FolderUse::Junk,
         };
@@ -111,8 +163,10 @@ impl<'a> FolderSelector<'a> {
     /// entry needs an authenticated sender.
     pub(crate) fn ignores_allow_entry(&self, directory: &Directory, mailbox: MailboxId) -> bool {
         self.default_folder(directory, mailbox) == FolderUse::Junk
-            && resolved_sender_list(directory, mailbox.0)
-                .is_ok_and(|list| list.allows_only_if_authenticated(&self.identity()))
+            && self
+                .lists
+                .get(&mailbox)
+                .is_some_and(|list| list.allows_only_if_authenticated(&self.identity()))
     }
 
     fn identity(&self) -> SenderIdentity<'_> {

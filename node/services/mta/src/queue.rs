@@ -85,6 +85,7 @@ pub(crate) use probe::{CalloutResult, Prober};
 pub use sending_policy::{
     ForwardingMode, ForwardingPolicy, OutboundPolicy, SendingGate, WaitReason, flush_change,
 };
+pub use sieve::DuplicateRecord;
 pub use sieve::SRS_SECRET;
 pub(crate) use sieve::srs_key;
 pub use unsent_notice::{UnsentReason, unsent_notice};

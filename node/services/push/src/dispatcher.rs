@@ -1,11 +1,16 @@
 //! Runs the watchers of the mailboxes whose store this node leads, and wakes them on changes.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Arc,
+    time::Duration,
+};
 
 use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, DirectoryUpdate, DocumentKey, DocumentSpace, MailboxAccess};
+use posthouse_documents::DocumentSet;
 use posthouse_jobs::wait_for_event;
-use posthouse_store::{Event, MailboxId};
+use posthouse_store::{CallResult, Event, MailboxId};
 use tokio::{
     sync::{Notify, broadcast::error::RecvError},
     time::{Instant, sleep_until},
@@ -17,7 +22,8 @@ use crate::{PushProtocol, PushService, SubscriptionKey, watcher::Watcher};
 const LEADERSHIP_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// The delay that combines a burst of directory updates.
 const UPDATE_DELAY: Duration = Duration::from_millis(250);
-/// The documents of a user on which a subscription or a state string depends.
+/// The documents of a user on which a subscription or a state string depends, as far as they are in
+/// the directory.
 const SPACES: [DocumentSpace; 5] = [
     DocumentSpace::PushSubscription,
     DocumentSpace::Identity,
@@ -46,6 +52,10 @@ struct Dispatcher {
     led_stores: Vec<GroupId>,
     /// Whether the directory has changed since the watchers were last assigned.
     is_stale: bool,
+    /// The subscriptions in the stores that this node leads.
+    subscriptions: BTreeSet<SubscriptionKey>,
+    /// The mailboxes whose documents have changed since their subscriptions were read.
+    changed: BTreeSet<MailboxId>,
     watchers: HashMap<SubscriptionKey, RunningWatcher>,
     by_mailbox: HashMap<MailboxId, Vec<Arc<Notify>>>,
 }
@@ -59,6 +69,8 @@ impl PushService {
             protocol,
             led_stores: Vec::new(),
             is_stale: true,
+            subscriptions: BTreeSet::new(),
+            changed: BTreeSet::new(),
             watchers: HashMap::new(),
             by_mailbox: HashMap::new(),
         };
@@ -75,7 +87,15 @@ impl PushService {
                 }
                 event = events.recv() => match event {
                     Ok(Event::Folder { mailbox, .. } | Event::Folders { mailbox }) => dispatcher.wake(mailbox),
-                    Ok(Event::Missed) | Err(RecvError::Lagged(_)) => dispatcher.wake_all(),
+                    Ok(Event::Documents { mailbox }) => {
+                        dispatcher.wake(mailbox);
+                        dispatcher.changed.insert(mailbox);
+                        next_check = next_check.min(Instant::now() + UPDATE_DELAY);
+                    }
+                    Ok(Event::Missed) | Err(RecvError::Lagged(_)) => {
+                        dispatcher.wake_all();
+                        dispatcher.is_stale = true;
+                    }
                     Err(RecvError::Closed) => return,
                     Ok(_) => {}
                 },
@@ -105,6 +125,7 @@ impl Dispatcher {
         if !self.service.is_enabled() {
             self.watchers.clear();
             self.by_mailbox.clear();
+            self.changed.clear();
             self.is_stale = true;
             return;
         }
@@ -113,18 +134,55 @@ impl Dispatcher {
             tracing::warn!(target: "warning", %error, "cannot store the VAPID key for Web Push");
         }
         let led_stores = self.service.calendar.stores.led_stores();
-        if self.is_stale || led_stores != self.led_stores {
-            (self.is_stale, self.led_stores) = (false, led_stores);
+        if led_stores != self.led_stores {
+            self.led_stores = led_stores;
+            self.is_stale = true;
+        }
+        if self.is_stale || !self.changed.is_empty() {
+            let result = self.read_subscriptions().await;
+            if let Err(error) = &result {
+                tracing::debug!(target: "debug", %error, "cannot read the push subscriptions");
+            }
+            self.is_stale = result.is_err();
             self.assign_watchers();
         }
+    }
+
+    async fn read_subscriptions(&mut self) -> CallResult<()> {
+        const SPACE: DocumentSpace = DocumentSpace::PushSubscription;
+        let keys = |stored: DocumentSet| -> Vec<_> {
+            stored
+                .iter()
+                .filter_map(|(key, _)| <SubscriptionKey as DocumentKey>::decode(key))
+                .collect()
+        };
+        let service = &self.service;
+        let stores = &service.calendar.stores;
+        let mut changed = std::mem::take(&mut self.changed);
+        if self.is_stale {
+            let mut all = BTreeSet::new();
+            for store in &self.led_stores {
+                all.extend(keys(
+                    DocumentSet::of_store(&service.directory, stores, *store, SPACE).await?,
+                ));
+            }
+            self.subscriptions = all;
+            return Ok(());
+        }
+        changed.retain(|mailbox| self.led_stores.contains(&stores.store_of(*mailbox)));
+        for mailbox in changed {
+            let stored = service.documents(AccountId(mailbox.0)).load(SPACE).await?;
+            self.subscriptions.retain(|key| key.0 != mailbox.0);
+            self.subscriptions.extend(keys(stored));
+        }
+        Ok(())
     }
 
     /// Starts the missing watchers, and aborts those that are no longer needed on this node.
     fn assign_watchers(&mut self) {
         let mut previous = std::mem::take(&mut self.watchers);
         self.by_mailbox.clear();
-        for (key, _) in self.service.directory.documents(DocumentSpace::PushSubscription, &[]) {
-            let Some(key) = <SubscriptionKey as DocumentKey>::decode(&key) else { continue };
+        for &key in &self.subscriptions {
             let (user, mailbox) = (AccountId(key.0), MailboxId(key.0));
             if !self.led_stores.contains(&self.service.calendar.stores.store_of(mailbox)) {
                 continue;

@@ -5,9 +5,9 @@ use std::{net::IpAddr, time::Duration};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_auth::{Identity, Service, StoredLogin, WebSessionId};
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{
-    AccountId, Actor, Change, ChangeError, Directory, Document, DocumentSpace, new_id,
-};
+use posthouse_directory::{AccountId, Actor, Change, ChangeError, Document, DocumentSpace, new_id};
+use posthouse_documents::MailboxDocuments;
+use posthouse_store::{CallError, CallResult};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -38,6 +38,8 @@ pub enum PushError {
     Invalid(&'static str, &'static str),
     #[error(transparent)]
     Directory(#[from] ChangeError),
+    #[error(transparent)]
+    Store(#[from] CallError),
 }
 
 /// The authenticated client that manages its subscriptions.
@@ -97,14 +99,14 @@ impl Subscription {
 
 impl PushService {
     /// Returns the valid subscriptions that were created with the subscriber's credential.
-    pub fn list(&self, subscriber: &Subscriber) -> Vec<(Uuid, Subscription)> {
-        let mut all = self.valid_subscriptions(subscriber.identity.account.id);
+    pub async fn list(&self, subscriber: &Subscriber) -> CallResult<Vec<(Uuid, Subscription)>> {
+        let mut all = self.valid_subscriptions(subscriber.identity.account.id).await?;
         all.retain(|(_, one)| one.login.has_credential_of(&subscriber.identity));
-        all
+        Ok(all)
     }
 
-    pub fn find(&self, subscriber: &Subscriber, id: Uuid) -> Result<Subscription, PushError> {
-        let found = self.list(subscriber).into_iter().find(|(other, _)| *other == id);
+    pub async fn find(&self, subscriber: &Subscriber, id: Uuid) -> Result<Subscription, PushError> {
+        let found = self.list(subscriber).await?.into_iter().find(|(other, _)| *other == id);
         found.map(|(_, subscription)| subscription).ok_or(PushError::NotFound)
     }
 
@@ -120,7 +122,7 @@ impl PushService {
         if !self.is_enabled() {
             return Err(PushError::Disabled);
         }
-        if self.valid_subscriptions(subscriber.identity.account.id).len() >= MAX_PER_USER {
+        if self.valid_subscriptions(subscriber.identity.account.id).await?.len() >= MAX_PER_USER {
             return Err(PushError::TooMany);
         }
         if !(1..=MAX_NAME_LEN).contains(&device_client_id.len()) {
@@ -153,7 +155,7 @@ impl PushService {
         options: SubscriptionOptions,
         code: Option<String>,
     ) -> Result<Timestamp, PushError> {
-        let old = self.find(subscriber, id)?;
+        let old = self.find(subscriber, id).await?;
         if code.as_ref().is_some_and(|code| *code != old.verification_code) {
             return Err(PushError::Invalid("verificationCode", "the verification code is wrong"));
         }
@@ -172,7 +174,7 @@ impl PushService {
     }
 
     pub async fn destroy(&self, subscriber: &Subscriber, id: Uuid) -> Result<(), PushError> {
-        self.find(subscriber, id)?;
+        self.find(subscriber, id).await?;
         Ok(self.write((subscriber.identity.account.id.0, id), None).await?)
     }
 
@@ -191,15 +193,24 @@ impl PushService {
         &self,
         key: SubscriptionKey,
         subscription: Option<&Subscription>,
-    ) -> Result<(), ChangeError> {
+    ) -> CallResult<()> {
         let change = Change::put_or_remove::<Subscription>(key, subscription);
-        self.directory.change(Actor::Account(AccountId(key.0)), change).await
+        let owner = AccountId(key.0);
+        self.documents(owner).change(Actor::Account(owner), change).await
     }
 
-    fn valid_subscriptions(&self, account: AccountId) -> Vec<(Uuid, Subscription)> {
-        let all = self.directory.get_prefixed::<Subscription>(account.0.as_bytes()).into_iter();
+    pub(crate) fn documents(&self, owner: AccountId) -> MailboxDocuments<'_> {
+        MailboxDocuments::new(&self.directory, &self.calendar.stores, owner)
+    }
+
+    async fn valid_subscriptions(
+        &self,
+        account: AccountId,
+    ) -> CallResult<Vec<(Uuid, Subscription)>> {
+        let stored = self.documents(account).load(Subscription::SPACE).await?;
+        let all = stored.get_all::<Subscription>().into_iter();
         let valid = all.filter(|(_, subscription)| self.identity(subscription).is_some());
-        valid.map(|((_, id), subscription)| (id, subscription)).collect()
+        Ok(valid.map(|((_, id), subscription)| (id, subscription)).collect())
     }
 
     fn check_options(
@@ -229,20 +240,21 @@ impl PushService {
 
 /// Removes the subscriptions of a web session that the user or an administrator has ended. A
 /// failure is only logged, because it must not prevent the sign-out.
-pub async fn remove_session_subscriptions(
-    directory: &Directory,
-    account: AccountId,
-    session: WebSessionId,
-) {
+pub async fn remove_session_subscriptions(documents: MailboxDocuments<'_>, session: WebSessionId) {
+    let account = documents.owner();
     let session = Some(session.to_string());
-    for (key, subscription) in directory.get_prefixed::<Subscription>(account.0.as_bytes()) {
-        if subscription.session != session {
-            continue;
+    let remove = async {
+        let stored = documents.load(Subscription::SPACE).await?;
+        for (key, subscription) in stored.get_all::<Subscription>() {
+            if subscription.session == session {
+                let change = Change::remove::<Subscription>(key);
+                documents.change(Actor::Account(account), change).await?;
+            }
         }
-        let change = Change::remove::<Subscription>(key);
-        if let Err(error) = directory.change(Actor::Account(account), change).await {
-            tracing::warn!(target: "warning", account = %account.0, %error,
-                "cannot remove the push subscription of a web session that has ended");
-        }
+        CallResult::Ok(())
+    };
+    if let Err(error) = remove.await {
+        tracing::warn!(target: "warning", account = %account.0, %error,
+            "cannot remove the push subscription of a web session that has ended");
     }
 }

@@ -77,8 +77,8 @@ impl Watcher {
     async fn push_pending(&mut self) -> Result<Timestamp, Failure> {
         let service = self.service.clone();
         let _permit = service.permits.acquire().await;
-        let stored = service.directory.get::<Subscription>(self.key);
-        let subscription = stored.ok().flatten().ok_or(Failure::Gone)?;
+        let stored = service.documents(AccountId(self.key.0)).get::<Subscription>(self.key).await;
+        let subscription = stored.map_err(Failure::temporary)?.ok_or(Failure::Gone)?;
         let identity = service.identity(&subscription).ok_or(Failure::Gone)?;
         let mut next = subscription.ends_at();
         if !self.is_started {

@@ -100,7 +100,12 @@ impl ServiceComponents {
             queue: Arc::new(queue),
             mail,
             antivirus,
-            devices: DeviceService::start(&node.open.node, directory.clone(), auth.clone()),
+            devices: DeviceService::start(
+                &node.open.node,
+                directory.clone(),
+                stores.clone(),
+                auth.clone(),
+            ),
             bound,
         })
     }

@@ -79,9 +79,10 @@ impl ProtocolServers {
             tls.clone(),
             ConnectionLimiter::new(),
         )
-        .with_stores(stores);
+        .with_stores(stores.clone());
         let sieve = posthouse_managesieve::ManageSieveContext {
             directory: directory.clone(),
+            stores,
             auth,
             tls: tls.clone(),
             limiter: ConnectionLimiter::new(),

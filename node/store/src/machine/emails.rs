@@ -151,6 +151,8 @@ impl ApplyContext<'_> {
             "email_folders",
             "email_mailboxes",
             "trail",
+            "documents",
+            "document_usage",
         ] {
             self.db.execute(&format!("DELETE FROM {table} WHERE mailbox = ?"), [mailbox])?;
         }

@@ -49,6 +49,9 @@ const INVARIANTS: &[&str] = &[
         AND f.mailbox NOT IN (SELECT m.id FROM mailboxes m JOIN arrivals a ON m.uuid = a.id)
         AND NOT EXISTS (SELECT 1 FROM objects o WHERE o.folder = i.folder AND o.uid = i.uid)",
     "SELECT 1 FROM edited_drafts WHERE folder NOT IN (SELECT id FROM folders)",
+    "SELECT 1 FROM documents WHERE mailbox NOT IN (SELECT id FROM mailboxes)",
+    "SELECT 1 FROM document_usage u WHERE bytes <> (SELECT total(length(CAST(value AS BLOB)) + 256)
+        FROM documents WHERE mailbox = u.mailbox AND space = u.space)",
     "SELECT 1 FROM properties WHERE folder NOT IN (SELECT id FROM folders)",
 ];
 

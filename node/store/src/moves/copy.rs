@@ -9,6 +9,7 @@ use super::{
     ExportRequest, ExportResponse, FolderState, MailboxState, MoveChunk, MoveStep, MovedItem,
     SyncPosition,
     context::{MoveContext, MoveInterruption, unexpected},
+    documents::DocumentCopyState,
     emails::EmailCopyState,
     rate_limit::{MoveRateLimit, RateSchedule},
 };
@@ -59,6 +60,7 @@ pub(super) struct MailboxCopier<'a> {
     pub has_emails: bool,
     /// The target has the audit log up to this number.
     pub audit_log_position: u64,
+    pub documents: DocumentCopyState,
 }
 
 /// The data of one folder that the target has received.
@@ -110,10 +112,12 @@ impl<'a> MailboxCopier<'a> {
             emails: EmailCopyState::default(),
             has_emails: false,
             audit_log_position: 0,
+            documents: DocumentCopyState::default(),
         };
         if copier.step > 0 {
             copier.resume_emails().await?;
             copier.resume_audit_log().await?;
+            copier.resume_documents().await?;
         }
         let in_target = copier.mailbox_state(true).await?.0.usage;
         context.update_progress(|progress| {
@@ -151,6 +155,7 @@ impl<'a> MailboxCopier<'a> {
         }
         self.copy_emails_state(emails).await?;
         self.copy_audit_log().await?;
+        self.copy_documents(state.modseq).await?;
         self.copy_responses().await?;
         if self.mailbox.is_none() || self.frozen {
             self.copy_deliveries().await?;
@@ -529,7 +534,9 @@ impl<'a> MailboxCopier<'a> {
             futures_util::future::try_join(states, self.digests(&open)).await?;
         let equal = digests.iter().all(|(in_source, in_target)| in_source == in_target)
             && (state, &folders) == (in_target, &target_folders);
-        if self.frozen && !(equal && self.emails_are_equal().await?) {
+        if self.frozen
+            && !(equal && self.emails_are_equal().await? && self.documents_are_equal().await?)
+        {
             tracing::error!(target: "error", mailbox = %self.context.request.mailbox.0,
                 items = state.usage.items, bytes = state.usage.bytes,
                 target_items = in_target.usage.items, target_bytes = in_target.usage.bytes,

@@ -83,7 +83,7 @@ impl State {
                 Ok(Event::Folder { mailbox, .. } | Event::Folders { mailbox }) => {
                     self.mailboxes.remove(&mailbox);
                 }
-                Ok(Event::Spool) => {}
+                Ok(Event::Spool | Event::Documents { .. }) => {}
                 Err(TryRecvError::Empty) => return,
                 Ok(Event::Missed) | Err(TryRecvError::Lagged(_) | TryRecvError::Closed) => {
                     self.events = self.events.resubscribe();

@@ -172,6 +172,7 @@ pub(crate) fn read_from_database(
         Request::EditedDrafts { mailbox, folder, uids } => {
             read::drafts::among(db, &read::folder(db, mailbox, folder)?, uids)
         }
+        Request::Documents(query) => read::documents::execute(db, query),
         Request::Quota { mailbox } => read::quota(db, mailbox),
         Request::Submissions(query) => crate::machine::submissions(db, &query),
         Request::Spool { after, limit, due } => read::spool(db, after, limit, due),

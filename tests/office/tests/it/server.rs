@@ -192,7 +192,7 @@ async fn listen(node: &TestNode, mta: &Arc<Mta>, port: Port) -> SocketAddr {
             posthouse_pop3::serve(socket, mode, Pop3Context::new(all), stop)
         }
         Port::Sieve => {
-            let context = ManageSieveContext { directory, auth, tls, limiter };
+            let context = ManageSieveContext { directory, stores, auth, tls, limiter };
             posthouse_managesieve::serve(socket, Arc::new(context), stop)
         }
     });

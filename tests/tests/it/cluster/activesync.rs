@@ -12,7 +12,7 @@ use posthouse_tests::{
 
 use crate::node::activesync::{commands, ping_result, waiting_ping};
 
-fn connect_to(phone: &mut Phone, cluster: &TestCluster, number: usize) -> Result<()> {
+pub(super) fn connect_to(phone: &mut Phone, cluster: &TestCluster, number: usize) -> Result<()> {
     let Connection { address, tls, .. } = Connection::new(cluster.node(number), "", "")?;
     (phone.connection.address, phone.connection.tls) = (address, tls);
     Ok(())
@@ -105,7 +105,7 @@ fn a_phone_with_lost_responses_and_killed_nodes_ends_equal_to_the_server() -> Re
     };
     let load = Load::start(&cluster, options)?;
     let phone = load.start_phone(&cluster, 1, true)?;
-    // Group 0 holds the state of the devices, and group 1 the mailbox.
+    // Group 0 holds the registration of the device, and group 1 the mailbox with the sync state.
     for group in [1, 0] {
         load.wait_for_phone(&phone, 25)?;
         let leader = cluster.wait_for_leader(1, group, |_| true)?;

@@ -11,6 +11,7 @@ use posthouse_api_macros::operation;
 use posthouse_api_types::logo_url;
 use posthouse_auth::DeviceKind;
 use posthouse_directory::{Appearance, Preferences, key};
+use posthouse_documents::MailboxDocuments;
 use posthouse_http::{Peer, headers};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -44,7 +45,7 @@ pub(crate) struct BootstrapData {
 }
 
 impl BootstrapData {
-    pub(crate) fn new(
+    pub(crate) async fn new(
         context: &HttpContext,
         caller: Option<&Caller>,
         peer: &Peer,
@@ -60,7 +61,15 @@ impl BootstrapData {
             Some(domain) => directory.appearance(domain),
             None => directory.configured_appearance(None),
         };
-        let stored = user.and_then(|(one, _)| directory.get::<Preferences>(one.id).ok()?);
+        // The page must load even if the user's mailbox is unreachable.
+        let stores = context.impatient_stores();
+        let stored = match user {
+            Some((account, _)) => {
+                let documents = MailboxDocuments::new(directory, &stores, account.id);
+                documents.get::<Preferences>(account.id).await.ok().flatten()
+            }
+            None => None,
+        };
         Self {
             release: caller.map(|_| context.version.clone()).unwrap_or_default(),
             appearance: appearance_json(context, &appearance, user.map(|(_, computer)| computer)),
@@ -124,10 +133,13 @@ async fn start(
     uri: Uri,
     request_headers: HeaderMap,
 ) -> Json<BootstrapData> {
-    Json(BootstrapData::new(
-        &context,
-        caller.as_deref(),
-        &peer,
-        headers::host(&uri, &request_headers).as_deref(),
-    ))
+    Json(
+        BootstrapData::new(
+            &context,
+            caller.as_deref(),
+            &peer,
+            headers::host(&uri, &request_headers).as_deref(),
+        )
+        .await,
+    )
 }

@@ -188,7 +188,7 @@ async fn own_calendars(
 }
 
 /// Creates a calendar, task list, notebook or address book for the caller.
-#[operation(POST "/session/calendars", Authenticated, tag = "session",
+#[operation(POST "/session/calendars", Authenticated, without_quorum, tag = "session",
     responses((status = 201, body = CalendarView)))]
 async fn make_own_calendar(
     State(context): State<Arc<HttpContext>>,
@@ -199,7 +199,7 @@ async fn make_own_calendar(
 }
 
 /// Renames one of the caller's calendars or address books.
-#[operation(PUT "/session/calendars/{calendar}", Authenticated, tag = "session")]
+#[operation(PUT "/session/calendars/{calendar}", Authenticated, without_quorum, tag = "session")]
 async fn rename_own_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,

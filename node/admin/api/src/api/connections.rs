@@ -30,7 +30,12 @@ use crate::{
 const DEFAULT_LIMIT: usize = 200;
 
 fn this_node(context: &HttpContext) -> NodeConnections<'_> {
-    NodeConnections { auth: &context.auth, directory: &context.directory, host: &context.host }
+    NodeConnections {
+        auth: &context.auth,
+        directory: &context.directory,
+        stores: &context.stores,
+        host: &context.host,
+    }
 }
 
 /// Returns the matches that the caller may see. Replicated web sessions come from this node.

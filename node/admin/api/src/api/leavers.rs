@@ -7,7 +7,8 @@ use posthouse_accounts::leavers;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{LeaverChoice, LeaverMailInput, LeaverMailView};
 use posthouse_directory::{Account, DomainId, LeaverMail, LeaverPolicy};
-use posthouse_filter::rules::external_forwards;
+use posthouse_documents::MailboxDocuments;
+use posthouse_filter::rules::{external_forwards, user_scripts};
 use uuid::Uuid;
 
 use super::{accounts, domains};
@@ -28,17 +29,26 @@ fn policy_view(chosen: Option<&LeaverMail>, domain: &LeaverPolicy) -> LeaverMail
         outside: domain.outside,
         holds,
         rule_forwards: Vec::new(),
+        rules_unchecked: false,
     }
 }
 
-fn user_policy_view(
+async fn user_policy_view(
     context: &HttpContext,
     account: &Account,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let own = context.directory.leaver_mail(account.id)?;
     let view = policy_view(own.as_ref(), &context.directory.leaver_policy(account.domain)?);
-    let rule_forwards = external_forwards(&context.directory, account.id);
-    Ok(Json(LeaverMailView { rule_forwards, ..view }))
+    // Offboarding must not depend on the mailbox, which may be in a site that is cut off.
+    let stores = context.impatient_stores();
+    let documents = MailboxDocuments::new(&context.directory, &stores, account.id);
+    Ok(Json(match user_scripts(documents).await {
+        Ok(scripts) => LeaverMailView {
+            rule_forwards: external_forwards(&context.directory, &scripts),
+            ..view
+        },
+        Err(_) => LeaverMailView { rules_unchecked: true, ..view },
+    }))
 }
 
 fn domain_policy_view(
@@ -57,7 +67,7 @@ async fn get_user_leaver_mail(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
-    user_policy_view(&context, &account)
+    user_policy_view(&context, &account).await
 }
 
 /// Sets how a user's mail is handled once the user is disabled or has expired. It can be set in
@@ -70,7 +80,7 @@ async fn set_user_leaver_mail(
     Input(input): Input<LeaverMailInput>,
 ) -> Result<Json<LeaverMailView>, Problem> {
     let account = leavers::set_for_user(&context.admin(&caller), id, &input).await?;
-    user_policy_view(&context, &account)
+    user_policy_view(&context, &account).await
 }
 
 /// Returns how mail is handled for a domain's disabled or expired users.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_accounts::account;
 use posthouse_api_macros::operation;
-use posthouse_directory::{Account, Actor, Change};
+use posthouse_directory::{Account, Actor, Change, DocumentSpace};
 use posthouse_filter::{
     api::{MailRuleUse, UserRulesView},
     rules::{
@@ -29,12 +29,12 @@ pub(crate) struct MailRules {
     rules: Vec<MailRule>,
 }
 
-async fn set_senders(
+/// Returns the list in its stored form, and the change that stores it.
+fn senders_change(
     context: &HttpContext,
-    actor: Actor,
     (owner, suffix): (Uuid, String),
     list: SenderList,
-) -> Result<Json<SenderList>, Problem> {
+) -> Result<(SenderList, Change), Problem> {
     let list = list
         .normalize(|name| context.directory.network_group(name) != Ok(None))
         .map_err(|(field, error)| Problem::invalid(field, &error))?;
@@ -44,7 +44,18 @@ async fn set_senders(
         list.block.len()
     );
     let changes = vec![rules::set_sender_list(owner, &list), Change::Audit(text)];
-    context.directory.change(actor, Change::All(changes)).await?;
+    Ok((list, Change::All(changes)))
+}
+
+/// Sets the global lists or those of a domain.
+async fn set_senders(
+    context: &HttpContext,
+    actor: Actor,
+    owner: (Uuid, String),
+    list: SenderList,
+) -> Result<Json<SenderList>, Problem> {
+    let (list, change) = senders_change(context, owner, list)?;
+    context.directory.change(actor, change).await?;
     Ok(Json(list))
 }
 
@@ -98,11 +109,13 @@ async fn own_senders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<SenderList>, Problem> {
-    Ok(Json(rules::sender_list(&context.directory, caller_account(&caller)?.id.0)?))
+    let owner = caller_account(&caller)?.id;
+    let stored = context.documents(owner).load(DocumentSpace::SenderList).await?;
+    Ok(Json(stored.get(owner.0)?.unwrap_or_default()))
 }
 
 /// Sets the caller's allow and block lists.
-#[operation(PUT "/session/senders", Authenticated, tag = "session")]
+#[operation(PUT "/session/senders", Authenticated, without_quorum, tag = "session")]
 async fn put_own_senders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -110,7 +123,9 @@ async fn put_own_senders(
 ) -> Result<Json<SenderList>, Problem> {
     let account = caller_account(&caller)?;
     let suffix = (account.id.0, format!(" of {}", accounts::qualified_name(&context, account)));
-    set_senders(&context, caller.actor.clone(), suffix, list).await
+    let (list, change) = senders_change(&context, suffix, list)?;
+    context.documents(account.id).change(caller.actor.clone(), change).await?;
+    Ok(Json(list))
 }
 
 /// Returns the administrator's rules for inbound external mail.
@@ -166,8 +181,11 @@ async fn put_mail_rules(
     Ok(Json(MailRules { rules }))
 }
 
-fn rules_view(context: &HttpContext, account: &Account) -> Json<UserRulesView> {
-    let all = rules::scripts(&context.directory, account.id.0);
+async fn rules_view(
+    context: &HttpContext,
+    account: &Account,
+) -> Result<Json<UserRulesView>, Problem> {
+    let all = rules::user_scripts(context.documents(account.id)).await?;
     let generated = all.iter().find(|script| script.name == WEB_UI_SCRIPT);
     let rules = generated.and_then(|script| UserRules::from_script(&script.text));
     let custom = all.iter().find(|script| {
@@ -181,7 +199,7 @@ fn rules_view(context: &HttpContext, account: &Account) -> Json<UserRulesView> {
     let [away_starts_at, away_ends_at] = rules.away.formatted_period();
     rules.away.starts_at = None;
     rules.away.ends_at = None;
-    Json(UserRulesView { rules, by_hand, text, away_html, away_starts_at, away_ends_at })
+    Ok(Json(UserRulesView { rules, by_hand, text, away_html, away_starts_at, away_ends_at }))
 }
 
 /// Generates the web UI's Sieve script and activates it. A hand-written script is deactivated but
@@ -192,16 +210,17 @@ async fn set_user_rules(
     account: &Account,
     mut wanted: UserRules,
 ) -> Result<Json<UserRulesView>, Problem> {
-    let stored = rules::out_of_office(&context.directory, account.id);
+    let documents = context.documents(account.id);
+    let all = rules::user_scripts(documents).await?;
+    let stored = rules::out_of_office(&all);
     wanted.away.reconcile_html(&stored);
     wanted.away.reconcile_period(&stored).map_err(|error| Problem::invalid("rules", &error))?;
     let owner = account.id.0;
     let is_empty = wanted == UserRules::default();
     let text = wanted.to_script().map_err(|error| Problem::invalid("rules", &error))?;
-    if let Some(reason) = rules::policy_violation(&context.directory, account.id, &text) {
+    if let Some(reason) = rules::policy_violation(&context.directory, account.id, &all, &text) {
         return Err(Problem::invalid("rules", reason));
     }
-    let all = rules::scripts(&context.directory, owner);
     let others = all.iter().filter(|script| script.active && script.name != WEB_UI_SCRIPT);
     let mut changes: Vec<Change> =
         others.map(|script| StoredScript { active: false, ..script.clone() }.put(owner)).collect();
@@ -236,8 +255,8 @@ async fn set_user_rules(
         tracing::info!(target: "security", actor = %name, "{text}");
         changes.push(Change::Audit(text));
     }
-    context.directory.change(actor, Change::All(changes)).await?;
-    Ok(rules_view(context, account))
+    documents.change(actor, Change::All(changes)).await?;
+    rules_view(context, account).await
 }
 
 /// Returns the caller's mail rules and out-of-office reply.
@@ -246,11 +265,11 @@ async fn own_rules(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<UserRulesView>, Problem> {
-    Ok(rules_view(&context, caller_account(&caller)?))
+    rules_view(&context, caller_account(&caller)?).await
 }
 
 /// Sets the caller's mail rules and out-of-office reply.
-#[operation(PUT "/session/rules", Authenticated, tag = "session")]
+#[operation(PUT "/session/rules", Authenticated, without_quorum, tag = "session")]
 async fn put_own_rules(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -266,11 +285,11 @@ async fn user_rules(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<UserRulesView>, Problem> {
-    Ok(rules_view(&context, &*accounts::find(&context, &caller, "user", id)?))
+    rules_view(&context, &*accounts::find(&context, &caller, "user", id)?).await
 }
 
 /// Sets a user's mail rules and out-of-office reply, for example for a user who forgot to set one.
-#[operation(PUT "/users/{id}/rules", ChangeAccounts, tag = "users")]
+#[operation(PUT "/users/{id}/rules", ChangeAccounts, without_quorum, tag = "users")]
 async fn put_user_rules(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
@@ -284,23 +303,25 @@ async fn put_user_rules(
 
 /// Deactivates a user's custom Sieve script without deleting it. The user's mail rules and
 /// out-of-office reply then apply again.
-#[operation(POST "/users/{id}/rules/deactivate-script", ChangeAccounts, tag = "users")]
+#[operation(POST "/users/{id}/rules/deactivate-script", ChangeAccounts, without_quorum, tag = "users")]
 async fn deactivate_user_script(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<UserRulesView>, Problem> {
     let account = accounts::find_modifiable(&context, &caller, "user", id)?;
-    let before = rules_view(&context, &account);
+    let before = rules_view(&context, &account).await?;
     if before.by_hand.is_empty() {
         return Ok(before);
     }
     let successor = if before.rules == UserRules::default() { "" } else { WEB_UI_SCRIPT };
-    let change = rules::activate_script(&context.directory, account.id.0, successor)
-        .ok_or_else(|| Problem::not_found("Sieve script"))?;
+    let documents = context.documents(account.id);
+    let change =
+        rules::activate_script(account.id.0, rules::user_scripts(documents).await?, successor)
+            .ok_or_else(|| Problem::not_found("Sieve script"))?;
     let owner = accounts::qualified_name(&context, &account);
     let audit =
         Change::Audit(format!("deactivated the Sieve script {:?} of {owner}", before.by_hand));
-    context.directory.change(caller.actor, Change::All(vec![change, audit])).await?;
-    Ok(rules_view(&context, &account))
+    documents.change(caller.actor, Change::All(vec![change, audit])).await?;
+    rules_view(&context, &account).await
 }

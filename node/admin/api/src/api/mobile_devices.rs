@@ -47,6 +47,7 @@ impl From<DeviceError> for Problem {
                 "An administrator can block the device, or request a full wipe.",
             ),
             DeviceError::Reserved => Self::forbidden(&message).remedy("Ask your administrator."),
+            DeviceError::Store(error) => error.into(),
             DeviceError::Change(error) => error.into(),
         }
     }
@@ -83,13 +84,17 @@ fn view(context: &HttpContext, status: DeviceStatus) -> MobileDeviceView {
     }
 }
 
-fn device_view(context: &HttpContext, key: DeviceKey) -> Result<Json<MobileDeviceView>, Problem> {
-    let status = context.devices.list(Some(key.0)).into_iter().find(|status| status.key == key);
+async fn device_view(
+    context: &HttpContext,
+    key: DeviceKey,
+) -> Result<Json<MobileDeviceView>, Problem> {
+    let status =
+        context.devices.list(Some(key.0)).await.into_iter().find(|status| status.key == key);
     Ok(Json(view(context, status.ok_or(DeviceError::NotFound)?)))
 }
 
-fn user_view(context: &HttpContext, user: AccountId) -> UserDevices {
-    let devices = context.devices.list(Some(user));
+async fn user_view(context: &HttpContext, user: AccountId) -> UserDevices {
+    let devices = context.devices.list(Some(user)).await;
     UserDevices {
         enabled: !context.devices.user_options(user).disabled,
         service_enabled: context.directory.flag(key::ACTIVESYNC_ENABLED),
@@ -170,7 +175,7 @@ async fn list_devices(
     let text = filter.contains.unwrap_or_default().to_lowercase();
     let is_visible =
         |user| context.directory.account(user).is_some_and(|user| caller.can_see(user.domain));
-    let mut devices = context.devices.list(None);
+    let mut devices = context.devices.list(None).await;
     devices.retain(|one| {
         filter.access.is_none_or(|access| access == one.access) && is_visible(one.key.0)
     });
@@ -188,7 +193,7 @@ async fn list_user_devices(
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<UserDevices>, Problem> {
-    Ok(Json(user_view(&context, accounts::find(&context, &caller, "user", id)?.id)))
+    Ok(Json(user_view(&context, accounts::find(&context, &caller, "user", id)?.id).await))
 }
 
 /// Turns ActiveSync on or off for a user. The devices still receive wipe requests.
@@ -201,7 +206,7 @@ async fn set_user_activesync(
 ) -> Result<Json<UserDevices>, Problem> {
     let user = accounts::find_modifiable(&context, &caller, "user", id)?.id;
     context.devices.set_user_enabled(caller.actor, user, input.enabled).await?;
-    Ok(Json(user_view(&context, user)))
+    Ok(Json(user_view(&context, user).await))
 }
 
 /// Requests an account-only wipe of all devices of a user.
@@ -215,7 +220,7 @@ async fn wipe_user_devices(
 ) -> Result<Json<UserDevices>, Problem> {
     let user = accounts::find_modifiable(&context, &caller, "user", id)?.id;
     context.devices.wipe_all(caller.actor, user).await?;
-    Ok(Json(user_view(&context, user)))
+    Ok(Json(user_view(&context, user).await))
 }
 
 /// Starts or stops the protocol trace of a user on all nodes.
@@ -232,7 +237,7 @@ async fn set_device_trace(
         return Err(Problem::invalid("minutes", "a trace runs for at most 1440 minutes"));
     }
     context.devices.set_trace(caller.actor, user, duration).await?;
-    Ok(Json(user_view(&context, user)))
+    Ok(Json(user_view(&context, user).await))
 }
 
 /// Returns the protocol trace of a user from all nodes as a text file, oldest first.
@@ -274,7 +279,7 @@ async fn set_device_access(
 ) -> Result<Json<MobileDeviceView>, Problem> {
     let key = managed_device(&context, &caller, id, device)?;
     context.devices.set_access(caller.actor, key, input.access).await?;
-    device_view(&context, key)
+    device_view(&context, key).await
 }
 
 /// Requests a remote wipe, which the device performs when it next connects.
@@ -295,7 +300,7 @@ async fn wipe_device(
             .remedy("Confirm it with the device ID, or request an account-only wipe."));
     }
     context.devices.request_wipe(caller.actor, Requester::Administrator, key, input.kind).await?;
-    device_view(&context, key)
+    device_view(&context, key).await
 }
 
 /// Cancels a wipe that the device has not acknowledged.
@@ -307,7 +312,7 @@ async fn cancel_device_wipe(
 ) -> Result<Json<MobileDeviceView>, Problem> {
     let key = managed_device(&context, &caller, id, device)?;
     context.devices.cancel_wipe(caller.actor, Requester::Administrator, key).await?;
-    device_view(&context, key)
+    device_view(&context, key).await
 }
 
 /// Removes a device with its sync state. If it connects again, it counts as a new device.
@@ -329,7 +334,7 @@ async fn list_own_devices(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<UserDevices>, Problem> {
-    Ok(Json(user_view(&context, caller_account(&caller)?.id)))
+    Ok(Json(user_view(&context, caller_account(&caller)?.id).await))
 }
 
 /// Requests an account-only wipe of one of the caller's devices.
@@ -341,7 +346,7 @@ async fn wipe_own_device(
 ) -> Result<Json<MobileDeviceView>, Problem> {
     let key = own_device(&caller, id)?;
     context.devices.request_wipe(caller.actor, Requester::Owner, key, WipeKind::Account).await?;
-    device_view(&context, key)
+    device_view(&context, key).await
 }
 
 /// Cancels a wipe that the caller has requested.
@@ -353,7 +358,7 @@ async fn cancel_own_device_wipe(
 ) -> Result<Json<MobileDeviceView>, Problem> {
     let key = own_device(&caller, id)?;
     context.devices.cancel_wipe(caller.actor, Requester::Owner, key).await?;
-    device_view(&context, key)
+    device_view(&context, key).await
 }
 
 /// Removes one of the caller's devices, unless it is blocked, quarantined or wiped by someone else.

@@ -49,7 +49,7 @@ async fn own_recoverable_folders(
 
 /// Recovers deleted items in the caller's mailbox. Returns 409 `mailbox_full` if they do not all
 /// fit. The request can safely be repeated.
-#[operation(POST "/session/recoverable-items/recover", Authenticated,
+#[operation(POST "/session/recoverable-items/recover", Authenticated, without_quorum,
     alias = "/session/bin/recover" as "own_bin_recover", tag = "session")]
 async fn recover_own_items(
     State(context): State<Arc<HttpContext>>,

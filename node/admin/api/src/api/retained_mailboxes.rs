@@ -212,6 +212,8 @@ async fn reconnect_retained_mailbox(
     posthouse_retention::catch_up(&context.directory).await?;
     let (name, id) = (authorize_access(&context, &caller, id)?, AccountId(id));
     retained::check_no_transfer(&context.directory, id, &name)?;
+    // The new user may be another person, who must not inherit forwards or devices.
+    context.documents(id).clear().await?;
     let changes = retained::reattach_changes(&context.directory, id, &name);
     let account = users::recreate(&context.admin(&caller), input, id, changes).await?;
     Ok((StatusCode::CREATED, Json(user_view(&context, &account))))

@@ -7,7 +7,7 @@ use posthouse_api_macros::operation;
 use posthouse_directory::Change;
 use posthouse_filter::{
     api::ScriptText,
-    rules::{SieveScript, StoredScript, WEB_UI_SCRIPT, active_script, scripts},
+    rules::{SieveScript, StoredScript, WEB_UI_SCRIPT, active_script, admin_scripts},
 };
 use uuid::Uuid;
 
@@ -15,8 +15,8 @@ use super::{domains, relay::apply_audited};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 fn read(context: &HttpContext, owner: Uuid) -> Json<ScriptText> {
-    let script = active_script(&context.directory, owner);
-    Json(ScriptText { text: script.map(|script| script.text).unwrap_or_default() })
+    let scripts = admin_scripts(&context.directory, owner);
+    Json(ScriptText { text: active_script(&scripts).cloned().unwrap_or_default().text })
 }
 
 async fn write(
@@ -29,7 +29,7 @@ async fn write(
     if !is_empty {
         SieveScript::compile(&text).map_err(|error| Problem::invalid("text", &error))?;
     }
-    let others = scripts(&context.directory, owner).into_iter();
+    let others = admin_scripts(&context.directory, owner).into_iter();
     let mut changes: Vec<Change> = others.map(|script| script.remove(owner)).collect();
     if !is_empty {
         changes

@@ -843,16 +843,20 @@ async fn aliases_allow_subaddresses_and_resolution_lists_steps() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn saving_rules_preserves_hand_written_scripts() {
-    use posthouse_filter::rules::{MAX_SCRIPTS, StoredScript, WEB_UI_SCRIPT, scripts};
+    use posthouse_filter::rules::{MAX_SCRIPTS, StoredScript, WEB_UI_SCRIPT, user_scripts};
     let node = TestNode::start().await;
     let anna = node.user("anna", Rights::None, node.domain).await.0;
     let mut client = node.login("anna").await;
+    let (directory, stores) = (&node.context.directory, &node.context.stores);
+    let owner = posthouse_directory::AccountId(anna);
+    let documents = posthouse_documents::MailboxDocuments::new(directory, stores, owner);
     let write = async |name: &str, text: &str| {
-        node.change(
-            StoredScript { name: name.into(), text: text.into(), active: name == WEB_UI_SCRIPT }
-                .put(anna),
-        )
-        .await;
+        let script =
+            StoredScript { name: name.into(), text: text.into(), active: name == WEB_UI_SCRIPT };
+        documents
+            .change(posthouse_directory::Actor::Account(owner), script.put(anna))
+            .await
+            .unwrap();
     };
     let rules = json!({"away": {"enabled": true, "text": "Away"}});
     let mut save =
@@ -867,7 +871,7 @@ async fn saving_rules_preserves_hand_written_scripts() {
     assert_eq!(save().await, StatusCode::OK, "a script from the web UI needs no copy");
     write(WEB_UI_SCRIPT, "keep; # 3").await;
     assert!(save().await.is_client_error());
-    let all = scripts(&node.context.directory, anna);
+    let all = user_scripts(documents).await.unwrap();
     let mut kept: Vec<_> = all.iter().filter_map(|one| one.text.strip_prefix("keep; # ")).collect();
     kept.sort_unstable();
     assert_eq!((all.len(), kept), (MAX_SCRIPTS, vec!["1", "2", "3"]));

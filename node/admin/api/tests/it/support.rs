@@ -171,6 +171,7 @@ impl TestNode {
             devices: posthouse_devices::DeviceService::start(
                 &node,
                 directory.clone(),
+                stores.clone(),
                 auth.clone(),
             ),
             queue_backlog: Default::default(),

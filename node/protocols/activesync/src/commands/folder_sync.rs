@@ -40,7 +40,7 @@ impl KnownFolders {
     /// Stores the folders, and returns the `SyncKey` element that names them.
     pub(super) async fn save(self, session: &Session) -> Result<Element> {
         let (state, digest) = (State::new(session, HIERARCHY), Digest::of(&self.folders));
-        if digest != self.base || state.is_newest(digest) != Some(true) {
+        if digest != self.base || state.is_newest(digest).await? != Some(true) {
             state.save(&self.folders, self.base).await?;
         }
         Ok(folders::SyncKey.text(format!("{:016x}", u64::from_be_bytes(digest.0))))
@@ -88,7 +88,10 @@ pub(crate) async fn has_changed(session: &Session) -> bool {
     let Ok(hierarchy) = current(session).await else { return false };
     let (state, digest) =
         (State::new(session, HIERARCHY), Digest::of(&snapshot(&hierarchy.entries)));
-    let is_outdated = || hierarchy.unavailable.is_empty() && state.is_newest(digest) == Some(false);
+    let is_outdated = || async { state.is_newest(digest).await == Ok(Some(false)) };
     // Another node may just have answered FolderSync.
-    is_outdated() && session.server.directory.catch_up().await.is_ok() && is_outdated()
+    hierarchy.unavailable.is_empty()
+        && is_outdated().await
+        && state.catch_up().await.is_ok()
+        && is_outdated().await
 }

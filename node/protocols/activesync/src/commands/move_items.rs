@@ -99,7 +99,7 @@ async fn move_item(
 async fn note_own_items(session: &Session, moved: HashMap<String, Vec<u64>>) -> Result<()> {
     for (collection, numbers) in moved {
         let stored = State::new(session, &collection);
-        if let Some(mut state) = stored.get::<CollectionState>() {
+        if let Some(mut state) = stored.get::<CollectionState>().await? {
             numbers.into_iter().for_each(|number| state.add_own_item(number));
             stored.put(&state).await?;
         }

@@ -36,7 +36,7 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Eleme
 /// Gets or sets one property, and returns the `Get` element of the response if it has one.
 async fn process(session: &Session, property: &Element) -> Result<Option<Element>> {
     match (property.tag, property.child(tag::Get), property.child(tag::Set)) {
-        (tag::Oof, Some(get), None) => Ok(Some(out_of_office::get(session, get))),
+        (tag::Oof, Some(get), None) => out_of_office::get(session, get).await.map(Some),
         (tag::Oof, None, Some(set)) => out_of_office::set(session, set).await.map(|()| None),
         (tag::DeviceInformation, None, Some(_)) => {
             provision::device_information(session, property).await.map(|()| None)

@@ -100,11 +100,15 @@ pub(crate) async fn handle(session: &Session, request: Option<&Element>) -> Resu
 async fn collection_ids(session: &Session, listed: Option<&Element>) -> Result<Vec<String>> {
     let state = State::new(session, PING);
     let Some(listed) = listed else {
-        // Without a quorum, the stored list may not be the last one.
-        if !session.server.directory.has_quorum() {
+        // In a directory without a quorum, the stored list may not be the last one.
+        if !state.is_available() {
             return Err(INCOMPLETE_REQUEST);
         }
-        return state.get::<PingState>().map(|state| state.collections).ok_or(INCOMPLETE_REQUEST);
+        return state
+            .get::<PingState>()
+            .await?
+            .map(|state| state.collections)
+            .ok_or(INCOMPLETE_REQUEST);
     };
     let id = |folder: &Element| {
         folder.text_of(ping::Id).filter(|id| id.len() <= MAX_ID_BYTES).map(str::to_owned)
@@ -114,7 +118,7 @@ async fn collection_ids(session: &Session, listed: Option<&Element>) -> Result<V
     collections.sort_unstable();
     collections.dedup();
     let listed = PingState { collections };
-    if session.server.directory.has_quorum() {
+    if state.is_available() {
         state.put(&listed).await?;
     }
     Ok(listed.collections)
@@ -131,7 +135,9 @@ async fn pending_collections(
     for (id, collection) in ids.iter().zip(session.collections(ids).await?) {
         // iPhones also list collections that they have never synchronised, and loop if those are
         // reported.
-        if State::new(session, id).get::<CollectionState>().is_some() && !session.is_quarantined {
+        if State::new(session, id).get::<CollectionState>().await?.is_some()
+            && !session.is_quarantined
+        {
             match collection {
                 Err(Error::NoSuchFolder) => return Err(HIERARCHY_CHANGED),
                 // A shared mailbox that is down must not stop push for the others.

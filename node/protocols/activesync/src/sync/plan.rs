@@ -100,9 +100,8 @@ impl Target {
     pub(super) async fn save(mut self, session: &Session) -> Result<SyncKey> {
         let stored = State::new(session, &self.collection.id());
         // Clients that vary their options also send them each time, so these need not stop mail in
-        // a site that is cut off.
-        if self.state != self.loaded
-            && (session.server.directory.has_quorum() || !self.state.own_items.is_empty())
+        // a site that is cut off from a directory that still holds them.
+        if self.state != self.loaded && (stored.is_available() || !self.state.own_items.is_empty())
         {
             stored.put(&self.state).await?;
         }

@@ -5,6 +5,7 @@ use posthouse_items::Class;
 
 use super::{permissions, tree::Node};
 use crate::{
+    error::Result,
     extended::{self, Subject},
     fields,
     ids::{ChangeKey, FolderRef, Opaque, VirtualFolder},
@@ -30,8 +31,8 @@ pub(super) fn class_of(folder: &Folder) -> Class {
 }
 
 /// Returns the element of a folder with the properties of a shape.
-pub(super) fn render(session: &Session, node: &Node, shape: &Shape) -> Xml {
-    fields::arrange(describe(session, node, shape), shape)
+pub(super) async fn render(session: &Session, node: &Node, shape: &Shape) -> Result<Xml> {
+    Ok(fields::arrange(describe(session, node, shape).await?, shape))
 }
 
 /// Returns `Folders` with only the id of a folder that has been written.
@@ -41,7 +42,7 @@ pub(super) fn written(folder: &Folder) -> Vec<Xml> {
 
 /// Returns the element of a folder before [`fields::arrange`]. The shape selects only the
 /// permissions and the extended properties.
-pub(crate) fn describe(session: &Session, node: &Node, shape: &Shape) -> Xml {
+pub(crate) async fn describe(session: &Session, node: &Node, shape: &Shape) -> Result<Xml> {
     let (folder, class) = (&node.folder, class_of(&node.folder));
     let (total, unread) = match folder {
         Folder::Mail(one) => (one.folder.exists, one.folder.unseen),
@@ -69,8 +70,8 @@ pub(crate) fn describe(session: &Session, node: &Node, shape: &Shape) -> Xml {
         .with_all(distinguished.map(|name| t("DistinguishedFolderId").text(name)))
         .with_all(wants_permissions.then(|| permissions::render(session, folder)))
         .with_all(has_unread_count.then(|| t("UnreadCount").text(unread)));
-    let extended = extended::render(session, Subject::Folder(folder), &element, shape);
-    element.with_all(extended)
+    let extended = extended::render(session, Subject::Folder(folder), &element, shape).await?;
+    Ok(element.with_all(extended))
 }
 
 fn effective_rights(folder: &Folder) -> Xml {

@@ -98,8 +98,14 @@ pub(crate) async fn item_by_ref(session: &Session, id: &ItemRef) -> Result<Item>
         (Folder::Mail(folder), &ItemRef::Message { validity, uid, .. })
             if validity == folder.folder.uid_validity =>
         {
-            let id = client_data::current_uid(session, &folder, uid);
-            let item = folder.item_by_id(session, id).await?;
+            // A replaced draft no longer exists, so only a missing message needs the lookup.
+            let (id, item) = match folder.item_by_id(session, uid).await {
+                Err(ItemError::NoSuchItem) => {
+                    let id = client_data::current_uid(session, &folder, uid).await?;
+                    (id, folder.item_by_id(session, id).await?)
+                }
+                found => (uid, found?),
+            };
             Some(Item::Message(MessageItem { folder, id, item }))
         }
         (Folder::Objects(folder), ItemRef::Object { name, occurrence, .. }) => {

@@ -3,8 +3,9 @@
 
 use posthouse_directory::{Directory, key, name};
 use posthouse_exchange::note::text_to_html;
-use posthouse_filter::rules::out_of_office;
+use posthouse_filter::rules::{out_of_office, user_scripts};
 use posthouse_items::{out_of_office::closed_period, people::visible_entry};
+use posthouse_store::MailboxId;
 
 use crate::{
     error::{Error, Result},
@@ -56,12 +57,15 @@ fn max_message_size(directory: &Directory) -> Xml {
 
 pub(crate) async fn get_mail_tips(session: &Session, request: &Element) -> Result<Xml> {
     let requested = request.text_of("MailTipsRequested").unwrap_or_default();
-    let tips = |recipient: &Element| {
-        let tips = mail_tips(session, recipient, &requested).map(|tips| vec![tips]);
-        message("MailTipsResponseMessageType", tips)
-    };
     let messages = match request.list("Recipients").count() {
-        1..=MAX_RECIPIENTS => Ok(request.list("Recipients").map(tips)),
+        1..=MAX_RECIPIENTS => {
+            let mut messages = Vec::new();
+            for recipient in Vec::from_iter(request.list("Recipients")) {
+                let tips = mail_tips(session, recipient, &requested).await;
+                messages.push(message("MailTipsResponseMessageType", tips.map(|tips| vec![tips])));
+            }
+            Ok(messages.into_iter())
+        }
         _ => Err(Error::invalid_request(format!(
             "A request must have 1 to {MAX_RECIPIENTS} recipients."
         ))),
@@ -69,26 +73,35 @@ pub(crate) async fn get_mail_tips(session: &Session, request: &Element) -> Resul
     Ok(nested("GetMailTipsResponse", messages))
 }
 
-fn mail_tips(session: &Session, recipient: &Element, requested: &str) -> Result<Xml> {
+async fn mail_tips(session: &Session, recipient: &Element, requested: &str) -> Result<Xml> {
     let address = recipient.text_of("EmailAddress").filter(|address| !address.is_empty());
     let (address, directory) =
         (address.ok_or_else(|| recipient.invalid())?, &session.service.directory);
     let wants = |tip| requested.split_whitespace().any(|one| one == tip || one == "All");
     let mailbox = [t("EmailAddress").text(&address), t("RoutingType").text("SMTP")];
     let is_invalid = || t("InvalidRecipient").text(is_unknown(directory, &address));
+    let reply = match wants("OutOfOfficeMessage") {
+        true => automatic_reply(session, &address).await,
+        false => None,
+    };
     Ok(m("MailTips")
         .with(t("RecipientAddress").with_all(mailbox))
         .with(t("PendingMailTips"))
-        .with_all(wants("OutOfOfficeMessage").then(|| automatic_reply(session, &address)).flatten())
+        .with_all(reply)
         .with_all(wants("MaxMessageSize").then(|| max_message_size(directory)))
         .with_all(wants("InvalidRecipient").then(is_invalid)))
 }
 
-/// Returns the reply that a user in the address list sends to internal senders now.
-fn automatic_reply(session: &Session, address: &str) -> Option<Xml> {
+/// Returns the reply that a user in the address list sends to internal senders now. A tip is only
+/// a hint, so it is omitted for a mailbox that is unreachable.
+async fn automatic_reply(session: &Session, address: &str) -> Option<Xml> {
     let (directory, now) = (&session.service.directory, session.now());
     let owner = visible_entry(session, directory.address_owner(address)?.id)?;
-    let reply = out_of_office(directory, owner.id());
+    let stores = &session.service.stores;
+    if !stores.is_reachable(stores.store_of(MailboxId(owner.id().0))) {
+        return None;
+    }
+    let reply = out_of_office(&user_scripts(session.documents(owner.id())).await.ok()?);
     let period = closed_period(&reply);
     let is_active = reply.enabled && period.is_none_or(|(start, end)| (start..end).contains(&now));
     let duration = period.map(|(start, end)| {

@@ -64,7 +64,7 @@ pub(crate) async fn sync_folder_hierarchy(session: &Session, request: &Element) 
         consume_budget().await;
         // The digest also covers properties outside the shape, because Thunderbird requests only
         // ids and then fetches the folders that have changed.
-        let folder = folders::describe(session, node, &shape);
+        let folder = folders::describe(session, node, &shape).await?;
         let digest = digest(&folder);
         state.folders.push((node.key(), digest));
         let change = match unseen.remove(&node.key()) {

@@ -213,7 +213,7 @@ fn settings(state: &str, audience: &str, internal: &str, external: &str) -> Stri
 #[tokio::test]
 async fn returned_settings_change_nothing() {
     let server = TestServer::new().await;
-    let stored = || out_of_office(&server.directory, server.anna.id);
+    let stored = async || out_of_office(&server.scripts(server.anna.id).await);
     let (text, subject) = ("Back  on <Monday>.\nAnna".into(), "Away".into());
     let plain = OutOfOffice { enabled: true, text, subject, ..OutOfOffice::default() };
     for reply in [
@@ -222,19 +222,24 @@ async fn returned_settings_change_nothing() {
         OutOfOffice { until: "2027-01-08".into(), outside: "Away.".into(), ..plain.clone() },
         OutOfOffice { html: Some("<b>Back</b>".into()), colleagues_only: true, ..plain.clone() },
     ] {
-        let change = set_out_of_office(&server.directory, server.anna.id, reply.clone());
-        server.change(change.unwrap()).await;
+        let change = set_out_of_office(
+            &server.directory,
+            server.anna.id,
+            &server.scripts(server.anna.id).await,
+            reply.clone(),
+        );
+        server.change_documents(server.anna.id, change.unwrap()).await;
         let response = get_settings(&server.anna).await;
         // Some versions of Outlook crash without a period.
         assert!(response.get("StartTime") < response.get("EndTime"));
         let all: String = response.find("OofSettings").children().map(Element::to_xml).collect();
         assert_eq!(set_settings(&server.anna, &all).await, "NoError");
-        assert_eq!(stored(), reply);
+        assert_eq!(stored().await, reply);
     }
     // Evolution returns a message without its tags.
-    let before = stored();
+    let before = stored().await;
     set_settings(&server.anna, &settings("Enabled", "None", "Back", "Back")).await;
-    assert_eq!(stored(), before);
+    assert_eq!(stored().await, before);
 }
 
 #[tokio::test]
@@ -242,7 +247,7 @@ async fn settings_are_stored_in_the_shared_reply() {
     let server = TestServer::new().await;
     let set = async |settings: String| {
         assert_eq!(set_settings(&server.anna, &settings).await, "NoError");
-        out_of_office(&server.directory, server.anna.id)
+        out_of_office(&server.scripts(server.anna.id).await)
     };
     let (start, end) = ("2027-02-01T09:00:00", "2027-02-03T17:00:00Z");
     let html = "<html><body>I am <b>away</b></body></html>";
@@ -289,6 +294,6 @@ async fn settings_of_another_mailbox_need_full_access() {
         server.change(Share::set(server.anna.id, Share::ALL, server.ben.id, access)).await;
         assert_eq!(get_settings(&server.ben).await.codes(), [code]);
         assert_eq!(set_settings(&server.ben, &settings("Enabled", "All", "a", "a")).await, code);
-        assert_eq!(out_of_office(&server.directory, server.anna.id).enabled, code == "NoError");
+        assert_eq!(out_of_office(&server.scripts(server.anna.id).await).enabled, code == "NoError");
     }
 }

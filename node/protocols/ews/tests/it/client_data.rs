@@ -1,8 +1,10 @@
 //! Tests extended properties, the ids of replaced drafts, and user configuration objects.
 
 use posthouse_directory::{DocumentSpace, Share, ShareAccess};
+use posthouse_ews::remove_orphaned_properties;
 use posthouse_items::Class;
 use posthouse_net::xml::Element;
+use posthouse_store::UidSet;
 use posthouse_store::{FolderUse, MailboxId};
 
 use crate::{
@@ -48,9 +50,8 @@ async fn message(user: &TestUser, folder: &str, subject: &str) -> String {
     user.message_id(folder, user.append(folder, &text).await).await
 }
 
-fn documents(server: &TestServer) -> Vec<String> {
-    let all = server.directory.documents(DocumentSpace::ClientData, &[]);
-    all.into_iter().map(|(_, text)| text.to_string()).collect()
+async fn documents(server: &TestServer) -> Vec<String> {
+    server.document_texts(server.anna.id, DocumentSpace::ClientData).await
 }
 
 #[tokio::test]
@@ -79,7 +80,7 @@ async fn common_properties_are_derived_and_their_tags_are_hexadecimal() {
     assert_eq!(Vec::from_iter(tags), ["0x37", "0x17", "0xc1f", "0xe07", "0x7d"]);
     assert!(item.all("Subject").is_empty());
     assert_eq!(update(&server.anna, &id, &set(&path("0x1090 Integer"), &["2"])).await, "NoError");
-    assert!(documents(&server).is_empty());
+    assert!(documents(&server).await.is_empty());
 }
 
 #[tokio::test]
@@ -129,7 +130,7 @@ async fn other_properties_are_validated_stored_and_searchable() {
     let below_ten = restriction(&compare("IsLessThan", "0x1095 Integer", "10"));
     assert_eq!(subjects(anna, INBOX, &below_ten).await, ["Hello"]);
 
-    let (before, large) = (documents(&server), "a".repeat(20_000));
+    let (before, large) = (documents(&server).await, "a".repeat(20_000));
     for (updates, code) in [
         (set(&colour, &["6"]), "NoError"),
         (
@@ -140,15 +141,15 @@ async fn other_properties_are_validated_stored_and_searchable() {
         (set(&path("0x6001 StringArray"), &[&large, &large]), "ErrorDataSizeLimitExceeded"),
     ] {
         assert_eq!(update(anna, &id, &updates).await, code);
-        assert_eq!(documents(&server), before);
+        assert_eq!(documents(&server).await, before);
     }
     assert!(values(anna, &id, &path("0x1090 Integer")).await.is_empty());
     update(anna, &id, &[by_name, list, colour, time].map(|path| set(&path, &[])).concat()).await;
-    assert!(documents(&server).is_empty());
+    assert!(documents(&server).await.is_empty());
 }
 
 #[tokio::test]
-async fn a_full_mailbox_drops_the_least_recently_written_properties() {
+async fn properties_are_not_evicted_and_end_with_their_item() {
     let server = TestServer::new().await;
     let (property, mut ids) = (path("0x6001 String"), Vec::new());
     for number in 0..40 {
@@ -159,10 +160,30 @@ async fn a_full_mailbox_drops_the_least_recently_written_properties() {
         );
         ids.push(id);
     }
-    assert!((800_000..1 << 20).contains(&documents(&server).concat().len()));
-    for (index, count) in [(0, 0), (20, 1), (39, 1)] {
-        assert_eq!(values(&server.anna, &ids[index], &property).await.len(), count, "{index}");
+    let clean_up = || remove_orphaned_properties(&server.directory, &server.stores, server.anna.id);
+    clean_up().await.unwrap();
+    for id in &ids {
+        assert_eq!(values(&server.anna, id, &property).await.len(), 1);
     }
+
+    let event = format!(
+        "<CreateItem SendMeetingInvitations='SendToNone'><Items><t:CalendarItem>\
+         <t:ExtendedProperty>{property}<t:Value>event</t:Value></t:ExtendedProperty>\
+         <t:Start>2027-03-01T09:00:00Z</t:Start><t:End>2027-03-01T10:00:00Z</t:End>\
+         </t:CalendarItem></Items></CreateItem>"
+    );
+    server.anna.ok(&event).await;
+    clean_up().await.unwrap();
+    assert_eq!(documents(&server).await.len(), 41);
+    let mailbox = server.stores.mailbox(server.mailbox("anna"));
+    let inbox = mailbox.folder("INBOX").await.unwrap().id;
+    mailbox.remove_items(inbox, UidSet::from_uids(1..=10)).await.unwrap();
+    for folder in mailbox.object_folders(None).await.unwrap() {
+        mailbox.remove_object_folder(folder.id).await.unwrap();
+    }
+    clean_up().await.unwrap();
+    assert_eq!(documents(&server).await.len(), 30);
+    assert_eq!(values(&server.anna, &ids[10], &property).await.len(), 1);
 }
 
 #[tokio::test]
@@ -177,7 +198,7 @@ async fn a_draft_keeps_its_properties_and_its_first_id() {
     }
     let item = server.anna.get_item(&id, &property).await;
     assert_eq!([item.get("Subject"), item.get("Value")], ["Third", "kept"]);
-    assert_eq!(documents(&server).concat().matches("kept").count(), 1);
+    assert_eq!(documents(&server).await.concat().matches("kept").count(), 1);
 }
 
 #[tokio::test]
@@ -312,5 +333,5 @@ async fn configuration_objects_are_limited_and_those_of_deleted_folders_make_roo
     assert_eq!(code(anna, "Create", (INBOX, "a"), &data(250_000)).await, "ErrorQuotaExceeded");
     client.remove_folder("Old").await.unwrap();
     assert_eq!(code(anna, "Create", (INBOX, "a"), &data(250_000)).await, "NoError");
-    assert_eq!(documents(&server).len(), 1);
+    assert_eq!(documents(&server).await.len(), 1);
 }

@@ -278,8 +278,8 @@ async fn snapshot(server: &TestServer) -> String {
     let objects = Vec::from_iter(objects.iter().map(|one| (one.name(), one.state())));
     let (directory, anna) = (&server.directory, server.anna.id);
     let rights = (directory.mailbox_access(server.ben.id, anna), directory.delegates_of(anna));
-    let documents = directory.documents(DocumentSpace::ClientData, anna.0.as_bytes());
-    let reply = out_of_office(directory, anna);
+    let documents = server.document_texts(anna, DocumentSpace::ClientData).await;
+    let reply = out_of_office(&server.scripts(anna).await);
     format!("{:?}", (mail, objects, rights, documents, reply, server.spool().await))
 }
 

@@ -31,7 +31,8 @@ fn mail_tips(names: &[&str]) -> String {
 async fn set_away(server: &TestServer, from: &str, until: &str) {
     let (from, until, text) = (from.into(), until.into(), "Surgery <soon>".into());
     let reply = OutOfOffice { enabled: true, from, until, text, ..OutOfOffice::default() };
-    server.change(set_out_of_office(&server.directory, server.ben.id, reply).unwrap()).await;
+    let change = set_out_of_office(&server.directory, server.ben.id, &[], reply).unwrap();
+    server.change_documents(server.ben.id, change).await;
 }
 
 #[tokio::test]
@@ -108,7 +109,8 @@ async fn mail_tips_follow_the_exact_period() {
     for (start, end, count) in [(-7200, -3600, 0), (-3600, 3600, 1), (3600, 7200, 0)] {
         let mut reply = OutOfOffice { enabled: true, ..OutOfOffice::default() };
         reply.set_period(Some(now + start), Some(now + end));
-        server.change(set_out_of_office(&server.directory, server.ben.id, reply).unwrap()).await;
+        let change = set_out_of_office(&server.directory, server.ben.id, &[], reply).unwrap();
+        server.change_documents(server.ben.id, change).await;
         let tips = server.anna.ok(&mail_tips(&["ben@example.test"])).await;
         assert_eq!(tips.all("OutOfOffice").len(), count, "{start} to {end}");
     }

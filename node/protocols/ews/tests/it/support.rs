@@ -122,7 +122,12 @@ impl TestServer {
     async fn start(builder: NodeBuilder) -> Self {
         let node = builder.users(&["anna", "ben"]).start().await;
         let service = item_service(&node);
-        let devices = DeviceService::start(node.raft(), node.directory.clone(), node.auth.clone());
+        let devices = DeviceService::start(
+            node.raft(),
+            node.directory.clone(),
+            node.stores.clone(),
+            node.auth.clone(),
+        );
         let ews = Ews::new(service.clone(), devices.clone(), node.auth.clone());
         let router = posthouse_ews::router(Arc::new(ews));
         let sign_in = async |name| {

@@ -62,7 +62,7 @@ impl ChangeNotifier {
                     is_watched.then(|| state.changed.store(true, Ordering::SeqCst)).is_some()
                 });
             }
-            Event::Folders { .. } | Event::Spool => {}
+            Event::Folders { .. } | Event::Spool | Event::Documents { .. } => {}
             Event::Missed => self.notify_sessions(None, |state| {
                 state.changed.store(true, Ordering::SeqCst);
                 true

@@ -107,6 +107,7 @@ impl From<Refusal> for CommandError {
             | Refusal::MoveFinished
             | Refusal::PreconditionFailed
             | Refusal::UidConflict(_)
+            | Refusal::DocumentsFull(_)
             | Refusal::StateTooOld => ResponseCode::Unavailable,
         };
         Self::No(Some(code), refusal.to_string())

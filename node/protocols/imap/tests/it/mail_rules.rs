@@ -1,9 +1,7 @@
 //! Tests of the effect of folder changes on the user's mail rules.
 
 use posthouse_directory::Actor;
-use posthouse_filter::rules::{
-    Action, StoredScript, UserRule, UserRules, WEB_UI_SCRIPT, active_script,
-};
+use posthouse_filter::rules::{Action, StoredScript, UserRule, UserRules, WEB_UI_SCRIPT};
 
 use crate::support::TestServer;
 
@@ -21,5 +19,8 @@ async fn rules_follow_a_renamed_parent_folder() {
     for command in ["CREATE Bills/2026", "RENAME Bills Invoices"] {
         assert!(ada.command(command).await.is_ok(), "{command}");
     }
-    assert_eq!(active_script(&server.directory, server.ada.0), Some(script("Invoices/2026")));
+    assert_eq!(
+        server.active_script(posthouse_directory::AccountId(server.ada.0)).await,
+        Some(script("Invoices/2026"))
+    );
 }

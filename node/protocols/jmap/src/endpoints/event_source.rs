@@ -137,12 +137,15 @@ impl EventStream {
                 () = sleep_until(keepalive_at) => return Some(self.keepalive()),
                 event = self.events.recv() => match event {
                     Ok(Event::Folder { mailbox, .. } | Event::Folders { mailbox }) => self.mark_dirty(mailbox),
+                    Ok(Event::Documents { mailbox }) => self.mark_dirty(mailbox),
                     Ok(Event::Missed) | Err(RecvError::Lagged(_)) => self.mark_all_dirty(),
                     Err(RecvError::Closed) => return None,
                     Ok(_) => {}
                 },
                 update = self.updates.recv() => match update {
                     Err(RecvError::Closed) => return None,
+                    // Sign-ins are frequent, and affect neither shares nor settings.
+                    Ok(DirectoryUpdate::Ephemeral(_)) => {}
                     _ => self.refresh_accounts(),
                 },
             }
@@ -158,8 +161,8 @@ impl EventStream {
         }
     }
 
-    /// Reloads the accessible accounts after a directory update. Shares can change, and some states
-    /// of the viewer's own account are stored in the directory.
+    /// Reloads the accessible accounts after a directory update. Shares can change, and so can
+    /// settings that have not moved to the viewer's mailbox.
     fn refresh_accounts(&mut self) {
         let all = self.context.accessible_accounts(&self.viewer).into_iter();
         let all = all.map(|account| (account.mailbox(), account)).collect();

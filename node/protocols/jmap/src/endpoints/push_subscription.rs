@@ -75,7 +75,7 @@ pub(super) fn get(call: &MethodCall, arguments: &Object) -> MethodResult {
     }
     get.check_properties(READABLE)?;
     let hidden: &[&str] = if get.properties.is_some() { &[] } else { EXTENSIONS };
-    let all = call.context.push_service.list(&subscriber(call));
+    let all = call.context.push_service.list(&subscriber(call)).await?;
     let records = all.iter().map(|(id, one)| without(Value::Object(record(*id, one)), hidden));
     Ok(without(get.response("", records), &["state"]))
 }
@@ -116,7 +116,7 @@ async fn create(call: &MethodCall, submitted: &Object) -> Result<Value, SetError
 async fn update(call: &MethodCall, id: &str, patch: &Object) -> Result<Value, SetError> {
     let (subscriber, id) = (subscriber(call), parse_id(call, id)?);
     let service = &call.context.push_service;
-    let mut patched = record(id, &service.find(&subscriber, id)?);
+    let mut patched = record(id, &service.find(&subscriber, id).await?);
     check_properties(UPDATABLE, patch)?;
     apply_patch(&mut patched, patch)?;
     let (options, code) = (parse_options(&patched)?, property(&patched, "verificationCode")?);
@@ -159,7 +159,9 @@ impl From<PushError> for SetError {
             PushError::NotFound => Self::not_found(),
             PushError::TooMany => Self::new("overQuota", error.to_string()),
             PushError::Invalid(name, reason) => Self::invalid_property(name, reason),
-            PushError::Directory(_) => Self::new("serverUnavailable", error.to_string()),
+            PushError::Directory(_) | PushError::Store(_) => {
+                Self::new("serverUnavailable", error.to_string())
+            }
         }
     }
 }

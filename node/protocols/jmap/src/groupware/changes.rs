@@ -98,13 +98,16 @@ pub(super) async fn states(
     // The cached state of the global address list is used, so that push notifications for mail do
     // not wait while up to 100,000 of its cards are regenerated.
     let gal_state = context.calendar_service.cached_address_list_token(&viewer.identity.account);
-    let states_of_kind = |kind: RecordKind| {
+    let mut states = Vec::new();
+    for kind in RecordKind::ALL {
         let (views, (folder, record)) = (views_of_kind(&all, kind), kind.type_names());
         let gal_state = if kind == RecordKind::Card && account.is_own() { &*gal_state } else { "" };
-        let folders = folders::state_of(&folders::folder_records(context, account, &views, kind));
-        [(folder, folders), (record, RecordState::new(&views, gal_state).to_string())]
-    };
-    Ok(RecordKind::ALL.into_iter().flat_map(states_of_kind).collect())
+        let folders =
+            folders::state_of(&folders::folder_records(context, account, &views, kind).await?);
+        states
+            .extend([(folder, folders), (record, RecordState::new(&views, gal_state).to_string())]);
+    }
+    Ok(states)
 }
 
 pub(super) async fn changes(

@@ -5,7 +5,7 @@ use posthouse_calendar::{
     property::{self, PropertyName},
 };
 use posthouse_directory::{Preferences, Share, ShareAccess};
-use posthouse_store::Property;
+use posthouse_store::{CallResult, Property};
 use serde_json::{Value, json};
 
 use super::{
@@ -82,28 +82,31 @@ fn folder_record(
         record["timeZone"] = json!(
             has_zone.and_then(|_| context.calendar_service.time_zones(view).default_iana_name())
         );
-        if view.shares_alarms() {
-            record["ownerReminders"] = owner_reminders(context, view);
-        }
     }
     record
 }
 
 /// Returns the only preference of the owner that a delegate may read.
-fn owner_reminders(context: &JmapContext, view: &CollectionView) -> Value {
-    let preferences = context.directory.get::<Preferences>(view.owner).ok().flatten();
+async fn owner_reminders(context: &JmapContext, view: &CollectionView) -> CallResult<Value> {
+    let preferences = context.documents(view.owner).get::<Preferences>(view.owner).await?;
     let offset = preferences.as_ref().and_then(|all| all.0.get("defaultReminder")?.as_str());
-    json!({ "defaultReminder": offset })
+    Ok(json!({ "defaultReminder": offset }))
 }
 
-pub(super) fn folder_records(
+pub(super) async fn folder_records(
     context: &JmapContext,
     account: &JmapAccount,
     views: &[CollectionView],
     kind: RecordKind,
-) -> Vec<Value> {
-    let mut all: Vec<Value> =
-        views.iter().map(|view| folder_record(context, account, view, kind)).collect();
+) -> CallResult<Vec<Value>> {
+    let mut all = Vec::new();
+    for view in views {
+        let mut record = folder_record(context, account, view, kind);
+        if kind != RecordKind::Card && view.shares_alarms() {
+            record["ownerReminders"] = owner_reminders(context, view).await?;
+        }
+        all.push(record);
+    }
     if let Some(first) = all.first_mut().filter(|_| account.is_own()) {
         first["isDefault"] = json!(true);
     }
@@ -113,7 +116,7 @@ pub(super) fn folder_records(
             "isSubscribed": true, "shareWith": null, "myRights": rights::rights(kind, Some(ShareAccess::Read)),
         }));
     }
-    all
+    Ok(all)
 }
 
 pub(super) fn state_of(all: &[Value]) -> String {
@@ -121,7 +124,7 @@ pub(super) fn state_of(all: &[Value]) -> String {
 }
 
 async fn current_records(call: &MethodCall, kind: RecordKind) -> Result<Vec<Value>, CalendarError> {
-    Ok(folder_records(&call.context, &call.account, &call.folder_views(kind).await?, kind))
+    Ok(folder_records(&call.context, &call.account, &call.folder_views(kind).await?, kind).await?)
 }
 
 pub(super) async fn get(

@@ -55,7 +55,7 @@ pub(crate) async fn read(mail: &MailAccount, id: &str) -> Result<Option<Bytes>, 
             None => None,
         },
         Some(("s", _)) if mail.account.is_own() => {
-            crate::sending::script_blob(&mail.context, &mail.viewer, id).map(Bytes::from)
+            crate::sending::script_blob(&mail.context, &mail.viewer, id).await?.map(Bytes::from)
         }
         Some(("u", hash)) => match blake3::Hash::from_hex(hash) {
             Ok(hash) => {

@@ -64,6 +64,7 @@ pub(super) async fn send(call: &mut MethodCall, arguments: Object) -> MethodResu
         return Err(MethodError::new("requestTooLarge", "too many MDNs"));
     }
     let identity = find_identity(call, &identity_id)
+        .await?
         .ok_or_else(|| MethodError::invalid_arguments("the identity does not exist"))?;
     let patches = on_success_update_email.unwrap_or_default();
     let patch_for = |name: &str| patches.get(&format!("#{name}"));

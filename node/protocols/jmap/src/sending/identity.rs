@@ -1,7 +1,7 @@
 //! Identities: the names, addresses and signatures with which a user sends mail (RFC 8621 §6).
 //!
-//! The directory determines the available addresses. A directory document stores the user's changes
-//! to such an identity, or a complete identity that the user created.
+//! The directory determines the available addresses. A document of the mailbox stores the user's
+//! changes to such an identity, or a complete identity that the user created.
 //!
 //! The id of an identity is derived from its address, which a rename changes. The changes are then
 //! found under the former names of the domain or, for a primary address, under the id of the
@@ -13,10 +13,11 @@ use posthouse_directory::{
     self as directory, AccountId, Change, Directory, Document, DocumentSpace,
 };
 use posthouse_smtp_proto::Address;
+use posthouse_store::CallResult;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::{change_directory, check_properties, state_of, string_property};
+use super::{change_settings, check_properties, state_of, string_property};
 use crate::{
     codec::{ChangesRequest, GetRequest, Object, SetError, SetRequest, apply_patch},
     server::{JmapAccount, JmapContext, MethodCall, MethodResult, Viewer},
@@ -93,9 +94,10 @@ impl Document for StoredIdentity {
     type Key = (Uuid, Uuid);
 }
 
-fn documents(directory: &Directory, viewer: &Viewer) -> BTreeMap<String, Object> {
-    let all = directory.get_prefixed::<StoredIdentity>(viewer.id().0.as_bytes());
-    all.into_iter().map(|((_, id), identity)| (id_of(id), identity.0)).collect()
+async fn documents(context: &JmapContext, viewer: &Viewer) -> CallResult<BTreeMap<String, Object>> {
+    let all = context.documents(viewer.id()).load(StoredIdentity::SPACE).await?;
+    let all = all.get_all::<StoredIdentity>();
+    Ok(all.into_iter().map(|((_, id), identity)| (id_of(id), identity.0)).collect())
 }
 
 /// Returns the account whose name is shown with `address`, or `None` if the user may not send from
@@ -155,9 +157,13 @@ fn render_signature(template: &str, sender: &directory::Account, address: &str) 
 }
 
 /// Returns the identities that the viewer can use in an account.
-pub(super) fn records(context: &JmapContext, viewer: &Viewer, account: &JmapAccount) -> Vec<Value> {
+pub(super) async fn records(
+    context: &JmapContext,
+    viewer: &Viewer,
+    account: &JmapAccount,
+) -> CallResult<Vec<Value>> {
     let (directory, user) = (&context.directory, viewer.id());
-    let documents = documents(directory, viewer);
+    let documents = documents(context, viewer).await?;
     let mut all = Vec::new();
     for address in sender_addresses(directory, user, &documents) {
         let changes = changes_to(directory, user, &documents, &address);
@@ -184,32 +190,32 @@ pub(super) fn records(context: &JmapContext, viewer: &Viewer, account: &JmapAcco
         record.as_object_mut()?.extend(document);
         Some(record)
     };
-    all.into_iter().filter_map(record).collect()
+    Ok(all.into_iter().filter_map(record).collect())
 }
 
-fn records_for_call(call: &MethodCall) -> Vec<Value> {
-    records(&call.context, &call.viewer, &call.account)
+async fn records_for_call(call: &MethodCall) -> CallResult<Vec<Value>> {
+    records(&call.context, &call.viewer, &call.account).await
 }
 
-pub(crate) fn find(call: &MethodCall, id: &str) -> Option<Value> {
-    records_for_call(call).into_iter().find(|record| record["id"] == call.resolve_id(id))
+pub(crate) async fn find(call: &MethodCall, id: &str) -> CallResult<Option<Value>> {
+    Ok(records_for_call(call).await?.into_iter().find(|record| record["id"] == call.resolve_id(id)))
 }
 
 pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let mut get = GetRequest::parse(&arguments)?;
     get.check_properties(&[&PROPERTIES[..], &["isOwn"]].concat())?;
     get.properties.get_or_insert_with(|| PROPERTIES.map(str::to_owned).to_vec());
-    let all = records_for_call(call);
+    let all = records_for_call(call).await?;
     Ok(get.response(&state_of(&all), all))
 }
 
 pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    ChangesRequest::parse(&arguments)?.unchanged_response(&state_of(&records_for_call(call)))
+    ChangesRequest::parse(&arguments)?.unchanged_response(&state_of(&records_for_call(call).await?))
 }
 
 pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let set = SetRequest::parse(&arguments)?;
-    let mut response = set.begin_response(&state_of(&records_for_call(call)))?;
+    let mut response = set.begin_response(&state_of(&records_for_call(call).await?))?;
     for (creation_id, new) in set.create {
         response.created(&creation_id, create(call, new).await);
     }
@@ -219,7 +225,7 @@ pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     for id in &set.destroy {
         response.destroyed(id, destroy(call, call.resolve_id(id)).await);
     }
-    Ok(response.finish(&state_of(&records_for_call(call))))
+    Ok(response.finish(&state_of(&records_for_call(call).await?)))
 }
 
 async fn put_document(
@@ -229,7 +235,7 @@ async fn put_document(
 ) -> Result<(), SetError> {
     let key = document_key(&call.viewer, id).ok_or_else(SetError::not_found)?;
     let value = document.map(|document| Value::from(document).to_string());
-    change_directory(call, Change::PutDocument { space: DocumentSpace::Identity, key, value }).await
+    change_settings(call, Change::PutDocument { space: DocumentSpace::Identity, key, value }).await
 }
 
 async fn create(call: &MethodCall, mut new: Object) -> Result<Value, SetError> {
@@ -251,7 +257,7 @@ async fn create(call: &MethodCall, mut new: Object) -> Result<Value, SetError> {
     // If the user may not send from an identity's address any more, the client can neither see nor
     // destroy that identity. Such identities are deleted here, before the others are counted.
     let mut custom_count = 0;
-    for (id, document) in documents(directory, &call.viewer) {
+    for (id, document) in documents(&call.context, &call.viewer).await? {
         match document.get("email").and_then(Value::as_str) {
             Some(address) if author_of(directory, user, address).is_none() => {
                 put_document(call, &id, None).await?
@@ -268,7 +274,7 @@ async fn create(call: &MethodCall, mut new: Object) -> Result<Value, SetError> {
     new.insert("email".to_owned(), json!(address));
     let id = id_of(Uuid::from_u128(call.context.env.random.u128()));
     put_document(call, &id, Some(new.clone())).await?;
-    let mut record = find(call, &id).ok_or_else(SetError::not_found)?;
+    let mut record = find(call, &id).await?.ok_or_else(SetError::not_found)?;
     record
         .as_object_mut()
         .into_iter()
@@ -277,7 +283,7 @@ async fn create(call: &MethodCall, mut new: Object) -> Result<Value, SetError> {
 }
 
 async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, SetError> {
-    let record = find(call, id).ok_or_else(SetError::not_found)?;
+    let record = find(call, id).await?.ok_or_else(SetError::not_found)?;
     let mut changes = changes.clone();
     changes.retain(|name, value| {
         !PROPERTIES[..READ_ONLY_COUNT].contains(&name.as_str()) || record[name] != *value
@@ -285,7 +291,7 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
     validate(&changes)?;
     let (directory, address) =
         (&call.context.directory, record["email"].as_str().unwrap_or_default());
-    let mut documents = documents(directory, &call.viewer);
+    let mut documents = documents(&call.context, &call.viewer).await?;
     let (mut document, primary) = match record["mayDelete"] == true {
         true => (documents.remove(id).unwrap_or_default(), None),
         false => (
@@ -301,7 +307,7 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
 }
 
 async fn destroy(call: &MethodCall, id: &str) -> Result<(), SetError> {
-    match find(call, id).ok_or_else(SetError::not_found)?["mayDelete"] == true {
+    match find(call, id).await?.ok_or_else(SetError::not_found)?["mayDelete"] == true {
         true => put_document(call, id, None).await,
         false => Err(SetError::forbidden(
             "this address is assigned to your account and cannot be deleted here",

@@ -1,9 +1,10 @@
 //! A user's web UI preferences: a singleton record whose properties the client defines.
 
 use posthouse_directory::{Change, DocumentSpace, Preferences};
+use posthouse_store::CallResult;
 use serde_json::{Value, json};
 
-use super::{SINGLETON, change_directory, singleton_error, state_of};
+use super::{SINGLETON, change_settings, singleton_error, state_of};
 use crate::{
     codec::{GetRequest, MethodError, Object, SetError, SetRequest, apply_patch},
     server::{JmapContext, MethodCall, MethodResult, Viewer},
@@ -12,45 +13,46 @@ use crate::{
 /// The maximum size of the serialised record in bytes.
 const MAX_JSON_SIZE: usize = 64 << 10;
 
-fn load(context: &JmapContext, viewer: &Viewer) -> Object {
+async fn load(context: &JmapContext, viewer: &Viewer) -> CallResult<Object> {
     // The defaults replace unreadable preferences, so that the user can save them again.
-    context.directory.get::<Preferences>(viewer.id()).ok().flatten().unwrap_or_default().0
+    Ok(context.documents(viewer.id()).get::<Preferences>(viewer.id()).await?.unwrap_or_default().0)
 }
 
-pub(super) fn record(context: &JmapContext, viewer: &Viewer) -> Value {
-    let mut record = load(context, viewer);
+pub(super) async fn record(context: &JmapContext, viewer: &Viewer) -> CallResult<Value> {
+    let mut record = load(context, viewer).await?;
     record.insert("id".to_owned(), json!(SINGLETON));
-    record.into()
+    Ok(record.into())
 }
 
-fn state(call: &MethodCall) -> Result<String, MethodError> {
+async fn own_record(call: &MethodCall) -> Result<[Value; 1], MethodError> {
     match call.account.is_own() {
-        true => Ok(state_of(&[record(&call.context, &call.viewer)])),
+        true => Ok([record(&call.context, &call.viewer).await?]),
         false => Err(MethodError::new("accountNotSupportedByMethod", "")),
     }
 }
 
 pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    Ok(GetRequest::parse(&arguments)?
-        .response(&state(call)?, [record(&call.context, &call.viewer)]))
+    let get = GetRequest::parse(&arguments)?;
+    let records = own_record(call).await?;
+    Ok(get.response(&state_of(&records), records))
 }
 
 pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let set = SetRequest::parse(&arguments)?;
-    let mut response = set.begin_response(&state(call)?)?;
+    let mut response = set.begin_response(&state_of(&own_record(call).await?))?;
     set.create.keys().for_each(|name| response.created(name, Err(singleton_error())));
     for (id, changes) in &set.update {
         response.updated(id, update(call, id, changes).await);
     }
     set.destroy.iter().for_each(|id| response.destroyed(id, Err(singleton_error())));
-    Ok(response.finish(&state(call)?))
+    Ok(response.finish(&state_of(&own_record(call).await?)))
 }
 
 async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, SetError> {
     if id != SINGLETON {
         return Err(SetError::not_found());
     }
-    let before = load(&call.context, &call.viewer);
+    let before = load(&call.context, &call.viewer).await?;
     let mut record = before.clone();
     apply_patch(&mut record, changes)?;
     if record.remove("id").is_some_and(|id| id != SINGLETON) {
@@ -69,7 +71,7 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
         ));
     }
     let key = call.viewer.id().0.as_bytes().to_vec();
-    change_directory(
+    change_settings(
         call,
         Change::PutDocument { space: DocumentSpace::Preferences, key, value: Some(text) },
     )

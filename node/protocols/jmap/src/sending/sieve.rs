@@ -5,6 +5,7 @@ pub(super) mod set;
 
 use posthouse_directory::{Change, Document, DocumentSpace};
 use posthouse_filter::rules::StoredScript;
+use posthouse_store::CallResult;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -50,8 +51,9 @@ impl ScriptDocument {
     }
 }
 
-fn load_scripts(context: &JmapContext, viewer: &Viewer) -> Vec<ScriptDocument> {
-    let documents = context.directory.get_prefixed::<ScriptDocument>(viewer.id().0.as_bytes());
+async fn load_scripts(context: &JmapContext, viewer: &Viewer) -> CallResult<Vec<ScriptDocument>> {
+    let stored = context.documents(viewer.id()).load(ScriptDocument::SPACE).await?;
+    let documents = stored.get_all::<ScriptDocument>();
     let mut all: Vec<_> = documents.into_iter().map(|(_, script)| script).collect();
     all.sort_by(|one, other| one.script.name.cmp(&other.script.name));
     let assigned: Vec<String> = all.iter().map(|one| one.id.clone()).collect();
@@ -63,29 +65,33 @@ fn load_scripts(context: &JmapContext, viewer: &Viewer) -> Vec<ScriptDocument> {
             one.id.push('x');
         }
     }
-    all
+    Ok(all)
 }
 
-pub(super) fn records(context: &JmapContext, viewer: &Viewer) -> Vec<Value> {
-    load_scripts(context, viewer).iter().map(ScriptDocument::record).collect()
+pub(super) async fn records(context: &JmapContext, viewer: &Viewer) -> CallResult<Vec<Value>> {
+    Ok(load_scripts(context, viewer).await?.iter().map(ScriptDocument::record).collect())
 }
 
 /// Returns the text of the viewer's script that has the given blob id.
-pub(crate) fn script_blob(context: &JmapContext, viewer: &Viewer, id: &str) -> Option<String> {
-    let all = if id.starts_with('s') { load_scripts(context, viewer) } else { Vec::new() };
-    all.into_iter().find(|one| one.blob_id() == id).map(|one| one.script.text)
+pub(crate) async fn script_blob(
+    context: &JmapContext,
+    viewer: &Viewer,
+    id: &str,
+) -> CallResult<Option<String>> {
+    let all = if id.starts_with('s') { load_scripts(context, viewer).await? } else { Vec::new() };
+    Ok(all.into_iter().find(|one| one.blob_id() == id).map(|one| one.script.text))
 }
 
-fn state(call: &MethodCall) -> String {
-    state_of(&records(&call.context, &call.viewer))
+async fn state(call: &MethodCall) -> CallResult<String> {
+    Ok(state_of(&records(&call.context, &call.viewer).await?))
 }
 
 pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    get_from_records(&arguments, &PROPERTIES, records(&call.context, &call.viewer))
+    get_from_records(&arguments, &PROPERTIES, records(&call.context, &call.viewer).await?)
 }
 
 pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    ChangesRequest::parse(&arguments)?.unchanged_response(&state(call))
+    ChangesRequest::parse(&arguments)?.unchanged_response(&state(call).await?)
 }
 
 fn evaluate_condition(name: &str, value: &Value, record: &Value) -> Option<bool> {
@@ -97,6 +103,7 @@ fn evaluate_condition(name: &str, value: &Value, record: &Value) -> Option<bool>
 }
 
 pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    let (query, all) = (QueryRequest::parse(&arguments)?, records(&call.context, &call.viewer));
-    memory_query::run(&query, evaluate_condition, &["name", "isActive"], &state(call), all)
+    let (query, all) =
+        (QueryRequest::parse(&arguments)?, records(&call.context, &call.viewer).await?);
+    memory_query::run(&query, evaluate_condition, &["name", "isActive"], &state_of(&all), all)
 }

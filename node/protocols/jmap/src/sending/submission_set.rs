@@ -213,7 +213,7 @@ async fn create(
         return Ok(first);
     }
 
-    let sender_identity = identity::find(call, identity);
+    let sender_identity = identity::find(call, identity).await?;
     let sender_identity = sender_identity
         .ok_or_else(|| SetError::invalid_property("identityId", "the identity does not exist"))?;
     let (found, structure, message) = load_email(call, email).await?;

@@ -2,12 +2,13 @@
 //! is part of the Sieve script that the web UI generates.
 
 use posthouse_filter::rules::{
-    MAX_SCRIPTS, OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office,
+    MAX_SCRIPTS, OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office, user_scripts,
 };
+use posthouse_store::CallResult;
 use serde_json::{Value, json};
 
 use super::{
-    SINGLETON, change_directory, check_properties, get_from_records, singleton_error, state_of,
+    SINGLETON, change_settings, check_properties, get_from_records, singleton_error, state_of,
     string_property,
 };
 use crate::{
@@ -18,8 +19,11 @@ use crate::{
 const PROPERTIES: [&str; 7] =
     ["id", "isEnabled", "fromDate", "toDate", "subject", "textBody", "htmlBody"];
 
-pub(super) fn record(context: &JmapContext, viewer: &Viewer) -> Value {
-    let reply = out_of_office(&context.directory, viewer.id());
+pub(super) async fn record(context: &JmapContext, viewer: &Viewer) -> CallResult<Value> {
+    Ok(to_record(out_of_office(&user_scripts(context.documents(viewer.id())).await?)))
+}
+
+fn to_record(reply: OutOfOffice) -> Value {
     let (from, to) = reply.period();
     let OutOfOffice { enabled, subject, text, html, .. } = reply;
     let non_empty = |text: String| Some(text).filter(|text| !text.is_empty());
@@ -31,19 +35,19 @@ pub(super) fn record(context: &JmapContext, viewer: &Viewer) -> Value {
 }
 
 pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    get_from_records(&arguments, &PROPERTIES, vec![record(&call.context, &call.viewer)])
+    get_from_records(&arguments, &PROPERTIES, vec![record(&call.context, &call.viewer).await?])
 }
 
 pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    let state = |call: &MethodCall| state_of(&[record(&call.context, &call.viewer)]);
     let set = SetRequest::parse(&arguments)?;
-    let mut response = set.begin_response(&state(call))?;
+    let mut response =
+        set.begin_response(&state_of(&[record(&call.context, &call.viewer).await?]))?;
     set.create.keys().for_each(|name| response.created(name, Err(singleton_error())));
     for (id, changes) in &set.update {
         response.updated(id, update(call, id, changes).await);
     }
     set.destroy.iter().for_each(|id| response.destroyed(id, Err(singleton_error())));
-    Ok(response.finish(&state(call)))
+    Ok(response.finish(&state_of(&[record(&call.context, &call.viewer).await?])))
 }
 
 /// Returns the time in the property `name`, or `None` if the property is not set.
@@ -76,8 +80,8 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
     }
     check_properties(&PROPERTIES, changes)?;
     let (directory, owner) = (&call.context.directory, call.viewer.id());
-    let mut requested =
-        record(&call.context, &call.viewer).as_object().cloned().unwrap_or_default();
+    let scripts = user_scripts(call.context.documents(owner)).await?;
+    let mut requested = to_record(out_of_office(&scripts)).as_object().cloned().unwrap_or_default();
     apply_patch(&mut requested, changes)?;
     let enabled = requested.get("isEnabled").and_then(Value::as_bool);
     // If the patch sets only the HTML version, the empty text is replaced with one derived from it.
@@ -91,12 +95,14 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
         subject: string_property(&requested, "subject")?.to_owned(),
         text: text.to_owned(),
         html: Some(string_property(&requested, "htmlBody")?.to_owned()),
-        ..out_of_office(directory, owner)
+        ..out_of_office(&scripts)
     };
     reply.check_html_size().map_err(|reason| SetError::invalid_property("htmlBody", reason))?;
     reply.set_period(parse_time(&requested, "fromDate")?, parse_time(&requested, "toDate")?);
-    change_directory(call, set_out_of_office(directory, owner, reply).map_err(set_error)?).await?;
-    let mut now = record(&call.context, &call.viewer).as_object().cloned().unwrap_or_default();
+    change_settings(call, set_out_of_office(directory, owner, &scripts, reply).map_err(set_error)?)
+        .await?;
+    let mut now =
+        record(&call.context, &call.viewer).await?.as_object().cloned().unwrap_or_default();
     now.retain(|name, value| requested.get(name).unwrap_or(&Value::Null) != value);
     Ok(if now.is_empty() { Value::Null } else { now.into() })
 }

@@ -4,6 +4,7 @@ use std::ops::Deref;
 
 use posthouse_auth::{Identity, WebSessionId};
 use posthouse_directory::{AccountId, Actor};
+use posthouse_documents::MailboxDocuments;
 use posthouse_mailbox::MailboxView;
 use uuid::Uuid;
 
@@ -60,6 +61,11 @@ impl JmapAccount {
 }
 
 impl JmapContext {
+    /// Returns the settings in a mailbox. The caller checks the rights.
+    pub(crate) fn documents(&self, owner: AccountId) -> MailboxDocuments<'_> {
+        MailboxDocuments::new(&self.directory, &self.stores, owner)
+    }
+
     pub(crate) fn own_account(&self, viewer: &Viewer) -> JmapAccount {
         JmapAccount(MailboxView::for_owner(viewer.identity.account.clone()))
     }

@@ -1,8 +1,6 @@
 //! Tests of the effect of folder changes on the user's mail rules.
 
-use posthouse_filter::rules::{
-    Action, StoredScript, UserRule, UserRules, WEB_UI_SCRIPT, active_script,
-};
+use posthouse_filter::rules::{Action, StoredScript, UserRule, UserRules, WEB_UI_SCRIPT};
 use serde_json::json;
 
 use crate::support::TestServer;
@@ -21,10 +19,10 @@ async fn rules_follow_a_renamed_folder() {
         anna.call("Mailbox/set", json!({ "create": { "x": { "name": "Bills" } } })).await;
     let id = response["created"]["x"]["id"].as_str().unwrap();
     anna.call("Mailbox/set", json!({ "update": { id: { "name": "Invoices" } } })).await;
-    assert_eq!(active_script(&server.directory, anna.id.0), Some(script("Invoices")));
+    assert_eq!(server.active_script(anna.id).await, Some(script("Invoices")));
 
-    server.change(script("Invoices/2026").put(anna.id.0)).await;
+    server.change_documents(anna.id, script("Invoices/2026").put(anna.id.0)).await;
     let parent = anna.folder_with_role("archive").await;
     anna.call("Mailbox/set", json!({ "update": { id: { "parentId": parent } } })).await;
-    assert_eq!(active_script(&server.directory, anna.id.0), Some(script("Archive/Invoices/2026")));
+    assert_eq!(server.active_script(anna.id).await, Some(script("Archive/Invoices/2026")));
 }

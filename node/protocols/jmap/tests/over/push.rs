@@ -138,8 +138,16 @@ async fn verify(user: &TestUser, verification: &Value) {
 }
 
 async fn wait_until_none_is_stored(server: &TestServer) {
-    let mut updates = server.directory.updates();
-    while !server.directory.documents(DocumentSpace::PushSubscription, &[]).is_empty() {
+    let mut updates = server.stores.events();
+    let space = DocumentSpace::PushSubscription;
+    while !server
+        .stores
+        .in_store(posthouse_testkit::STORE)
+        .documents(space.key())
+        .await
+        .unwrap()
+        .is_empty()
+    {
         timeout(TIMEOUT, updates.recv()).await.unwrap().unwrap();
     }
 }
@@ -190,7 +198,7 @@ async fn subscriptions_are_validated_limited_and_private() {
         assert!(create(&anna, json!({ "url": URL })).await["id"].is_string());
     }
     assert_eq!(create(&anna, json!({ "url": URL })).await["type"], "overQuota");
-    posthouse_push::remove_session_subscriptions(&server.directory, anna.id, session).await;
+    posthouse_push::remove_session_subscriptions(server.documents(anna.id), session).await;
     assert_eq!(call(&anna, "get", json!({})).await["list"].as_array().unwrap().len(), 1);
     assert_eq!(call(&anna, "set", destroy).await["destroyed"], json!([id]));
 }

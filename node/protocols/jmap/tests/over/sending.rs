@@ -7,7 +7,7 @@ use posthouse_directory::{
     AccountId, AccountKind, AccountState, AliasInfo, Appearance, Change, Delegate, GroupInfo,
     SendAs, User,
 };
-use posthouse_filter::rules::{UserRules, active_script};
+use posthouse_filter::rules::UserRules;
 use posthouse_store::{
     DeliveryId, OutgoingMessage, Request, Response, Stores, Submission, SubmissionChange,
     SubmissionError, SubmissionRequest, SubmissionService,
@@ -280,8 +280,8 @@ async fn sieve_and_vacation_share_the_web_ui_script() {
     assert_eq!(list(anna, "VacationResponse").await[0]["toDate"], away["toDate"]);
     let reversed = json!({ "fromDate": "2027-01-06T13:00:00Z" });
     assert_eq!(update(anna, "VacationResponse", &one, reversed).await["properties"][0], "toDate");
-    let in_use = || active_script(&server.directory, anna.id.0).unwrap();
-    let stored = UserRules::from_script(&in_use().text).unwrap().away;
+    let in_use = async || server.active_script(anna.id).await.unwrap();
+    let stored = UserRules::from_script(&in_use().await.text).unwrap().away;
     assert_eq!((stored.enabled, &*stored.until, &*stored.text), (true, "2027-01-06", "Back soon"));
     assert_eq!(list(anna, "VacationResponse").await[0]["htmlBody"], away["htmlBody"]);
     let large = json!({ "htmlBody": "x".repeat(40_000) });
@@ -305,7 +305,7 @@ async fn sieve_and_vacation_share_the_web_ui_script() {
         (&json!(true), &json!(false))
     );
     update(anna, "SieveScript", &created["id"], json!({ "name": "renamed" })).await;
-    assert_eq!((&*in_use().name, &*in_use().text), ("renamed", "keep;"));
+    assert_eq!((&*in_use().await.name, &*in_use().await.text), ("renamed", "keep;"));
     let active = anna.call("SieveScript/query", json!({ "filter": { "isActive": true } })).await;
     assert_eq!(active["ids"], json!([created["id"]]));
     let path = format!(

@@ -52,6 +52,7 @@ impl From<Refusal> for CommandError {
             | Refusal::MoveFinished
             | Refusal::PreconditionFailed
             | Refusal::UidConflict(_)
+            | Refusal::DocumentsFull(_)
             | Refusal::StateTooOld => ResponseCode::SysTemp,
             Refusal::FolderExists
             | Refusal::FolderInUse

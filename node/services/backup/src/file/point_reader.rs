@@ -114,7 +114,7 @@ impl RecordProducer {
     }
 
     async fn send_mailbox(&mut self, mailbox: &SavedMailbox, list: MailboxManifest) -> Result<()> {
-        let MailboxManifest { folders, audit_log } = list;
+        let MailboxManifest { folders, audit_log, documents } = list;
         let named = folders.iter().map(|folder| folder.state.clone()).collect();
         self.send(BackupRecord::Mailbox { id: mailbox.id, state: mailbox.state, folders: named })
             .await?;
@@ -142,6 +142,16 @@ impl RecordProducer {
                 Err(BackupError::MissingOrDamaged(_)) => {
                     self.repository.record_damage(part.manifest.pack);
                     self.report_loss(mailbox, "the segments of the mailbox audit log", 1);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        for part in documents {
+            match self.repository.read_manifest(part).await {
+                Ok(rows) => self.send(BackupRecord::Documents(rows)).await?,
+                Err(BackupError::MissingOrDamaged(_)) => {
+                    self.repository.record_damage(part.pack);
+                    self.report_loss(mailbox, "the segments of the settings and client state", 1);
                 }
                 Err(error) => return Err(error),
             }

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use posthouse_cluster::Timestamp;
 use posthouse_store::{
-    AuditLogRow, FolderId, FolderState, MailboxId, MailboxState, Message, MovedEmail, MovedItem,
-    ObjectRow, Property, Store,
+    AuditLogRow, DocumentRow, FolderId, FolderState, MailboxId, MailboxState, Message, MovedEmail,
+    MovedItem, ObjectRow, Property, Store,
 };
 use serde::{Deserialize, Serialize};
 
@@ -80,6 +80,8 @@ pub(crate) enum BackupRecord {
     Emails { folder: FolderId, emails: Vec<MovedEmail> },
     /// Rows of the mailbox audit log.
     AuditLog(Vec<AuditLogRow>),
+    /// Documents of the mailbox. A later one replaces an earlier one with the same key.
+    Documents(Vec<DocumentRow>),
 }
 
 impl BackupRecord {

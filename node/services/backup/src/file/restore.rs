@@ -156,6 +156,9 @@ impl<R: AsyncRead + Unpin + Send> FullRestore<R> {
                 (Some(BackupRecord::AuditLog(rows)), Some(one)) => {
                     one.import(store, MoveChunk::AuditLog(rows)).await?;
                 }
+                (Some(BackupRecord::Documents(rows)), Some(one)) => {
+                    one.import(store, MoveChunk::Documents(rows)).await?;
+                }
                 (Some(BackupRecord::MailboxEnd), Some(one)) => {
                     one.finish(store).await?;
                     current = None;

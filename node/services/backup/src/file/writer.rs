@@ -201,6 +201,10 @@ impl BackupWriter {
         while let Some(rows) = source.next_audit_rows(&mut after, &mut until).await? {
             self.write_record(&BackupRecord::AuditLog(rows)).await?;
         }
+        let mut after = Some(0);
+        while let Some(rows) = source.next_documents(&mut after).await? {
+            self.write_record(&BackupRecord::Documents(rows)).await?;
+        }
         self.contents.mailboxes += 1;
         self.write_record(&BackupRecord::MailboxEnd).await
     }

@@ -8,7 +8,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_store::{
     BodyHash, FolderState, MailboxId, MailboxState, MovedEmail, MovedItem, ObjectRow, Property, Uid,
 };
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 use utoipa::ToSchema;
 
 use super::pack::PackId;
@@ -127,13 +127,22 @@ pub struct SavedMailbox {
     pub(crate) packs: Vec<PackId>,
 }
 
-/// The folders and audit log of a mailbox.
+/// The folders, audit log and documents of a mailbox.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct MailboxManifest {
     pub(crate) folders: Vec<SavedFolder>,
     /// The mailbox audit log, oldest chunk first.
     #[serde(rename = "trail")]
     pub(crate) audit_log: Vec<AuditLogChunk>,
+    /// Lists of [`posthouse_store::DocumentRow`], oldest first.
+    #[serde(deserialize_with = "empty_if_absent")]
+    pub(crate) documents: Vec<BlobAddress>,
+}
+
+/// Reads a last field, before which the manifests of older releases end. A manifest is
+/// authenticated, so this cannot hide a truncation.
+fn empty_if_absent<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<BlobAddress>, D::Error> {
+    Ok(Vec::deserialize(input).unwrap_or_default())
 }
 
 /// A run of rows from a mailbox audit log.

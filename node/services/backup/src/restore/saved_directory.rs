@@ -1,4 +1,5 @@
-//! Reads accounts, shares and settings from the copy of the directory database in a restore point.
+//! Reads accounts, shares and settings from a restore point: from its copy of the directory
+//! database, and from the documents of a mailbox.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -7,11 +8,15 @@ use std::{
 
 use bytes::Bytes;
 use posthouse_directory::{Account, AccountId, BACKUP_FILE, DocumentSpace};
+use posthouse_store::{DocumentRow, MailboxId};
 use rusqlite::{Connection, params};
 use tokio::io::AsyncWriteExt;
 use uuid::Uuid;
 
-use crate::{BackupError, Repository, RestorePoint, Result, restore_test::remove_dir};
+use crate::{
+    BackupError, Repository, RestorePoint, Result, repository::manifest::MailboxManifest,
+    restore_test::remove_dir,
+};
 
 /// The spaces that a restore may read. Credentials and publication tokens are deliberately absent.
 const SPACES: [DocumentSpace; 5] = [
@@ -55,7 +60,27 @@ impl SavedDirectory {
             crate::blocking(move || Self::read(&path, mailbox).map_err(BackupError::storage)).await
         };
         let loaded = loaded.await;
-        remove_dir(scratch).await.and(loaded)
+        let mut saved = remove_dir(scratch).await.and(loaded)?;
+        if let Some(mailbox) = mailbox.and_then(|id| point.mailbox(MailboxId(id))) {
+            let manifest: MailboxManifest = repository.read_manifest(mailbox.manifest).await?;
+            for part in manifest.documents {
+                saved.overlay(repository.read_manifest(part).await?);
+            }
+        }
+        Ok(saved)
+    }
+
+    /// Adds the documents of a store, which replace those of the directory.
+    fn overlay(&mut self, rows: Vec<DocumentRow>) {
+        for row in rows {
+            let Some(space) = SPACES.into_iter().find(|space| space.key() == row.space) else {
+                continue;
+            };
+            match row.value {
+                Some(text) => self.documents.insert((space, row.key), text),
+                None => self.documents.remove(&(space, row.key)),
+            };
+        }
     }
 
     pub(super) fn read(path: &Path, mailbox: Option<Uuid>) -> rusqlite::Result<Self> {

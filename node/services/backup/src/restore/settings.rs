@@ -1,10 +1,11 @@
-//! Decides which saved shares and settings a restore writes to the directory.
+//! Decides which saved shares and settings a restore writes.
 
 use posthouse_directory::{
     Account, AccountId, Change, Delegate, Directory, DocumentSpace, Share, ShareAccess, ShareeScope,
 };
-use posthouse_filter::rules::{StoredScript, policy_violation};
-use posthouse_store::FolderId;
+use posthouse_documents::{MailboxDocuments, is_mailbox_space};
+use posthouse_filter::rules::{StoredScript, policy_violation, user_scripts};
+use posthouse_store::{CallResult, FolderId};
 use uuid::Uuid;
 
 use super::saved_directory::SavedDirectory;
@@ -20,7 +21,28 @@ pub(super) enum SettingsScope {
     Account,
 }
 
-/// The directory changes for one [`SettingsScope`], with descriptions for the report.
+/// The settings that the current owner has in the mailbox.
+#[derive(Default)]
+pub(super) struct LiveSettings {
+    scripts: Vec<StoredScript>,
+    used_spaces: Vec<DocumentSpace>,
+}
+
+impl LiveSettings {
+    pub(super) async fn read(documents: MailboxDocuments<'_>) -> CallResult<Self> {
+        let mut live = Self { scripts: user_scripts(documents).await?, used_spaces: Vec::new() };
+        for space in
+            [DocumentSpace::SieveScript, DocumentSpace::Identity, DocumentSpace::Preferences]
+        {
+            if !documents.load(space).await?.is_empty() {
+                live.used_spaces.push(space);
+            }
+        }
+        Ok(live)
+    }
+}
+
+/// The changes for one [`SettingsScope`], with descriptions for the report.
 #[derive(Default)]
 pub(super) struct SettingsPlan {
     pub(super) changes: Vec<Change>,
@@ -29,6 +51,12 @@ pub(super) struct SettingsPlan {
 }
 
 impl SettingsPlan {
+    /// Takes the changes that go to the mailbox, and leaves those for the directory.
+    pub(super) fn take_mailbox_changes(&mut self) -> Vec<Change> {
+        let is_for_mailbox = |change: &mut Change| matches!(change, Change::PutDocument { space, .. } if is_mailbox_space(*space));
+        self.changes.extract_if(.., is_for_mailbox).collect()
+    }
+
     fn add(&mut self, what: &str, outcome: Result<Vec<Change>, String>) {
         match outcome {
             Ok(changes) => {
@@ -47,6 +75,7 @@ pub(super) struct SettingsPlanner<'a> {
     /// The owner's id in the restore point.
     pub(super) saved_owner: AccountId,
     pub(super) owner: &'a Account,
+    pub(super) live: &'a LiveSettings,
 }
 
 impl SettingsPlanner<'_> {
@@ -128,7 +157,9 @@ impl SettingsPlanner<'_> {
     }
 
     fn check_has_none(&self, space: DocumentSpace) -> Result<(), String> {
-        let has_none = self.directory.documents(space, self.owner.id.0.as_bytes()).is_empty();
+        let has_none = !self.live.used_spaces.contains(&space)
+            && (is_mailbox_space(space)
+                || self.directory.documents(space, self.owner.id.0.as_bytes()).is_empty());
         has_none.then_some(()).ok_or_else(|| "the account already has its own".into())
     }
 
@@ -171,7 +202,8 @@ impl SettingsPlanner<'_> {
         let has_none = self.check_has_none(space);
         for (key, text) in self.documents(space) {
             let Ok(script) = serde_json::from_str::<StoredScript>(text) else { continue };
-            let violation = policy_violation(self.directory, self.owner.id, &script.text);
+            let violation =
+                policy_violation(self.directory, self.owner.id, &self.live.scripts, &script.text);
             let outcome = has_none.clone().and(violation.map_or(Ok(()), Err));
             let what = format!("the Sieve script \"{}\"", script.name);
             plan.add(&what, outcome.map(|()| vec![self.copy(space, (key, text))]));

@@ -120,7 +120,7 @@ impl BackupRun<'_> {
         &mut self,
         source: &MailboxReader<'_>,
         owner: &MailboxOwner,
-        MailboxManifest { folders: previous, audit_log }: MailboxManifest,
+        MailboxManifest { folders: previous, audit_log, .. }: MailboxManifest,
     ) -> Result<Result<Option<SavedMailbox>, BaselineMismatch>> {
         let known = previous.iter().map(|one| (one.state.folder.id, one.state.folder.clone()));
         let known = known.collect();
@@ -153,9 +153,11 @@ impl BackupRun<'_> {
             saved.push(SavedFolder { state, properties, segments });
         }
         let audit_log = self.save_audit_log(source, audit_log).await?;
-        let manifest = MailboxManifest { folders: saved, audit_log };
+        let documents = self.save_documents(source).await?;
+        let manifest = MailboxManifest { folders: saved, audit_log, documents };
         let (list, saved) = (self.packer.add_manifest(&manifest).await?, &manifest.folders);
         let own = manifest.audit_log.iter().map(|part| part.manifest.pack).chain([list.pack]);
+        let own = own.chain(manifest.documents.iter().map(|part| part.pack));
         let segments = || saved.iter().flat_map(|folder| &folder.segments);
         let now = fingerprint(&state, &saved.iter().map(|one| &one.state).collect::<Vec<_>>())?;
         Ok(Ok(Some(SavedMailbox {
@@ -168,6 +170,16 @@ impl BackupRun<'_> {
             fingerprint: is_complete.then_some(now),
             packs: sorted_unique(segments().flat_map(|one| one.packs.iter().copied()).chain(own)),
         })))
+    }
+
+    /// Saves all documents. A list that has not changed is recognised by its hash and stored once.
+    async fn save_documents(&mut self, source: &MailboxReader<'_>) -> Result<Vec<BlobAddress>> {
+        let mut parts = Vec::new();
+        let mut after = Some(0);
+        while let Some(rows) = source.next_documents(&mut after).await? {
+            parts.push(self.packer.add_manifest(&rows).await?);
+        }
+        Ok(parts)
     }
 
     /// Returns the unexpired chunks of the audit log, followed by newly saved ones.

@@ -238,9 +238,10 @@ impl BackupRun<'_> {
                 live.add(*part, 0);
             }
             for mailbox in &point.mailboxes {
-                let MailboxManifest { folders, audit_log } =
+                let MailboxManifest { folders, audit_log, documents } =
                     live.visit_manifest(repository, mailbox.manifest, &mailbox.packs).await?;
                 audit_log.iter().for_each(|part| live.add(part.manifest, 0));
+                documents.iter().for_each(|part| live.add(*part, 0));
                 for segment in folders.iter().flat_map(|folder| &folder.segments) {
                     for one in live
                         .visit_manifest::<Vec<SavedItem>>(

@@ -268,3 +268,39 @@ async fn backup_after_a_renewal_of_sync_states_is_complete() {
     let point = fixture.back_up().await;
     assert_eq!(saved_items(&fixture.repository(), point).await, live_items(&fixture.parts).await);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn full_restore_has_the_latest_documents_and_keeps_removed_ones_hidden() {
+    use posthouse_directory::{Change, DocumentSpace};
+    use posthouse_documents::MailboxDocuments;
+    const SPACE: DocumentSpace = DocumentSpace::DeviceSyncState;
+    let fixture = BackupFixture::new().await;
+    let parts = &fixture.parts;
+    let anna = AccountId(fixture.user("anna").await.0);
+    let put = |number: u8, value: Option<String>| Change::PutDocument {
+        space: SPACE,
+        key: [anna.0.as_bytes().as_slice(), &[number]].concat(),
+        value,
+    };
+    let documents = MailboxDocuments::new(&parts.directory, &parts.stores, anna);
+    let large = "x".repeat(250_000);
+    for number in [0, 1] {
+        parts.directory.change(actor(), put(number, Some("directory".into()))).await.unwrap();
+    }
+    for number in 2..12 {
+        documents.change(actor(), put(number, Some(large.clone()))).await.unwrap();
+    }
+    fixture.back_up().await;
+    let edits = vec![put(1, None), put(2, Some("changed".into())), put(3, None)];
+    documents.change(actor(), Change::All(edits)).await.unwrap();
+    let point = fixture.back_up().await;
+
+    let target = tempfile::tempdir().unwrap();
+    let mut restore = FullRestore::from_point(&fixture.repository(), Some(point)).await.unwrap();
+    let (_node, new) = restore_node(&mut restore, target.path()).await;
+    let restored =
+        MailboxDocuments::new(&new.directory, &new.stores, anna).load(SPACE).await.unwrap();
+    let texts = Vec::from_iter(restored.iter().map(|(_, document)| &*document.text));
+    assert_eq!(texts[..2], ["directory", "changed"]);
+    assert!(texts[2..] == [large.as_str(); 8]);
+}

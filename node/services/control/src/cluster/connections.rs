@@ -11,6 +11,7 @@ impl Cluster {
         NodeConnections {
             auth: &self.parts.auth,
             directory: &self.parts.directory,
+            stores: &self.parts.stores,
             host: &self.config.host,
         }
     }

@@ -84,6 +84,15 @@ impl SenderList {
         Ok(Self { allow: tidy("allow", self.allow)?, block: tidy("block", self.block)? })
     }
 
+    /// Expands network groups to their networks.
+    pub fn resolved(mut self, directory: &Directory) -> Result<Self, UnreadableDocument> {
+        let entries = self.allow.iter_mut().chain(&mut self.block);
+        for entry in entries.filter(|one| one.starts_with('@')) {
+            *entry = directory.try_expand_network_groups(entry)?;
+        }
+        Ok(self)
+    }
+
     /// Looks up a sender. A sender that is on both lists is allowed.
     pub fn check(&self, identity: &SenderIdentity<'_>) -> Option<ListMatch> {
         let addresses: Vec<String> = identity.addresses.iter().map(|one| comparable(one)).collect();
@@ -189,7 +198,7 @@ fn is_within_domain(host: &str, domain: &str) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
 }
 
-/// Returns the sender list of an account or a domain, or the global list for the nil UUID.
+/// Returns the sender list of a domain, or the global list for the nil UUID.
 pub fn sender_list(directory: &Directory, owner: Uuid) -> Result<SenderList, UnreadableDocument> {
     Ok(directory.get(owner)?.unwrap_or_default())
 }
@@ -199,14 +208,10 @@ pub fn resolved_sender_list(
     directory: &Directory,
     owner: Uuid,
 ) -> Result<SenderList, UnreadableDocument> {
-    let mut list = sender_list(directory, owner)?;
-    for entry in list.allow.iter_mut().chain(&mut list.block).filter(|one| one.starts_with('@')) {
-        *entry = directory.try_expand_network_groups(entry)?;
-    }
-    Ok(list)
+    sender_list(directory, owner)?.resolved(directory)
 }
 
-/// Returns the directory change that replaces the owner's sender list.
+/// Returns the change that replaces the owner's sender list.
 pub fn set_sender_list(owner: Uuid, list: &SenderList) -> Change {
     Change::put_unless_default(owner, list)
 }

@@ -1,10 +1,10 @@
 //! Resolves the folder names in Sieve scripts, and updates user rules when a folder is renamed.
 
-use posthouse_directory::{AccountId, Change, Directory};
+use posthouse_directory::{AccountId, Change};
 use posthouse_store::{Folder, FolderUse};
 use unicode_normalization::UnicodeNormalization;
 
-use super::{Action, StoredScript, UserRules, scripts};
+use super::{Action, StoredScript, UserRules};
 
 const INBOX: &str = "INBOX";
 
@@ -79,15 +79,15 @@ fn canonical_name(name: &str) -> String {
     }
 }
 
-/// Returns the directory changes that make the owner's rules follow a renamed folder and its
+/// Returns the changes that make the owner's rules follow a renamed folder and its
 /// subfolders. Scripts that were written by hand are never modified.
 pub fn follow_folder_rename(
-    directory: &Directory,
     owner: AccountId,
+    scripts: Vec<StoredScript>,
     from: &str,
     to: &str,
 ) -> Vec<Change> {
-    let updated = scripts(directory, owner.0).into_iter().filter_map(|script| {
+    let updated = scripts.into_iter().filter_map(|script| {
         let text = UserRules::from_script(&script.text)?.with_renamed_folder(from, to)?;
         Some(StoredScript { text: text.generate().ok()?, ..script }.put(owner.0))
     });

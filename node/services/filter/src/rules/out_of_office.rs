@@ -4,9 +4,7 @@
 use posthouse_directory::{AccountId, Change, Directory};
 use posthouse_mime::html::to_text;
 
-use super::{
-    MAX_SCRIPTS, OutOfOffice, StoredScript, UserRules, WEB_UI_SCRIPT, policy_violation, scripts,
-};
+use super::{MAX_SCRIPTS, OutOfOffice, StoredScript, UserRules, WEB_UI_SCRIPT, policy_violation};
 
 /// The maximum size of the HTML version, of which the script holds up to three copies.
 const MAX_HTML_SIZE: usize = 32 << 10;
@@ -58,21 +56,21 @@ fn web_ui_rules(all: &[StoredScript]) -> Option<(UserRules, bool)> {
     Some((UserRules::from_script(&script.text)?, script.active))
 }
 
-/// Returns a user's out-of-office reply. It counts as enabled only if its script is active.
-pub fn out_of_office(directory: &Directory, user: AccountId) -> OutOfOffice {
-    let (rules, active) = web_ui_rules(&scripts(directory, user.0)).unwrap_or_default();
+/// Returns the out-of-office reply in a user's scripts. It counts as enabled only if its script is active.
+pub fn out_of_office(scripts: &[StoredScript]) -> OutOfOffice {
+    let (rules, active) = web_ui_rules(scripts).unwrap_or_default();
     OutOfOffice { enabled: rules.away.enabled && active, ..rules.away }
 }
 
-/// Returns the directory change that stores a user's out-of-office reply. An enabled reply without
+/// Returns the change that stores a user's out-of-office reply. An enabled reply without
 /// a text gets a default text.
 pub fn set_out_of_office(
     directory: &Directory,
     user: AccountId,
+    all: &[StoredScript],
     mut reply: OutOfOffice,
 ) -> Result<Change, OutOfOfficeError> {
-    let all = scripts(directory, user.0);
-    let known = web_ui_rules(&all);
+    let known = web_ui_rules(all);
     let is_handwritten =
         |one: &&StoredScript| if one.name == WEB_UI_SCRIPT { known.is_none() } else { one.active };
     if let Some(script) = all.iter().find(is_handwritten) {
@@ -95,7 +93,7 @@ pub fn set_out_of_office(
     let active = was_active || reply.enabled;
     let rules = UserRules { away: reply, ..rules };
     let text = rules.to_script().map_err(OutOfOfficeError::InvalidText)?;
-    if let Some(reason) = policy_violation(directory, user, &text) {
+    if let Some(reason) = policy_violation(directory, user, all, &text) {
         return Err(OutOfOfficeError::Forbidden(reason));
     }
     Ok(StoredScript { name: WEB_UI_SCRIPT.to_owned(), text, active }.put(user.0))

@@ -4,8 +4,8 @@
 use posthouse_directory::{AccountId, DeliveryTarget, Directory, UserPermissions};
 
 use super::{
-    SieveAction, SieveResult, UserRules, WEB_UI_SCRIPT, scripts, sieve_actions::redirect_address,
-    sieve_syntax::Syntax,
+    SieveAction, SieveResult, StoredScript, UserRules, WEB_UI_SCRIPT,
+    sieve_actions::redirect_address, sieve_syntax::Syntax,
 };
 
 fn domain_policy(directory: &Directory, user: AccountId) -> UserPermissions {
@@ -34,8 +34,7 @@ pub fn reaches_external(directory: &Directory, address: &str) -> bool {
 
 /// Returns the addresses through which the user's active script forwards mail externally, except
 /// those that it computes.
-pub fn external_forwards(directory: &Directory, user: AccountId) -> Vec<String> {
-    let stored = scripts(directory, user.0);
+pub fn external_forwards(directory: &Directory, stored: &[StoredScript]) -> Vec<String> {
     let has_include = stored.iter().filter(|script| script.active).any(|script| {
         Syntax::parse(&script.text).unwrap_or_default().calls().any(|call| call.name == "include")
     });
@@ -53,10 +52,14 @@ pub fn external_forwards(directory: &Directory, user: AccountId) -> Vec<String> 
 /// Returns the reason why the user may not store this script, so that the error is reported at
 /// once. Existing rules may remain, and are restricted when they run: see
 /// [`SieveResult::apply_policy`].
-pub fn policy_violation(directory: &Directory, user: AccountId, script: &str) -> Option<String> {
+pub fn policy_violation(
+    directory: &Directory,
+    user: AccountId,
+    stored: &[StoredScript],
+    script: &str,
+) -> Option<String> {
     const NO_RULES: &str = "your administrator has disabled mail rules";
     let allow = domain_policy(directory, user);
-    let stored = scripts(directory, user.0);
     if !allow.rules() {
         let before = stored.iter().find(|script| script.name == WEB_UI_SCRIPT);
         let before = before.and_then(|script| UserRules::from_script(&script.text));

@@ -1,7 +1,7 @@
 //! Reports messages as junk or as wanted.
 
-use posthouse_directory::{Actor, Change};
-use posthouse_filter::rules::{SenderList, sender_list, set_sender_list};
+use posthouse_directory::{Actor, Change, DocumentSpace};
+use posthouse_filter::rules::{SenderList, set_sender_list};
 use posthouse_store::{FlagChange, Flags, MessageStructure, Uid};
 
 use super::{change_flags, with_structure};
@@ -38,7 +38,9 @@ pub async fn block_authors(
     }
     let messages = with_structure(session, folder, uids).await?;
     let (directory, user) = (&session.service.directory, session.account());
-    let old = sender_list(directory, user.id.0).map_err(ItemError::conversion)?;
+    let documents = session.documents(user.id);
+    let stored = documents.load(DocumentSpace::SenderList).await?;
+    let old: SenderList = stored.get(user.id.0).map_err(ItemError::conversion)?.unwrap_or_default();
     let mut list = old.clone();
     for author in messages.iter().filter_map(|(_, structure)| entry_for_author(structure)) {
         if !is_blocked {
@@ -55,7 +57,7 @@ pub async fn block_authors(
         let address = directory.address_of(user).unwrap_or_default();
         let text = format!("set the block list of {address}: {} blocked", list.block.len());
         let changes = vec![set_sender_list(user.id.0, &list), Change::Audit(text)];
-        directory.change(Actor::Account(user.id), Change::All(changes)).await?;
+        documents.change(Actor::Account(user.id), Change::All(changes)).await?;
     }
     Ok(())
 }

@@ -47,7 +47,7 @@ impl SnoozeSchedule {
                 self.entries.insert(mailbox, Entry::Stale);
             }
             Event::Missed => self.is_complete = false,
-            Event::Spool => {}
+            Event::Spool | Event::Documents { .. } => {}
         }
     }
 

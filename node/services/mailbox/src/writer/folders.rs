@@ -2,13 +2,14 @@
 //! refer to them.
 
 use futures_util::future::BoxFuture;
-use posthouse_directory::{ShareAccess, ShareChange};
-use posthouse_filter::rules::follow_folder_rename;
+use posthouse_directory::{Change, ShareAccess, ShareChange};
+use posthouse_documents::MailboxDocuments;
+use posthouse_filter::rules::{follow_folder_rename, user_scripts};
 use posthouse_store::{CallError, Folder, FolderId, FolderUse, Refusal};
 
 use super::MailboxWriter;
 use crate::{
-    MailboxError,
+    MailboxBackend, MailboxError,
     activity_log::ActivityLogAction,
     ancestors,
     error::{Result, require},
@@ -205,11 +206,20 @@ impl MailboxWriter<'_> {
         let placement = self.place(to).await?;
         self.client().rename_folder(from, to).await?;
         self.record(ActivityLogAction::FolderRenamed { from, to }.entry()).await;
-        if let Some(directory) = self.backend.directory() {
-            let rules = follow_folder_rename(directory, self.view.owner.id, from, to);
-            self.log_failure(self.change_directory(rules).await);
-        }
+        self.log_failure(self.update_rules(from, to).await);
         Ok(self.log_failure(self.share_new_folders(&placement, None, &[]).await))
+    }
+
+    /// Makes the owner's rules follow a renamed folder.
+    async fn update_rules(&self, from: &str, to: &str) -> Result<()> {
+        let MailboxBackend::Node { directory, stores } = self.backend else { return Ok(()) };
+        let documents = MailboxDocuments::new(directory, stores, self.view.owner.id);
+        let changes =
+            follow_folder_rename(documents.owner(), user_scripts(documents).await?, from, to);
+        if !changes.is_empty() {
+            documents.change(self.actor.clone(), Change::All(changes)).await?;
+        }
+        Ok(())
     }
 
     async fn delete_all(&self, mut folders: Vec<Folder>) -> Result<()> {

@@ -8,7 +8,7 @@ use std::{
 use bytes::Bytes;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, DeliveryTarget};
-use posthouse_filter::{reports, rules::has_rules};
+use posthouse_filter::reports;
 use posthouse_smtp_proto::{Address, BodyType, Reply};
 use posthouse_store::{
     CallError, CallResult, DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId,
@@ -121,13 +121,22 @@ impl Mta {
             Err(reply) => return reply,
         };
         let message = Message(Bytes::from(message));
-        let selector = FolderSelector::new(&message.0);
+        let mut selector = FolderSelector::new(&message.0);
         let stores = stores.with_timeout(STORE_TIMEOUT);
         let mut excluded = BTreeSet::new();
         let mut reply = Reply::StoreUnavailable;
         for _ in 0..MAX_ROUNDS {
             let Some(store) = self.choose_store(&plan, &excluded) else { return reply };
-            let Some(store_plan) = self.plan_for_store(&plan, store) else { return reply };
+            let in_store = plan.local.keys().filter(|one| self.stores.store_of(**one) == store);
+            let in_store = in_store.copied().collect();
+            if let Err(error) = selector.load(&self.directory, &stores, in_store).await {
+                reply = store_error_reply(&error);
+                excluded.insert(store);
+                continue;
+            }
+            let Some(store_plan) = self.plan_for_store(&plan, store, &selector) else {
+                return reply;
+            };
             let nothing_relayed = store_plan.relay.is_empty();
             let local = self.placements(&store_plan, &selector);
             let new = NewDelivery {
@@ -332,13 +341,18 @@ impl Mta {
     /// Returns the plan for `store`: its own mailboxes are delivered directly, and all other
     /// recipients are spooled. Returns `None` if a mailbox has no address under which it can be
     /// spooled.
-    fn plan_for_store(&self, plan: &DeliveryPlan, store: GroupId) -> Option<DeliveryPlan> {
+    fn plan_for_store(
+        &self,
+        plan: &DeliveryPlan,
+        store: GroupId,
+        selector: &FolderSelector<'_>,
+    ) -> Option<DeliveryPlan> {
         let mut store_plan = DeliveryPlan { local: BTreeMap::new(), ..plan.clone() };
         for (mailbox, rcpt) in &plan.local {
             // Only the queue updates calendars, unpacks attachments and runs Sieve scripts, so
             // such mail goes through the spool.
             let needs_queue = plan.is_meeting || plan.may_unpack;
-            let at_once = !needs_queue && !has_rules(&self.directory, AccountId(mailbox.0));
+            let at_once = !needs_queue && !selector.has_rules(*mailbox);
             if at_once
                 && self.stores.store_of(*mailbox) == store
                 && rcpt.delivered_to == plan.delivered_to

@@ -10,11 +10,14 @@ mod environment;
 mod folders;
 mod outgoing;
 
+use std::sync::Arc;
+
 use posthouse_auth::Authenticator;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, DomainId, key};
+use posthouse_documents::MailboxDocuments;
 use posthouse_filter::{
-    rules::{SieveInput, SieveResult},
+    rules::{SieveInput, SieveResult, user_scripts},
     verdict::is_junk,
 };
 use posthouse_mime::Header;
@@ -23,13 +26,13 @@ use posthouse_store::{
 };
 
 pub(super) use self::duplicate_records::DuplicateRecords;
+pub use self::duplicate_records::Record as DuplicateRecord;
 use self::{
     actions::ActionRunner,
-    environment::{SieveEnvironment, active_scripts},
+    environment::{DuplicateAnswers, SieveEnvironment, active_scripts},
 };
 use super::{QueueContext, delivery_id::derive_id, dkim::is_locally_submitted};
 use crate::{
-    folder_selector::FolderSelector,
     notices::Text,
     tracking::{DiscardReason, EventKind, TrackingEvent},
 };
@@ -42,6 +45,11 @@ pub(crate) fn srs_key(auth: &Authenticator) -> Option<[u8; 32]> {
 
 /// The name of the directory secret that holds the SRS key.
 pub const SRS_SECRET: &str = "srs";
+
+/// The maximum number of times that the scripts run for one delivery.
+const MAX_RUNS: usize = 16;
+
+type ScriptRun = dyn Fn(&mut SieveEnvironment) -> Result<SieveResult, String> + Send + Sync;
 
 /// A message that is being delivered to one mailbox.
 pub(super) struct IncomingMessage<'a> {
@@ -62,24 +70,24 @@ impl QueueContext {
     pub(super) async fn run_sieve(
         &self,
         incoming: &IncomingMessage<'_>,
+        default_folder: FolderUse,
     ) -> Result<Vec<FolderDelivery>, String> {
         let owner = AccountId(incoming.mailbox.0);
-        let default_folder =
-            FolderSelector::new(&incoming.message.0).folder(&self.directory, incoming.mailbox);
         let Some(account) = self.directory.account(owner) else {
             return Ok(incoming.default_placement(default_folder));
         };
-        let texts = active_scripts(&self.directory, account.domain, owner);
+        let scripts = user_scripts(self.documents(owner)).await.map_err(|e| e.to_string())?;
+        let texts = active_scripts(&self.directory, account.domain, owner, &scripts);
         if texts.is_empty() {
             return Ok(incoming.default_placement(default_folder));
         }
         let primary = self.directory.address_of(&account).unwrap_or_default();
-        let mut environment = SieveEnvironment {
+        let environment = SieveEnvironment {
             directory: self.directory.clone(),
             owner,
             folders: self.folders(incoming.mailbox).await?,
-            delivery: incoming.delivery,
-            records: self.duplicate_records.clone(),
+            scripts,
+            duplicates: DuplicateAnswers::default(),
             is_own_script: false,
         };
         let (message, envelope) = (incoming.message.clone(), incoming.entry.envelope.clone());
@@ -88,7 +96,7 @@ impl QueueContext {
         // The id is the same in a retry, so the reply and its filed copy always agree.
         let reply_id = incoming.derive_id("reply id").0;
         let is_internal = self.is_internal(incoming, account.domain);
-        let run = move || {
+        let run = move |environment: &mut SieveEnvironment| {
             // Scripts see the subject as it was sent, so that a subject tag breaks no rule.
             let untagged = posthouse_filter::subject_tag::restore(&message.0);
             let mail = SieveInput {
@@ -105,21 +113,56 @@ impl QueueContext {
                 is_junk: is_junk(&message.0) || default_folder == FolderUse::Junk,
                 is_internal,
             };
-            environment.run_scripts(texts, &mail).map(|result| (result, environment))
+            environment.run_scripts(&texts, &mail)
         };
-        match self.env.blocking(run).await {
-            Ok(Ok((result, environment))) => {
+        match self.interpret(incoming, environment, Arc::new(run)).await? {
+            Ok((result, environment)) => {
                 ActionRunner::new(self, incoming, &primary, default_folder, environment)
                     .run(result)
                     .await
             }
-            Ok(Err(error)) | Err(error) => {
+            Err(error) => {
                 self.notify_script_errors(incoming, &primary, Text::RulesFailed, &[error]).await;
                 let text = "The mailbox's mail rules failed and were not applied.";
                 self.track(incoming, EventKind::Sorted, false, text);
                 Ok(incoming.default_placement(default_folder))
             }
         }
+    }
+
+    pub(super) fn documents(&self, owner: AccountId) -> MailboxDocuments<'_> {
+        MailboxDocuments::new(&self.directory, &self.stores, owner)
+    }
+
+    /// Runs the scripts, which cannot wait for the store. They assume that the message is no
+    /// duplicate, and run again if a record proves otherwise. The inner error is that of a script.
+    async fn interpret(
+        &self,
+        incoming: &IncomingMessage<'_>,
+        mut environment: SieveEnvironment,
+        run: Arc<ScriptRun>,
+    ) -> Result<Result<(SieveResult, SieveEnvironment), String>, String> {
+        let documents = self.documents(environment.owner);
+        for _ in 0..MAX_RUNS {
+            let run = run.clone();
+            let result;
+            (result, environment) =
+                match self.env.blocking(move || (run(&mut environment), environment)).await {
+                    Ok(finished) => finished,
+                    Err(error) => return Ok(Err(error)),
+                };
+            let mut was_right = true;
+            for id in environment.duplicates.take_assumed() {
+                let found = self.duplicate_records.is_duplicate(documents, &id, incoming.delivery);
+                let is_duplicate = found.await.map_err(|error| error.to_string())?;
+                environment.duplicates.learn(id, is_duplicate);
+                was_right &= !is_duplicate;
+            }
+            if was_right {
+                return Ok(result.map(|result| (result, environment)));
+            }
+        }
+        Ok(Err(format!("more than {MAX_RUNS} duplicate tests depend on each other")))
     }
 
     /// Returns whether the message is internal for the users in `domain`. The header must show that
@@ -154,13 +197,14 @@ impl QueueContext {
         &self,
         incoming: &IncomingMessage<'_>,
         result: &SieveResult,
-    ) -> bool {
-        let owner = AccountId(incoming.mailbox.0);
+    ) -> Result<bool, String> {
+        let documents = self.documents(AccountId(incoming.mailbox.0));
         let mut is_first = true;
         for id in &result.duplicate_ids {
-            is_first &= self.duplicate_records.claim(owner, id, incoming.delivery).await;
+            let claimed = self.duplicate_records.claim(documents, id, incoming.delivery).await;
+            is_first &= claimed.map_err(|error| error.to_string())?;
         }
-        is_first
+        Ok(is_first)
     }
 }
 

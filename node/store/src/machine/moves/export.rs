@@ -81,6 +81,14 @@ pub(crate) fn export(db: &Connection, request: ExportRequest) -> Result<Response
             let folder = read::any_folder(db, mailbox, folder)?;
             ExportResponse::EditedDrafts(read::drafts::chunk(db, &folder, after)?)
         }
+        ExportRequest::Documents { mailbox, after } => {
+            let mailbox = read::mailbox(db, mailbox)?;
+            ExportResponse::Documents(read::documents::since(db, &mailbox, after)?)
+        }
+        ExportRequest::DocumentVersions { mailbox } => {
+            let mailbox = read::mailbox(db, mailbox)?;
+            ExportResponse::DocumentVersions(read::documents::versions(db, &mailbox)?)
+        }
         ExportRequest::EmailsState { mailbox } => {
             ExportResponse::EmailsState(export::state(db, &read::mailbox(db, mailbox)?)?)
         }

@@ -127,6 +127,10 @@ impl ApplyContext<'_> {
                 let folder = self.any_folder(mailbox, folder)?;
                 drafts.iter().try_for_each(|draft| self.put_edited_draft(&folder, draft))
             }
+            MoveChunk::Documents(rows) => {
+                rows.iter().try_for_each(|row| self.put_document(mailbox, row))
+            }
+            MoveChunk::RetainDocuments(versions) => self.retain_documents(mailbox, &versions),
             MoveChunk::AuditLog(rows) => {
                 rows.iter().try_for_each(|row| self.put_audit_row(mailbox, row))
             }

@@ -72,7 +72,8 @@ impl ApplyContext<'_> {
         // The folders' modseqs are included, because data imported in the first copy round can be
         // newer than the stored modseq of the mailbox.
         let highest = folders.iter().map(|folder| folder.folder.highest_modseq).max();
-        let modseq = salvaged.modseq.max(modseq).max(highest.unwrap_or(0));
+        let last_document = crate::read::documents::versions(self.db, &salvaged)?.pop();
+        let modseq = salvaged.modseq.max(modseq).max(highest.max(last_document).unwrap_or(0));
         salvaged.modseq = modseq.saturating_add(u64::from(Request::RENEWAL_GAP));
         self.rename_mailbox(hidden, mailbox)?;
         salvaged.id = mailbox;

@@ -7,6 +7,9 @@ import { t } from "../../shared/language";
 export function RuleForwards({ policy }: { policy: Schemas["LeaverMailView"] }) {
   const addresses = policy.rule_forwards?.join(", ");
   const suspension = t("While the account is disabled or expired, its rules and out-of-office reply send nothing to external addresses. To allow that, turn on “Allow forwarding to external addresses” for the domain.");
+  if (policy.rules_unchecked) {
+    return <Alert color="yellow" variant="light" title={t("The mailbox is unreachable, so its mail rules were not checked for forwards")}>{policy.outside ? null : suspension}</Alert>;
+  }
   if (!addresses) return policy.outside ? null : <Text size="sm" c="dimmed">{suspension}</Text>;
   return (
     <Alert color="yellow" variant="light" title={t("This user’s mail rules forward mail to {addresses}", { addresses })}>

@@ -62,7 +62,12 @@ fn api_context(node: &TestNode, services: &Services) -> HttpContext {
             data_dir: node.data_dir().into(),
             mailer: Arc::new(|_| Box::pin(async { Err("the office sends no alerts".into()) })),
         }),
-        devices: DeviceService::start(node.raft(), directory.clone(), auth.clone()),
+        devices: DeviceService::start(
+            node.raft(),
+            directory.clone(),
+            node.stores.clone(),
+            auth.clone(),
+        ),
         queue_backlog: Default::default(),
         tls: node.certificate.server.clone(),
         usage_cache: Default::default(),

@@ -107,7 +107,7 @@ impl<'a> Client<'a> {
         commands.iter().try_fold(String::new(), |_, command| Ok(imap.ok(command)?.join("\n")))
     }
 
-    pub(super) fn http(
+    pub(crate) fn http(
         &self,
         method: &str,
         path: &str,
@@ -154,7 +154,7 @@ impl<'a> Client<'a> {
     }
 
     /// Returns the identity that the server provides for an address in the user's domain.
-    pub(super) fn identity(&self, local: &str) -> Result<Value> {
+    pub(crate) fn identity(&self, local: &str) -> Result<Value> {
         let is_match =
             |one: &Value| one["email"] == self.address(local) && one["mayDelete"] == false;
         Ok(self.records("Identity")?.into_iter().find(is_match).unwrap_or_default())

@@ -208,7 +208,7 @@ async fn import(
 /// Imports a file of up to 50 MB and 20,000 entries into one of the caller's calendars (`.ics`) or
 /// address books (`.vcf` or `.csv`). An entry with the same UID is replaced only by a newer
 /// version. No invitations are sent.
-#[operation(POST "/session/calendars/{calendar}/import", Authenticated,
+#[operation(POST "/session/calendars/{calendar}/import", Authenticated, without_quorum,
     max_body = MAX_IMPORT_BYTES, tag = "session",
     request_body(content_type = "application/octet-stream", content = Vec<u8>))]
 async fn import_own_calendar(

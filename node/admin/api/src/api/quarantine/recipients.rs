@@ -115,7 +115,7 @@ async fn preview_own_held_message(
 }
 
 /// Scans one of the caller's held messages again and delivers it.
-#[operation(POST "/session/quarantine/{id}/release", Authenticated, tag = "session",
+#[operation(POST "/session/quarantine/{id}/release", Authenticated, without_quorum, tag = "session",
     responses((status = 204)))]
 async fn release_own_held_message(
     State(context): State<Arc<HttpContext>>,
@@ -129,7 +129,7 @@ async fn release_own_held_message(
 }
 
 /// Permanently deletes one of the caller's held messages.
-#[operation(DELETE "/session/quarantine/{id}", Authenticated, tag = "session",
+#[operation(DELETE "/session/quarantine/{id}", Authenticated, without_quorum, tag = "session",
     responses((status = 204)))]
 async fn delete_own_held_message(
     State(context): State<Arc<HttpContext>>,

@@ -1,11 +1,14 @@
 //! The `Oof` property, which is the out-of-office reply of the web UI and of JMAP.
 
-use posthouse_directory::{Actor, ChangeError};
+use posthouse_directory::Actor;
 use posthouse_exchange::note::text_to_html;
-use posthouse_filter::rules::{OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office};
+use posthouse_filter::rules::{
+    OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office, user_scripts,
+};
 use posthouse_items::out_of_office::{
     closed_period, external_text, plain_text, schedule, set_texts,
 };
+use posthouse_store::CallError;
 
 use crate::{
     dates,
@@ -21,23 +24,28 @@ const SCHEDULED: u8 = 2;
 const INVALID_ARGUMENTS: Error = Error::Status(5);
 const CONFLICTING_ARGUMENTS: Error = Error::Status(6);
 
-pub(super) fn get(session: &Session, request: &Element) -> Element {
-    render(&out_of_office(&session.server.directory, session.account().id), is_html(request))
+pub(super) async fn get(session: &Session, request: &Element) -> Result<Element> {
+    let scripts = user_scripts(session.documents(session.account().id)).await?;
+    Ok(render(&out_of_office(&scripts), is_html(request)))
 }
 
 pub(super) async fn set(session: &Session, request: &Element) -> Result<()> {
     let (directory, user) = (&session.server.directory, session.account().id);
-    let stored = out_of_office(directory, user);
+    let scripts = user_scripts(session.documents(user)).await?;
+    let stored = out_of_office(&scripts);
     let reply = merge(&stored, request)?;
     if reply == stored {
         return Ok(());
     }
-    let change = set_out_of_office(directory, user, reply).map_err(|error| match error {
-        OutOfOfficeError::Forbidden(_) | OutOfOfficeError::TooManyScripts => CONFLICTING_ARGUMENTS,
-        OutOfOfficeError::InvalidPeriod | OutOfOfficeError::InvalidText(_) => INVALID_ARGUMENTS,
-    })?;
-    match directory.change(Actor::Account(user), change).await {
-        Err(ChangeError::Refused(_)) => Err(INVALID_ARGUMENTS),
+    let change =
+        set_out_of_office(directory, user, &scripts, reply).map_err(|error| match error {
+            OutOfOfficeError::Forbidden(_) | OutOfOfficeError::TooManyScripts => {
+                CONFLICTING_ARGUMENTS
+            }
+            OutOfOfficeError::InvalidPeriod | OutOfOfficeError::InvalidText(_) => INVALID_ARGUMENTS,
+        })?;
+    match session.documents(user).change(Actor::Account(user), change).await {
+        Err(CallError::Refused(reason)) if !reason.is_transient() => Err(INVALID_ARGUMENTS),
         result => Ok(result?),
     }
 }

@@ -1,7 +1,7 @@
 //! Tests moving, copying, deleting and marking items, and the rights that all writes need.
 
 use posthouse_directory::{AccountState, Change};
-use posthouse_filter::rules::sender_list;
+use posthouse_filter::rules::SenderList;
 use posthouse_items::folders;
 use posthouse_store::{FolderUse, SharedMailboxAuditEntry};
 
@@ -109,7 +109,15 @@ async fn objects_are_copied_moved_and_deleted() {
 async fn junk_is_moved_and_its_external_author_is_blocked() {
     let server = TestServer::new().await;
     let anna = &server.anna;
-    let blocked = || sender_list(&server.directory, anna.id.0).unwrap().block;
+    let blocked = async || {
+        server
+            .documents(anna.id)
+            .get::<SenderList>(anna.id.0)
+            .await
+            .unwrap()
+            .unwrap_or_default()
+            .block
+    };
     let mut ids = String::new();
     for author in ["Cleo@remote.test", "ben@example.test", "*@remote.test"] {
         ids += &add(anna, "INBOX", &format!("From: {author}\r\n\r\n")).await;
@@ -117,9 +125,9 @@ async fn junk_is_moved_and_its_external_author_is_blocked() {
     assert!(anna.ok(&junk(true, false, &ids)).await.all("MovedItemId").is_empty());
     assert_eq!(stored(anna, "INBOX").await[0].0.flags.keywords, ["$Junk"]);
     let moved = anna.ok(&junk(true, true, &ids)).await.id("MovedItemId");
-    assert_eq!(blocked(), ["cleo@remote.test"]);
+    assert_eq!(blocked().await, ["cleo@remote.test"]);
     anna.ok(&junk(false, true, &moved.replace("MovedItemId", "ItemId"))).await;
-    assert_eq!((counts(anna, ["INBOX", "Junk"]).await, blocked().len()), ([1, 2], 0));
+    assert_eq!((counts(anna, ["INBOX", "Junk"]).await, blocked().await.len()), ([1, 2], 0));
     assert!(!stored(anna, "INBOX").await[0].0.flags.keywords.contains(&"$Junk".into()));
 
     for (is_read, system) in [(true, Flags::SEEN), (false, 0)] {

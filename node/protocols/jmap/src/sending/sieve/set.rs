@@ -2,7 +2,7 @@
 
 use posthouse_directory::Change;
 use posthouse_filter::rules::{
-    MAX_SCRIPT_SIZE, MAX_SCRIPTS, SieveScript, StoredScript, policy_violation,
+    MAX_SCRIPT_SIZE, MAX_SCRIPTS, SieveScript, StoredScript, policy_violation, user_scripts,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ use super::{ScriptDocument, load_scripts, state};
 use crate::{
     codec::{Object, SetError, SetRequest, SetResponse, parse_arguments},
     mail::{MailAccount, blobs},
-    sending::{change_directory, check_properties, string_property},
+    sending::{change_settings, check_properties, string_property},
     server::{MethodCall, MethodResult},
 };
 
@@ -30,7 +30,8 @@ async fn read_valid_script(call: &MethodCall, blob: &str) -> Result<String, SetE
     let text = String::from_utf8(bytes.to_vec())
         .map_err(|_| invalid("the script is not valid UTF-8".into()))?;
     SieveScript::compile(&text).map_err(invalid)?;
-    match policy_violation(&call.context.directory, call.viewer.id(), &text) {
+    let scripts = user_scripts(call.context.documents(call.viewer.id())).await?;
+    match policy_violation(&call.context.directory, call.viewer.id(), &scripts, &text) {
         Some(reason) => Err(invalid(reason)),
         None => Ok(text),
     }
@@ -56,7 +57,7 @@ struct ActivationArguments {
 pub(crate) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let (set, activation): (_, ActivationArguments) =
         (SetRequest::parse(&arguments)?, parse_arguments(&arguments)?);
-    let mut response = set.begin_response(&state(call))?;
+    let mut response = set.begin_response(&state(call).await?)?;
     let (mut created, mut updated, mut has_failed) = (Vec::new(), Vec::new(), false);
     for (name, new) in &set.create {
         let outcome = save_script(call, None, new).await;
@@ -79,7 +80,8 @@ pub(crate) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     let toggled = if has_failed {
         Vec::new()
     } else {
-        apply_activation(call, &activation, &mut response).await
+        let all = load_scripts(&call.context, &call.viewer).await?;
+        apply_activation(call, all, &activation, &mut response).await
     };
     for (id, is_active) in toggled {
         let created_results = created.iter_mut().map(|one| &mut one.1);
@@ -91,17 +93,17 @@ pub(crate) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     }
     created.into_iter().for_each(|(name, outcome)| response.created(name, outcome));
     updated.into_iter().for_each(|(id, outcome)| response.updated(&id, outcome));
-    Ok(response.finish(&state(call)))
+    Ok(response.finish(&state(call).await?))
 }
 
 /// Activates and deactivates scripts atomically. Returns the id and the new `isActive` value of
 /// each script that changed.
 async fn apply_activation(
     call: &MethodCall,
+    mut all: Vec<ScriptDocument>,
     activation: &ActivationArguments,
     response: &mut SetResponse,
 ) -> Vec<(String, bool)> {
-    let mut all = load_scripts(&call.context, &call.viewer);
     let next = activation.on_success_activate_script.as_deref().map(|id| call.resolve_id(id));
     let next = next.filter(|id| all.iter().any(|one| one.id == *id));
     if next.is_none() && activation.on_success_deactivate_script != Some(true) {
@@ -109,7 +111,7 @@ async fn apply_activation(
     }
     all.retain(|one| one.script.active != (Some(one.id.as_str()) == next));
     all.iter_mut().for_each(|one| one.script.active = !one.script.active);
-    match change_directory(call, Change::All(all.iter().map(|one| one.put(&call.viewer)).collect()))
+    match change_settings(call, Change::All(all.iter().map(|one| one.put(&call.viewer)).collect()))
         .await
     {
         Ok(()) => all.into_iter().map(|one| (one.id, one.script.active)).collect(),
@@ -126,7 +128,7 @@ async fn save_script(
     id: Option<&str>,
     given: &Object,
 ) -> Result<Value, SetError> {
-    let (all, owner) = (load_scripts(&call.context, &call.viewer), call.viewer.id());
+    let (all, owner) = (load_scripts(&call.context, &call.viewer).await?, call.viewer.id());
     let before = id.map(|id| all.iter().find(|one| one.id == id).ok_or_else(SetError::not_found));
     let before = before.transpose()?;
     if before.is_none() && all.len() >= MAX_SCRIPTS {
@@ -162,7 +164,7 @@ async fn save_script(
     }
     let renamed = before.filter(|one| one.script.name != new.script.name);
     let changes = renamed.map(|one| one.script.remove(owner.0)).into_iter();
-    change_directory(call, Change::All(changes.chain([new.put(&call.viewer)]).collect())).await?;
+    change_settings(call, Change::All(changes.chain([new.put(&call.viewer)]).collect())).await?;
     if new.script.text.to_ascii_lowercase().contains("redirect") {
         let address = call.viewer.client;
         tracing::info!(target: "security", account = ?owner.0, %address, "new mail rule forwards mail");
@@ -171,11 +173,11 @@ async fn save_script(
 }
 
 async fn destroy(call: &MethodCall, id: &str) -> Result<(), SetError> {
-    let all = load_scripts(&call.context, &call.viewer);
+    let all = load_scripts(&call.context, &call.viewer).await?;
     match all.iter().find(|one| one.id == id).ok_or_else(SetError::not_found)? {
         one if one.script.active => {
             Err(SetError::new("sieveIsActive", "the active script cannot be deleted"))
         }
-        one => change_directory(call, one.script.remove(call.viewer.id().0)).await,
+        one => change_settings(call, one.script.remove(call.viewer.id().0)).await,
     }
 }

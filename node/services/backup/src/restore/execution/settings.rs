@@ -1,6 +1,7 @@
-//! The steps of a restore that write shares and settings to the directory.
+//! The steps of a restore that write shares and settings.
 
 use posthouse_directory::{AccountId, Change, Share};
+use posthouse_documents::MailboxDocuments;
 use posthouse_store::FolderId;
 
 use super::{JobExecution, MailboxContext, REPORT_SIZE_LIMITS, json_len};
@@ -8,7 +9,7 @@ use crate::restore::{
     RestoreError,
     jobs::{self, JobRecord},
     saved_directory::SavedDirectory,
-    settings::{SettingsPlanner, SettingsScope},
+    settings::{LiveSettings, SettingsPlanner, SettingsScope},
     target::FolderPair,
 };
 
@@ -65,9 +66,14 @@ impl JobExecution<'_> {
         else {
             return Ok(());
         };
+        let documents = MailboxDocuments::new(directory, &worker.restores.stores, owner.id);
+        let live = &match scope {
+            SettingsScope::Account => LiveSettings::read(documents).await?,
+            _ => LiveSettings::default(),
+        };
         let saved = self.saved_directory(context).await?;
         let saved_owner = AccountId(saved_owner);
-        let mut plan = SettingsPlanner { directory, saved, saved_owner, owner }.plan(scope);
+        let mut plan = SettingsPlanner { directory, saved, saved_owner, owner, live }.plan(scope);
         for text in plan.restored.iter().chain(&plan.skipped) {
             self.report_note(format!("{label}: {text}"));
         }
@@ -79,7 +85,12 @@ impl JobExecution<'_> {
         self.save_progress().await?;
         let audit = plan.restored.iter().map(|text| Change::Audit(format!("{label}: {text}")));
         plan.changes.extend(audit);
+        let in_mailbox = plan.take_mailbox_changes();
         let by = jobs.get(job.id, JobRecord::Started).unwrap_or_else(jobs::system_actor);
+        // A job that resumes after this write finds that the account has its own settings.
+        if !in_mailbox.is_empty() {
+            documents.change(by.clone(), Change::All(in_mailbox)).await?;
+        }
         Ok(jobs.apply_once(job.id, record, by, plan.changes).await?)
     }
 

@@ -6,7 +6,8 @@ use posthouse_directory::{
     ShareAccess::{self, Read, Write},
     key,
 };
-use posthouse_filter::rules::{StoredScript, scripts};
+use posthouse_documents::MailboxDocuments;
+use posthouse_filter::rules::{StoredScript, user_scripts};
 
 use super::{RestoreMode::*, *};
 
@@ -88,9 +89,15 @@ async fn recreated_user_gets_only_missing_and_permitted_settings() {
     let fixture = RestoreFixture::new().await;
     let (old, directory, world) = (id(fixture.anna), &fixture.restores.directory, &fixture.world);
     let bob = id(world.user("bob").await);
+    let documents = |owner| MailboxDocuments::new(directory, &fixture.restores.stores, owner);
+    let actor = || posthouse_directory::Actor::System("test".into());
     for (name, text) in [("Keep", "keep;"), ("Forward", "redirect \"eva@remote.example\";")] {
         let script = StoredScript { name: name.into(), text: text.into(), active: false };
-        fixture.apply(script.put(old.0)).await;
+        // A restore point can hold settings in the directory and in the mailbox.
+        match name {
+            "Keep" => documents(old).change(actor(), script.put(old.0)).await.unwrap(),
+            _ => fixture.apply(script.put(old.0)).await,
+        }
     }
     let preferences = |name: &str| Preferences([(name.into(), true.into())].into_iter().collect());
     fixture.apply(Change::put(old, &preferences("old"))).await;
@@ -103,7 +110,7 @@ async fn recreated_user_gets_only_missing_and_permitted_settings() {
     let mut policy = Appearance::default();
     policy.allow.forward_outside = Some(false);
     fixture.apply(policy.set(None)).await;
-    fixture.apply(Change::put(id(new), &preferences("new"))).await;
+    documents(id(new)).change(actor(), Change::put(id(new), &preferences("new"))).await.unwrap();
     let state = AccountState::Disabled(AccountState::SHARED.into());
     fixture.apply(Change::SetState { account: id(new), state }).await;
 
@@ -117,7 +124,9 @@ async fn recreated_user_gets_only_missing_and_permitted_settings() {
     ];
     let job = fixture.preview_all(point, Missing, Some(new.0)).await;
     fixture.finish_with_notes(job, &expected).await;
-    assert!(matches!(&scripts(directory, new.0)[..], [script] if script.name == "Keep"));
-    assert_eq!(directory.get::<Preferences>(id(new)).unwrap().unwrap().0, preferences("new").0);
+    let scripts = user_scripts(documents(id(new))).await.unwrap();
+    assert!(matches!(&scripts[..], [script] if script.name == "Keep"));
+    let stored = documents(id(new)).get::<Preferences>(id(new)).await;
+    assert_eq!(stored.unwrap().unwrap().0, preferences("new").0);
     assert_eq!(directory.shared_with(bob), []);
 }

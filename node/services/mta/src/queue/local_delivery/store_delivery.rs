@@ -8,8 +8,6 @@ use std::{
 use futures_util::{StreamExt, stream};
 use posthouse_calendar::{CalendarError, Invitation};
 use posthouse_cluster::GroupId;
-use posthouse_directory::AccountId;
-use posthouse_filter::rules::has_rules;
 use posthouse_store::{
     CallError, DeliveryFolder, FolderDelivery, FolderUse, LocalRecipient, MailboxId, Message,
     NewDelivery, Refusal,
@@ -101,14 +99,22 @@ impl StoreDelivery<'_> {
         let (context, store) = (self.context, self.target);
         let SpooledMessage { delivery, entry, message, .. } = self.spooled;
         let directory = &context.directory;
-        let selector = FolderSelector::new(&message.0);
+        let mut selector = FolderSelector::new(&message.0);
+        let mailboxes: Vec<_> = self.pending.keys().copied().collect();
+        let stores = context.stores.with_timeout(STORE_TIMEOUT);
+        if let Err(error) = selector.load(directory, &stores, mailboxes.clone()).await {
+            for mailbox in mailboxes {
+                self.exclude(mailbox, store_unavailable(error.to_string()));
+            }
+            return;
+        }
         if let Some(tracker) = &context.tracker {
             let delivery_ref = (delivery, &entry.envelope, context.env.clock.now());
             tracker.record_list_matches(directory, &selector, self.pending.keys(), delivery_ref);
         }
         for (mailbox, address) in self.pending.clone() {
-            if !has_rules(directory, AccountId(mailbox.0)) {
-                let folder = selector.folder(directory, mailbox);
+            let folder = selector.folder(directory, mailbox);
+            if !selector.has_rules(mailbox) {
                 let recipient = LocalRecipient { mailbox, address };
                 let placed = vec![FolderDelivery::without_flags(recipient, folder)];
                 self.placements.insert(mailbox, placed);
@@ -124,7 +130,7 @@ impl StoreDelivery<'_> {
                 rcpt,
                 message,
             };
-            match context.run_sieve(&incoming).await {
+            match context.run_sieve(&incoming, folder).await {
                 Ok(placed) if placed.is_empty() => {
                     self.pending.remove(&mailbox);
                 }

@@ -42,7 +42,7 @@ impl<'a> ActionRunner<'a> {
 
     /// Returns the placements of the message. An error means that delivery must be retried.
     pub(super) async fn run(mut self, result: SieveResult) -> Result<Vec<FolderDelivery>, String> {
-        let is_first = self.context.claim_once_actions(self.incoming, &result).await;
+        let is_first = self.context.claim_once_actions(self.incoming, &result).await?;
         let is_notable = !result.is_plain_keep() || !result.spam_redirects.is_empty();
         let mut has_skipped_redirect = false;
         self.warnings = result.warnings;

@@ -1,27 +1,36 @@
 //! The records by which `vacation` and `duplicate` recognise later messages.
 //!
-//! They are stored in the directory. While it is read-only, as in a site that is cut off, this node
-//! keeps them in memory, so that delivery continues. A restart or another node can then repeat a
-//! reply or miss a duplicate, but only once.
+//! They are documents of the mailbox. Below the level of those, they are ephemeral entries of the
+//! directory, which stay valid until they expire. While the directory is read-only, this node keeps
+//! them in memory, so that delivery continues.
 
 use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, Actor, Change, ChangeError, ChangeRefusedError, Directory};
+use posthouse_directory::{
+    AccountId, Actor, Change, ChangeError, ChangeRefusedError, Directory, Document, DocumentSpace,
+};
+use posthouse_documents::{ConditionalWrite, MailboxDocuments};
 use posthouse_filter::rules::DuplicateId;
-use posthouse_store::DeliveryId;
+use posthouse_store::{CallError, CallResult, DeliveryId, DocumentKeys, ModSeq, Refusal};
+use serde::{Deserialize, Serialize};
 
 /// The ephemeral key space of the records.
 const SPACE: &str = "mail rules";
 /// The maximum number of records in memory. Beyond it, new senders receive no reply.
 const MAX_LOCAL_RECORDS: usize = 50_000;
 
-#[derive(Clone, Copy)]
-struct Record {
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct Record {
     /// The first delivery with this id, whose retry is not a duplicate.
     delivery: DeliveryId,
     expires: Timestamp,
+}
+
+impl Document for Record {
+    const SPACE: DocumentSpace = DocumentSpace::DuplicateRecord;
+    type Key = Vec<u8>;
 }
 
 pub(crate) struct DuplicateRecords {
@@ -34,34 +43,78 @@ fn record_key(owner: AccountId, id: &str) -> Vec<u8> {
     [owner.0.as_bytes().as_slice(), hash.as_bytes().get(..16).unwrap_or_default()].concat()
 }
 
+/// Returns whether the record was stored. A mailbox that has no room for it still gets its mail, but
+/// new senders receive no reply.
+async fn store_in_mailbox(
+    documents: MailboxDocuments<'_>,
+    key: &[u8],
+    record: Record,
+    version: ModSeq,
+) -> CallResult<bool> {
+    let write = ConditionalWrite {
+        space: Record::SPACE,
+        key: key.to_vec(),
+        version,
+        value: serde_json::to_string(&record).ok(),
+        expires: Some(record.expires),
+    };
+    match documents.write_if(write).await {
+        Err(CallError::Refused(Refusal::DocumentsFull(_))) => Ok(false),
+        result => result,
+    }
+}
+
 impl DuplicateRecords {
     pub(crate) fn new(directory: Directory) -> Self {
         Self { directory, local: Mutex::default() }
     }
 
     /// Returns whether another delivery has recorded this id.
-    pub(super) fn is_duplicate(&self, owner: AccountId, id: &str, delivery: DeliveryId) -> bool {
-        self.first_delivery(&record_key(owner, id)).is_some_and(|first| first != delivery)
+    pub(super) async fn is_duplicate(
+        &self,
+        documents: MailboxDocuments<'_>,
+        id: &str,
+        delivery: DeliveryId,
+    ) -> CallResult<bool> {
+        let (first, _) = self.read(documents, &record_key(documents.owner(), id)).await?;
+        Ok(first.is_some_and(|first| first != delivery))
     }
 
     /// Records an id, and returns whether this delivery may perform the actions that must happen
     /// only once.
     pub(super) async fn claim(
         &self,
-        owner: AccountId,
+        documents: MailboxDocuments<'_>,
         id: &DuplicateId,
         delivery: DeliveryId,
-    ) -> bool {
-        let key = record_key(owner, &id.id);
-        let first = self.first_delivery(&key);
+    ) -> CallResult<bool> {
+        let key = record_key(documents.owner(), &id.id);
+        let (first, version) = self.read(documents, &key).await?;
         let expires = self.now().after(Duration::from_secs(id.seconds));
         if first.is_none() || id.renew {
             let record = Record { delivery: first.unwrap_or(delivery), expires };
-            if self.store(&key, record, first.is_none()).await {
-                return true;
+            let is_stored = match documents.is_in_store() {
+                true => store_in_mailbox(documents, &key, record, version).await?,
+                false => self.store(&key, record, first.is_none()).await,
+            };
+            if is_stored {
+                return Ok(true);
             }
         }
-        self.first_delivery(&key) == Some(delivery)
+        Ok(self.read(documents, &key).await?.0 == Some(delivery))
+    }
+
+    /// Returns the first delivery with an id, and the version of its document.
+    async fn read(
+        &self,
+        documents: MailboxDocuments<'_>,
+        key: &[u8],
+    ) -> CallResult<(Option<DeliveryId>, ModSeq)> {
+        let stored = documents.select(Record::SPACE, DocumentKeys::Exact(key.to_vec())).await?;
+        let version = stored.iter().next().map_or(0, |(_, document)| document.version);
+        let record = stored.get::<Record>(key.to_vec()).ok().flatten();
+        let first = record.filter(|record| record.expires > self.now()).map(|one| one.delivery);
+        Ok((first.or_else(|| self.first_delivery(key)), version))
     }
 
     fn now(&self) -> Timestamp {

@@ -1,25 +1,51 @@
 //! Runs the scripts that apply to a mailbox, and answers their queries.
 
-use std::sync::Arc;
+use std::collections::{BTreeSet, HashMap};
 
+use parking_lot::Mutex;
 use posthouse_directory::{AccountId, Directory, DomainId};
 use posthouse_filter::rules::{
-    SieveHost, SieveInput, SieveResult, SieveScript, active_script, find_folder, parse_special_use,
-    reaches_external, scripts,
+    SieveHost, SieveInput, SieveResult, SieveScript, StoredScript, active_script, admin_scripts,
+    find_folder, parse_special_use, reaches_external,
 };
-use posthouse_store::{DeliveryId, Folder};
+use posthouse_store::Folder;
 use uuid::Uuid;
-
-use super::DuplicateRecords;
 
 /// Returns the owners and texts of the active scripts of the administrator, the domain and the user.
 pub(super) fn active_scripts(
     directory: &Directory,
     domain: DomainId,
     user: AccountId,
+    own: &[StoredScript],
 ) -> Vec<(Uuid, String)> {
-    let script = |owner| Some((owner, active_script(directory, owner)?.text));
-    [Uuid::nil(), domain.0, user.0].into_iter().filter_map(script).collect()
+    let active = |owner, all: &[StoredScript]| Some((owner, active_script(all)?.text.clone()));
+    let of_admin = |owner| active(owner, &admin_scripts(directory, owner));
+    [of_admin(Uuid::nil()), of_admin(domain.0), active(user.0, own)].into_iter().flatten().collect()
+}
+
+/// Whether the ids that scripts have tested are duplicates.
+#[derive(Default)]
+pub(super) struct DuplicateAnswers {
+    known: HashMap<String, bool>,
+    /// The ids that the last run took to be new without knowing it.
+    assumed: Mutex<BTreeSet<String>>,
+}
+
+impl DuplicateAnswers {
+    fn answer(&self, id: &str) -> bool {
+        self.known.get(id).copied().unwrap_or_else(|| {
+            self.assumed.lock().insert(id.to_owned());
+            false
+        })
+    }
+
+    pub(super) fn take_assumed(&mut self) -> BTreeSet<String> {
+        std::mem::take(self.assumed.get_mut())
+    }
+
+    pub(super) fn learn(&mut self, id: String, is_duplicate: bool) {
+        self.known.insert(id, is_duplicate);
+    }
 }
 
 /// The mailbox state that an owner's scripts can query.
@@ -27,8 +53,8 @@ pub(super) struct SieveEnvironment {
     pub(super) directory: Directory,
     pub(super) owner: AccountId,
     pub(super) folders: Vec<Folder>,
-    pub(super) delivery: DeliveryId,
-    pub(super) records: Arc<DuplicateRecords>,
+    pub(super) scripts: Vec<StoredScript>,
+    pub(super) duplicates: DuplicateAnswers,
     /// The script that is running, or that ran last, is the owner's and not an administrator's.
     pub(super) is_own_script: bool,
 }
@@ -48,14 +74,14 @@ impl SieveEnvironment {
     /// Runs the scripts in order, until one does anything other than keep the message.
     pub(super) fn run_scripts(
         &mut self,
-        texts: Vec<(Uuid, String)>,
+        texts: &[(Uuid, String)],
         mail: &SieveInput<'_>,
     ) -> Result<SieveResult, String> {
         let mut result = SieveResult::default();
         for (script_owner, text) in texts {
-            self.is_own_script = script_owner == self.owner.0;
+            self.is_own_script = *script_owner == self.owner.0;
             let earlier = result;
-            result = SieveScript::compile_stored(&text)?.run(mail, self)?;
+            result = SieveScript::compile_stored(text)?.run(mail, self)?;
             result.duplicate_ids.extend(earlier.duplicate_ids);
             result.spam_redirects.extend(earlier.spam_redirects);
             if self.is_own_script {
@@ -107,13 +133,12 @@ impl SieveHost for SieveEnvironment {
     }
 
     fn is_duplicate(&self, id: &str) -> bool {
-        self.records.is_duplicate(self.owner, id, self.delivery)
+        self.duplicates.answer(id)
     }
 
     fn script(&self, name: &str, global: bool) -> Option<SieveScript> {
-        let owner = if global { Uuid::nil() } else { self.owner.0 };
-        let found =
-            scripts(&self.directory, owner).into_iter().find(|script| script.name == name)?;
+        let all = if global { &admin_scripts(&self.directory, Uuid::nil()) } else { &self.scripts };
+        let found = all.iter().find(|script| script.name == name)?;
         SieveScript::compile_stored(&found.text).ok()
     }
 }

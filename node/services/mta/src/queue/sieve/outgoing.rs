@@ -1,7 +1,7 @@
 //! Sends the messages that scripts generate: redirects, automatic replies and error notifications.
 
 use posthouse_directory::{AccountId, DeliveryTarget};
-use posthouse_filter::rules::active_script;
+use posthouse_filter::rules::{active_script, user_scripts};
 use posthouse_mime::Header;
 use posthouse_store::{
     CallError, Envelope, FolderDelivery, Message, NewDelivery, Refusal, RelayRecipient,
@@ -133,7 +133,8 @@ impl QueueContext {
         let texts = Catalogue::for_account(&self.directory, AccountId(incoming.mailbox.0));
         let (summary, advice) = (texts.get(summary), texts.get(Text::RulesAdvice));
         let text = format!("{summary}\n\n    {}\n\n{advice}", errors.join("\n    "));
-        let script = active_script(&self.directory, incoming.mailbox.0).unwrap_or_default().text;
+        let scripts = user_scripts(self.documents(AccountId(incoming.mailbox.0))).await;
+        let script = active_script(&scripts.unwrap_or_default()).cloned().unwrap_or_default().text;
         let message = Notification {
             host: &self.host,
             id: self.env.random.u128(),

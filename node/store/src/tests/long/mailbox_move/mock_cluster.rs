@@ -309,6 +309,7 @@ fn request_name(request: &Request) -> &'static str {
                 MoveChunk::Upload { .. } => "import upload",
                 MoveChunk::AuditLog(_) => "import trail",
                 MoveChunk::EditedDrafts { .. } => "import drafts",
+                MoveChunk::Documents(_) | MoveChunk::RetainDocuments(_) => "import documents",
             },
         },
         Request::Export(ExportRequest::Digests { .. }) => "digests",

@@ -1,0 +1,146 @@
+//! Writes documents.
+
+use futures_util::future::BoxFuture;
+use posthouse_cluster::Timestamp;
+use posthouse_directory::{Actor, Change, DocumentSpace};
+use posthouse_store::{
+    CallError, CallResult, DocumentChange, DocumentEdit, ModSeq, Quota, Refusal,
+};
+
+use crate::{
+    MailboxDocuments, directory_error,
+    read::owner_of,
+    spaces::{SPACES, Visibility, rules_of},
+};
+
+/// A write that takes effect only if the document is still as it was read.
+pub struct ConditionalWrite {
+    pub space: DocumentSpace,
+    pub key: Vec<u8>,
+    /// The [`crate::StoredDocument::version`] that was read, or 0 if there was no document.
+    pub version: ModSeq,
+    /// `None` removes the document.
+    pub value: Option<String>,
+    /// The time after which a later write may purge the document. Readers must check it themselves.
+    pub expires: Option<Timestamp>,
+}
+
+/// The edits of one command.
+#[derive(Default)]
+pub(crate) struct Batch {
+    edits: Vec<DocumentEdit>,
+    notify: bool,
+    /// The texts for the audit log.
+    audit: Vec<String>,
+}
+
+fn foreign_change() -> CallError {
+    Refusal::Limit("only the documents of one mailbox in a change".into()).into()
+}
+
+impl<'a> MailboxDocuments<'a> {
+    /// Atomically applies a change that consists of this account's documents and of audit entries.
+    pub fn change(self, actor: Actor, change: Change) -> BoxFuture<'a, CallResult<()>> {
+        Box::pin(async move {
+            if !self.is_in_store() {
+                let written = self.directory.change(actor.clone(), change.clone()).await;
+                written.map_err(directory_error)?;
+                // If the level has risen meanwhile, a document in the store could hide this write.
+                if !self.is_in_store() {
+                    return Ok(());
+                }
+            }
+            let mut batch = Batch::default();
+            self.add(&mut batch, change)?;
+            let pending = self.pending_audit(actor, std::mem::take(&mut batch.audit));
+            if let Some((key, entries)) = &pending {
+                self.add(&mut batch, Change::put(key.clone(), entries))?;
+            }
+            self.commit(batch).await?;
+            if let Some((key, entries)) = pending {
+                self.try_forward_audit(key, entries).await;
+            }
+            Ok(())
+        })
+    }
+
+    /// Returns whether the write took effect. It requires [`Self::is_in_store`].
+    pub fn write_if(self, write: ConditionalWrite) -> BoxFuture<'a, CallResult<bool>> {
+        Box::pin(async move {
+            let ConditionalWrite { space, key, version, value, expires } = write;
+            let mut batch = Batch::default();
+            self.add(&mut batch, Change::PutDocument { space, key, value })?;
+            for edit in &mut batch.edits {
+                edit.if_version = Some(version);
+                edit.expires = expires;
+            }
+            match self.commit(batch).await {
+                Err(CallError::Refused(Refusal::PreconditionFailed)) => Ok(false),
+                result => result.map(|()| true),
+            }
+        })
+    }
+
+    /// Erases the settings and client state that the store has, so that the next owner of the
+    /// mailbox inherits neither forwards nor devices.
+    pub fn clear(self) -> BoxFuture<'a, CallResult<()>> {
+        Box::pin(async move {
+            if !self.is_in_store() {
+                return Ok(());
+            }
+            let spaces = SPACES.iter().filter(|rules| rules.space != DocumentSpace::PendingAudit);
+            let spaces = spaces.map(|rules| rules.space.key().to_owned()).collect();
+            self.send(DocumentChange::Clear { spaces }).await
+        })
+    }
+
+    pub(crate) fn add(self, batch: &mut Batch, change: Change) -> CallResult<()> {
+        match change {
+            Change::All(changes) => changes.into_iter().try_for_each(|one| self.add(batch, one))?,
+            Change::Audit(text) => batch.audit.push(text),
+            Change::PutDocument { space, key, value } => {
+                let rules = rules_of(space).filter(|_| owner_of(&key) == Some(self.owner));
+                let rules = rules.ok_or_else(foreign_change)?;
+                if rules.visibility == Visibility::Audited {
+                    batch.audit.push(self.audit_text(space, value.is_some()));
+                }
+                batch.notify |= rules.visibility != Visibility::Silent;
+                batch.edits.push(DocumentEdit {
+                    space: space.key().to_owned(),
+                    has_predecessor: self.directory.document(space, &key).is_some(),
+                    key,
+                    value,
+                    expires: None,
+                    if_version: None,
+                    capacity: rules.capacity,
+                });
+            }
+            _ => return Err(foreign_change()),
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn commit(self, Batch { edits, notify, .. }: Batch) -> CallResult<()> {
+        if edits.is_empty() {
+            return Ok(());
+        }
+        let has_expiry = edits.iter().any(|edit| edit.expires.is_some());
+        let purge_before =
+            has_expiry.then(|| self.directory.clock_status().expiry_time()).flatten();
+        self.send(DocumentChange::Edit { edits, purge_before, notify }).await
+    }
+
+    /// Sends a change, and creates the mailbox of a new account if that has not happened yet.
+    pub(crate) async fn send(self, change: DocumentChange) -> CallResult<()> {
+        let client = self.stores.mailbox(self.mailbox());
+        let result = client.change_documents(change.clone()).await;
+        if let Err(CallError::Refused(Refusal::NoSuchMailbox(_))) = result
+            && let Some(account) = self.directory.account(self.owner)
+        {
+            let (bytes, items) = self.directory.quota(&account);
+            client.create(Quota { bytes, items }).await?;
+            return client.change_documents(change).await;
+        }
+        result
+    }
+}

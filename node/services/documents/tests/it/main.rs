@@ -1,0 +1,176 @@
+//! Tests the documents of mailboxes on a real directory and store.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::time::Duration;
+
+use posthouse_directory::{AccountId, Change, DocumentSpace, User};
+use posthouse_documents::{forward_pending_audit, migrate};
+use posthouse_store::{CallError, DocumentChange, MailboxId, Refusal};
+use posthouse_testkit::{STORE, TestNode, actor};
+
+/// The spaces that earlier releases kept in the directory.
+const MIGRATED: [DocumentSpace; 7] = [
+    DocumentSpace::SieveScript,
+    DocumentSpace::SenderList,
+    DocumentSpace::Identity,
+    DocumentSpace::Preferences,
+    DocumentSpace::PushSubscription,
+    DocumentSpace::DeviceSyncState,
+    DocumentSpace::ClientData,
+];
+
+async fn start() -> (TestNode, AccountId) {
+    let node = TestNode::builder().users(&["anna", "ben"]).start().await;
+    let anna = AccountId(node.mailbox("anna").0);
+    (node, anna)
+}
+
+fn key(owner: AccountId, number: u8) -> Vec<u8> {
+    [owner.0.as_bytes().as_slice(), &[number]].concat()
+}
+
+fn put(space: DocumentSpace, owner: AccountId, number: u8, value: Option<&str>) -> Change {
+    Change::PutDocument { space, key: key(owner, number), value: value.map(str::to_owned) }
+}
+
+async fn audit_log(node: &TestNode) -> Vec<String> {
+    let entries = node.directory.search_audit_log(None, 1000, |_| true).await.unwrap();
+    entries.into_iter().map(|entry| entry.text).collect()
+}
+
+#[tokio::test]
+async fn reads_are_the_same_at_every_step_of_the_migration() {
+    let (mut node, anna) = start().await;
+    let domain = AccountId(node.domain.0);
+    node.change(put(DocumentSpace::SieveScript, domain, 0, Some("domain"))).await;
+    for space in MIGRATED {
+        let old = (0..4).map(|number| put(space, anna, number, Some("old")));
+        node.change(Change::All(old.collect())).await;
+        let edits = vec![put(space, anna, 1, Some("new")), put(space, anna, 2, None)];
+        node.change_documents(anna, Change::All(edits)).await;
+        assert_eq!(node.document_texts(anna, space).await, ["old", "new", "old"], "{space:?}");
+
+        // A crash has ended a migration after its first step, and the user then removes a document.
+        let documents = (0..4).map(|number| (key(anna, number), "old".to_owned())).collect();
+        let read_at = node.env.clock.now();
+        let adoption = DocumentChange::Adopt { space: space.key().into(), documents, read_at };
+        node.stores.mailbox(MailboxId(anna.0)).change_documents(adoption).await.unwrap();
+        node.change_documents(anna, put(space, anna, 3, None)).await;
+        assert_eq!(node.document_texts(anna, space).await, ["old", "new"], "{space:?}");
+    }
+    node.restart().await;
+    let audited = audit_log(&node).await;
+    assert_eq!(migrate(&node.directory, &node.stores).await.unwrap(), 4 * MIGRATED.len());
+    for space in MIGRATED {
+        assert_eq!(node.directory.documents(space, anna.0.as_bytes()), [], "{space:?}");
+        assert_eq!(node.document_texts(anna, space).await, ["old", "new"], "{space:?}");
+    }
+    assert_eq!(node.document_texts(domain, DocumentSpace::SieveScript).await, ["domain"]);
+    let added = audit_log(&node).await.into_iter().filter(|text| !audited.contains(text));
+    assert!(added.into_iter().all(|text| text.contains("level")));
+    assert_eq!(migrate(&node.directory, &node.stores).await.unwrap(), 0);
+}
+
+#[tokio::test]
+async fn migration_takes_more_than_a_command_holds_and_creates_a_missing_mailbox() {
+    let (node, _) = start().await;
+    let owner = node.add_user_without_mailbox("chen", User::default()).await;
+    let space = DocumentSpace::DeviceSyncState;
+    let large = "x".repeat(250_000);
+    for number in 0..40 {
+        node.change(put(space, owner, number, Some(&large))).await;
+    }
+    assert_eq!(migrate(&node.directory, &node.stores).await.unwrap(), 40);
+    assert!(node.document_texts(owner, space).await == vec![large; 40]);
+}
+
+#[tokio::test]
+async fn client_state_causes_no_write_to_the_directory() {
+    let (node, anna) = start().await;
+    let before = node.directory.status().last_log;
+    for space in &MIGRATED[3..] {
+        node.change_documents(anna, put(*space, anna, 0, Some("{}"))).await;
+    }
+    assert_eq!(node.directory.status().last_log, before);
+}
+
+#[tokio::test]
+async fn change_is_limited_to_one_mailbox_and_its_capacity() {
+    let (node, anna) = start().await;
+    let ben = AccountId(node.mailbox("ben").0);
+    let space = DocumentSpace::Preferences;
+    for foreign in [put(space, ben, 0, Some("{}")), put(DocumentSpace::Share, anna, 0, Some("{}"))]
+    {
+        let result = node.documents(anna).change(actor(), foreign).await;
+        assert!(matches!(result, Err(CallError::Refused(Refusal::Limit(_)))), "{result:?}");
+    }
+    let large = "x".repeat(250_000);
+    let five =
+        |owner| Change::All((0..5).map(|number| put(space, owner, number, Some(&large))).collect());
+    let result = node.documents(anna).change(actor(), five(anna)).await;
+    assert!(matches!(result, Err(CallError::Refused(Refusal::DocumentsFull(_)))), "{result:?}");
+    assert!(node.document_texts(anna, space).await.is_empty());
+}
+
+#[tokio::test]
+async fn cached_read_follows_writes() {
+    let (node, anna) = start().await;
+    let space = DocumentSpace::SenderList;
+    for value in [None, Some("1"), Some("2"), None] {
+        node.change_documents(anna, put(space, anna, 0, value)).await;
+        let stored = node.documents(anna).load_cached(space).await.unwrap();
+        assert_eq!(stored.iter().next().map(|(_, document)| &*document.text), value);
+    }
+}
+
+#[tokio::test]
+async fn forwards_and_reply_addresses_follow_their_accounts() {
+    let (node, anna) = start().await;
+    let script = r#"{"name":"a","text":"redirect \"ben@example.test\";","active":true}"#;
+    let identity = r#"{"replyTo":[{"email":"ben@example.test"}]}"#;
+    node.change_documents(anna, put(DocumentSpace::SieveScript, anna, 0, Some(script))).await;
+    node.change(put(DocumentSpace::Identity, anna, 0, Some(identity))).await;
+    migrate(&node.directory, &node.stores).await.unwrap();
+    node.advance_clock(Duration::from_secs(1));
+    let former = AccountId(node.mailbox("ben").0);
+    node.change(Change::RemoveAccount(former)).await;
+    node.add_user("ben", User::default()).await;
+
+    let placeholder = format!("deleted.{}@example.test", former.0.simple());
+    let text = node.active_script(anna).await.unwrap().text;
+    assert_eq!(text, format!("redirect \"{placeholder}\";"));
+    let expected = identity.replace("ben@example.test", &placeholder);
+    assert_eq!(node.document_texts(anna, DocumentSpace::Identity).await, [expected]);
+}
+
+#[tokio::test]
+async fn audit_entries_reach_the_log_once() {
+    let (node, anna) = start().await;
+    let script = put(DocumentSpace::SieveScript, anna, 0, Some("{}"));
+    node.change_documents(anna, Change::All(vec![script, Change::Audit("forwards".into())])).await;
+    let at_once = ["forwards", "changed a Sieve script of anna@example.test"];
+    assert_eq!(audit_log(&node).await[..2], at_once);
+
+    let actor = serde_json::to_string(&actor()).unwrap();
+    let late = format!(r#"{{"at":1000000,"actor":{actor},"texts":["late"]}}"#);
+    node.change_documents(anna, put(DocumentSpace::PendingAudit, anna, 0, Some(&late))).await;
+    for _ in 0..2 {
+        node.advance_clock(Duration::from_secs(60));
+        forward_pending_audit(&node.directory, &node.stores, STORE).await.unwrap();
+    }
+    let log = audit_log(&node).await;
+    assert_eq!(log[0], "late (at 1970-01-01T00:16:40Z)");
+    assert_eq!(log[1..3], at_once);
+}
+
+#[tokio::test]
+async fn clearing_leaves_nothing_for_the_next_owner() {
+    let (node, anna) = start().await;
+    for space in MIGRATED {
+        node.change_documents(anna, put(space, anna, 0, Some("{}"))).await;
+    }
+    node.documents(anna).clear().await.unwrap();
+    for space in MIGRATED {
+        assert!(node.document_texts(anna, space).await.is_empty(), "{space:?}");
+    }
+}
