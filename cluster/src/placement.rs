@@ -13,8 +13,10 @@
 //! - After a change of voters, a quorum of the new voters is reachable.
 //! - An unreachable member is replaced, never just dropped.
 
+mod handover;
 mod loss;
 mod members;
+mod sites;
 mod stores;
 #[cfg(test)]
 mod tests;
@@ -27,6 +29,7 @@ use std::{
 
 use crate::{GroupId, NodeId, log::LogOptions};
 
+pub use handover::successor;
 pub use loss::{LossImpact, can_leave, can_remove, impact_of_losing};
 pub use members::{MemberStep, MembershipTarget, next_step};
 
@@ -41,6 +44,8 @@ pub struct NodeView {
     pub site: String,
     /// Whether the node is being drained.
     pub draining: bool,
+    /// Whether the node is shutting down, and waits for others to take over its votes.
+    pub stopping: bool,
     pub reachable: bool,
     /// How long the node has been reachable or unreachable.
     pub since: Duration,
@@ -69,6 +74,8 @@ impl GroupView {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreView {
     pub id: GroupId,
+    /// The site to which the store belongs, even while its home is elsewhere.
+    pub site: String,
     /// The preferred leader.
     pub home: NodeId,
     /// The nodes that should have a replica.
@@ -133,6 +140,8 @@ pub struct ClusterView {
     pub nodes: Vec<NodeView>,
     pub domain: GroupView,
     pub stores: Vec<StoreView>,
+    /// The sites that were declared branches, and whether each must work without its WAN link.
+    pub branches: BTreeMap<String, bool>,
     pub rules: PlacementRules,
 }
 
@@ -168,6 +177,13 @@ impl ClusterView {
         })
     }
 
+    /// Returns whether the node has been reachable for long enough to take its roles back.
+    fn is_settled(&self, id: NodeId) -> bool {
+        self.node(id).is_some_and(|node| {
+            node.reachable && !node.stopping && node.since >= self.rules.settle_time
+        })
+    }
+
     /// Returns whether a majority of `voters` is reachable.
     fn has_reachable_quorum(&self, voters: &BTreeSet<NodeId>) -> bool {
         voters.iter().filter(|node| self.is_reachable(**node)).count() > voters.len() / 2
@@ -178,6 +194,7 @@ impl ClusterView {
         match self.node(id) {
             None => format!("{id} was removed"),
             Some(node) if node.draining => format!("{id} is draining"),
+            Some(node) if node.stopping => format!("{id} is stopping"),
             Some(node) if !node.reachable => {
                 format!("{id} has not responded for {} s", node.since.as_secs())
             }
@@ -258,7 +275,7 @@ pub fn plan(view: &ClusterView) -> Vec<PlannedAction> {
 pub fn domain_target(view: &ClusterView) -> MembershipTarget {
     MembershipTarget {
         members: view.nodes.iter().map(|node| node.id).collect(),
-        voters: voters::domain_voters(view),
+        voters: handover_voters(view, &view.domain).unwrap_or_else(|| voters::domain_voters(view)),
         home: None,
     }
 }
@@ -269,9 +286,14 @@ pub fn store_target(view: &ClusterView, store: &StoreView) -> MembershipTarget {
     let group = store.group.as_ref().unwrap_or(&empty);
     MembershipTarget {
         members: store.replicas.clone(),
-        voters: voters::store_voters(view, store, group),
+        voters: handover_voters(view, group)
+            .unwrap_or_else(|| voters::store_voters(view, store, group)),
         home: Some(store.home),
     }
+}
+
+fn handover_voters(view: &ClusterView, group: &GroupView) -> Option<BTreeSet<NodeId>> {
+    successor(view, group).map(|node| BTreeSet::from([node]))
 }
 
 /// The load of each node, which is updated while a plan is built.

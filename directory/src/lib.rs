@@ -48,6 +48,7 @@ mod sharee;
 mod shares;
 mod sid;
 mod source_attributes;
+mod store_site;
 mod submit;
 #[cfg(test)]
 mod testing;
@@ -103,6 +104,7 @@ pub use sharee::{ShareeError, ShareeScope};
 pub use shares::{MailboxAccess, Share, ShareAccess, ShareChange};
 pub use sid::Sid;
 pub use source_attributes::{Forward, ForwardTo, SenderRestrictions, SourceAttributes};
+pub use store_site::{Branch, StoreSite};
 pub use time_range::{LocalTime, TimeRange, TimeSchedule};
 pub use update::DirectoryUpdate;
 pub use update_config::UpdateConfig;

@@ -5,13 +5,14 @@
 use std::{net::SocketAddr, path::Path, time::Duration};
 
 use anyhow::{Context, Result, bail};
-use clap::Args;
+use clap::{Args, builder::BoolishValueParser};
 use posthouse_cluster::{
     Environment,
     env::BoxFuture,
     join::{Admission, InviteCode, JoinError, JoinRefusal, JoinRequest, request_join},
 };
 use posthouse_control::{
+    cluster::save_branch_answer,
     identity::{self, TrustStore},
     listen::advertised_addresses,
 };
@@ -38,6 +39,9 @@ pub(crate) struct JoinArguments {
     /// Site of this node. Defaults to the site of the inviting node.
     #[arg(long)]
     site: Option<String>,
+    /// If the site is a branch: must it work without its WAN link?
+    #[arg(long, requires = "site", value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    independent: Option<bool>,
     /// Address (`host:port`) at which other nodes reach this node. Can be repeated.
     #[arg(long = "address")]
     addresses: Vec<String>,
@@ -46,7 +50,7 @@ pub(crate) struct JoinArguments {
     listen: Option<PortProfile>,
     /// Rejoin as an existing member that was offline during a CA rotation. The node gets a new
     /// certificate and keeps all its data.
-    #[arg(long, conflicts_with_all = ["host", "site", "addresses", "listen"])]
+    #[arg(long, conflicts_with_all = ["host", "site", "independent", "addresses", "listen"])]
     again: bool,
 }
 
@@ -60,6 +64,8 @@ pub(crate) struct JoinOptions {
     pub(crate) site: String,
     /// The addresses at which other nodes reach this node, or empty to detect them.
     pub(crate) addresses: Vec<String>,
+    /// If the site is a branch: whether it must work without its WAN link.
+    pub(crate) independent: Option<bool>,
 }
 
 /// The result of a successful join.
@@ -85,7 +91,8 @@ pub(crate) async fn command(data: &Path, arguments: JoinArguments, json: bool) -
         .or_else(system_host_name)
         .context("this machine has no host name: specify one with --host")?;
     let (site, addresses) = (arguments.site.unwrap_or_default(), arguments.addresses);
-    let options = JoinOptions { code: arguments.code, host, site, addresses };
+    let independent = arguments.independent;
+    let options = JoinOptions { code: arguments.code, host, site, addresses, independent };
     let joined = join_with_retry(&layout, &config, options).await?;
     print_summary(&joined, &layout, json)
 }
@@ -106,10 +113,12 @@ impl ClusterJoiner for DataDirJoiner {
         host: String,
         site: String,
         addresses: Vec<String>,
+        independent: Option<bool>,
     ) -> BoxFuture<Result<JoinOutcome, String>> {
         let (layout, config) = (self.layout.clone(), self.config.clone());
         Box::pin(async move {
-            let joined = join(&layout, &config, JoinOptions { code, host, site, addresses }).await;
+            let options = JoinOptions { code, host, site, addresses, independent };
+            let joined = join(&layout, &config, options).await;
             let joined = joined.map_err(|error| format!("{error:#}"))?;
             Ok(JoinOutcome { cluster: joined.cluster, node: joined.node })
         })
@@ -219,6 +228,9 @@ pub(crate) async fn join(
     let site = Some(options.site).filter(|site| !site.is_empty());
     let config = NodeConfig { site: site.clone().unwrap_or(config.site), ..config };
     let admission = request_admission(&config, &options.code, site, &layout.links()).await?;
+    if let Some(independent) = options.independent {
+        save_branch_answer(layout, independent)?;
+    }
     save_admission(layout, config, &admission)?;
     Ok(JoinSummary { cluster: admission.cluster, node: admission.node.0 })
 }
@@ -291,6 +303,7 @@ mod tests {
             host: "b".into(),
             site: String::new(),
             addresses: Vec::new(),
+            independent: None,
         };
         let error = join(&layout, &NodeConfig::default(), options.clone()).await.unwrap_err();
         assert!(!folder.path().join("node.toml").exists(), "{error:#}");

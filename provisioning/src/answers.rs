@@ -27,6 +27,9 @@ pub struct Answers {
     /// The node's site. If empty, see [`Answers::site`].
     #[serde(default)]
     pub site: String,
+    /// For a node that joins at a branch: whether the branch must work without its WAN link.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub independent: Option<bool>,
     /// Whether the spam filter uses the Spamhaus block lists, which accepts their terms of use.
     #[serde(default)]
     pub block_lists: bool,
@@ -274,6 +277,10 @@ impl Answers {
         if !named || self.site.chars().any(char::is_control) || self.site.len() > MAX_SITE_LEN {
             let message = "the site name must be printable text of at most 64 bytes".to_owned();
             problems.push(InvalidAnswer { field: "site".to_owned(), message });
+        }
+        if self.independent.is_some() && (self.join.is_none() || self.site.is_empty()) {
+            let message = "this applies only to a node that joins and names its site".to_owned();
+            problems.push(InvalidAnswer { field: "independent".to_owned(), message });
         }
         problems
     }

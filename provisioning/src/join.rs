@@ -10,13 +10,15 @@ pub trait ClusterJoiner: Send + Sync + 'static {
     /// Sends a join request to the addresses in the code. An empty `site` selects the site of the
     /// responding node. `links` are the addresses (`host:port`) at which other nodes reach this
     /// one, and are detected automatically if empty. The error text tells the administrator what to
-    /// do. After an error, the node is unchanged and the same code can be retried.
+    /// do. After an error, the node is unchanged and the same code can be retried. `independent`
+    /// declares the site a branch that must, or need not, work without its WAN link.
     fn join(
         &self,
         code: String,
         host: String,
         site: String,
         links: Vec<String>,
+        independent: Option<bool>,
     ) -> BoxFuture<Result<JoinOutcome, String>>;
 }
 
@@ -45,7 +47,7 @@ pub async fn join(
     let host = answers.host.to_ascii_lowercase();
     let site = answers.site.trim().to_owned();
     joiner
-        .join(code.expose().to_owned(), host, site, answers.links.clone())
+        .join(code.expose().to_owned(), host, site, answers.links.clone(), answers.independent)
         .await
         .map_err(ApplyError::Join)
 }

@@ -154,6 +154,7 @@ fn prompt_join(
     };
     let host = prompt_host(console, machine)?;
     let site = prompt_with_default(console, "Site (empty: same as the contacted node)", "")?;
+    let independent = if site.is_empty() { None } else { prompt_branch(console)? };
     let links = prompt_links(console)?;
     let site_shown = if site.is_empty() { "same as the contacted node" } else { &site };
     let links_shown = if links.is_empty() { "automatic".to_owned() } else { links.join(", ") };
@@ -163,12 +164,20 @@ fn prompt_join(
     console.print_line(&format!("Site           {site_shown}"))?;
     console.print_line(&format!("Addresses      {links_shown}"))?;
     let join = Some(Password::new(code));
-    let answers = Answers { join, host, site, links, ..Answers::default() };
+    let answers = Answers { join, host, site, links, independent, ..Answers::default() };
     if confirm(console, "Join with these settings?", true)? {
         Ok(answers)
     } else {
         Err(SetupAbortedError::EndOfInput)
     }
+}
+
+/// Asks whether the site must work without its WAN link. Returns `None` if it is not a branch.
+fn prompt_branch(console: &mut dyn Console) -> Result<Option<bool>, SetupAbortedError> {
+    if !confirm(console, "Is this site a branch office?", false)? {
+        return Ok(None);
+    }
+    confirm(console, "Must it work without its WAN link?", true).map(Some)
 }
 
 fn prompt_links(console: &mut dyn Console) -> Result<Vec<String>, SetupAbortedError> {

@@ -49,6 +49,8 @@ pub struct ClusterOptions {
     pub wrappers: Vec<Vec<String>>,
     /// Text to append to the first node's answers file.
     pub extra_answers: String,
+    /// Text to append to the answers files of the nodes that join.
+    pub join_answers: String,
     /// Lines to prepend to the `node.toml` of every node.
     pub extra_node_toml: String,
     /// Lines to append to the `[listen]` table of every node.
@@ -201,7 +203,7 @@ impl TestCluster {
             extra_answers: if join.is_none() {
                 self.options.extra_answers.clone()
             } else {
-                String::new()
+                self.options.join_answers.clone()
             },
             link: join.is_some().then_some(link),
             join,
@@ -411,7 +413,10 @@ impl TestCluster {
             problems.push("the domain group has an unfinished membership change".to_owned());
         }
         let voters = domain["voters"].as_array().map_or(0, Vec::len);
-        if voters < running.min(5) - usize::from(running.is_multiple_of(2) && running < 5) {
+        // With several sites, headquarters may hold all the votes.
+        let nodes = status["nodes"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let most = if nodes.iter().all(|node| node["site"] == nodes[0]["site"]) { 5 } else { 3 };
+        if voters < running.min(most) - usize::from(running.is_multiple_of(2) && running < most) {
             problems.push(format!("the domain group has {voters} voters"));
         }
         let stores = status["stores"].as_array().map(Vec::as_slice).unwrap_or_default();

@@ -177,9 +177,7 @@ fn transfer(
 ) -> Option<(MemberStep, String)> {
     let leader = group.leader?;
     let eligible = |node: NodeId| {
-        group.voters.contains(&node)
-            && is_complete(view, group, node)
-            && view.node(node).is_some_and(|n| n.since >= view.rules.settle_time)
+        group.voters.contains(&node) && is_complete(view, group, node) && view.is_settled(node)
     };
     match target.home {
         Some(home) if home != leader && eligible(home) && view.has_enough_disk(home) => Some((

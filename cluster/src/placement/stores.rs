@@ -30,9 +30,10 @@ pub(super) fn plan(
     if store.retired && store.mailboxes == 0 && store.spooled == Some(0) {
         return remove("it is unused and empty");
     }
-    let planner = StorePlanner { view, store, group };
+    let planner = StorePlanner { view, store, group, site: current_site(view, store) };
     let (home, replicas, reason) = planner
         .replace_home(load)
+        .or_else(|| planner.return_home(load))
         .or_else(|| planner.rebalance_home(load))
         .or_else(|| planner.add_replica(load))
         .or_else(|| planner.remove_replica(load))?;
@@ -50,6 +51,14 @@ pub(super) fn plan(
     })
 }
 
+/// Returns the site in which the store should be now: its own or, while that has no usable node,
+/// the site of its home.
+fn current_site<'a>(view: &'a ClusterView, store: &'a StoreView) -> &'a str {
+    let is_usable =
+        view.nodes.iter().any(|node| node.site == store.site && view.is_usable(node.id));
+    view.site(store.home).filter(|_| !is_usable).unwrap_or(&store.site)
+}
+
 /// The new home, the new replicas and the reason.
 type ReplicaChange = (NodeId, BTreeSet<NodeId>, String);
 
@@ -57,6 +66,7 @@ struct StorePlanner<'a> {
     view: &'a ClusterView,
     store: &'a StoreView,
     group: &'a GroupView,
+    site: &'a str,
 }
 
 impl StorePlanner<'_> {
@@ -88,8 +98,8 @@ impl StorePlanner<'_> {
         self.store.replicas.iter().all(|node| !view.is_reachable(*node) || self.is_complete(*node))
     }
 
-    fn is_in_home_site(&self, node: NodeId) -> bool {
-        self.view.site(node) == self.view.site(self.store.home)
+    fn is_in_site(&self, node: NodeId) -> bool {
+        self.view.site(node) == Some(self.site)
     }
 
     /// Moves the home to another replica if its node is draining, was removed, or has been
@@ -106,11 +116,27 @@ impl StorePlanner<'_> {
         }
         let home =
             self.usable_replicas().filter(|node| self.is_complete(*node)).min_by_key(|node| {
-                (!self.is_in_home_site(*node), NodeLoad::count(&load.homes, *node), *node)
+                (!self.is_in_site(*node), NodeLoad::count(&load.homes, *node), *node)
             })?;
         let mut replicas = store.replicas.clone();
         replicas.retain(|node| view.node(*node).is_some());
         Some((home, replicas, view.describe_problem(store.home)))
+    }
+
+    /// Moves the home back to the store's site as soon as a replica there is complete.
+    fn return_home(&self, load: &NodeLoad) -> Option<ReplicaChange> {
+        if self.is_in_site(self.store.home) {
+            return None;
+        }
+        let home = self
+            .usable_replicas()
+            .filter(|node| self.is_complete(*node) && self.is_in_site(*node))
+            .min_by_key(|node| (NodeLoad::count(&load.homes, *node), *node))?;
+        Some((
+            home,
+            self.store.replicas.clone(),
+            format!("the store belongs to site {}", self.site),
+        ))
     }
 
     /// Moves a store's home from a node that is home to several stores to an idle node in the same
@@ -122,19 +148,16 @@ impl StorePlanner<'_> {
         if idle_store || NodeLoad::count(&load.homes, store.home) < 2 {
             return None;
         }
-        let idle = |node: &NodeId| {
-            let settled =
-                view.node(*node).is_some_and(|known| known.since >= view.rules.settle_time);
-            settled && NodeLoad::count(&load.homes, *node) == 0
-        };
+        let idle =
+            |node: &NodeId| view.is_settled(*node) && NodeLoad::count(&load.homes, *node) == 0;
         let home = self
             .usable_replicas()
-            .filter(|node| self.is_complete(*node) && self.is_in_home_site(*node))
+            .filter(|node| self.is_complete(*node) && self.is_in_site(*node))
             .find(idle)?;
         Some((home, store.replicas.clone(), format!("{home} is not the leader for any mailboxes")))
     }
 
-    /// Adds a replica if there are too few, or if one is outside the home's site.
+    /// Adds a replica if there are too few, or if one is outside the store's site.
     fn add_replica(&self, load: &NodeLoad) -> Option<ReplicaChange> {
         let (view, store) = (self.view, self.store);
         if !self.is_settled() {
@@ -144,7 +167,7 @@ impl StorePlanner<'_> {
         let too_few = usable.len() < self.target_count();
         let off_site = usable.len() == self.target_count()
             && self.view.is_usable(store.home)
-            && usable.iter().any(|node| !self.is_in_home_site(*node));
+            && usable.iter().any(|node| !self.is_in_site(*node));
         if !too_few && !off_site {
             return None;
         }
@@ -153,18 +176,13 @@ impl StorePlanner<'_> {
             .nodes
             .iter()
             .filter(|node| node.reachable && !node.draining && !store.replicas.contains(&node.id))
-            .filter(|node| too_few || self.is_in_home_site(node.id))
+            .filter(|node| too_few || self.is_in_site(node.id))
             // A joining node is reachable before it has reported its free space.
             .filter(|node| node.disk_free.unwrap_or(0) >= required_space)
             .filter(|node| NodeLoad::count(&load.syncing, node.id) < MAX_SYNCING_REPLICAS)
             .min_by_key(|node| {
                 let replicas = NodeLoad::count(&load.replicas, node.id);
-                (
-                    !self.is_in_home_site(node.id),
-                    replicas,
-                    std::cmp::Reverse(node.disk_free),
-                    node.id,
-                )
+                (!self.is_in_site(node.id), replicas, std::cmp::Reverse(node.disk_free), node.id)
             })?;
         let bad: Vec<String> = store
             .replicas
@@ -175,7 +193,7 @@ impl StorePlanner<'_> {
         let reason = match (too_few, bad.is_empty()) {
             (true, true) => format!("{} replicas are configured", store.wanted),
             (true, false) => bad.join(", "),
-            (false, _) => format!("{} is in the same site as the home node", new.id),
+            (false, _) => format!("{} is in the store's site", new.id),
         };
         let mut replicas = store.replicas.clone();
         replicas.insert(new.id);
@@ -202,7 +220,7 @@ impl StorePlanner<'_> {
                     gone,
                     !view.is_usable(*node),
                     !view.is_reachable(*node),
-                    !self.is_in_home_site(*node),
+                    !self.is_in_site(*node),
                     replicas,
                     *node,
                 )

@@ -1,6 +1,7 @@
 //! Table-driven tests of placement decisions.
 
 mod random;
+mod sites;
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -11,7 +12,7 @@ fn set(nodes: &[u64]) -> BTreeSet<NodeId> {
 }
 
 /// Parses nodes written as `1a 2a 3b!`: the id, the site, and `!` (long unreachable), `?` (briefly
-/// unreachable) or `-` (draining).
+/// unreachable), `-` (draining), `.` (stopping) or `+` (just returned).
 fn nodes(text: &str) -> Vec<NodeView> {
     let node = |word: &str| {
         let digits: String = word.chars().take_while(char::is_ascii_digit).collect();
@@ -22,8 +23,9 @@ fn nodes(text: &str) -> Vec<NodeView> {
             id: NodeId(digits.parse().unwrap()),
             site,
             draining: rest.contains('-'),
+            stopping: rest.contains('.'),
             reachable: !rest.contains(['!', '?']),
-            since: if rest.contains('?') { Duration::from_secs(5) } else { long },
+            since: if rest.contains(['?', '+']) { Duration::from_secs(5) } else { long },
             disk_free: Some(1 << 40),
         }
     };
@@ -61,16 +63,19 @@ fn domain_voters_are_odd_and_spread_over_sites() {
         ("1a 2a 3a 4a 5a 6a 7a", &[1, 2, 3, 4, 5], &[1, 2, 3, 4, 5]),
         // With two sites, the larger one has the quorum and keeps it when the other grows.
         ("1a 2a 3b", &[1], &[1, 2, 3]),
-        ("1a 2a 3a 4b 5b 6b", &[1, 2, 3, 4, 5], &[1, 2, 3, 4, 5]),
-        ("1a 2a 3a 4b 5b 6b 7b", &[1, 2, 3, 4, 5], &[1, 2, 3, 4, 5]),
+        ("1a 2a 3a 4b 5b 6b", &[1, 2, 3, 4, 5], &[1, 2, 3]),
+        ("1a 2a 3a 4b 5b 6b 7b", &[1, 2, 3, 4, 5], &[1, 2, 3]),
+        ("1a 2a 3b 4b 5b", &[1, 2, 3], &[1, 2, 3]),
         ("1a 2b", &[1], &[1]),
         // The only voter is draining, so the other node replaces it regardless of site.
         ("1a 2a-", &[2], &[1]),
         ("1a 2b-", &[2], &[1]),
-        // With three sites, no site has a quorum.
-        ("1a 2a 3b 4c", &[1, 2, 3], &[1, 3, 4]),
-        ("1a 2a 3a 4b 5b 6c", &[1, 2, 3], &[1, 2, 4, 5, 6]),
-        ("1a 2a 3a 4a 5a 6b 7c", &[1, 2, 3], &[1, 6, 7]),
+        // Of three sites, the largest has the quorum. If there is none, no site has it.
+        ("1a 2a 3b 4c", &[1, 3, 4], &[1, 2, 3]),
+        ("1a 2a 3a 4a 5a 6b 7c", &[1, 6, 7], &[1, 2, 3, 4, 5]),
+        ("1a 2b 3c", &[1], &[1, 2, 3]),
+        ("1a 2a 3b 4b 5c", &[1, 2, 3], &[1, 2, 3, 4, 5]),
+        ("1a 2a 3a 4b 5b 6b 7c", &[1, 2, 3], &[1, 2, 4, 5, 7]),
         // A briefly unreachable voter stays. A long-unreachable one is replaced if possible.
         ("1a 2a 3a? 4a", &[1, 2, 3], &[1, 2, 3]),
         ("1a 2a 3a! 4a", &[1, 2, 3], &[1, 2, 4]),
@@ -207,6 +212,7 @@ fn returning_home_leads_only_after_settle_time() {
 fn store(nodes: &[NodeView], home: u64, replicas: &[u64], wanted: u8, behind: &[u64]) -> StoreView {
     StoreView {
         id: GroupId(1),
+        site: nodes.iter().find(|node| node.id.0 == home).map_or("a", |node| &node.site).to_owned(),
         home: NodeId(home),
         replicas: set(replicas),
         wanted,

@@ -2,7 +2,7 @@
 
 use uuid::Uuid;
 
-use crate::{AccountId, DomainId, SourceId};
+use crate::{AccountId, DomainId, SourceId, StoreId};
 
 /// The key of a [`crate::Document`]. An encoding must never change, because stored documents are
 /// found by it.
@@ -60,6 +60,16 @@ impl DocumentKey for (Uuid, Uuid) {
     fn decode(bytes: &[u8]) -> Option<Self> {
         let (owner, id) = bytes.split_at_checked(16)?;
         Uuid::decode(owner).zip(Uuid::decode(id))
+    }
+}
+
+impl DocumentKey for StoreId {
+    fn encode(self) -> Vec<u8> {
+        self.0.to_be_bytes().to_vec()
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        bytes.try_into().ok().map(|bytes| Self(u64::from_be_bytes(bytes)))
     }
 }
 

@@ -204,6 +204,10 @@ document_spaces! {
     FormerDomainName: "former domain name", "former domain name", 40, Nothing;
     /// The [`crate::LostAddresses`] of an account, which may have been removed. Key: account.
     LostAddresses: "lost addresses", "list of former addresses", 40, Nothing;
+    /// A [`crate::StoreSite`]. Key: store.
+    StoreSite: "store site", "site of a store", 46, Nothing;
+    /// The declaration that a site is a [`crate::Branch`]. Key: the site's name.
+    Branch: "branch", "branch declaration", 46, Nothing;
     /// When and from where a device last connected. Only stores hold this space and the next two.
     /// Key: as for [`Self::Device`].
     DeviceActivity: "device activity", "device activity record", 48, Account;

@@ -33,6 +33,7 @@ impl CommandContext<'_> {
             return Err(ChangeRefusedError::Invalid(text).into());
         }
         let present = self.has_document(space, &key)?;
+        let resized = self.stores_resized_by(space, &key, value.as_deref())?;
         match value {
             Some(text) => {
                 if !present {
@@ -52,7 +53,7 @@ impl CommandContext<'_> {
             }
             None => {}
         }
-        Ok(())
+        self.resize_stores(resized)
     }
 
     /// Writes or removes a document, without limits and without an audit entry.

@@ -130,12 +130,12 @@ impl CommandContext<'_> {
         node.id = metadata::allocate_id(self.db, MetadataKey::LastNode, "node")?;
         let store = StoreId(metadata::allocate_id(self.db, MetadataKey::LastStore, "store")?);
         self.write_node(&node)?;
-        let wanted = u8::try_from(self.integer_setting(key::CLUSTER_REPLICAS)?).unwrap_or(u8::MAX);
+        let wanted = self.default_replicas()?;
         self.write_store(&StoreInfo {
             id: store,
             home: node.id,
             replicas: vec![node.id],
-            wanted: wanted.clamp(1, StoreInfo::MAX_REPLICAS),
+            wanted,
             retired: false,
         })?;
         let key = node.key.clone();
@@ -145,6 +145,7 @@ impl CommandContext<'_> {
             "{} joined as node {} at site {} and is the home node of store {}",
             node.host, node.id, node.site, store.0
         ));
+        self.resize_independent_branch(&node.site)?;
         self.effect.joined = Some(JoinedNode { node: node.id, store });
         Ok(())
     }
@@ -158,6 +159,12 @@ impl CommandContext<'_> {
         self.require_member(used.node)?;
         self.effect.joined = Some(JoinedNode { node: used.node, store: used.store });
         Ok(())
+    }
+
+    /// Returns the number of replicas of a new store.
+    pub(super) fn default_replicas(&self) -> CommandResult<u8> {
+        let wanted = u8::try_from(self.integer_setting(key::CLUSTER_REPLICAS)?).unwrap_or(u8::MAX);
+        Ok(wanted.clamp(1, StoreInfo::MAX_REPLICAS))
     }
 
     /// Returns the value of an integer setting as of the commands applied so far.

@@ -183,8 +183,9 @@ impl CommandContext<'_> {
         }
         if node.site != to {
             self.audit(format!("moved node {id} from site {} to site {to}", node.site));
-            node.site = to;
+            let from = std::mem::replace(&mut node.site, to);
             self.write_node(&node)?;
+            self.follow_node_to_site(&node, &from)?;
         }
         Ok(())
     }
@@ -309,6 +310,7 @@ impl CommandContext<'_> {
         node.removed = Some(self.at);
         self.write_node(&node)?;
         self.audit(format!("permanently removed node {id} ({})", node.host));
+        self.resize_independent_branch(&node.site)?;
         for (store, number) in lost {
             self.audit(format!("store {} was lost with {number} mailboxes", store.0));
             self.reassign_lost_mailboxes(store)?;

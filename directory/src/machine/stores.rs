@@ -31,6 +31,7 @@ impl CommandContext<'_> {
 
     /// Writes a store without validation or an audit entry.
     pub(super) fn write_store(&mut self, store: &StoreInfo) -> CommandResult<()> {
+        self.remember_store_site(store)?;
         metadata::record_id(self.db, MetadataKey::LastStore, store.id.0)?;
         self.effect.configuration = true;
         Ok(rows::put(self.db, "store", mailboxes::store_key(store.id)?, store)?)
@@ -114,6 +115,7 @@ impl CommandContext<'_> {
         self.db
             .prepare_cached("delete from store where id = ?")?
             .execute([mailboxes::store_key(id)?])?;
+        self.forget_store_site(id)?;
         self.effect.configuration = true;
         self.audit(format!("removed the empty store {}", id.0));
         Ok(())

@@ -14,6 +14,7 @@ mod moves;
 mod names;
 mod references;
 mod replay;
+mod store_sites;
 mod sync;
 
 fn conflicting_address(result: Result<crate::ChangeOutcome, ChangeRefusedError>) -> Option<String> {

@@ -127,6 +127,8 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::UpdateConfig => vec![json::<directory::UpdateConfig>("")],
         DocumentSpace::AddressHistory => vec![json::<directory::AddressHistory>("")],
         DocumentSpace::LostAddresses => vec![json::<directory::LostAddresses>("")],
+        DocumentSpace::StoreSite => vec![json::<directory::StoreSite>("")],
+        DocumentSpace::Branch => vec![json::<directory::Branch>("")],
         DocumentSpace::FormerDomainName => vec![json::<directory::FormerDomainName>("")],
         DocumentSpace::MailingList => vec![json::<directory::MailingList>("")],
         DocumentSpace::ListMember => vec![json::<directory::ListMember>("")],

@@ -64,7 +64,7 @@ pub(super) async fn run(
 ) -> Result<ExitReason> {
     let _proxy = super::http_proxy::install(node.open.parts.clone());
     // The services have their own token, because they outlive `stop` during the handover of the
-    // floating addresses.
+    // floating addresses and the votes.
     let mut tasks = ServiceTasks::new(node.open.parts.env.clone(), CancellationToken::new());
     let (training, pending) = TrainingQueue::new();
     let components = ServiceComponents::new(&node, training, stop.clone())?;
@@ -125,6 +125,9 @@ pub(super) async fn run(
     };
     stop.cancel();
     components.cluster.hand_over_floating_addresses().await;
+    if matches!(outcome, Ok(ExitReason::Stopped)) {
+        components.cluster.hand_over_votes().await;
+    }
     tasks.stop.cancel();
     let drained =
         timeout(DRAIN_TIMEOUT, async { while tasks.join_next().await.is_some() {} }).await;

@@ -147,11 +147,13 @@ impl ClusterJoiner for RetryAwareJoiner {
         host: String,
         site: String,
         addresses: Vec<String>,
+        independent: Option<bool>,
     ) -> BoxFuture<Result<JoinOutcome, String>> {
         let DataDirJoiner { layout, config } = self.inner.clone();
         let may_retry = self.may_retry.clone();
         Box::pin(async move {
-            match join::join(&layout, &config, JoinOptions { code, host, site, addresses }).await {
+            let options = JoinOptions { code, host, site, addresses, independent };
+            match join::join(&layout, &config, options).await {
                 Ok(joined) => Ok(JoinOutcome { cluster: joined.cluster, node: joined.node }),
                 Err(error) => {
                     may_retry.store(join::is_transient(&error), Ordering::Relaxed);

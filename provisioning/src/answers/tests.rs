@@ -28,6 +28,7 @@ fn each_invalid_answer_is_reported_by_field() {
         ("host", |a| a.host = "-a.example.test".into()),
         ("domain", |a| a.domain = "exa mple.test".into()),
         ("site", |a| a.site = " ".into()),
+        ("independent", |a| a.independent = Some(true)),
         ("site", |a| a.site = "x".repeat(65)),
         ("links", |a| a.links = vec!["10.1.0.2:4041".into()]),
         ("administrator.name", |a| a.administrator.name = "Admin".into()),

@@ -68,6 +68,17 @@ fn empty_input_accepts_default_and_invalid_input_prompts_again() {
 }
 
 #[test]
+fn join_at_a_branch_asks_about_its_link() {
+    let code: &'static str = crate::answers::example_code().leak();
+    for (typed, expected) in
+        [(&[""][..], None), (&["y", ""], Some(true)), (&["y", "n"], Some(false))]
+    {
+        let lines = [&["2", code, "n2.example.test", "hamburg"][..], typed, &["", ""]].concat();
+        assert_eq!(run(&lines).0.unwrap().independent, expected);
+    }
+}
+
+#[test]
 fn join_prompts_until_code_is_valid() {
     let code = crate::answers::example_code();
     let altered = code.replacen('0', "1", 1);

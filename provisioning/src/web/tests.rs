@@ -255,6 +255,7 @@ impl crate::ClusterJoiner for FakeCluster {
         host: String,
         site: String,
         links: Vec<String>,
+        _: Option<bool>,
     ) -> posthouse_cluster::env::BoxFuture<Result<crate::JoinOutcome, String>> {
         self.requests.lock().push((host, site, links));
         let outcome = match self.refuses {

@@ -243,6 +243,8 @@ pub(super) struct JoinRequest {
     site: String,
     #[serde(default)]
     links: Vec<String>,
+    #[serde(default)]
+    independent: Option<bool>,
 }
 
 impl JoinRequest {
@@ -251,6 +253,7 @@ impl JoinRequest {
             join: Some(self.code),
             host: self.host.trim().to_ascii_lowercase(),
             site: self.site.trim().to_owned(),
+            independent: self.independent,
             links: self.links.iter().map(|link| link.trim().to_owned()).collect(),
             ..Answers::default()
         }

@@ -20,6 +20,7 @@ mod mail_flow_rules;
 mod mailbox_documents;
 mod meetings;
 pub(crate) mod nntp;
+mod placement;
 mod privileged;
 mod prometheus;
 mod quarantine;

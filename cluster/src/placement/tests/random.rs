@@ -12,7 +12,8 @@ const MAX_ROUNDS: usize = 400;
 const QUIET_ROUNDS: usize = 10;
 
 #[derive(Clone, Debug)]
-enum Event {
+pub(super) enum Event {
+    Stop(usize),
     Kill(usize),
     Revive(usize),
     Drain(usize),
@@ -20,16 +21,21 @@ enum Event {
     Add(u8),
     Retire(usize),
     Wait(u8),
+    Declare(u8, bool),
+}
+
+fn site_name(site: u8) -> String {
+    ["a", "b", "c", "d"][usize::from(site) % 4].to_owned()
 }
 
 /// A model of a cluster in which reachable replicas catch up one at a time.
-struct ModelCluster {
-    view: ClusterView,
+pub(super) struct ModelCluster {
+    pub(super) view: ClusterView,
     next: u64,
 }
 
 impl ModelCluster {
-    fn new(sites: &[u8]) -> Self {
+    pub(super) fn new(sites: &[u8]) -> Self {
         let mut world = Self { view: ClusterView::default(), next: 1 };
         for site in sites {
             world.add(*site);
@@ -42,12 +48,19 @@ impl ModelCluster {
     fn add(&mut self, site: u8) {
         let id = NodeId(self.next);
         self.next += 1;
-        let site = ["a", "b", "c", "d"][usize::from(site) % 4].to_owned();
-        let since = Duration::ZERO;
-        let node = NodeView { id, site, draining: false, reachable: true, since, disk_free: None };
-        self.view.nodes.push(node);
+        let site = site_name(site);
+        self.view.nodes.push(NodeView {
+            id,
+            site: site.clone(),
+            draining: false,
+            stopping: false,
+            reachable: true,
+            since: Duration::ZERO,
+            disk_free: Some(1 << 40),
+        });
         self.view.stores.push(StoreView {
             id: GroupId(id.0),
+            site,
             home: id,
             replicas: BTreeSet::from([id]),
             wanted: 1 + (id.0 % 5) as u8,
@@ -60,10 +73,20 @@ impl ModelCluster {
         });
     }
 
-    fn apply_event(&mut self, event: &Event) {
+    pub(super) fn apply_event(&mut self, event: &Event) {
         let at = |number: usize, length: usize| (length > 0).then(|| number % length.max(1));
         let length = self.view.nodes.len();
         match event {
+            Event::Stop(n) => {
+                let Some(n) = at(*n, length) else { return };
+                self.view.nodes[n].stopping = true;
+                self.round();
+                self.view.nodes[n].stopping = false;
+                self.apply_event(&Event::Kill(n));
+            }
+            Event::Declare(site, independent) => {
+                self.view.branches.insert(site_name(*site), *independent);
+            }
             Event::Kill(n) | Event::Revive(n) => {
                 let reachable = matches!(event, Event::Revive(_));
                 if let Some(node) = at(*n, length).and_then(|n| self.view.nodes.get_mut(n))
@@ -179,7 +202,7 @@ impl ModelCluster {
     }
 
     /// Runs until nothing is left to do. Returns `false` if placement does not converge.
-    fn converges(&mut self) -> bool {
+    pub(super) fn converges(&mut self) -> bool {
         let mut quiet = 0;
         for _ in 0..MAX_ROUNDS {
             quiet = if self.round() { 0 } else { quiet + 1 };
@@ -260,6 +283,8 @@ fn apply_step(view: &ClusterView, mut group: GroupView, step: MemberStep) -> Gro
 fn events() -> impl Strategy<Value = Vec<Event>> {
     let event = prop_oneof![
         6 => (0usize..12).prop_map(Event::Kill),
+        3 => (0usize..12).prop_map(Event::Stop),
+        1 => (0u8..4, any::<bool>()).prop_map(|(site, independent)| Event::Declare(site, independent)),
         5 => (0usize..12).prop_map(Event::Revive),
         1 => (0usize..12).prop_map(Event::Drain),
         1 => (0usize..12).prop_map(Event::Remove),
@@ -270,17 +295,30 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
     prop::collection::vec(event, 0..40)
 }
 
+/// Checks that headquarters, when it is cut off, tolerates as many failures as it would alone.
+fn check_headquarters_quorum(view: &ClusterView, site: &str, group: &GroupView) {
+    let local =
+        |ids: &BTreeSet<NodeId>| ids.iter().filter(|id| view.site(**id) == Some(site)).count();
+    let alone = ((local(&group.voters) + local(&group.learners)).min(MAX_VOTERS) - 1) / 2;
+    let tolerated = local(&group.voters).checked_sub(group.voters.len() / 2 + 1);
+    assert_eq!(tolerated, Some(alone), "{group:?} in {view:?}");
+}
+
 /// Checks the invariants of a converged cluster in which all nodes are reachable.
 fn check_converged(view: &ClusterView) {
     let active = view.nodes.iter().filter(|node| !node.draining).count();
-    let odd = |n: usize| if n.is_multiple_of(2) { n.saturating_sub(1) } else { n };
-    assert!(view.domain.voters.len() >= odd(active.min(MAX_VOTERS)).min(3).min(active), "{view:?}");
     assert!(!view.domain.voters.len().is_multiple_of(2));
     let members = &view.domain.voters | &view.domain.learners;
     assert_eq!(members, view.nodes.iter().map(|node| node.id).collect());
     let sites: BTreeSet<&str> = view.nodes.iter().map(|node| node.site.as_str()).collect();
     let none_draining = view.nodes.iter().all(|node| !node.draining);
-    if sites.len() >= 3 && none_draining {
+    if let Some(site) = view.headquarters().filter(|_| none_draining) {
+        check_headquarters_quorum(view, site, &view.domain);
+        for store in view.stores.iter().filter(|store| store.site == site) {
+            check_headquarters_quorum(view, site, store.group.as_ref().unwrap());
+        }
+    } else if none_draining {
+        assert!(view.domain.voters.len() >= 3, "{view:?}");
         for site in &sites {
             let here = view.domain.voters.iter().filter(|id| view.site(**id) == Some(site)).count();
             assert!(here <= view.domain.voters.len() / 2, "{site} has a majority: {view:?}");
@@ -295,6 +333,8 @@ fn check_converged(view: &ClusterView) {
         let draining = |id: &NodeId| view.node(*id).is_some_and(|node| node.draining);
         assert!(!store.replicas.iter().any(draining), "emptied: {store:?}");
         let home = view.site(store.home);
+        let has_site = view.nodes.iter().any(|node| node.site == store.site && !node.draining);
+        assert!(!has_site || home == Some(&store.site), "it has not returned: {store:?}");
         let off_site = store.replicas.iter().any(|id| view.site(*id) != home);
         let more = view.nodes.iter().any(|node| {
             Some(node.site.as_str()) == home && !node.draining && !store.replicas.contains(&node.id)

@@ -167,6 +167,12 @@ pub struct ClusterLink {
 pub struct ClusterStore {
     /// The store ID.
     pub id: u64,
+    /// The site to which the store belongs, and to which it returns after an outage.
+    #[serde(default)]
+    pub site: String,
+    /// Whether that site must work without its WAN link; null if it is not a branch.
+    #[serde(default)]
+    pub independent: Option<bool>,
     /// The preferred leader.
     pub home: u64,
     /// The leader; null while there is none.
@@ -466,6 +472,21 @@ pub enum ClusterOrder {
     /// Declares that a single node, or all nodes, were restored from a snapshot or a VM backup. All
     /// clients then synchronise from the beginning.
     Restored,
+    /// Assigns a store to a site, to which its replicas and its home node then move.
+    SetStoreSite {
+        /// The store.
+        store: u64,
+        /// The site.
+        site: String,
+    },
+    /// Declares whether a site is a branch, and sets the replicas of its stores accordingly.
+    SetBranch {
+        /// The site.
+        site: String,
+        /// Whether the branch must work without its WAN link; null if the site is not a branch.
+        #[serde(default)]
+        independent: Option<bool>,
+    },
 }
 
 impl fmt::Display for ClusterOrder {
@@ -501,6 +522,14 @@ impl fmt::Display for ClusterOrder {
             }
             Self::DiscardDiverged { id } => write!(f, "discard the diverged replica {id}"),
             Self::Restored => write!(f, "renew all synchronisation states after a restore"),
+            Self::SetStoreSite { store, site } => {
+                write!(f, "assign store {store} to the site {site}")
+            }
+            Self::SetBranch { site, independent } => match independent {
+                Some(true) => write!(f, "make the site {site} an independent branch"),
+                Some(false) => write!(f, "make the site {site} a dependent branch"),
+                None => write!(f, "stop treating the site {site} as a branch"),
+            },
             Self::Drain { node } => write!(f, "drain node {node}"),
             Self::Activate { node } => write!(f, "reactivate node {node}"),
             Self::SetReplicas { store, replicas } => {
@@ -547,6 +576,10 @@ pub struct InviteInput {
     /// `cluster.invite_minutes`.
     #[serde(default)]
     pub minutes: Option<u32>,
+    /// For a node at a branch: whether the branch must work without its WAN link. The replicas of
+    /// the site's stores are set accordingly.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub independent: Option<bool>,
 }
 
 /// The approval of a node that is waiting to join.

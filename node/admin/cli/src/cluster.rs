@@ -1,8 +1,8 @@
 //! `posthouse cluster`: commands for the nodes of the cluster.
 
 use anyhow::Result;
-use clap::Subcommand;
-use posthouse_api_types::ClusterOrder;
+use clap::{Subcommand, ValueEnum, builder::BoolishValueParser};
+use posthouse_api_types::{ClusterOrder, InviteInput};
 use posthouse_net::percent;
 use serde_json::Value;
 
@@ -10,6 +10,17 @@ use super::{
     CliSession, cluster_diverged, cluster_invites, cluster_operation::ConfirmOptions,
     cluster_status, units,
 };
+
+/// Whether a site is a branch, and of which kind.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub enum BranchKind {
+    /// A branch that must work without its WAN link.
+    Independent,
+    /// A branch whose mailboxes may depend on the WAN link, and fail over to other sites.
+    Dependent,
+    /// Not a branch.
+    None,
+}
 
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
@@ -25,6 +36,7 @@ Examples:
   posthouse cluster invite                            for any node, valid for cluster.invite_minutes
   posthouse cluster invite --host n2.example.test     only for a node with this host name
   posthouse cluster invite --minutes 1d               valid for one day
+  posthouse cluster invite --independent yes          for a branch that must work without its WAN link
   posthouse cluster invite --client-host-name mail.example.test
                                                       also set the name by which clients reach the cluster
 Then, on the new node:
@@ -39,6 +51,9 @@ Then, on the new node:
         /// Set the host name by which clients reach the cluster (the setting clients.host_name).
         #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
         client_host_name: Option<String>,
+        /// For a node at a branch: must the branch work without its WAN link?
+        #[arg(long, value_name = "yes|no", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+        independent: Option<bool>,
     },
     /// List invites and their state.
     Invites,
@@ -110,6 +125,16 @@ Then, on the new node:
         #[command(flatten)]
         confirm: ConfirmOptions,
     },
+    /// Declare whether a site is a branch, and whether it must work without its WAN link.
+    #[command(after_help = "Example:\n  posthouse cluster set-branch hamburg independent")]
+    SetBranch {
+        /// Name of the site.
+        site: String,
+        /// The kind of branch.
+        kind: BranchKind,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
     /// Rotate the CA that issues node certificates, without downtime.
     #[command(after_help = "\
 Examples:
@@ -165,8 +190,9 @@ Example, with two nodes of which the first is lost:
 pub(super) async fn cluster(session: &CliSession, command: ClusterCommand) -> Result<()> {
     match command {
         ClusterCommand::Status => status(session).await,
-        ClusterCommand::Invite { host, minutes, client_host_name } => {
-            cluster_invites::create(session, host, minutes, client_host_name).await
+        ClusterCommand::Invite { host, minutes, client_host_name, independent } => {
+            let input = InviteInput { host, minutes, independent };
+            cluster_invites::create(session, input, client_host_name).await
         }
         ClusterCommand::Invites => cluster_invites::list(session).await,
         ClusterCommand::Admit { host, yes } => {
@@ -213,6 +239,17 @@ async fn run_operation(session: &CliSession, command: ClusterCommand) -> Result<
             let done = format!("Node {node} was assigned to the site {site}.");
             let operation = ClusterOrder::SetSite { node: session.node_id(&node).await?, site };
             session.run_operation(operation, confirm, &done).await
+        }
+        ClusterCommand::SetBranch { site, kind, confirm } => {
+            let independent = match kind {
+                BranchKind::Independent => Some(true),
+                BranchKind::Dependent => Some(false),
+                BranchKind::None => None,
+            };
+            let done = format!("The site {site} was changed.");
+            session
+                .run_operation(ClusterOrder::SetBranch { site, independent }, confirm, &done)
+                .await
         }
         ClusterCommand::RotateCa { finish, confirm } => {
             let done = if finish {

@@ -27,8 +27,7 @@ pub(super) async fn list(session: &CliSession) -> Result<()> {
 
 pub(super) async fn create(
     session: &CliSession,
-    host: String,
-    minutes: Option<u32>,
+    input: InviteInput,
     client_host_name: Option<String>,
 ) -> Result<()> {
     // The name is set first, so that an invalid one does not leave an unused invite behind.
@@ -36,8 +35,7 @@ pub(super) async fn create(
         let input = SettingInput { value: json!(name) };
         session.put(&format!("settings/{CLIENT_HOST_NAME}"), &input).await?;
     }
-    let invite =
-        session.post_as::<NewInvite>("cluster/invites", &InviteInput { host, minutes }).await?;
+    let invite = session.post_as::<NewInvite>("cluster/invites", &input).await?;
     if session.json {
         return session.print_object(&invite.json);
     }

@@ -48,7 +48,7 @@ pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
 
 /// Renders the table of stores.
 pub(super) fn stores(status: &ClusterStatus) -> Vec<String> {
-    let heading = ["STORE", "HOME", "LEADER", "REPLICAS", "MAILBOXES", "SIZE", "QUORUM"];
+    let heading = ["STORE", "HOME", "LEADER", "REPLICAS", "MAILBOXES", "SIZE", "QUORUM", "SITE"];
     let mut rows = vec![to_strings(&heading)];
     rows.extend(status.stores.iter().map(store_row));
     table(&rows)
@@ -231,6 +231,11 @@ fn store_row(store: &ClusterStore) -> Vec<String> {
         store.mailboxes.to_string(),
         format_size(store.bytes),
         majority.to_owned(),
+        match store.independent {
+            Some(true) => format!("{} (independent branch)", store.site),
+            Some(false) => format!("{} (dependent branch)", store.site),
+            None => store.site.clone(),
+        },
     ]
 }
 

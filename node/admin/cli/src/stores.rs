@@ -88,6 +88,16 @@ Examples:
         #[command(flatten)]
         confirm: ConfirmOptions,
     },
+    /// Assign a store to a site. Its replicas and its home node move there while it remains online.
+    #[command(after_help = "Example:\n  posthouse store set-site 4 hamburg")]
+    SetSite {
+        /// Number of the store.
+        store: u64,
+        /// Name of the site.
+        site: String,
+        #[command(flatten)]
+        confirm: ConfirmOptions,
+    },
     /// Transfer the leadership of a store to another node. Leadership later returns to the store's
     /// home node if that node is healthy.
     #[command(after_help = "Example:\n  posthouse store transfer 2 n1")]
@@ -141,6 +151,12 @@ pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result
             session
                 .run_operation(ClusterOrder::SetReplicas { store, replicas }, confirm, &done)
                 .await
+        }
+        StoreCommand::SetSite { store, site, confirm } => {
+            let done = format!(
+                "Store {store} was assigned to the site {site}; `posthouse store list` shows the progress."
+            );
+            session.run_operation(ClusterOrder::SetStoreSite { store, site }, confirm, &done).await
         }
         StoreCommand::Transfer { store, node, confirm } => {
             let operation = ClusterOrder::Transfer { store, node: session.node_id(&node).await? };

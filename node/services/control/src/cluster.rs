@@ -5,6 +5,7 @@
 mod antivirus;
 mod api;
 mod archive;
+mod branches;
 mod ca;
 mod connections;
 mod controller;
@@ -14,6 +15,7 @@ mod expiry;
 mod failed_entries;
 mod floating_address;
 mod group_state;
+mod handover;
 mod join_approval;
 mod join_handler;
 mod leave;
@@ -69,6 +71,7 @@ use crate::{
 };
 use status::NodeStatus;
 
+pub use branches::save_branch_answer;
 pub use ca::CA_SECRET as CLUSTER_CA_SECRET;
 pub use ca::renew_at_startup;
 pub use leave::REMOVED_MESSAGE;
@@ -103,6 +106,8 @@ pub struct Cluster {
     pending_ca: Mutex<Option<Zeroizing<Vec<u8>>>>,
     /// Whether an administrator has asked this node to leave the cluster.
     leaving: AtomicBool,
+    /// Whether this node is shutting down, and wants other nodes to take over its votes.
+    stopping: AtomicBool,
     started: Timestamp,
     /// The last status of each other node.
     peer_statuses: Mutex<BTreeMap<u64, CachedStatus>>,
@@ -144,6 +149,7 @@ impl Cluster {
             identity: Mutex::new(open.identity.clone()),
             pending_ca: Mutex::default(),
             leaving: AtomicBool::new(false),
+            stopping: AtomicBool::new(false),
             started: open.parts.env.clock.now(),
             peer_statuses: Mutex::default(),
             replica_health: Mutex::default(),

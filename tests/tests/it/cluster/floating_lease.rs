@@ -19,6 +19,8 @@ use posthouse_tests::{
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use super::placement::{deliver, wait_for_domain_voters, wait_for_store};
+
 const ADDRESS: &str = "192.0.2.10";
 const OTHER_ADDRESS: &str = "192.0.2.11";
 /// An address for which a host outside the cluster responds.
@@ -167,6 +169,56 @@ fn address_moves_on_request_on_shutdown_and_after_a_crash() -> Result<()> {
         ensure!(fixture.subnet.lock().holders(ADDRESS).is_empty());
         Ok(())
     })
+}
+
+/// Stops one of two nodes, and checks that the other has every vote and the address when it is gone.
+fn stop_one_of_two(fixture: &mut Fixture, stopped: usize) -> Result<()> {
+    let other = 3 - stopped;
+    fixture.cluster.stop(stopped)?;
+    let status = fixture.cluster.status(other)?;
+    ensure!(status["domain_group"]["voters"] == json!([other]), "{status:#}");
+    for store in status["stores"].as_array().context("no stores")? {
+        ensure!(store["leader"] == other && !store["replicas"][1].is_null(), "{store:#}");
+    }
+    fixture.node().json(["setting", "set", "ldap.time_limit_seconds", &format!("4{other}")])?;
+    ensure!(fixture.holder(ADDRESS)? == other);
+    ensure!(fixture.subnet.lock().gaps == 0, "a planned move must leave no gap");
+    Ok(())
+}
+
+#[test]
+fn one_of_two_nodes_hands_everything_over_when_it_stops() -> Result<()> {
+    let mut fixture = Fixture::start(2)?;
+    fixture.node().json(["floating-address", "set", ADDRESS])?;
+    fixture.holder(ADDRESS)?;
+    fixture.cluster.move_mailbox("anna", 1)?;
+    deliver(&fixture.cluster, 1, "anna", "both")?;
+
+    // A rolling update stops the second node before the first has its votes back.
+    stop_one_of_two(&mut fixture, 1)?;
+    deliver(&fixture.cluster, 2, "anna", "second")?;
+    fixture.cluster.wait_for_inbox(2, "anna", &["both", "second"])?;
+    fixture.cluster.restart(1)?;
+    fixture.cluster.wait_until_healthy()?;
+    fixture.holder(ADDRESS)?;
+    stop_one_of_two(&mut fixture, 2)?;
+    deliver(&fixture.cluster, 1, "anna", "first")?;
+    let all = ["both", "second", "first"];
+    fixture.cluster.wait_for_inbox(1, "anna", &all)?;
+
+    // The node that stopped first lacks mail, so it waits for the other.
+    let cluster = &mut fixture.cluster;
+    cluster.stop(1)?;
+    cluster.restart(2)?;
+    let status = cluster.status(2)?;
+    ensure!(status["settings_writable"] == false && status["stores"][0]["quorum"] == false);
+    cluster.restart(1)?;
+    cluster.wait_for_inbox(2, "anna", &all)?;
+    wait_for_domain_voters(cluster, json!([1]))?;
+    for store in [1, 2] {
+        wait_for_store(cluster, store, json!({ "voters": [store], "complete": [1, 2] }))?;
+    }
+    Ok(())
 }
 
 #[test]

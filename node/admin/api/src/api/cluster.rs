@@ -119,7 +119,10 @@ async fn create_invite(
         return Err(Problem::invalid("minutes", text));
     }
     let required_host = (!host.is_empty()).then(|| host.clone());
-    let invite = context.cluster.invite(caller.actor.clone(), required_host, lifetime).await?;
+    let invite = context
+        .cluster
+        .invite(caller.actor.clone(), required_host, lifetime, input.independent)
+        .await?;
     let whom = if host.is_empty() { "any node".to_owned() } else { host };
     audit(&context, &caller, format!("created the invite {} for {whom}", invite.id)).await;
     Ok((StatusCode::CREATED, Json(invite)))
@@ -183,14 +186,24 @@ async fn give_order(
     Ok(Json(outcome))
 }
 
+fn site_name(site: &str) -> Result<String, Problem> {
+    let site = validate::line("site", site.trim())?;
+    if site.is_empty() {
+        return Err(Problem::invalid("site", "a site name is required"));
+    }
+    Ok(site)
+}
+
 fn validate(context: &HttpContext, order: ClusterOrder) -> Result<ClusterOrder, Problem> {
     match order {
         ClusterOrder::SetSite { node, site } => {
-            let site = validate::line("site", site.trim())?;
-            if site.is_empty() {
-                return Err(Problem::invalid("site", "a site name is required"));
-            }
-            Ok(ClusterOrder::SetSite { node, site })
+            Ok(ClusterOrder::SetSite { node, site: site_name(&site)? })
+        }
+        ClusterOrder::SetStoreSite { store, site } => {
+            Ok(ClusterOrder::SetStoreSite { store, site: site_name(&site)? })
+        }
+        ClusterOrder::SetBranch { site, independent } => {
+            Ok(ClusterOrder::SetBranch { site: site_name(&site)?, independent })
         }
         ClusterOrder::MoveMailbox { account, .. }
             if context.directory.account(AccountId(account)).is_none() =>

@@ -43,6 +43,8 @@ fn two_nodes() -> ClusterStatus {
         matrix: vec![link(1, 2, true, Some(420)), link(2, 1, false, None)],
         stores: vec![ClusterStore {
             id: 1,
+            site: "north".into(),
+            independent: Some(true),
             home: 1,
             leader: Some(1),
             wanted: 2,
@@ -83,6 +85,7 @@ fn status_shows_leaders_lag_and_connectivity() {
         "2 h",
         "1, 2 [learner, 40 %, 12 behind, 3 bodies missing] (target: 2)",
         "1.5 KiB",
+        "north (independent branch)",
         "0.4 ms",
         "DOWN",
         "1 (n1.example.test): nothing is lost",

@@ -12,7 +12,7 @@ use posthouse_cluster::{env::BoxFuture, join::InviteCode, network::Network};
 use posthouse_directory::{Actor, Change, ChangeError, Invite, key};
 use uuid::Uuid;
 
-use super::{Cluster, requests::NodeRequest};
+use super::{Cluster, branches, requests::NodeRequest};
 use crate::interface::{ClusterControl, ClusterError, ClusterResult, PeerHealth};
 
 /// The number of nodes whose addresses are included in an invite code, so that at least one is
@@ -44,7 +44,11 @@ impl Cluster {
         actor: Actor,
         host: Option<String>,
         lifetime: Duration,
+        independent: Option<bool>,
     ) -> Result<NewInvite, ClusterError> {
+        if independent.is_some() {
+            self.require_site_level().map_err(ClusterError::Refused)?;
+        }
         let authorities =
             self.cluster_cas().map_err(|error| ClusterError::Unavailable(format!("{error:#}")))?;
         let random = &self.parts.env.random;
@@ -74,11 +78,11 @@ impl Cluster {
             used: None,
             revoked: false,
         };
-        self.parts
-            .directory
-            .change(actor, Change::PutInvite(invite))
-            .await
-            .map_err(to_cluster_error)?;
+        let mut change = Change::PutInvite(invite);
+        if let Some(independent) = independent {
+            change = Change::All(vec![change, branches::invite_answer(id, independent, expires)]);
+        }
+        self.parts.directory.change(actor, change).await.map_err(to_cluster_error)?;
         let id = Uuid::from_bytes(id);
         Ok(NewInvite { id, code: code.to_string(), expires: expires.0, addresses })
     }
@@ -225,9 +229,10 @@ impl ClusterControl for ClusterApi {
         actor: Actor,
         host: Option<String>,
         lifetime: Duration,
+        independent: Option<bool>,
     ) -> ClusterResult<NewInvite> {
         let cluster = self.0.clone();
-        Box::pin(async move { cluster.create_invite(actor, host, lifetime).await })
+        Box::pin(async move { cluster.create_invite(actor, host, lifetime, independent).await })
     }
 
     fn invites(&self) -> ClusterResult<Vec<InviteView>> {
@@ -279,6 +284,6 @@ impl Cluster {
     /// Creates an invite for the node that replaces a failed node.
     pub(super) async fn replacement_invite(&self, actor: Actor) -> Result<NewInvite, ClusterError> {
         let minutes = self.parts.directory.integer(key::CLUSTER_INVITE_MINUTES);
-        self.create_invite(actor, None, Duration::from_secs(minutes * 60)).await
+        self.create_invite(actor, None, Duration::from_secs(minutes * 60), None).await
     }
 }

@@ -12,7 +12,7 @@ use posthouse_cluster::{
     },
 };
 use posthouse_directory::{
-    Actor, Change, Directory, MembershipState, NodeInfo, StoreId, StoreInfo, key,
+    Actor, Branch, Change, Directory, MembershipState, NodeInfo, StoreId, StoreInfo, key,
 };
 use posthouse_jobs::{fail_run, finish_run};
 
@@ -122,10 +122,12 @@ impl Cluster {
         let directory = &self.parts.directory;
         let nodes = directory.nodes().into_iter().filter(NodeInfo::is_member);
         let stores = directory.stores().into_iter();
+        let branches = directory.get_all::<Branch>().into_iter();
         ClusterView {
             nodes: nodes.map(|node| self.placement_node(&node, statuses)).collect(),
             domain: group_view(GroupId::DOMAIN, statuses),
             stores: stores.map(|info| placement_store(info, directory, statuses)).collect(),
+            branches: branches.map(|(site, branch)| (site, branch.independent)).collect(),
             rules: self.placement_rules(),
         }
     }
@@ -143,6 +145,7 @@ impl Cluster {
             id: NodeId(node.id),
             site: node.site.clone(),
             draining: node.state == MembershipState::Draining,
+            stopping: statuses.get(&node.id).is_some_and(|status| status.stopping),
             reachable: me || peer.as_ref().is_some_and(|peer| peer.reachable),
             since: peer.map_or(now, |peer| now.saturating_sub(peer.since)),
             disk_free: statuses.get(&node.id).map(|status| status.disk_free),
@@ -162,6 +165,7 @@ fn placement_store(info: StoreInfo, directory: &Directory, statuses: &NodeStatus
     };
     StoreView {
         id,
+        site: directory.assigned_store_site(info.id).unwrap_or_default(),
         home: NodeId(info.home),
         replicas: info.replicas.into_iter().map(NodeId).collect(),
         wanted: info.wanted,

@@ -53,6 +53,7 @@ impl Cluster {
         self.check_approval(&invite, &request, from).await?;
         let own = directory.nodes().into_iter().find(|node| node.id == self.parts.node);
         let site = request.site.clone().or(own.map(|own| own.site)).unwrap_or_default();
+        let branch = self.invited_branch(&invite, &site).await?;
         let info = JoinInfo {
             invite,
             key: public_key_hash(&request.public_key).to_vec(),
@@ -63,7 +64,12 @@ impl Cluster {
             level: request.level,
         };
         let actor = Actor::System(format!("join of {}", request.host));
-        let outcome = directory.change_with_outcome(actor, Change::Join(Box::new(info))).await;
+        let join = Change::Join(Box::new(info));
+        let change = match branch {
+            Some(branch) => Change::All(vec![join, branch]),
+            None => join,
+        };
+        let outcome = directory.change_with_outcome(actor, change).await;
         let joined = match outcome.map(|outcome| outcome.joined) {
             Ok(Some(joined)) => joined,
             Err(ChangeError::Refused(ChangeRefusedError::KeyTaken(node))) => {

@@ -3,7 +3,8 @@
 use posthouse_api_types::{ClusterOrder, ClusterPlan, NewInvite};
 use posthouse_cluster::{GroupId, NodeId, placement};
 use posthouse_directory::{
-    AccountId, Actor, Change, MailboxMove, MembershipState, MoveState, NodeInfo, StoreId, StoreInfo,
+    AccountId, Actor, Branch, Change, MailboxMove, MembershipState, MoveState, NodeInfo, StoreId,
+    StoreInfo, StoreSite,
 };
 use uuid::Uuid;
 
@@ -39,6 +40,12 @@ impl Cluster {
             }
             ClusterOrder::SetSite { node, site } => {
                 self.plan_site_change(*node, site, &mut plan)?
+            }
+            ClusterOrder::SetStoreSite { store, site } => {
+                self.plan_store_site(*store, site, &mut plan).await?
+            }
+            ClusterOrder::SetBranch { site, independent } => {
+                self.plan_branch(site, *independent, &mut plan).await
             }
             ClusterOrder::RotateAuthority { finish } => self.plan_rotation(*finish, &mut plan)?,
             ClusterOrder::Promote { store, node } => {
@@ -94,6 +101,12 @@ impl Cluster {
             plan.refuses.push("the site name must not be empty".into());
         }
         plan.steps.push(format!("node {node} ({}) is assigned to site {site}", info.host));
+        let directory = &self.parts.directory;
+        for store in directory.stores().iter().filter(|store| store.home == node) {
+            if directory.assigned_store_site(store.id).as_ref() == Some(&info.site) {
+                plan.steps.push(format!("store {} follows its home node there", store.id.0));
+            }
+        }
         plan.steps.push(
             "replicas and voters are rebalanced over the next few minutes where that improves \
              their distribution"
@@ -163,6 +176,13 @@ impl Cluster {
                 return self.replacement_invite(actor).await.map(Some);
             }
             ClusterOrder::SetSite { node, site } => Change::SetSite { node, site },
+            ClusterOrder::SetStoreSite { store, site } => {
+                Change::put(StoreId(store), &StoreSite { site })
+            }
+            ClusterOrder::SetBranch { site, independent } => {
+                let branch = independent.map(|independent| Branch { independent });
+                Change::put_or_remove(site, branch.as_ref())
+            }
             ClusterOrder::RotateAuthority { finish } => {
                 let done = match finish {
                     false => self.begin_rotation(actor).await,
@@ -299,7 +319,7 @@ impl Cluster {
         found.ok_or_else(|| ClusterError::NotFound(format!("node {node}")))
     }
 
-    fn store_info(&self, store: u64) -> Result<StoreInfo, ClusterError> {
+    pub(super) fn store_info(&self, store: u64) -> Result<StoreInfo, ClusterError> {
         let found = self.parts.directory.stores().into_iter().find(|info| info.id.0 == store);
         found.ok_or_else(|| ClusterError::NotFound(format!("store {store}")))
     }

@@ -17,7 +17,19 @@ const BACKOFF: Backoff = Backoff::Schedule(&[Duration::from_secs(3)]);
 /// Keeps this node's directory entry up to date until the future is dropped.
 pub(super) async fn run(cluster: Arc<Cluster>) {
     let mut job = Job::every(CHECK_INTERVAL, &cluster.parts.env).start_immediately();
+    let mut answer = cluster.load_branch_answer().await.unwrap_or_else(|error| {
+        tracing::warn!(target: "warning",
+            "{error:#}; declare the branch with `posthouse cluster set-branch`");
+        None
+    });
     while job.next_run().await {
+        if let Some(branch) = answer {
+            match cluster.declare_own_branch(branch).await {
+                Ok(true) => answer = None,
+                Ok(false) => {}
+                Err(error) => fail_run(error),
+            }
+        }
         if let Err(error) = cluster.register().await {
             tracing::debug!(target: "debug", %error,
                 "cannot register this node in the configuration database yet");

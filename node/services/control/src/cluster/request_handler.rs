@@ -78,6 +78,10 @@ impl RequestHandler for NodeRequestHandler {
                 NodeRequest::Diverged { id, action } => {
                     message_tracking::encode_response(&cluster.act_on_local_copy(id, action).await?)
                 }
+                NodeRequest::Stopping => {
+                    cluster.poll_status(from.0).await;
+                    Ok(Bytes::new())
+                }
                 NodeRequest::MailRuleUse => {
                     message_tracking::encode_response(&cluster.local_rule_use().await)
                 }

@@ -82,6 +82,8 @@ pub(super) enum NodeRequest {
     Jobs,
     /// Acts on a diverged replica that the node keeps.
     Diverged { id: String, action: super::diverged::DivergedAction },
+    /// Makes the node poll the status of the sender, which has begun to stop.
+    Stopping,
 }
 
 impl Cluster {

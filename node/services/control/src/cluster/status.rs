@@ -1,6 +1,10 @@
 //! The status that each node reports about itself, and the polling of all nodes.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use futures_util::future::join_all;
 use posthouse_cluster::{
@@ -35,6 +39,8 @@ pub(super) struct NodeStatus {
     pub(super) level: u32,
     /// The time at which the node started.
     pub(super) started: Timestamp,
+    /// Whether the node is shutting down, and wants other nodes to take over its votes.
+    pub(super) stopping: bool,
     /// The current time on the node's clock.
     pub(super) now: Timestamp,
     /// The number of days until the node's certificate expires.
@@ -189,6 +195,7 @@ impl Cluster {
             version: crate::VERSION.to_owned(),
             level: self.config.level(),
             started: self.started,
+            stopping: self.stopping.load(Ordering::SeqCst),
             now,
             certificate_days,
             authority,
@@ -259,7 +266,7 @@ impl Cluster {
         }
     }
 
-    async fn poll_status(&self, node: u64) {
+    pub(super) async fn poll_status(&self, node: u64) {
         let response = self.send_request(node, &NodeRequest::Status).await;
         let status = response.ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let at = self.parts.env.clock.monotonic();

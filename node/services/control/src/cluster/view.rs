@@ -11,7 +11,7 @@ use posthouse_cluster::{
     placement::{self, ClusterView, PlacementRules},
 };
 use posthouse_datadir::nearly_full;
-use posthouse_directory::{MembershipState, NodeInfo, StoreInfo};
+use posthouse_directory::{Branch, MembershipState, NodeInfo, StoreInfo};
 
 use super::{
     Cluster, failed_entries,
@@ -157,8 +157,12 @@ impl Cluster {
         let main = leading.and_then(|node| replica_status(info.id.0, node.0, statuses));
         let main = main
             .or_else(|| nodes.iter().find_map(|node| replica_status(info.id.0, *node, statuses)));
+        let site = self.parts.directory.assigned_store_site(info.id).unwrap_or_default();
+        let branch = self.parts.directory.get::<Branch>(site.clone()).ok().flatten();
         ClusterStore {
             id: info.id.0,
+            site,
+            independent: branch.map(|branch| branch.independent),
             home: info.home,
             leader: leading.map(|node| node.0),
             wanted: u32::from(info.wanted),

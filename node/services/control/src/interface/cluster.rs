@@ -111,12 +111,14 @@ pub trait ClusterControl: Send + Sync {
     }
 
     /// Creates an invite for one node. If `host` is given, only a node with that name may use it.
-    /// `lifetime` is limited to [`NewInvite::MAX_LIFETIME`].
+    /// `lifetime` is limited to [`NewInvite::MAX_LIFETIME`]. If `independent` is given, the node's
+    /// site becomes a branch that must, or need not, work without its WAN link.
     fn invite(
         &self,
         actor: Actor,
         host: Option<String>,
         lifetime: Duration,
+        independent: Option<bool>,
     ) -> ClusterResult<NewInvite>;
 
     /// Returns the invites, newest first, including those used or expired in the last few days.
@@ -174,7 +176,13 @@ impl ClusterControl for NoCluster {
         }))
     }
 
-    fn invite(&self, _: Actor, _: Option<String>, lifetime: Duration) -> ClusterResult<NewInvite> {
+    fn invite(
+        &self,
+        _: Actor,
+        _: Option<String>,
+        lifetime: Duration,
+        _: Option<bool>,
+    ) -> ClusterResult<NewInvite> {
         ready(Ok(NewInvite {
             id: new_id(),
             code: "TEST".to_owned(),

@@ -124,6 +124,8 @@ export interface SetupJoin {
   host: string;
   /** Empty: the site of the node that answers. */
   site: string;
+  /** Whether the site must work without its WAN link; null if it is not a branch. */
+  independent: boolean | null;
   /** host:port where other nodes reach this one; empty: found out. */
   links: string[];
 }

@@ -92,7 +92,7 @@ fn two_sites() -> TestCluster {
 fn check_placement(status: &Value) -> Result<u64> {
     let voters = list(&status["domain_group"], "voters")?;
     let of_berlin = voters.iter().filter(|node| is_in(&BERLIN, node)).count();
-    ensure!((voters.len(), of_berlin) == (5, 3), "voters: {voters:?}");
+    ensure!((voters.len(), of_berlin) == (3, 3), "voters: {voters:?}");
     let mut hamburg_store = None;
     for store in list(status, "stores")? {
         let site = if is_in(&BERLIN, &store["home"]) { BERLIN } else { HAMBURG };

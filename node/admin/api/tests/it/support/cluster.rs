@@ -53,8 +53,9 @@ impl ClusterControl for FakeCluster {
         actor: Actor,
         host: Option<String>,
         lifetime: Duration,
+        independent: Option<bool>,
     ) -> ClusterResult<NewInvite> {
-        self.snapshot().invite(actor, host, lifetime)
+        self.snapshot().invite(actor, host, lifetime, independent)
     }
 
     fn invites(&self) -> ClusterResult<Vec<InviteView>> {

@@ -46,6 +46,8 @@ fn replica(node: u64) -> ClusterReplica {
 fn store(id: u64) -> ClusterStore {
     ClusterStore {
         id,
+        site: "main".to_owned(),
+        independent: None,
         home: id,
         leader: Some(if id == 3 { 1 } else { id }),
         wanted: 3,

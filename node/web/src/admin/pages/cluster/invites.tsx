@@ -10,6 +10,7 @@ import { Confirm, Empty, fieldError, Loaded, ProblemAlert } from "../../../share
 import { Listing } from "../../../shared/parts/listing";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
+import { BranchChoice } from "../../parts/branch-choice";
 import { useSettings } from "../../settings/setting";
 import { LIVE } from "./cluster";
 
@@ -38,13 +39,14 @@ export function InviteDialog({ close }: { close: () => void }) {
   const [host, setHost] = useState("");
   const [minutes, setMinutes] = useState("60");
   const [clientHost, setClientHost] = useState("");
+  const [independent, setIndependent] = useState<boolean | null>(null);
   const lacksClientHost = useSettings().data?.some((setting) => setting.name === CLIENT_HOST_NAME && setting.value === "");
   const make = useMutation({
     mutationFn: async () => {
       // The name is set first, so that an invalid one does not leave an unused invitation behind.
       const value = clientHost.trim();
       if (value) await api("put", "/settings/{name}", { at: { name: CLIENT_HOST_NAME }, body: { value } });
-      return api("post", "/cluster/invites", { body: { host: host.trim(), minutes: Number(minutes) } });
+      return api("post", "/cluster/invites", { body: { host: host.trim(), minutes: Number(minutes), independent: independent ?? undefined } });
     },
     onSuccess: () => queries.invalidateQueries(),
   });
@@ -69,6 +71,7 @@ export function InviteDialog({ close }: { close: () => void }) {
               <TextInput label={t("Client host name")} description={t("Enter a name that reaches the cluster as a whole, and create it in DNS. If it is empty, each node gives clients its own host name, and they cannot fail over.")} placeholder="mail.example.com" value={clientHost}
                 onChange={(e) => setClientHost(e.currentTarget.value)} error={fieldError(make.error, "value")} autoCapitalize="none" spellCheck={false} />
             )}
+            <BranchChoice value={independent} onChange={setIndependent} />
             <Select label={t("Valid for")} data={LIFETIMES} value={minutes} allowDeselect={false} onChange={(value) => setMinutes(value ?? "60")} />
             <ProblemAlert error={make.error} />
             <Group justify="flex-end">

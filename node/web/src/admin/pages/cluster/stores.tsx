@@ -9,6 +9,7 @@ import { Empty } from "../../../shared/parts/feedback";
 import { type Order, OrderDialog } from "../../parts/order";
 import { useRights } from "../../../shared/session";
 import { type Cluster, nodeName } from "./cluster";
+import { StoreSite } from "./store-site";
 import { Sortable } from "../../parts/sortable";
 
 type Store = Schemas["ClusterStore"];
@@ -23,6 +24,7 @@ export function Stores({ cluster }: { cluster: Cluster }) {
       <Sortable label={t("Stores")} rows={cluster.stores} rowKey={(one) => one.id} onOpen={(one) => setOpened(one.id)}
         columns={[
           { title: t("Store"), cell: (one) => t("Store {id}", { id: one.id }), by: true },
+          { title: t("Site"), cell: (one) => one.site ?? "", by: true },
           { title: t("Home node"), cell: (one) => nodeName(cluster, one.home), by: true },
           { title: t("Leader"), cell: (one) => nodeName(cluster, one.leader), by: true },
           { title: t("Replicas"), cell: (one) => <Replicas store={one} cluster={cluster} /> },
@@ -71,7 +73,7 @@ function StoreDialog({ store, cluster, close }: { store: Store; cluster: Cluster
   const [count, setCount] = useState<number | string>(store.wanted);
   const [leader, setLeader] = useState<string | null>(null);
   if (order) {
-    const action = { promote: t("Promote replica"), set_replicas: t("Change"), transfer: t("Transfer leadership") }[order.kind as string] ?? t("Continue");
+    const action = { promote: t("Promote replica"), set_replicas: t("Change"), set_store_site: t("Change"), set_branch: t("Change"), transfer: t("Transfer leadership") }[order.kind as string] ?? t("Continue");
     return <OrderDialog title={t("Store {id}", { id: store.id })} action={action} order={order} onClose={() => setOrder(null)} />;
   }
   const others = store.replicas.filter((replica) => replica.node !== store.leader && replica.voter)
@@ -88,6 +90,7 @@ function StoreDialog({ store, cluster, close }: { store: Store; cluster: Cluster
               <Button variant="default" disabled={Number(count) === store.wanted || !count}
                 onClick={() => setOrder({ kind: "set_replicas", store: store.id, replicas: Number(count) })}>{t("Change")}</Button>
             </Group>
+            <StoreSite store={store} cluster={cluster} onOrder={setOrder} />
             {others.length > 0 && (
               <Group align="flex-end">
                 <Select label={t("New leader")} placeholder={t("Node")} data={others} value={leader} onChange={setLeader} />

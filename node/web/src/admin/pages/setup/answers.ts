@@ -24,6 +24,7 @@ export interface Answers {
   /** The last code that was found to be one, and the addresses in it. */
   known: { code: string; addresses: string[] } | null;
   site: string;
+  independent: boolean | null;
   links: string;
   mail_domain: string;
   host: string;
@@ -70,6 +71,7 @@ export function firstAnswers(state: SetupState): Answers {
     code: "",
     known: null,
     site: "",
+    independent: null,
     links: "",
     mail_domain: state.suggestions?.mail_domain ?? "",
     host: state.suggestions?.host ?? "",
@@ -148,7 +150,7 @@ export const missing = {
 };
 
 export function toJoin(answers: Answers): SetupJoin {
-  return { code: answers.code.trim(), host: answers.host.trim(), site: answers.site.trim(), links: lines(answers.links) };
+  return { code: answers.code.trim(), host: answers.host.trim(), site: answers.site.trim(), links: lines(answers.links), independent: answers.site.trim() ? answers.independent : null };
 }
 
 export function toMembership({ directory, membership }: Answers): SetupDirectoryJoin {

@@ -8,6 +8,7 @@ import type { SetupCode, SetupJoinCode } from "../../../shared/api/setup";
 import { lines } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { fieldError } from "../../../shared/parts/feedback";
+import { BranchChoice } from "../../parts/branch-choice";
 import { WithElements } from "../../parts/with-elements";
 import { withHost } from "./answers";
 import type { StepProps } from "./wizard";
@@ -44,6 +45,7 @@ export function JoinStep({ answers, set, error }: StepProps) {
         error={fieldError(error, "host")} autoCapitalize="none" spellCheck={false} />
       <TextInput label={t("Site")} description={t("The location of this node. Nodes in the same site hold replicas of each other’s mailboxes.")} placeholder={t("Same as the contacted node")}
         value={answers.site} maxLength={64} onChange={(e) => set({ ...answers, site: e.currentTarget.value })} error={fieldError(error, "site")} />
+      {answers.site.trim() && <BranchChoice value={answers.independent} onChange={(independent) => set({ ...answers, independent })} />}
       <Textarea label={t("Addresses of this node")} description={t("The addresses that other nodes connect to, one per line, including the port. Leave empty to detect them automatically.")} placeholder="10.1.0.2:4041"
         value={answers.links} autosize minRows={1} onChange={(e) => set({ ...answers, links: e.currentTarget.value })} error={fieldError(error, "links[0]")}
         autoCapitalize="none" spellCheck={false} />
