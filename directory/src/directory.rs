@@ -8,6 +8,7 @@ mod former_addresses;
 mod networks;
 pub(crate) mod proxies;
 mod sharing;
+mod sites;
 
 use std::{
     collections::{HashMap, HashSet},

@@ -12,6 +12,7 @@ mod resolver;
 mod send_as;
 mod sender_restrictions;
 mod sharing;
+mod sites;
 mod subaddress;
 #[cfg(test)]
 mod tests;

@@ -47,6 +47,7 @@ mod shared_index;
 mod sharee;
 mod shares;
 mod sid;
+mod site;
 mod source_attributes;
 mod store_site;
 mod submit;
@@ -103,6 +104,10 @@ pub use settings::*;
 pub use sharee::{ShareeError, ShareeScope};
 pub use shares::{MailboxAccess, Share, ShareAccess, ShareChange};
 pub use sid::Sid;
+pub use site::{
+    AccountSite, MailboxPlacer, SiteAssignment, SiteAttribute, SiteCondition, SiteReason, SiteRule,
+    SiteRules, SiteSubject,
+};
 pub use source_attributes::{Forward, ForwardTo, SenderRestrictions, SourceAttributes};
 pub use store_site::{Branch, StoreSite};
 pub use time_range::{LocalTime, TimeRange, TimeSchedule};

@@ -20,6 +20,7 @@ mod references;
 mod retained_mailboxes;
 mod rows;
 mod schema;
+mod sites;
 mod store_sites;
 mod stores;
 mod sync;

@@ -31,6 +31,9 @@ pub struct SourceAttributes {
     /// Addresses that the entry lists but does not receive, because another entry of the source has a stronger claim to them.
     #[serde(skip_serializing_if = "is_default")]
     pub outranked: Vec<String>,
+    /// The value of the attribute that the source's mapping reads for [`crate::SiteRules`].
+    #[serde(skip_serializing_if = "is_default")]
+    pub site_attribute: String,
 }
 
 impl Document for SourceAttributes {
@@ -124,6 +127,7 @@ mod tests {
             delegates: vec![id],
             sid: Sid::from_bytes(b"\x01\x01\0\0\0\0\0\x05\x12\0\0\0"),
             outranked: vec!["boss@b.test".into()],
+            site_attribute: String::new(),
         };
         let text = format!(
             r#"{{"hidden":true,"nickname":"chief","writers":{{"inside":true,"only":[],"never":["{uuid}"]}},"forward":{{"to":{{"account":"{uuid}"}},"copy":true}},"delegates":["{uuid}"],"sid":"S-1-5-18","outranked":["boss@b.test"]}}"#

@@ -31,6 +31,7 @@ pub(crate) fn enforce_limits(mut entry: MappedEntry) -> Result<MappedEntry, Mapp
         return Err(MappingError::TooLong(entry.dn, MAX_TEXT));
     }
     truncate_text(&mut entry.display_name);
+    truncate_text(&mut entry.mail.site_attribute);
     truncate_list(&mut entry.addresses, MAX_ADDRESSES);
     entry.proxy_addresses.retain(|address, _| entry.addresses.contains(address));
     match &mut entry.kind {

@@ -37,6 +37,8 @@ pub struct MailAttributes {
     pub quota: Option<u64>,
     /// The maximum size of a message that the user may send, in bytes.
     pub max_send_size: Option<u64>,
+    /// The value of [`Field::SiteAttribute`].
+    pub site_attribute: String,
 }
 
 /// The Exchange mailbox type.
@@ -108,6 +110,7 @@ impl MailAttributes {
             hidden: attributes::matches_rule(entry, options, Field::Hidden),
             mailbox: if shared { MailboxType::Shared } else { MailboxType::User },
             delegates: delegates.into_iter().filter_map(member).take(MAX_LIST_ENTRIES).collect(),
+            site_attribute: attributes::field_text(entry, options, Field::SiteAttribute).to_owned(),
             ..Self::default()
         }
     }

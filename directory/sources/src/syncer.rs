@@ -5,6 +5,7 @@ mod apply;
 mod cycle;
 mod listing;
 mod notify;
+mod placement;
 mod verify_removals;
 
 use std::{

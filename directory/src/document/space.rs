@@ -204,6 +204,10 @@ document_spaces! {
     FormerDomainName: "former domain name", "former domain name", 40, Nothing;
     /// The [`crate::LostAddresses`] of an account, which may have been removed. Key: account.
     LostAddresses: "lost addresses", "list of former addresses", 40, Nothing;
+    /// The [`crate::AccountSite`] of a user or room. Key: account.
+    AccountSite: "account site", "site assignment", 45, Account;
+    /// The [`crate::SiteRules`] of a source. Key: source.
+    SiteRules: "site rules", "list of site rules", 45, Source;
     /// A [`crate::StoreSite`]. Key: store.
     StoreSite: "store site", "site of a store", 46, Nothing;
     /// The declaration that a site is a [`crate::Branch`]. Key: the site's name.

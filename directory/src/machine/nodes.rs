@@ -185,6 +185,7 @@ impl CommandContext<'_> {
             self.audit(format!("moved node {id} from site {} to site {to}", node.site));
             let from = std::mem::replace(&mut node.site, to);
             self.write_node(&node)?;
+            self.follow_site(&from, &node.site)?;
             self.follow_node_to_site(&node, &from)?;
         }
         Ok(())
@@ -313,14 +314,15 @@ impl CommandContext<'_> {
         self.resize_independent_branch(&node.site)?;
         for (store, number) in lost {
             self.audit(format!("store {} was lost with {number} mailboxes", store.0));
-            self.reassign_lost_mailboxes(store)?;
+            self.reassign_lost_mailboxes(store, &node.site)?;
         }
         Ok(())
     }
 
     /// Reassigns the mailboxes of a lost store. Each goes to the store in which a move left a copy,
-    /// or starts empty in the least loaded store.
-    fn reassign_lost_mailboxes(&mut self, lost: StoreId) -> CommandResult<()> {
+    /// or starts empty in the least loaded store, preferably in `site`.
+    fn reassign_lost_mailboxes(&mut self, lost: StoreId, site: &str) -> CommandResult<()> {
+        let site = (metadata::level(self.db)? >= crate::AccountSite::LEVEL).then_some(site);
         let fallbacks = self.fallback_stores(lost)?;
         self.reassign_retained(lost, &fallbacks)?;
         let sql = "select account from mailbox where store = ? order by account";
@@ -329,7 +331,7 @@ impl CommandContext<'_> {
             let AccountKind::User(user) = &mut account.kind else { continue };
             user.store = match fallbacks.get(&id) {
                 Some(fallback) => Some(*fallback),
-                None => self.least_loaded(None)?,
+                None => self.least_loaded(site)?,
             };
             account.changed = self.at;
             rows::put_account(self.db, &account)?;

@@ -127,6 +127,8 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::UpdateConfig => vec![json::<directory::UpdateConfig>("")],
         DocumentSpace::AddressHistory => vec![json::<directory::AddressHistory>("")],
         DocumentSpace::LostAddresses => vec![json::<directory::LostAddresses>("")],
+        DocumentSpace::AccountSite => vec![json::<directory::AccountSite>("")],
+        DocumentSpace::SiteRules => vec![json::<directory::SiteRules>("")],
         DocumentSpace::StoreSite => vec![json::<directory::StoreSite>("")],
         DocumentSpace::Branch => vec![json::<directory::Branch>("")],
         DocumentSpace::FormerDomainName => vec![json::<directory::FormerDomainName>("")],

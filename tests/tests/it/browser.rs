@@ -111,6 +111,11 @@ fn manual_is_searched_by_text_and_synonyms() -> Result<()> {
 }
 
 #[test]
+fn site_pages_order_rules_and_select_mailboxes() -> Result<()> {
+    run(&mut scenarios("site-model.test.js"), "the logic of the site pages")
+}
+
+#[test]
 fn automatic_single_sign_on_is_limited_and_resumes() -> Result<()> {
     run(&mut scenarios("single-sign-on.test.js"), "automatic single sign-on")
 }

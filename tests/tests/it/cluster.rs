@@ -17,6 +17,7 @@ pub(crate) mod floating_lease;
 mod internal_errors;
 mod jmap;
 mod mail_flow_rules;
+mod mailbox_sites;
 mod mailbox_documents;
 mod meetings;
 pub(crate) mod nntp;

@@ -40,6 +40,7 @@ pub enum Field {
     Hidden,
     Shared,
     Delegates,
+    SiteAttribute,
 }
 
 impl Field {
@@ -98,7 +99,9 @@ impl FieldRow {
     /// Directory are fixed.
     pub const fn is_editable(&self, kind: SourceKind) -> bool {
         match kind {
-            SourceKind::ActiveDirectory => !self.active_directory.is_empty(),
+            SourceKind::ActiveDirectory => {
+                !self.active_directory.is_empty() || matches!(self.field, Field::SiteAttribute)
+            }
             SourceKind::OpenDirectory | SourceKind::Ldap => true,
             SourceKind::Scim => false,
         }
@@ -226,6 +229,8 @@ fields! {
         ad ["msExchRecipientTypeDetails=4", "msExchRecipientTypeDetails=34359738368"] od [] ldap []
     Delegates "delegates" "users and groups with access to a shared mailbox, as distinguished names"
         ad ["msExchDelegateListLink"] od [] ldap []
+    SiteAttribute "site_attribute" "custom attribute for site rules, such as `l` or `extensionAttribute1`"
+        ad [] od [] ldap []
 }
 
 /// All entry classes and their default filters. An entry belongs to the first class that matches.

@@ -63,6 +63,7 @@ impl MailResolver<'_> {
             sender_restrictions,
             forward,
             delegates,
+            site_attribute: attrs.site_attribute.clone(),
             ..SourceAttributes::default()
         };
         (source_mail, complete)

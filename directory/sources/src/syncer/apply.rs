@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, Change, Directory, MailLimits, Person,
-    SourceSpec, SyncBatch,
+    SourceSpec, StoreId, SyncBatch,
 };
 
 use super::actor;
@@ -43,6 +43,14 @@ impl<'a> BatchProposer<'a> {
         let collided_accounts = HashMap::new();
         let (upserts, extra_changes, disables) = Default::default();
         Self { directory, spec, upserts, extra_changes, disables, bytes: 0, collided_accounts }
+    }
+
+    /// Selects the store of a new user or room, which must be the next account that is queued.
+    pub(super) fn set_store(&mut self, account: &mut Account, store: StoreId) {
+        match &mut account.kind {
+            AccountKind::User(user) => user.store = Some(store),
+            _ => self.extra_changes.extend(self.directory.place_new_room(account.id, store)),
+        }
     }
 
     /// Queues an account in the same batch as its mail attributes, so that a restricted group is

@@ -12,7 +12,9 @@ use posthouse_directory::{
 };
 use tokio::time::Instant;
 
-use super::{SourceStatus, SyncState, SyncerInner, apply::BatchProposer, listing};
+use super::{
+    SourceStatus, SyncState, SyncerInner, apply::BatchProposer, listing, placement::NewMailboxes,
+};
 use crate::{
     SourceError,
     entries::{ListedEntry, MappedEntries, MemberName, SyncStart},
@@ -177,9 +179,15 @@ impl SyncerInner {
         }
         let watermark = reader.watermark();
         let mut proposer = BatchProposer::new(&self.directory, spec);
+        let mut new_mailboxes = NewMailboxes::new(&self.directory, spec.id, &plan);
         let mut mail: HashMap<_, _> = plan.mail.into_iter().map(|m| (m.account, m)).collect();
-        for account in plan.changed.drain() {
+        for mut account in plan.changed.drain() {
             let mail = mail.remove(&account.id);
+            if plan.new.contains(&account.id)
+                && let Some(store) = new_mailboxes.place(&account, mail.as_ref())
+            {
+                proposer.set_store(&mut account, store);
+            }
             proposer.upsert(account, mail).await?;
         }
         for mail in mail.into_values() {

@@ -53,6 +53,7 @@ mod retained_mailboxes;
 mod settings;
 mod sharing;
 mod sign_in;
+mod sites;
 mod sources;
 mod status;
 mod templates;
@@ -167,6 +168,11 @@ pub use sharing::{
 pub use sign_in::{
     OidcLinkInput, OidcProviderInput, OidcProviderView, OidcSettings, PasskeyView,
     TwoFactorDeadline, TwoFactorPolicyInput, TwoFactorPolicyView,
+};
+pub use sites::{
+    AccountSiteView, MailboxPlacementPage, MailboxPlacementState, MailboxPlacementView,
+    MailboxSites, SiteMovesInput, SiteMovesView, SiteReasonName, SiteRuleKind, SiteRuleView,
+    SiteRulesView,
 };
 pub use sources::{
     KindName, ScimCredentials, ScimSourceInput, SourceEntryPreview, SourceFieldPreview,

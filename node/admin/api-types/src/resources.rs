@@ -33,6 +33,8 @@ pub struct ResourceView {
     /// Whether the managers decide on requests from other users or beyond the booking window.
     /// Otherwise such requests are declined.
     pub ask_managers: bool,
+    #[serde(flatten)]
+    pub site: crate::AccountSiteView,
 }
 
 /// A page of resources.
@@ -76,6 +78,10 @@ pub struct ResourceInput {
     /// Otherwise such requests are declined.
     #[serde(default)]
     pub ask_managers: Option<bool>,
+    /// The site in which the mailbox belongs; empty for none. If omitted, it is unchanged. A new
+    /// mailbox is created in this site, but an existing one is not moved.
+    #[serde(default)]
+    pub site: Option<String>,
 }
 
 /// The managers of a resource.

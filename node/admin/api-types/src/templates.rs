@@ -34,6 +34,10 @@ pub struct Template {
     /// Patterns for additional addresses, which can contain `{name}`, `{given}` and `{surname}`,
     /// such as `{given}.{surname}`. A pattern is skipped if the user lacks one of its parts.
     pub addresses: Vec<String>,
+    /// The users' site.
+    // The directory updates this member by its name when a site is renamed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub site: Option<String>,
 }
 
 impl Document for Template {

@@ -71,6 +71,8 @@ pub struct UserView {
     pub max_message_bytes: Option<u64>,
     /// The store that holds the mailbox, if any.
     pub store: Option<u64>,
+    #[serde(flatten)]
+    pub site: crate::AccountSiteView,
     /// The bytes in use. Absent in the response to a change, and if the mailbox's store does not
     /// respond.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -134,6 +136,10 @@ pub struct UserInput {
     /// The template that supplies omitted values; only on creation.
     #[serde(default)]
     pub template: Option<Uuid>,
+    /// The site in which the mailbox belongs; empty for none. If omitted, it is unchanged. A new
+    /// mailbox is created in this site, but an existing one is not moved.
+    #[serde(default)]
+    pub site: Option<String>,
 }
 
 /// A new password.

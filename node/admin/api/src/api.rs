@@ -77,6 +77,7 @@ mod settings;
 mod setup;
 mod sharing;
 mod sieve;
+mod sites;
 mod sort;
 mod sources;
 mod spam_filter;

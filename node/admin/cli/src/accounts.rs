@@ -204,6 +204,10 @@ fn read_only_field_hint(kind: &str, field: &str, name: &str) -> String {
             format!("Use `posthouse user password {name}`.")
         }
         ("users", "store") => format!("Use `posthouse store move {name} STORE`."),
+        (_, "effective_site") => "Set `site`, or use `posthouse source sites`.".to_owned(),
+        (_, "mailbox_site") => {
+            format!("Set `site`, then use `posthouse store move-to-site {name}`.")
+        }
         ("users" | "groups", "effective_rights") => {
             "Set `rights` of the user, or of a group that the user is in.".to_owned()
         }

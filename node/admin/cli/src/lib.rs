@@ -85,6 +85,7 @@ mod settings;
 mod setup_notice;
 mod sharing;
 mod sign_in;
+mod sites;
 mod sources;
 mod spam_filter;
 mod status;

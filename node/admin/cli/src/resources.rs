@@ -9,6 +9,7 @@ use super::{
     CliSession,
     accounts::{ListArguments, SetArguments},
     output::TableColumn,
+    sites::describe_site,
 };
 
 const RESOURCES: &[TableColumn<ResourceView>] = &[
@@ -18,6 +19,7 @@ const RESOURCES: &[TableColumn<ResourceView>] = &[
     ("LOCATION", |resource| json!(resource.place)),
     ("CAPACITY", |resource| json!(resource.capacity)),
     ("MANAGERS", |resource| json!(resource.manager_names)),
+    ("SITE", |resource| json!(describe_site(&resource.site))),
 ];
 
 #[derive(Debug, Subcommand)]
@@ -55,6 +57,9 @@ Examples:
         /// Location of the resource.
         #[arg(long, default_value = "")]
         place: String,
+        /// The site in which the calendar is created and belongs.
+        #[arg(long)]
+        site: Option<String>,
     },
     /// Change fields: `capacity=12 'place=3rd floor' room=true window_days=365 ask_managers=true`.
     #[command(visible_alias = "edit")]
@@ -101,6 +106,7 @@ pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> 
             equipment,
             capacity,
             place,
+            site,
         } => {
             let addresses = address.into_iter().collect();
             let body = ResourceInput {
@@ -108,6 +114,7 @@ pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> 
                 room: !equipment,
                 capacity,
                 place,
+                site,
                 managers: Some(session.member_ids(&managers).await?),
                 ..ResourceInput::default()
             };

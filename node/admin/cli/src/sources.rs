@@ -17,6 +17,7 @@ use super::{
     input_file::{read_json_file, read_toml_file},
     output::{TableColumn, sanitized},
     prompt::PasswordArguments,
+    sites::{self, SiteRulesArguments},
 };
 
 const SOURCES: &[TableColumn<SourceView>] = &[
@@ -126,6 +127,14 @@ Example file:
         #[arg(long)]
         remove: bool,
     },
+    /// Show or change the default site and the site rules of a connection, with the site that each
+    /// account gets. No mailbox is moved.
+    #[command(after_help = "\
+Examples:
+  posthouse source sites office
+  posthouse source sites office --default berlin --dry-run \\
+      --rule hamburg ou OU=Hamburg,DC=ad,DC=example,DC=test --rule hamburg office 'Hamburg*'")]
+    Sites(SiteRulesArguments),
     /// Remove a directory connection. Its accounts are disabled but keep their mail.
     Remove {
         /// Name of the directory connection.
@@ -200,6 +209,7 @@ pub(super) async fn source(session: &CliSession, command: SourceCommand) -> Resu
             };
             session.print_success(text, &view.json)
         }
+        SourceCommand::Sites(arguments) => sites::rules(session, arguments).await,
         SourceCommand::Remove { name } => {
             let id = source_id(session, &name).await?;
             session.delete(&format!("sources/{id}")).await?;

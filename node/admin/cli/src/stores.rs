@@ -4,12 +4,14 @@ use anyhow::Result;
 use clap::Subcommand;
 use posthouse_api_types::{ClusterOrder, MoveView};
 use serde_json::json;
+use uuid::Uuid;
 
 use super::{
     CliSession,
     cluster_operation::ConfirmOptions,
     cluster_status::{self, format_size},
     output::TableColumn,
+    sites::{self, MoveToSiteArguments},
     time::format_utc,
 };
 
@@ -52,6 +54,18 @@ Examples:
         #[command(flatten)]
         confirm: ConfirmOptions,
     },
+    /// List the mailboxes that are not in the site of their user or room.
+    Misplaced {
+        /// Maximum number of results.
+        #[arg(long, default_value_t = 200)]
+        limit: usize,
+    },
+    /// Move mailboxes to the sites of their users and rooms while they remain online.
+    #[command(after_help = "\
+Examples:
+  posthouse store move-to-site anna ben
+  posthouse store move-to-site --all --bandwidth 2MB/s")]
+    MoveToSite(MoveToSiteArguments),
     /// List running, queued and recently finished mailbox moves.
     Moves,
     /// Cancel a move. The mailbox remains in its original store.
@@ -115,13 +129,7 @@ pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result
     match command {
         StoreCommand::List => list(session).await,
         StoreCommand::Move { user, store, confirm } => {
-            let account = match session.id("users", &user).await {
-                Ok(id) => id,
-                // If no user has this name, try the resources, whose calendars are also stored in a
-                // mailbox.
-                Err(unknown) => session.id("resources", &user).await.map_err(|_| unknown)?,
-            };
-            let account = account.parse()?;
+            let account = mailbox_id(session, &user).await?;
             let done = format!(
                 "The mailbox of {user} is being moved; `posthouse store moves` shows the progress."
             );
@@ -129,6 +137,8 @@ pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result
                 .run_operation(ClusterOrder::MoveMailbox { account, store }, confirm, &done)
                 .await
         }
+        StoreCommand::Misplaced { limit } => sites::misplaced(session, limit).await,
+        StoreCommand::MoveToSite(arguments) => sites::move_to_site(session, arguments).await,
         StoreCommand::Moves => moves(session).await,
         StoreCommand::Cancel { id, confirm } => {
             let done = "The move was cancelled; the mailbox remains in its original store.";
@@ -164,6 +174,15 @@ pub(super) async fn store(session: &CliSession, command: StoreCommand) -> Result
                 .run_operation(operation, confirm, &format!("Node {node} now leads store {store}."))
                 .await
         }
+    }
+}
+
+/// Returns the id of the user with this name or else of the resource, whose calendar is also stored
+/// in a mailbox.
+pub(super) async fn mailbox_id(session: &CliSession, name: &str) -> Result<Uuid> {
+    match session.uuid("users", name).await {
+        Ok(id) => Ok(id),
+        Err(unknown) => session.uuid("resources", name).await.map_err(|_| unknown),
     }
 }
 

@@ -16,6 +16,7 @@ use super::{
     leavers::{self, LeaverArguments},
     output::TableColumn,
     passwords::{PasswordSource, read_password, report_password},
+    sites::describe_site,
     templates::require_template_id,
     units,
     user_import::{self, ExportArguments, ImportArguments},
@@ -29,6 +30,7 @@ const USERS: &[TableColumn<UserView>] = &[
     ("MAIL", |user| json!(user.account.mail)),
     ("ENABLED", |user| json!(user.account.enabled)),
     ("SYNCHRONISED", |user| json!(user.account.mapped)),
+    ("SITE", |user| json!(describe_site(&user.site))),
     ("RIGHTS", |user| json!(user.effective_rights)),
     ("SIZE", |user| json!(user.used_bytes.map(format_size))),
     ("QUOTA", |user| json!(user.effective_quota_bytes.map(format_size))),
@@ -61,7 +63,7 @@ pub enum UserCommand {
     /// Import users from a CSV file. Running the command again creates only the missing users.
     #[command(after_help = "\
 The first line names the columns: Name (required), Password, FullName, Description, MailAddress, Groups, GivenName, Surname,
-Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone, PostalAddress; multiple values in a field are separated by commas.
+Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone, PostalAddress, MailboxSite; multiple values in a field are separated by commas.
 
 Examples:
   posthouse user import staff.csv --template sales --dry-run
@@ -170,6 +172,9 @@ pub struct AddUser {
     /// Template that supplies the values not given here.
     #[arg(long)]
     template: Option<String>,
+    /// The site in which the mailbox is created and belongs.
+    #[arg(long)]
+    site: Option<String>,
     #[command(flatten)]
     password: PasswordSource,
     /// Require the user to change the password at the first sign-in.
@@ -285,6 +290,7 @@ async fn add_user(session: &CliSession, add: AddUser) -> Result<()> {
         password: Some(password.expose().to_owned()),
         must_change_password: add.must_change,
         template,
+        site: add.site,
         ..UserInput::default()
     };
     let created = session.post("users", &input).await?;

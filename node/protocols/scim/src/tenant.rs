@@ -5,7 +5,7 @@ use std::sync::Arc;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, AccountState, Change, Directory, Document,
-    DocumentSpace, SourceSpec, SyncBatch, name::fold, new_id,
+    DocumentSpace, SiteSubject, SourceSpec, StoreId, SyncBatch, name::fold, new_id,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -107,11 +107,23 @@ impl Tenant<'_> {
         let before = before.map(|before| self.to_account(kind, id, before)).transpose()?;
         let mut account = self.to_account(kind, id, &attributes)?;
         self.check(before.as_ref(), &mut account)?;
+        let store = before.is_none().then(|| self.store_for(&account)).flatten();
+        if let AccountKind::User(user) = &mut account.kind {
+            user.store = store;
+        }
         if let Some(attributes) = attributes.as_object_mut() {
             attributes.retain(|name, _| !["id", "schemas", "meta", "members"].contains(&&**name));
         }
         let stored = StoredResource { kind, modified: account.changed, attributes };
         Ok(self.transaction(vec![account], Vec::new(), Change::put(id, &stored)))
+    }
+
+    /// Returns the store for a new user. A client adds a user to groups only after creating it, so
+    /// no group rule matches yet.
+    fn store_for(&self, account: &Account) -> Option<StoreId> {
+        let rules = self.directory.site_rules(self.source.id);
+        let subject = SiteSubject { account, groups: &[], site_attribute: "" };
+        self.directory.mailbox_placer().place_mapped(&rules, subject)
     }
 
     /// Checks that the required attribute is present and that no other resource has its value.

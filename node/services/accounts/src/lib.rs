@@ -15,6 +15,7 @@ pub mod groups;
 pub mod leavers;
 pub mod removal;
 mod rights;
+pub mod sites;
 pub mod templates;
 #[cfg(test)]
 mod tests;

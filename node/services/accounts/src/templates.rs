@@ -4,7 +4,7 @@ use posthouse_api_types::{Template, validate};
 use posthouse_directory::{Change, name, new_id};
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext};
+use crate::{AccountError, AdminContext, sites};
 
 /// The maximum number of address patterns, and of groups, in a template.
 const MAX_LIST_LEN: usize = 50;
@@ -15,7 +15,7 @@ pub async fn create(
     input: Template,
 ) -> Result<(Uuid, Template), AccountError> {
     let id = new_id();
-    let template = validate_template(input)?;
+    let template = validate_template(context, input)?;
     put(context, id, Some(&template)).await?;
     Ok((id, template))
 }
@@ -27,7 +27,7 @@ pub async fn update(
     input: Template,
 ) -> Result<Template, AccountError> {
     check_exists(context, id)?;
-    let template = validate_template(input)?;
+    let template = validate_template(context, input)?;
     put(context, id, Some(&template)).await?;
     Ok(template)
 }
@@ -38,11 +38,18 @@ pub async fn remove(context: &AdminContext, id: Uuid) -> Result<(), AccountError
     put(context, id, None).await
 }
 
-fn validate_template(mut template: Template) -> Result<Template, AccountError> {
+fn validate_template(
+    context: &AdminContext,
+    mut template: Template,
+) -> Result<Template, AccountError> {
     template.name = validate::line("name", &template.name)?;
     template.description = validate::line("description", &template.description)?;
     if template.name.is_empty() {
         return Err(AccountError::invalid("name", "a template needs a name"));
+    }
+    template.site.take_if(|site| site.is_empty());
+    if let Some(site) = &template.site {
+        sites::check_site(&context.directory.mailbox_placer(), "site", site)?;
     }
     if template.groups.len() > MAX_LIST_LEN || template.addresses.len() > MAX_LIST_LEN {
         return Err(AccountError::invalid(

@@ -9,7 +9,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, account, groups, removal, user_state, users};
+use crate::{AccountError, AdminContext, account, groups, removal, sites, user_state, users};
 
 /// The number of attempts when an update conflicts with a concurrent one.
 const MAX_ATTEMPTS: usize = 4;
@@ -40,6 +40,8 @@ pub struct UserChange {
     join: Vec<Uuid>,
     /// The local groups to remove the user from.
     leave: Vec<Uuid>,
+    /// The site in which the mailbox belongs; empty for none. The mailbox is not moved.
+    site: Option<String>,
 }
 
 impl UserChange {
@@ -85,6 +87,7 @@ impl UserChange {
             removal::check_not_being_removed(context, before.id)?;
         }
         let mut changes = account::guarded_changes(context, before, self.apply(context, before)?);
+        changes.extend(sites::changes(context, before, self.site.as_deref())?);
         if let Some(must_change) = self.must_change_password {
             let change = context.auth.must_change_password_change(before, must_change);
             changes.push(change.ok_or_else(user_state::external_password_error)?);

@@ -14,7 +14,7 @@ use posthouse_directory::{
 use posthouse_store::{MailboxId, Quota};
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, account, templates};
+use crate::{AccountError, AdminContext, account, sites, templates};
 
 fn mail_limits(input: &UserInput) -> MailLimits {
     MailLimits {
@@ -69,6 +69,7 @@ fn apply_template(
     input.quota_items = input.quota_items.or(template.quota_items);
     input.own_domain_only |= template.own_domain_only;
     input.max_message_bytes = input.max_message_bytes.or(template.max_message_bytes);
+    input.site = input.site.take().filter(|site| !site.is_empty()).or(template.site.clone());
     if Rights::from(input.rights) == Rights::None {
         input.rights = template.rights;
     }
@@ -127,6 +128,7 @@ pub struct PlannedUser {
     account: Account,
     join: Vec<Arc<Account>>,
     limits: MailLimits,
+    site: Option<String>,
     password: Option<String>,
     must_change_password: bool,
 }
@@ -165,14 +167,14 @@ pub async fn plan(
             None => default_quota(context),
         },
         quota_items: input.quota_items.filter(|items| *items > 0),
-        store: Some(new_store(context)),
+        store: Some(sites::new_store(context, input.site.as_deref())?),
         ..User::default()
     };
     let account = account::build(context, None, &input.account, AccountKind::User(user))?;
     let addresses = context.directory.validate_new_account(&account)?;
     let limits = mail_limits(&input);
-    let UserInput { password, must_change_password, .. } = input;
-    Ok((PlannedUser { account, join, limits, password, must_change_password }, addresses))
+    let UserInput { site, password, must_change_password, .. } = input;
+    Ok((PlannedUser { account, join, limits, site, password, must_change_password }, addresses))
 }
 
 /// Creates a local user with a mailbox, and adds the user to the named local groups and those of
@@ -183,7 +185,7 @@ pub async fn create(
     groups: &[String],
 ) -> Result<Arc<Account>, AccountError> {
     let planned = plan(context, input, groups, &mut GroupCache::default()).await?.0;
-    let (account, changes) = finalise(context, planned).await;
+    let (account, changes) = finalise(context, planned).await?;
     put_new(context, account, changes).await
 }
 
@@ -199,13 +201,16 @@ pub async fn recreate(
     planned.account.id = id;
     // Any remaining sessions of the removed user must not become valid again.
     context.auth.sign_out(context.caller.actor.clone(), id).await?;
-    let (account, changes) = finalise(context, planned).await;
+    let (account, changes) = finalise(context, planned).await?;
     account::put_with(context, account, [changes, extra_changes].concat()).await
 }
 
 /// Hashes the password and returns the account with the changes that are stored together with it.
-async fn finalise(context: &AdminContext, planned: PlannedUser) -> (Account, Vec<Change>) {
-    let PlannedUser { mut account, join, limits, password, must_change_password } = planned;
+async fn finalise(
+    context: &AdminContext,
+    planned: PlannedUser,
+) -> Result<(Account, Vec<Change>), AccountError> {
+    let PlannedUser { mut account, join, limits, site, password, must_change_password } = planned;
     let mut changes = Vec::new();
     if let Some(password) = password {
         let password = context.auth.new_password(&password).await;
@@ -213,7 +218,8 @@ async fn finalise(context: &AdminContext, planned: PlannedUser) -> (Account, Vec
     }
     changes.extend(membership_changes(context, &join, account.id));
     changes.extend(account::mail_limit_changes(context, &account, limits));
-    (account, changes)
+    changes.extend(sites::changes(context, &account, site.as_deref())?);
+    Ok((account, changes))
 }
 
 /// Creates the mailbox of a new user, then stores the account together with `changes`.
@@ -271,8 +277,9 @@ pub async fn update(
         ..known
     };
     let account = account::build(context, Some(&before), &input.account, AccountKind::User(user))?;
-    let limits = account::mail_limit_changes(context, &account, mail_limits(input));
-    let account = account::replace_with(context, &before, account, limits).await?;
+    let mut changes = account::mail_limit_changes(context, &account, mail_limits(input));
+    changes.extend(sites::changes(context, &account, input.site.as_deref())?);
+    let account = account::replace_with(context, &before, account, changes).await?;
     create_mailbox(context, &account).await?;
     Ok(account)
 }

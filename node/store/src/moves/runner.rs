@@ -114,8 +114,9 @@ impl MoveRunner {
         runner
     }
 
-    /// Replaces the options. Running moves keep their old options.
+    /// Replaces the options. The rate limit also applies to the moves that are running.
     pub fn set_options(&self, options: MoveRunnerOptions) {
+        self.inner.schedule.set_limit(options.rate_limit);
         *self.inner.options.lock() = options;
     }
 

@@ -6,10 +6,11 @@
 use std::{path::Path, sync::Arc};
 
 use anyhow::{Context, Result, ensure};
-use posthouse_cluster::{Environment, Node, NodeId, NodeOptions};
+use posthouse_cluster::{Environment, LEVEL, Node, NodeId, NodeOptions};
 use posthouse_directory::{
     Account, AccountKind, AccountState, Actor, Change, DeliveryTarget, Directory, DirectoryOptions,
-    Domain, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, StoreId, StoreInfo, new_id,
+    Domain, DomainId, NodeInfo, SiteAttribute, SiteCondition, SiteReason, SiteRule, SiteRules,
+    SourceId, SourceKind, SourceSpec, SourceTls, StoreId, StoreInfo, new_id,
 };
 use posthouse_sources::{
     SourceError, SourceOptions, SourceStatus, Syncer, SyncerOptions, Watermark, plan, preview,
@@ -894,6 +895,81 @@ fn controller_rollback_removes_no_mailbox() {
             }])
             .await?;
         ensure!(!changed.full && changed.changed == 1, "{changed:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn site_rules_select_the_stores_of_new_users_and_rooms() {
+    lab::run(|lab| async move {
+        let fixture = SyncFixture::open(lab, |_| {}).await?;
+        let directory = &fixture.directory;
+        let mut changes = Vec::new();
+        for (id, site) in [(1, "hq"), (2, "branch")] {
+            let host = format!("n{id}.example.test");
+            let node =
+                NodeInfo { id, host, site: site.into(), level: LEVEL, ..NodeInfo::default() };
+            let store = StoreInfo {
+                id: StoreId(id + 1),
+                home: id,
+                replicas: vec![id],
+                ..Default::default()
+            };
+            changes.extend([Change::PutNode(node), Change::PutStore(store)]);
+        }
+        directory.change(actor(), Change::SetLevel(LEVEL)).await?;
+        directory.change(actor(), Change::All(changes)).await?;
+        fixture.sync().await?;
+        let find = |name: &str| {
+            let found = directory.entries_by_name(fixture.spec().domain, name);
+            found.first().and_then(|entry| entry.account()).context(name.to_owned())
+        };
+
+        let berlin = format!("OU=Berlin,{}", fixture.lab.base_dn);
+        let conditions = [
+            SiteCondition::OrganisationalUnit(berlin),
+            SiteCondition::Group(find("staff")?.id),
+            SiteCondition::Attribute { attribute: SiteAttribute::Custom, pattern: "HAM".into() },
+        ];
+        let rules = conditions.map(|condition| SiteRule { condition, site: "branch".into() });
+        let rules = SiteRules { default_site: None, rules: rules.into() };
+        let attributes = [("site_attribute", "employeeType"), ("resource", "title=Room")];
+        let attributes = attributes.map(|(field, name)| (field.to_owned(), vec![name.to_owned()]));
+        let options = SourceOptions { attributes: attributes.into(), ..SourceOptions::default() };
+        let changes =
+            vec![Change::put(fixture.source, &rules), Change::put(fixture.source, &options)];
+        directory.change(actor(), Change::All(changes)).await?;
+        fixture.sync().await?;
+
+        let add = |name: &str, attributes| AdminOp::AddUser {
+            name: name.into(),
+            password: None,
+            attributes,
+        };
+        fixture
+            .admin(&[
+                add("plain", json!({})),
+                add("unit", json!({})),
+                AdminOp::Move { name: "unit".into(), ou: "OU=Berlin".into() },
+                add("intern", json!({})),
+                AdminOp::AddMembers { group: "interns".into(), members: vec!["intern".into()] },
+                add("custom", json!({"employeeType": "ham"})),
+                add("harbour", json!({"employeeType": "ham", "title": "Room"})),
+            ])
+            .await?;
+        ensure!(directory.rooms() == [find("harbour")?.id]);
+        for (name, reason, site) in [
+            ("plain", None, "hq"),
+            ("dave", Some(SiteReason::Rule(0)), "hq"),
+            ("unit", Some(SiteReason::Rule(0)), "branch"),
+            ("intern", Some(SiteReason::Rule(1)), "branch"),
+            ("custom", Some(SiteReason::Rule(2)), "branch"),
+            ("harbour", Some(SiteReason::Rule(2)), "branch"),
+        ] {
+            let account = find(name)?;
+            assert_eq!(directory.assigned_site(&account).map(|site| site.reason), reason, "{name}");
+            assert_eq!(directory.mailbox_site(account.id).as_deref(), Some(site), "{name}");
+        }
         Ok(())
     });
 }

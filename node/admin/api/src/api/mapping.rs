@@ -10,8 +10,8 @@ use posthouse_api_types::{
     ChooseInput, ClassView, EntryInput, FieldView, MappingInput, MappingView, SourceEntryPreview,
 };
 use posthouse_directory::{
-    AccountEntry, AccountOriginView, AccountStateView, Change, DocumentSpace, SourceKind,
-    SourceSpec,
+    AccountEntry, AccountOriginView, AccountSite, AccountStateView, Change, ChangeError,
+    ChangeRefusedError, DocumentSpace, SourceKind, SourceSpec,
 };
 use posthouse_sources::{
     SelectionMode, SourceOptions,
@@ -62,6 +62,14 @@ async fn store(
     spec: &SourceSpec,
     options: &SourceOptions,
 ) -> Result<(), Problem> {
+    // An older release would reject the whole mapping, and stop synchronising.
+    let needed = AccountSite::LEVEL;
+    if options.attributes.contains_key("site_attribute")
+        && !context.directory.supports_level(needed)
+    {
+        let refusal = ChangeRefusedError::LevelTooLow { needed, agreed: context.directory.level() };
+        return Err(ChangeError::from(refusal).into());
+    }
     let value = (*options != SourceOptions::default()).then(|| options.to_document());
     let text = format!("changed the attribute mapping of the directory connection {}", spec.name);
     let change = Change::All(vec![

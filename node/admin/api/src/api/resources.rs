@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_accounts::{account, removal};
+use posthouse_accounts::{account, removal, sites};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ManagersInput, ResourceInput, ResourcePage, ResourceView};
 use posthouse_directory::{
@@ -97,6 +97,7 @@ fn resource_view(context: &HttpContext, caller: &Caller, account: &Account) -> R
         bookers,
         booker_names,
         ask_managers: terms.ask_managers,
+        site: sites::view(&context.directory, account),
     }
 }
 
@@ -139,13 +140,17 @@ async fn create_resource(
     if account.display_name.is_empty() && entered != account.name {
         account.display_name = entered;
     }
-    let terms = booking_changes(&input, &context, &caller, account.id)?;
-    let account = account::put_with(&context.admin(&caller), account, terms).await?;
+    let admin = context.admin(&caller);
+    let store = sites::new_store(&admin, input.site.as_deref())?;
+    let mut changes = Vec::from_iter(context.directory.place_new_room(account.id, store));
+    changes.extend(sites::changes(&admin, &account, input.site.as_deref())?);
+    changes.extend(booking_changes(&input, &context, &caller, account.id)?);
+    let account = account::put_with(&admin, account, changes).await?;
     Ok((StatusCode::CREATED, Json(resource_view(&context, &caller, &account))))
 }
 
 /// Updates a resource. For one from an external directory, only the managers, bookers, addresses,
-/// description and address book visibility can be changed.
+/// description, site and address book visibility can be changed.
 #[operation(PUT "/resources/{id}", ChangeAccounts, tag = "resources")]
 async fn update_resource(
     State(context): State<Arc<HttpContext>>,
@@ -156,8 +161,9 @@ async fn update_resource(
     let before = accounts::find_modifiable(&context, &caller, "resource", id)?;
     let kind = account_kind(&input, &context, &caller, managers_of(&before))?;
     let account = account::build(&context.admin(&caller), Some(&before), &input.account, kind)?;
-    let terms = booking_changes(&input, &context, &caller, account.id)?;
-    let account = account::replace_with(&context.admin(&caller), &before, account, terms).await?;
+    let mut changes = booking_changes(&input, &context, &caller, account.id)?;
+    changes.extend(sites::changes(&context.admin(&caller), &account, input.site.as_deref())?);
+    let account = account::replace_with(&context.admin(&caller), &before, account, changes).await?;
     Ok(Json(resource_view(&context, &caller, &account)))
 }
 

@@ -2,6 +2,7 @@
 
 use std::{cmp::Reverse, sync::Arc};
 
+use posthouse_accounts::sites;
 use posthouse_directory::{
     Account, AccountFilter, AccountKindView, AccountOriginView, AccountStateView, AccountView,
     name::sort_key,
@@ -51,6 +52,8 @@ pub(crate) enum SortBy {
     QuotaBytes,
     /// Share of the storage quota that a user has used. Unknown and unlimited mailboxes come first.
     QuotaUsed,
+    /// Site of a user, a room or equipment.
+    Site,
 }
 
 impl SortBy {
@@ -94,6 +97,9 @@ impl SortBy {
             (Self::Company, _) => text(account.person().company),
             (Self::Place, AccountKindView::Resource(resource)) => text(resource.place),
             (Self::Targets | Self::Place, _) => number(0),
+            (Self::Site, _) => context.directory.account(account.id).map_or(number(0), |account| {
+                text(&sites::view(&context.directory, &account).effective_site)
+            }),
             (Self::UsedBytes, _) => number(used().map_or(0, |bytes| bytes + 1)),
             (Self::QuotaBytes, _) => number(quota().unwrap_or(u64::MAX)),
             (Self::QuotaUsed, _) => number(used().zip(quota()).map_or(0, |(used, quota)| {

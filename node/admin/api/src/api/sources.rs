@@ -7,9 +7,10 @@ mod scim;
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
+use posthouse_accounts::sites;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
-    KindName, MappingInput, SourcePreview, SourceReport, SourceView, TlsName,
+    KindName, MappingInput, SiteRulesView, SourcePreview, SourceReport, SourceView, TlsName,
 };
 use posthouse_directory::{
     Change, DocumentSpace, Domain, DomainId, SourceId, SourceKind, SourceSpec, SourceTls, new_id,
@@ -71,6 +72,9 @@ pub(crate) struct SourceInput {
     /// Whether the source is synchronised. The default is true.
     #[serde(default = "SourceInput::default_enabled")]
     enabled: bool,
+    /// The default site of the source's accounts; only on creation.
+    #[serde(default)]
+    default_site: Option<String>,
 }
 
 /// A source to preview.
@@ -258,7 +262,7 @@ fn is_joined(context: &HttpContext, source: SourceId) -> bool {
     context.directory.document(DocumentSpace::MachineAccount, source.0.as_bytes()).is_some()
 }
 
-fn find(context: &HttpContext, id: Uuid) -> Result<Arc<SourceSpec>, Problem> {
+pub(super) fn find(context: &HttpContext, id: Uuid) -> Result<Arc<SourceSpec>, Problem> {
     let mut sources = context.directory.sources().into_iter();
     sources
         .find(|source| source.id.0 == id)
@@ -284,8 +288,12 @@ async fn put(
     let password = input.password(context, before, &spec)?;
     spec.bind_secret = context.auth.seal(SourceSpec::SECRET_CONTEXT, password.as_bytes());
     let id = spec.id.0;
-    let change = Change::PutSource(Box::new(spec));
-    context.directory.change(caller.actor.clone(), change).await?;
+    let mut changes = vec![Change::PutSource(Box::new(spec.clone()))];
+    if let Some(default_site) = input.default_site.clone().filter(|site| !site.is_empty()) {
+        let rules = SiteRulesView { default_site, rules: Vec::new() };
+        changes.push(sites::rules::change(&context.admin(caller), &spec, &rules)?);
+    }
+    context.directory.change(caller.actor.clone(), Change::All(changes)).await?;
     Ok(Json(view(context, &*find(context, id)?)))
 }
 
@@ -323,6 +331,10 @@ async fn update_source(
     Input(input): Input<SourceInput>,
 ) -> Result<Json<SourceView>, Problem> {
     let before = find(&context, id)?;
+    if input.default_site.is_some() {
+        let text = "the default site must be changed with the site rules of the connection";
+        return Err(Problem::invalid("default_site", text));
+    }
     if before.kind.uses_ldap() {
         return put(&context, &caller, Some(&before), &input).await;
     }

@@ -10,6 +10,7 @@ use axum::{
 };
 use posthouse_accounts::{
     removal::{self, RemovalParams},
+    sites,
     user_patch::{self, UserChange},
     users,
 };
@@ -74,6 +75,7 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         effective_own_domain_only: effective.own_domain_only,
         max_message_bytes: limits.message_bytes,
         store: user.store.map(|store| store.0),
+        site: sites::view(&context.directory, account),
         used_bytes: None,
         used_items: None,
         has_photo: None,

@@ -22,6 +22,7 @@ mod outlook;
 mod relay;
 mod session;
 mod sharing;
+mod sites;
 mod sources;
 mod status;
 mod support;

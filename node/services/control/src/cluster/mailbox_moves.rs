@@ -6,8 +6,8 @@ use parking_lot::Mutex;
 use posthouse_api_types::{MoveState, MoveView};
 use posthouse_cluster::{GroupId, env::BoxFuture};
 use posthouse_directory::{
-    AccountId, Actor, Change, ChangeError, ChangeRefusedError, Directory, MailboxMove,
-    MoveState as StoredState, StoreId, key,
+    AccountId, Actor, Change, ChangeError, ChangeRefusedError, Directory, DirectoryUpdate,
+    MailboxMove, MoveState as StoredState, StoreId, key,
 };
 use posthouse_jobs::Job;
 use posthouse_store::{
@@ -212,7 +212,9 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
     );
     let _stop = MoveRunnerGuard(runner.clone());
     *cluster.moves.runner.lock() = Some(runner.clone());
-    let mut job = Job::every(SETTINGS_POLL_INTERVAL, &parts.env);
+    // A limit that is set just before moves are queued must apply to them from the start.
+    let mut job = Job::every(SETTINGS_POLL_INTERVAL, &parts.env)
+        .wake_on(parts.directory.updates(), |update| *update == DirectoryUpdate::Configuration);
     while job.next_run().await {
         runner.set_options(cluster.move_options());
     }

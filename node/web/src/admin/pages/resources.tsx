@@ -12,10 +12,12 @@ import { useFound } from "../parts/found";
 import { People } from "../parts/people";
 import { RemoveButton } from "../../shared/parts/remove";
 import { useRights } from "../../shared/session";
+import { AccountSiteSelect, useSiteColumns } from "./sites/site-select";
 
 type Resource = Schemas["ResourceView"];
 
 export function ResourcesPage() {
+  const siteColumns = useSiteColumns();
   return (
     <AccountsPage<Resource>
       title={t("Rooms and equipment")}
@@ -29,6 +31,7 @@ export function ResourcesPage() {
         { title: t("Address"), cell: (resource) => resource.mail || "—", by: "mail" },
         { title: t("Type"), cell: kind },
         { title: t("Location"), cell: (resource) => resource.place || "—", by: "place" },
+        ...siteColumns,
         { title: t("Booking delegates"), cell: (resource) => resource.manager_names.join(", ") || t("None") },
       ]}
       editor={(opened, close) => <Loader id={opened.id} close={close} />}
@@ -61,9 +64,10 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
   const [open, setOpen] = useState(before?.open_to_all ?? true);
   const [bookers, setBookers] = useState((before?.bookers ?? []).map((id, at) => ({ id, name: before?.booker_names[at] ?? "" })));
   const [ask, setAsk] = useState(before?.ask_managers ?? false);
+  const [site, setSite] = useState(before?.site ?? "");
   const save = useMutation({
     mutationFn: () => {
-      const about = { room, capacity: room && capacity !== "" ? Number(capacity) : null, place, managers: managers.map((one) => one.id) };
+      const about = { room, capacity: room && capacity !== "" ? Number(capacity) : null, place, site, managers: managers.map((one) => one.id) };
       const terms = { window_days: days === "" ? null : Number(days), open_to_all: open, bookers: bookers.map((one) => one.id), ask_managers: ask };
       const body = { ...accountInput(account, before), addresses: addresses.addresses, ...about, ...terms };
       return before ? api("put", "/resources/{id}", { at: { id: before.id }, body }) : api("post", "/resources", { body });
@@ -93,6 +97,7 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
           )}
           <TextInput label={t("Location")} value={place} readOnly={fixed} error={fieldError(save.error, "place")} onChange={(e) => setPlace(e.currentTarget.value)} />
         </SimpleGrid>
+        <AccountSiteSelect exists={Boolean(before)} value={site} onChange={setSite} readOnly={readOnly} error={fieldError(save.error, "site")} />
         <Text size="sm">{t("Ordinary mail to the resource is delivered to its booking delegates, or rejected if it has none. Meeting requests are answered in either case.")}</Text>
         <People title={t("Booking delegates")} add={t("Add a booking delegate")} description={t("Select users or groups.")} none={t("None (ordinary mail is rejected)")} kinds={["user", "group"]}
           people={managers} set={setManagers} readOnly={readOnly} error={fieldError(save.error, "managers")} />

@@ -15,6 +15,7 @@ import { RemoveButton } from "../../shared/parts/remove";
 import { ScimEditor } from "../parts/scim";
 import { useRights } from "../../shared/session";
 import { Sortable } from "../parts/sortable";
+import { DefaultSiteSelect, SiteRulesPanel } from "./sites/rules";
 
 type Source = Schemas["SourceView"];
 
@@ -84,6 +85,7 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
   const [domain, setDomain] = useState<string | null>(before?.domain ?? null);
   const [threshold, setThreshold] = useState<number | string>(before?.removal_threshold_percent ?? 10);
   const [enabled, setEnabled] = useState(before?.enabled ?? true);
+  const [defaultSite, setDefaultSite] = useState("");
   const body = () => ({
     ...directoryInput(directory),
     bind_password: directory.bind_password || null,
@@ -91,6 +93,7 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
     domain: domain ?? undefined,
     removal_threshold_percent: Number(threshold),
     enabled,
+    default_site: defaultSite || undefined,
   });
   const save = useMutation({
     mutationFn: () =>
@@ -154,6 +157,7 @@ function SourceEditor({ before, close }: { before?: Source; close: () => void })
           </Alert>
         )}
         {test.data && <Preview preview={test.data} />}
+        {before ? <SiteRulesPanel source={before} readOnly={readOnly} /> : <DefaultSiteSelect value={defaultSite} onChange={setDefaultSite} />}
         {before && <Button variant="subtle" onClick={() => setMapping(!mapping)} aria-expanded={Boolean(mapping)}>{t("Mapping options")}</Button>}
         {before && mapping !== undefined && <div hidden={!mapping}><MappingPanel id={before.id} readOnly={readOnly} /></div>}
       </Stack>

@@ -15,12 +15,13 @@ pub(super) enum Column {
     Description,
     Addresses,
     Groups,
+    Site,
     Person(&'static str),
     Unknown,
 }
 
 use Column::{
-    Addresses, AlternateLogin, Description, FullName, Groups, Login, Name, Password, Person,
+    Addresses, AlternateLogin, Description, FullName, Groups, Login, Name, Password, Person, Site,
 };
 
 /// The recognised titles, in lower case and with only letters and digits.
@@ -116,6 +117,8 @@ const KNOWN_TITLES: &[(Column, &[&str])] = &[
         ],
     ),
     (Groups, &["groups", "group", "gruppen", "gruppe", "groupes", "grupos", "gruppi"]),
+    // A plain `Site` in another server's export need not name a site of this cluster.
+    (Site, &["mailboxsite"]),
     (
         Person("given_name"),
         &[
@@ -278,6 +281,7 @@ impl Column {
             Self::Description => "description",
             Self::Addresses => "addresses",
             Self::Groups => "groups",
+            Self::Site => "site",
             Self::Person(field) => field,
             Self::Unknown => "",
         }

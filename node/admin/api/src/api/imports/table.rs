@@ -18,6 +18,7 @@ pub(super) struct UserRow {
     pub(super) password: Option<String>,
     pub(super) addresses: Vec<String>,
     pub(super) groups: Vec<String>,
+    pub(super) site: String,
     /// Personal details, by API field name.
     pub(super) person: Map<String, Value>,
     pub(super) problem: Option<String>,
@@ -209,6 +210,7 @@ fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> 
                 }
             }
             Column::Groups => user.groups.extend(list(&text)),
+            Column::Site => fill(&mut user.site, one_line(&text)),
             Column::Person(field) => {
                 let text = if *field == "postal_address" { text } else { one_line(&text) };
                 let known = user.person.get(*field).and_then(Value::as_str).unwrap_or_default();

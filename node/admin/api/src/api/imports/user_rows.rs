@@ -214,6 +214,7 @@ impl<'a> UserImporter<'a> {
             "password": user.password.as_ref().or(generated),
             "template": self.input.template,
             "person": user.person,
+            "site": user.site,
         });
         serde_json::from_value(body).map_err(|error| Problem::invalid("text", error.to_string()))
     }

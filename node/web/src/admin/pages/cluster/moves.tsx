@@ -9,6 +9,7 @@ import { Empty, Loaded } from "../../../shared/parts/feedback";
 import { OrderDialog } from "../../parts/order";
 import { useRights } from "../../../shared/session";
 import { LIVE } from "./cluster";
+import { MisplacedMailboxes } from "../sites/misplaced";
 import { Sortable } from "../../parts/sortable";
 
 type Move = Schemas["MoveView"];
@@ -25,8 +26,12 @@ const STATES: Record<Move["state"], [string, string]> = {
 
 const isOpen = (move: Move) => ["waiting", "copying", "switching"].includes(move.state);
 
-/** Moves of mailboxes between stores, with progress and a way to stop them. */
 export function Moves() {
+  return <Stack gap="xl"><MisplacedMailboxes /><MoveList /></Stack>;
+}
+
+/** Moves of mailboxes between stores, with progress and a way to stop them. */
+function MoveList() {
   const moves = useQuery({ queryKey: ["cluster", "moves"], queryFn: () => api("get", "/cluster/moves"), refetchInterval: LIVE });
   const rights = useRights();
   const [cancelling, setCancelling] = useState<Move | null>(null);

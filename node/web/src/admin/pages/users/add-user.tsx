@@ -9,7 +9,7 @@ import { useUnsavedWarning } from "../../../shared/parts/form";
 import { PublishedSwitch } from "../../parts/accounts";
 import { type ChosenGroup, GroupChoice } from "../../parts/group-choice";
 import { PersonFields } from "../../parts/person";
-import { LimitFields, NameFields, newProfile, type ProfileForm, profileInput } from "./profile";
+import { LimitFields, NameFields, newProfile, type ProfileForm, profileInput, SiteField } from "./profile";
 import { NewPassword } from "./sign-on";
 import { useTemplates } from "./templates";
 
@@ -63,6 +63,7 @@ export function AddUser({ close }: { close: () => void }) {
                 <Checkbox label={t("Require password change at first sign-in")} checked={mustChange} onChange={(e) => setMustChange(e.currentTarget.checked)} />
               )}
               {groupChoice}
+              <SiteField form={form} readOnly={false} />
               {templates.length > 0 && (
                 <Select label={t("Template")} description={t("The template provides values for the fields that you leave empty.")} placeholder={t("none")} clearable
                   value={template} onChange={setTemplate} data={templates.map((one) => ({ value: one.id, label: one.name }))} />

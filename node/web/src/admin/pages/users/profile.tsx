@@ -7,10 +7,12 @@ import { useState } from "react";
 import { api, type Schemas } from "../../../shared/api/client";
 import { bytes } from "../../../shared/format";
 import { plural, t } from "../../../shared/language";
+import { fieldError } from "../../../shared/parts/feedback";
 import { useSection } from "../../../shared/parts/form";
 import { RIGHTS, rightsLabel } from "../../../shared/session";
 import { AccountFields, type AccountForm, accountForm, accountInput, newAccount, useDomains } from "../../parts/accounts";
 import { newPerson } from "../../parts/person";
+import { AccountSiteSelect } from "../sites/site-select";
 
 type User = Schemas["UserView"];
 /** The value of a number field, which is an empty string if the field is empty. */
@@ -26,6 +28,7 @@ export interface Profile {
   quotaItems: Amount;
   maxMessageMib: Amount;
   ownDomainOnly: boolean;
+  site: string;
 }
 
 export interface ProfileForm {
@@ -34,7 +37,7 @@ export interface ProfileForm {
   error: unknown;
 }
 
-export const newProfile: Profile = { account: newAccount, person: newPerson, rights: "none", quotaMib: "", quotaItems: "", maxMessageMib: "", ownDomainOnly: false };
+export const newProfile: Profile = { account: newAccount, person: newPerson, rights: "none", quotaMib: "", quotaItems: "", maxMessageMib: "", ownDomainOnly: false, site: "" };
 
 function profileOf(user: User): Profile {
   return {
@@ -45,6 +48,7 @@ function profileOf(user: User): Profile {
     quotaItems: user.quota_items ?? "",
     maxMessageMib: user.max_message_bytes ? user.max_message_bytes / MIB : "",
     ownDomainOnly: user.own_domain_only,
+    site: user.site,
   };
 }
 
@@ -65,6 +69,7 @@ export function profileInput(profile: Profile): Schemas["UserInput"] {
     quota_items: scaled(profile.quotaItems, 1),
     max_message_bytes: scaled(profile.maxMessageMib, MIB),
     own_domain_only: profile.ownDomainOnly,
+    site: profile.site,
   };
 }
 
@@ -109,6 +114,10 @@ export function NameFields({ form, user, readOnly }: { form: ProfileForm; user?:
         inputMode="email" autoCapitalize="none" spellCheck={false} />
     </AccountFields>
   );
+}
+
+export function SiteField({ form, user, readOnly }: { form: ProfileForm; user?: User; readOnly: boolean }) {
+  return <AccountSiteSelect exists={Boolean(user)} value={form.profile.site} onChange={(site) => form.change({ site })} readOnly={readOnly} error={fieldError(form.error, "site")} />;
 }
 
 function quotaHelp(user?: User): string {

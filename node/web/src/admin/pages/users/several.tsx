@@ -6,6 +6,7 @@ import { plural, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { type Chosen, People } from "../../parts/people";
 import { RIGHTS } from "../../../shared/session";
+import { SiteSelect } from "../sites/site-select";
 import { BulkStatus, useBulkAction } from "./bulk";
 
 type User = Schemas["UserView"];
@@ -31,10 +32,11 @@ interface Form {
   person: Record<string, string>;
   join: Chosen[];
   leave: Chosen[];
+  site: string;
 }
 
 const UNTOUCHED: Form = {
-  enabled: null, because: "", published: null, mustChange: null, rights: null, quota: "", items: "", description: "", person: {}, join: [], leave: [],
+  enabled: null, because: "", published: null, mustChange: null, rights: null, quota: "", items: "", description: "", person: {}, join: [], leave: [], site: "",
 };
 
 function changeOf(form: Form): Partial<Change> {
@@ -53,6 +55,7 @@ function changeOf(form: Form): Partial<Change> {
     person: Object.keys(person).length ? person : undefined,
     join: ids(form.join),
     leave: ids(form.leave),
+    site: form.site || undefined,
   };
   return Object.fromEntries(Object.entries(change).filter(([, value]) => value !== undefined));
 }
@@ -91,6 +94,7 @@ export function SeveralEditor({ users, close, done }: { users: User[]; close: ()
             onChange={(e) => set({ person: { ...form.person, [field]: e.currentTarget.value } })} />
         ))}
         <TextInput label={t("Description")} placeholder={SAME} value={form.description} onChange={(e) => set({ description: e.currentTarget.value })} />
+        <SiteSelect placeholder={SAME} value={form.site} onChange={(site) => set({ site })} />
       </SimpleGrid>
       <Stack>
         <People title={t("Groups to join")} add={t("Add to a group")} none={t("No groups selected")} kinds={["group"]} people={form.join} set={(join) => set({ join })} readOnly={busy} />

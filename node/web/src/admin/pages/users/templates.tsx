@@ -13,6 +13,7 @@ import { Page } from "../../../shared/parts/page";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { RIGHTS, rightsLabel, useRights } from "../../../shared/session";
 import { Sortable } from "../../parts/sortable";
+import { SiteSelect } from "../sites/site-select";
 
 type Template = Schemas["TemplateView"];
 
@@ -64,10 +65,11 @@ function TemplateEditor({ before, close }: { before?: Template; close: () => voi
   const [largest, setLargest] = useState<number | string>(before?.max_message_bytes ? before.max_message_bytes / MIB : "");
   const [groups, setGroups] = useState((before?.groups ?? []).map((id, at) => ({ id, name: before?.group_names[at] ?? "" })));
   const [addresses, setAddresses] = useState(before?.addresses.join("\n") ?? "");
+  const [site, setSite] = useState(before?.site ?? "");
   const save = useMutation({
     mutationFn: () => {
       const body: Schemas["Template"] = {
-        name: name.trim(), description, domain, rights, groups: groups.map((group) => group.id), addresses: lines(addresses),
+        name: name.trim(), description, domain, rights, site, groups: groups.map((group) => group.id), addresses: lines(addresses),
         quota_bytes: quota === "" ? null : Math.round(Number(quota) * MIB), quota_items: items === "" ? null : Number(items),
         own_domain_only: inside, max_message_bytes: largest === "" ? null : Math.round(Number(largest) * MIB),
       };
@@ -94,6 +96,7 @@ function TemplateEditor({ before, close }: { before?: Template; close: () => voi
             data={domains.map((one) => ({ value: one.id, label: one.name }))} />
         )}
         <GroupChoice label={t("Groups")} description={t("New users are added to these local groups.")} groups={groups} set={setGroups} readOnly={readOnly} error={fieldError(save.error, "groups")} />
+        <SiteSelect placeholder={t("automatic|site")} value={site} onChange={setSite} readOnly={readOnly} error={fieldError(save.error, "site")} />
         <Textarea label={t("Additional addresses")} description={t("One pattern per line, using {name}, {given} and {surname}. Example: {given}.{surname}")} value={addresses} readOnly={readOnly}
           autosize minRows={1} onChange={(e) => setAddresses(e.currentTarget.value)} error={fieldError(save.error, "addresses")} autoCapitalize="none" spellCheck={false} />
         <NumberInput label={t("Mailbox quota (MB)")} description={t("0 means unlimited.")} placeholder={t("default")} value={quota} onChange={setQuota} min={0} readOnly={readOnly} />

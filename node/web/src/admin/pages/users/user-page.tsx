@@ -24,7 +24,7 @@ import { UserConnections } from "../connections/user-connections";
 import { UserDevices } from "../devices/user-devices";
 import { MailRules } from "./mail-rules";
 import { Photo } from "./photo";
-import { LimitFields, NameFields, useProfileSection } from "./profile";
+import { LimitFields, NameFields, SiteField, useProfileSection } from "./profile";
 import { RemoveUser, Successor } from "./remove";
 import { SignOn } from "./sign-on";
 import { StateBadge } from "./state-badge";
@@ -120,6 +120,7 @@ function useTabs(user: User): UserTab[] {
   const account = (
     <Card>
       <NameFields form={form} user={user} readOnly={readOnly} />
+      <SiteField form={form} user={user} readOnly={readOnly} />
       <PublishedSwitch form={form.profile.account} set={(next) => form.change({ account: next })} readOnly={readOnly} />
       {rights.read && <AuditLink user={user} />}
     </Card>

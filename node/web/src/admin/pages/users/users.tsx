@@ -7,6 +7,7 @@ import { t } from "../../../shared/language";
 import { AccountsPage } from "../../parts/accounts";
 import { ExportButton } from "../../parts/export";
 import { rightsLabel } from "../../../shared/session";
+import { useSiteColumns } from "../sites/site-select";
 import { AddUser } from "./add-user";
 import { DeleteSelected } from "./delete-selected";
 import { SeveralEditor } from "./several";
@@ -20,6 +21,7 @@ const IDLE = 90;
 
 export function UsersPage() {
   const navigate = useNavigate();
+  const siteColumns = useSiteColumns();
   return (
     <AccountsPage<User>
       title={t("Users")}
@@ -33,6 +35,7 @@ export function UsersPage() {
         { title: t("Name"), cell: (user) => user.display_name || user.name, by: "display_name" },
         { title: t("Address"), cell: (user) => user.mail, by: "mail" },
         { title: t("Source|of an account"), cell: (user) => (user.mapped ? t("Directory") : t("Local")), by: "origin" },
+        ...siteColumns,
         { title: t("Status"), cell: (user) => <StateBadge user={user} />, by: "state" },
         { title: t("Mailbox size"), cell: (user) => bytes(user.used_bytes), by: "used_bytes" },
         { title: t("Quota"), cell: (user) => <QuotaUsage user={user} />, by: "quota_used" },

@@ -1,0 +1,50 @@
+//! Reads the sites of stores and accounts.
+
+use crate::{
+    Account, AccountId, AccountOrigin, Change, Directory, DocumentSpace, MailboxPlacer,
+    SiteAssignment, SiteRules, SourceId, StoreId,
+};
+
+impl Directory {
+    /// Returns the site to which a store belongs.
+    pub fn store_site(&self, store: StoreId) -> Option<String> {
+        self.read(|index| index.store_site(store).map(str::to_owned))
+    }
+
+    /// Returns the site of the store that holds an account's mailbox.
+    pub fn mailbox_site(&self, account: AccountId) -> Option<String> {
+        self.store_site(self.store_of(account)?)
+    }
+
+    /// Returns the site rules of a source. Unreadable rules count as none, which is safe because
+    /// no mailbox is then considered misplaced.
+    pub fn site_rules(&self, source: SourceId) -> SiteRules {
+        self.get(source).ok().flatten().unwrap_or_default()
+    }
+
+    /// Returns the site in which the mailbox of a user or room belongs, or `None` if it may be in
+    /// any site.
+    pub fn assigned_site(&self, account: &Account) -> Option<SiteAssignment> {
+        let rules = match account.origin {
+            AccountOrigin::Mapped { source, .. } => self.site_rules(source),
+            AccountOrigin::Local => SiteRules::default(),
+        };
+        self.site_under(account, &rules)
+    }
+
+    /// Works like [`Self::assigned_site`], with `rules` in place of those of the account's source.
+    pub fn site_under(&self, account: &Account, rules: &SiteRules) -> Option<SiteAssignment> {
+        self.read(|index| index.site_under(account, rules))
+    }
+
+    pub fn mailbox_placer(&self) -> MailboxPlacer {
+        self.read(MailboxPlacer::new)
+    }
+
+    /// Returns the change that selects the store of a new room, if the cluster level allows it. It
+    /// moves no data, so it must directly follow the room's creation in one [`Change::All`].
+    pub fn place_new_room(&self, room: AccountId, store: StoreId) -> Option<Change> {
+        let is_supported = self.level() >= DocumentSpace::RoomStore.level();
+        is_supported.then_some(Change::SetStore { account: room, store })
+    }
+}
