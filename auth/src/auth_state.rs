@@ -13,7 +13,7 @@ use posthouse_directory::{Account, key};
 use tokio::sync::Semaphore;
 
 use crate::{
-    AuthError, AuthOptions, CredentialId, FailureRecord, Identity, LoginOrigin, Mechanism,
+    AuthError, AuthOptions, Blocks, CredentialId, FailureRecord, Identity, LoginOrigin, Mechanism,
     blocking_pool::BlockingPool,
     connection_registry::ConnectionRegistry,
     context::AuthContext,
@@ -157,7 +157,9 @@ impl AuthState {
         clock: Arc<dyn Clock>,
     ) -> Result<Self, String> {
         let (vault, folder) = (Vault::open(&options.folder)?, options.folder.clone());
-        let ctx = Arc::new(AuthContext { directory: directory.clone(), options, clock, vault });
+        let blocks = Arc::new(Blocks::open(directory.clone(), &folder)?);
+        let ctx =
+            Arc::new(AuthContext { directory: directory.clone(), options, clock, vault, blocks });
         let hasher = Arc::new(Argon2Hasher::new(tuning.cost)?);
         let auth_cache = Arc::new(AuthCache::default());
         let admission = Arc::new(Admission::new(ctx.clone()));

@@ -1,6 +1,7 @@
 //! The authentication entry point for all protocols.
 
 mod administration;
+mod blocks;
 mod certificates;
 mod connections;
 pub(crate) mod oidc;
@@ -236,8 +237,8 @@ impl Authenticator {
 
     /// Records user activity (a key press or click) in a web session, which resets its idle timeout
     /// on all nodes.
-    pub async fn touch_session(&self, token: &str, address: IpAddr) {
-        self.inner.sessions.used(token, address, self.inner.now()).await;
+    pub fn touch_session(&self, token: &str, address: IpAddr) {
+        self.inner.sessions.used(token, address, self.inner.now());
     }
 
     /// Returns the kind of device on which a web session was started.

@@ -1,5 +1,5 @@
-//! The dependencies shared by all authentication modules: directory, clock and vault. This module
-//! depends on none of the others.
+//! The dependencies shared by all authentication modules: directory, clock, vault and blocks. This
+//! module depends on none of the others.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -9,14 +9,14 @@ use ring::hmac;
 use serde::de::DeserializeOwned;
 
 use crate::{
-    CredentialId, credential::document_key, directory_access::DirectoryAccess, vault::Vault,
+    Blocks, CredentialId, credential::document_key, directory_access::DirectoryAccess, vault::Vault,
 };
 
 /// The configuration of an authenticator.
 #[derive(Clone, Debug)]
 pub struct AuthOptions {
-    /// The directory in the node's state that holds the vault key, and the decrypted keytab if an
-    /// in-memory file is not possible.
+    /// The directory in the node's state that holds the vault key, the pending blocks, and the
+    /// decrypted keytab if an in-memory file is not possible.
     pub folder: PathBuf,
     /// This node's host name as clients know it, which is the host part of its service principal
     /// names.
@@ -28,6 +28,7 @@ pub(crate) struct AuthContext {
     pub(crate) options: AuthOptions,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) vault: Vault,
+    pub(crate) blocks: Arc<Blocks>,
 }
 
 impl AuthContext {

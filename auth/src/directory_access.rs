@@ -27,6 +27,8 @@ pub(crate) trait DirectoryAccess: Send + Sync + 'static {
     /// Returns the user with this name in a domain, even if the matching mail address belongs to
     /// another account.
     fn called(&self, name: &str, host: &str) -> Option<Arc<Account>>;
+    /// See [`Directory::set_local_block`].
+    fn set_local_block(&self, id: AccountId, reason: Option<String>);
     /// See [`Directory::login_conflict`].
     fn login_conflict(&self, id: AccountId) -> Option<SyncConflict>;
     /// Iterates over all users without copying a large directory at once.
@@ -135,6 +137,10 @@ impl DirectoryAccess for Directory {
 
     fn called(&self, name: &str, host: &str) -> Option<Arc<Account>> {
         self.user_by_name(name, host)
+    }
+
+    fn set_local_block(&self, id: AccountId, reason: Option<String>) {
+        self.set_local_block(id, reason);
     }
 
     fn login_conflict(&self, id: AccountId) -> Option<SyncConflict> {

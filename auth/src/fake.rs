@@ -42,6 +42,7 @@ pub(crate) struct MemoryDirectory {
     pub(crate) delegates: Mutex<HashMap<AccountId, Vec<AccountId>>>,
     pub(crate) sids: Mutex<HashMap<AccountId, Sid>>,
     pub(crate) sources: Mutex<Vec<Arc<SourceSpec>>>,
+    pub(crate) local_blocks: Mutex<HashMap<AccountId, String>>,
     pub(crate) writes: Mutex<usize>,
     pub(crate) audit: Mutex<Vec<String>>,
     /// Whether the quorum is lost.
@@ -81,6 +82,7 @@ impl MemoryDirectory {
             delegates: Mutex::default(),
             sids: Mutex::default(),
             sources: Mutex::default(),
+            local_blocks: Mutex::default(),
             writes: Mutex::default(),
             audit: Mutex::default(),
             down: AtomicBool::new(false),
@@ -227,6 +229,14 @@ impl DirectoryAccess for MemoryDirectory {
     fn called(&self, name: &str, host: &str) -> Option<Arc<Account>> {
         let has_name = |account: &Arc<Account>| account.name == format!("{name}@{host}");
         self.accounts.lock().iter().find(|account| has_name(account)).cloned()
+    }
+
+    fn set_local_block(&self, id: AccountId, reason: Option<String>) {
+        match reason {
+            Some(reason) => self.local_blocks.lock().insert(id, reason),
+            None => self.local_blocks.lock().remove(&id),
+        };
+        let _ = self.updates.send(DirectoryUpdate::Account(id));
     }
 
     fn login_conflict(&self, _: AccountId) -> Option<posthouse_directory::SyncConflict> {

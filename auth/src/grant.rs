@@ -1,7 +1,7 @@
 //! The credentials and account state on which a session depends.
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Account, AccountId};
+use posthouse_directory::{Account, AccountId, UnreadableDocument};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -22,6 +22,19 @@ pub struct SessionEpoch {
 impl SessionEpoch {
     pub(crate) fn next(self) -> Self {
         Self { epoch: self.epoch.wrapping_add(1) }
+    }
+}
+
+impl AuthContext {
+    /// Returns the epoch of an account's valid sessions, which a pending sign-out has advanced.
+    pub(crate) fn session_epoch(
+        &self,
+        account: AccountId,
+    ) -> Result<SessionEpoch, UnreadableDocument> {
+        // A block is removed only after the directory has its epoch, so it is read first.
+        let pending = self.blocks.session_epoch(account);
+        let stored: Option<SessionEpoch> = self.try_credential(account, fixed::SESSIONS)?;
+        Ok(SessionEpoch { epoch: stored.unwrap_or_default().epoch.max(pending) })
     }
 }
 
@@ -62,7 +75,7 @@ impl SessionGrant {
         mechanism: Mechanism,
         credential: Option<CredentialId>,
     ) -> Self {
-        let epoch: SessionEpoch = ctx.credential(account.id, fixed::SESSIONS).unwrap_or_default();
+        let epoch = ctx.session_epoch(account.id).unwrap_or_default();
         let password = verifier_hash(account);
         Self {
             account: account.id,

@@ -6,12 +6,17 @@ use std::{collections::HashMap, hash::Hash, time::Duration};
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 
+use crate::Service;
+
 /// The minimum interval between two writes for the same key.
 const INTERVAL: Duration = Duration::from_secs(3_600);
+/// The interval for clients that synchronise in the background, whose requests say little about the
+/// user's activity.
+const SYNC_INTERVAL: Duration = Duration::from_hours(24);
 /// The maximum number of keys that a node tracks.
 const MAX_ENTRIES: usize = 65_536;
 
-/// The time of this node's last write for each key.
+/// The time of the last write for each key that this node knows of.
 pub(crate) struct HourlyThrottle<K>(Mutex<HashMap<K, Timestamp>>);
 
 impl<K> Default for HourlyThrottle<K> {
@@ -29,24 +34,43 @@ impl<K: Eq + Hash> HourlyThrottle<K> {
         now: Timestamp,
         stored: impl FnOnce() -> Option<Timestamp>,
     ) -> bool {
-        {
-            let mut written = self.0.lock();
-            if written.get(&key).is_some_and(|at| is_recent(*at, now)) {
-                return false;
-            }
-            if written.len() >= MAX_ENTRIES {
-                written.clear();
-            }
-            written.insert(key, now);
-        }
-        !stored().is_some_and(|at| is_recent(at, now))
+        self.is_due_after(INTERVAL, key, now, stored)
     }
-}
 
-/// Returns whether `at` is within one interval of `now`. A time far in the future comes from a
-/// wrong clock and must not suppress writes.
-fn is_recent(at: Timestamp, now: Timestamp) -> bool {
-    now < at.after(INTERVAL) && at < now.after(INTERVAL)
+    /// Works like [`Self::is_due`] for the record of a login, which a client that authenticates each
+    /// of its background requests renews only once a day.
+    pub(crate) fn is_login_due(
+        &self,
+        key: K,
+        service: Service,
+        now: Timestamp,
+        stored: impl FnOnce() -> Option<Timestamp>,
+    ) -> bool {
+        let is_sync =
+            matches!(service, Service::ActiveSync | Service::Ews | Service::Dav | Service::Jmap);
+        self.is_due_after(if is_sync { SYNC_INTERVAL } else { INTERVAL }, key, now, stored)
+    }
+
+    fn is_due_after(
+        &self,
+        interval: Duration,
+        key: K,
+        now: Timestamp,
+        stored: impl FnOnce() -> Option<Timestamp>,
+    ) -> bool {
+        // A time far in the future comes from a wrong clock and must not suppress writes.
+        let is_recent = |at: &Timestamp| now < at.after(interval) && *at < now.after(interval);
+        let mut written = self.0.lock();
+        if written.get(&key).is_some_and(is_recent) {
+            return false;
+        }
+        if written.len() >= MAX_ENTRIES {
+            written.clear();
+        }
+        let recent = stored().filter(is_recent);
+        written.insert(key, recent.unwrap_or(now));
+        recent.is_none()
+    }
 }
 
 #[cfg(test)]

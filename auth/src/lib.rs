@@ -16,6 +16,7 @@
 mod auth_state;
 mod authenticator;
 mod blocking_pool;
+mod blocks;
 mod connection_limiter;
 mod connection_registry;
 mod context;
@@ -59,6 +60,7 @@ pub use authenticator::{
     stored_login::StoredLogin,
     two_factor::{PendingLogin, SecondStep},
 };
+pub use blocks::{Block, BlockKind, Blocks};
 pub use connection_limiter::{
     ConnectionLimitError, ConnectionLimiter, ConnectionPermit, client_network,
 };

@@ -5,6 +5,7 @@ mod client_names;
 mod clock;
 mod documents;
 mod former_addresses;
+mod local_blocks;
 mod networks;
 pub(crate) mod proxies;
 mod sharing;
@@ -17,7 +18,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use posthouse_cluster::{
     Environment, Group, GroupId, GroupSpec, MachineError, Node, NodeId, OpenError, Timestamp,
     network::Network, sqlite::ReaderPool,
@@ -115,6 +116,8 @@ struct Inner {
     clock_anchor: Mutex<clock::ClockAnchor>,
     /// The highest level that this node supports.
     level: u32,
+    /// The accounts that count as disabled on this node, each with the reason.
+    local_blocks: RwLock<HashMap<AccountId, String>>,
 }
 
 impl Directory {
@@ -157,8 +160,17 @@ impl Directory {
         let group = node.start_group_from(spec, Box::new(machine), others).await?;
         let (environment, network) = (node.environment().clone(), node.network().clone());
         let scan_permits = Arc::new(Semaphore::new(READER_CONNECTIONS - 1));
-        let inner =
-            Inner { live, group, network, readers, scan_permits, environment, clock_anchor, level };
+        let inner = Inner {
+            live,
+            group,
+            network,
+            readers,
+            scan_permits,
+            environment,
+            clock_anchor,
+            level,
+            local_blocks: RwLock::default(),
+        };
         Ok(Self { inner: Arc::new(inner) })
     }
 
@@ -172,7 +184,7 @@ impl Directory {
         find: impl FnOnce(&crate::index::Index) -> Option<&AccountEntry>,
     ) -> Option<Arc<Account>> {
         let entry = self.read(|index| find(index).cloned())?;
-        entry.account().map(Arc::new)
+        entry.account().map(|account| Arc::new(self.with_local_block(account)))
     }
 
     /// Applies a change. Returns once a quorum has it on disk and this node's index reflects it.

@@ -109,6 +109,8 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
         return close(Some(open), &stop).await;
     }
     catch_up(&open).await;
+    // The site may have blocked a user while this node was down.
+    cluster::exchange_blocks(&open.parts, &open.links).await;
     if let Err(error) = vm_generation::check(&layout, &open.parts).await {
         tracing::error!(target: "error", "cannot act on the VM generation ID: {error:#}");
     }

@@ -30,8 +30,8 @@ const BATCH_DELAY: Duration = Duration::from_secs(2);
 /// A user's last login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LastLogin {
-    /// The time of the login. Logins are recorded at most once an hour, so the actual last login
-    /// may be up to an hour later.
+    /// The time of the login. The actual last login may be up to an hour later, or up to a day for a
+    /// client that synchronises over HTTP.
     pub at: Timestamp,
     /// The service, or `None` if a newer release recorded an unknown one.
     pub service: Option<Service>,
@@ -66,13 +66,13 @@ impl LastLoginRecorder {
         Self { directory, throttle: HourlyThrottle::default(), queue }
     }
 
-    /// Records a login, at most once an hour per account.
+    /// Records a login, unless a recent one of the account is recorded.
     pub(crate) fn record(&self, account: AccountId, service: Service, now: Timestamp) {
         let stored = || {
             let value = self.directory.ephemeral(SPACE, account.0.as_bytes())?;
             LastLogin::decode(&value).map(|last| last.at)
         };
-        if self.throttle.is_due(account, now, stored) && self.directory.is_writable() {
+        if self.throttle.is_login_due(account, service, now, stored) {
             let _ = self.queue.try_send((account, now, service));
         }
     }
@@ -85,10 +85,21 @@ async fn write_loop(
     let mut batch = Vec::new();
     while receiver.recv_many(&mut batch, BATCH_SIZE).await > 0 {
         tokio::time::sleep(BATCH_DELAY).await;
+        while !directory.is_writable() && !receiver.is_closed() {
+            tokio::time::sleep(BATCH_DELAY).await;
+        }
         while batch.len() < BATCH_SIZE
             && let Ok(next) = receiver.try_recv()
         {
             batch.push(next);
+        }
+        // Another node may have recorded a later login while this one had no quorum.
+        let now = directory.environment().clock.now();
+        batch.retain(|(account, at, _)| {
+            get(&*directory, *account).is_none_or(|last| last.at < *at || last.at > now)
+        });
+        if batch.is_empty() {
+            continue;
         }
         let put = |(account, at, service): LoginEvent| Change::PutEphemeral {
             space: SPACE.to_owned(),
@@ -149,5 +160,38 @@ mod tests {
             assert_eq!(stored().map(|last| last.at), Some(minutes(expected)), "{at}");
         }
         assert_eq!(stored().and_then(|last| last.service), Some(Service::Imap));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn synchronising_phone_causes_one_write_a_day() {
+        let fake = MemoryDirectory::new();
+        let anna = user("anna", None).id;
+        let nodes = [(); 2].map(|()| LastLoginRecorder::new(fake.clone()));
+        let start = fake.environment().clock.now();
+        for hour in 0..48_u64 {
+            let now = start.after(Duration::from_hours(hour));
+            nodes[hour as usize % 2].record(anna, Service::ActiveSync, now);
+            tokio::time::sleep(BATCH_DELAY * 2).await;
+        }
+        assert_eq!(*fake.writes.lock(), 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn login_without_quorum_is_recorded_later_unless_a_newer_one_is() {
+        let fake = MemoryDirectory::new();
+        let [anna, ben] = ["anna", "ben"].map(|name| user(name, None).id);
+        let now = fake.environment().clock.now();
+        let earlier = Timestamp(now.0 - 1_000);
+        let branch = LastLoginRecorder::new(fake.clone());
+        fake.set_down(true);
+        branch.record(anna, Service::Imap, earlier);
+        branch.record(ben, Service::Imap, earlier);
+        tokio::time::sleep(BATCH_DELAY * 10).await;
+        let newer = (Arc::new(LastLogin::encode(now, Service::Http)), now.after(RETENTION));
+        fake.ephemerals.lock().insert((SPACE.to_owned(), ben.0.as_bytes().to_vec()), newer);
+        fake.set_down(false);
+        tokio::time::sleep(BATCH_DELAY * 2).await;
+        let stored = [anna, ben].map(|id| get(&*fake, id).map(|last| last.at));
+        assert_eq!(stored, [Some(earlier), Some(now)]);
     }
 }

@@ -14,7 +14,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use parking_lot::Mutex;
-use posthouse_cluster::Timestamp;
+use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{AccountId, Actor, Change, ChangeError, key};
 use rand::RngCore;
 use ring::digest::{SHA256, digest};
@@ -162,8 +162,9 @@ impl SessionStore {
         session.begun.max(replicated).max(self.used.lock().get(key, now))
     }
 
-    /// Records activity in a valid session, unless activity was recorded recently.
-    pub(crate) async fn used(&self, token: &str, address: IpAddr, now: Timestamp) {
+    /// Records activity in a valid session, unless activity was recorded recently. The request does
+    /// not wait for the replication, which may cross a WAN link.
+    pub(crate) fn used(&self, token: &str, address: IpAddr, now: Timestamp) {
         let (Some(plain), Some((session, Some(idle)))) =
             (decode(token), self.validate(token, address, now))
         else {
@@ -179,9 +180,12 @@ impl SessionStore {
         let expires = now.after(self.max_lifetime());
         self.used.lock().put(key, now, expires, now);
         let (value, account) = (serde_json::to_vec(&now).ok(), session.grant.account);
-        if let Err(error) = self.put((LAST_USE_SPACE, &key), value, expires, account).await {
-            tracing::debug!(%error, "cannot replicate the last use of a web session");
-        }
+        let written = self.put((LAST_USE_SPACE, &key), value, expires, account);
+        tokio::spawn(async move {
+            if let Err(error) = written.await {
+                tracing::debug!(%error, "cannot replicate the last use of a web session");
+            }
+        });
     }
 
     pub(crate) fn device(&self, token: &str, now: Timestamp) -> DeviceKind {
@@ -252,15 +256,15 @@ impl SessionStore {
         Duration::from_secs(self.directory.integer(key::WEB_SESSION))
     }
 
-    async fn put(
+    fn put(
         &self,
         (space, key): (&str, &TokenHash),
         value: Option<Vec<u8>>,
         expires: Timestamp,
         account: AccountId,
-    ) -> Result<(), ChangeError> {
+    ) -> BoxFuture<Result<(), ChangeError>> {
         if !self.directory.is_writable() {
-            return Err(ChangeError::NoQuorum(String::new()));
+            return Box::pin(async { Err(ChangeError::NoQuorum(String::new())) });
         }
         let change = Change::PutEphemeral {
             space: space.to_owned(),
@@ -270,9 +274,11 @@ impl SessionStore {
             only_new: false,
         };
         let written = self.directory.change(Actor::Account(account), change);
-        tokio::time::timeout(WRITE_TIMEOUT, written)
-            .await
-            .unwrap_or_else(|_| Err(ChangeError::Unavailable("timed out".to_owned())))
+        Box::pin(async move {
+            tokio::time::timeout(WRITE_TIMEOUT, written)
+                .await
+                .unwrap_or_else(|_| Err(ChangeError::Unavailable("timed out".to_owned())))
+        })
     }
 }
 
@@ -408,15 +414,15 @@ mod tests {
         };
         assert!(is_valid(&here, 3_000), "there is no idle time yet");
         fake.set(key::WEB_IDLE, 600);
-        here.used(&token, CLIENT.address, at(59)).await;
+        here.used(&token, CLIENT.address, at(59));
         assert!(fake.ephemerals(LAST_USE_SPACE).is_empty(), "not each use is written");
         assert!(is_valid(&there, 659) && !is_valid(&there, 660));
-        here.used(&token, CLIENT.address, at(500)).await;
+        here.used(&token, CLIENT.address, at(500));
         assert!(is_valid(&there, 1_100) && is_valid(&there, 1_159) && !is_valid(&there, 1_160));
-        there.used(&token, CLIENT.address, at(1_160)).await;
+        there.used(&token, CLIENT.address, at(1_160));
         assert!(!is_valid(&there, 1_161), "what is over stays so");
         fake.set_down(true);
-        here.used(&token, CLIENT.address, at(1_000)).await;
+        here.used(&token, CLIENT.address, at(1_000));
         assert!(is_valid(&here, 1_500), "without a majority it is known where it was used");
     }
 

@@ -290,7 +290,7 @@ impl AuthContext {
             let value = self.directory.ephemeral(LAST_USE_SPACE, id.0.as_bytes())?;
             serde_json::from_slice(&value).ok().map(|last: LastUse| last.at)
         };
-        if !written.is_due(id, now, stored) || !self.directory.is_writable() {
+        if !self.directory.is_writable() || !written.is_login_due(id, service, now, stored) {
             return;
         }
         let last = LastUse { at: now, address: from, service: service.keyword().to_owned() };

@@ -33,6 +33,7 @@ pub mod plan;
 mod preview;
 mod reader;
 mod referrals;
+mod state_reader;
 mod statistics;
 mod syncer;
 mod trust;
@@ -49,6 +50,7 @@ pub use options::{OptionsError, PasswordChange, SelectionMode, SourceOptions};
 pub use preview::{
     EntryPreview, PreviewRow, SyncPreview, check_account_states, preview, preview_entry,
 };
+pub use state_reader::{ReportedState, StateQuery, StateReader};
 pub use statistics::PreviewStatistic;
 pub use syncer::{SourceStatus, Syncer, SyncerOptions, Unseal};
 pub use trust::client_config;

@@ -6,6 +6,7 @@ mod archive;
 mod backup;
 mod backup_parts;
 mod backup_plans;
+pub(crate) mod blocks;
 mod certificate_orders;
 mod certificates;
 pub(crate) mod collection;

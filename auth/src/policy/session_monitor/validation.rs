@@ -129,8 +129,7 @@ impl AuthContext {
         }
         // An unreadable session epoch ends the session, because the epoch may have been incremented
         // to revoke it.
-        let epoch = self.try_credential::<SessionEpoch>(grant.account, fixed::SESSIONS);
-        if epoch.map(|epoch| epoch.unwrap_or_default().epoch) != Ok(grant.epoch) {
+        if self.session_epoch(grant.account) != Ok(SessionEpoch { epoch: grant.epoch }) {
             return Err(SessionEndReason::SignedOut);
         }
         if let Some(id) = grant.credential
@@ -151,7 +150,7 @@ impl AuthContext {
 
     /// Returns the change that ends all sessions of an account.
     pub(crate) fn next_epoch_change(&self, account: AccountId) -> Option<Change> {
-        let before: SessionEpoch = self.credential(account, fixed::SESSIONS).unwrap_or_default();
+        let before = self.session_epoch(account).unwrap_or_default();
         put_credential(account, fixed::SESSIONS, Some(&before.next()))
     }
 }

@@ -195,8 +195,8 @@ pub use updates::{
     UpdateCheck, UpdateRound, UpdateSettings, UpdateStatus,
 };
 pub use users::{
-    MailboxPurpose, MailboxTransferView, MustChange, NewPassword, NewState, RemovalView, UserInput,
-    UserPage, UserView,
+    MailboxPurpose, MailboxTransferView, MustChange, NewPassword, NewState, PendingAccessChange,
+    RemovalView, UserInput, UserPage, UserView,
 };
 pub use validate::InvalidField;
 

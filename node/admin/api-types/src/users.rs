@@ -171,6 +171,14 @@ pub struct NewState {
     pub because: String,
 }
 
+/// A change to a user's access that the node could not replicate. It applies on the nodes that this
+/// node can reach, and on the others once a quorum is available.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct PendingAccessChange {
+    /// The host names of the nodes on which the change does not apply yet.
+    pub unreachable: Vec<String>,
+}
+
 /// The effects of removing a user.
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct RemovalView {

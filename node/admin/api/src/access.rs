@@ -87,7 +87,7 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
         && let (Some(token), Some(peer)) =
             (session_token(&request.headers), request.extensions.get::<Peer>())
     {
-        context.auth.touch_session(token, peer.address()).await;
+        context.auth.touch_session(token, peer.address());
     }
     Ok(Some(caller))
 }

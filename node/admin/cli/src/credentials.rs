@@ -163,8 +163,10 @@ pub(super) async fn credentials(session: &CliSession, command: CredentialCommand
         }
         CredentialCommand::SignOut { user } => {
             let id = session.id("users", &user).await?;
-            session.post(&format!("users/{id}/sign-out"), &json!({})).await?;
-            session.print_success(&format!("{user} was signed out of all sessions."), &Value::Null)
+            let response = session.post(&format!("users/{id}/sign-out"), &json!({})).await?;
+            let notice = super::users::pending_notice(response.clone());
+            let text = format!("{user} was signed out of all sessions.{notice}");
+            session.print_success(&text, &response)
         }
         CredentialCommand::Access(command) => access(session, command).await,
     }

@@ -4,7 +4,8 @@ use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use hyper::Method;
 use posthouse_api_types::{
-    AccountInput, MustChange, NewPassword, NewState, RightsName, UserInput, UserPage, UserView,
+    AccountInput, MustChange, NewPassword, NewState, PendingAccessChange, RightsName, UserInput,
+    UserPage, UserView,
 };
 use serde_json::{Value, json};
 
@@ -14,7 +15,7 @@ use super::{
     cluster_status::format_size,
     format_utc,
     leavers::{self, LeaverArguments},
-    output::TableColumn,
+    output::{TableColumn, sanitized},
     passwords::{PasswordSource, read_password, report_password},
     sites::describe_site,
     templates::require_template_id,
@@ -240,15 +241,27 @@ async fn set_state(
 ) -> Result<()> {
     let update = async |name: &str| {
         let id = session.id("users", name).await?;
-        session.put(&format!("users/{id}/state"), state).await?;
+        let response = session.put(&format!("users/{id}/state"), state).await?;
+        let text = format!("{name} {message}.{}", pending_notice(response));
         if !state.enabled
             && let Some(forwards) = leavers::describe_forwards(session, id).await
         {
-            return Ok(format!("{name} {message}. {forwards}"));
+            return Ok(format!("{text} {forwards}"));
         }
-        Ok(format!("{name} {message}."))
+        Ok(text)
     };
     session.for_each_name(names, update).await
+}
+
+/// Returns the sentence to append if the response is a [`PendingAccessChange`], or an empty string.
+pub(super) fn pending_notice(response: Value) -> String {
+    match serde_json::from_value::<PendingAccessChange>(response) {
+        Ok(PendingAccessChange { unreachable }) if !unreachable.is_empty() => format!(
+            " The change does not apply on {} until the quorum returns.",
+            sanitized(&unreachable.join(", "))
+        ),
+        _ => String::new(),
+    }
 }
 
 async fn list_users(

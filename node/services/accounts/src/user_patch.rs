@@ -2,8 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use posthouse_api_types::{PersonView, RightsName, validate};
-use posthouse_directory::{Account, AccountKind, Change, ChangeError, ChangeRefusedError, User};
+use posthouse_api_types::{NewState, PersonView, RightsName, validate};
+use posthouse_directory::{
+    Account, AccountId, AccountKind, Change, ChangeError, ChangeRefusedError, User,
+};
 use serde::Deserialize;
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -15,7 +17,7 @@ use crate::{AccountError, AdminContext, account, groups, removal, sites, user_st
 const MAX_ATTEMPTS: usize = 4;
 
 /// A partial update of a user. Omitted fields are left unchanged.
-#[derive(Default, Deserialize, ToSchema)]
+#[derive(Default, PartialEq, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct UserChange {
     /// Whether the user may sign in.
@@ -45,6 +47,14 @@ pub struct UserChange {
 }
 
 impl UserChange {
+    /// Returns the new state if the update changes nothing else.
+    pub fn only_state(&self) -> Option<NewState> {
+        let enabled = self.enabled?;
+        let because = self.because.clone();
+        let plain = Self { enabled: Some(enabled), because: because.clone(), ..Self::default() };
+        (*self == plain).then_some(NewState { enabled, because })
+    }
+
     /// Returns a copy of the account with this update applied.
     fn apply(&self, context: &AdminContext, before: &Account) -> Result<Account, AccountError> {
         let mut account = before.clone();
@@ -140,6 +150,9 @@ pub async fn apply(
                 break;
             }
         }
+    }
+    if input.enabled == Some(true) {
+        context.auth.blocks().lift(AccountId(id), &context.caller.actor).await?;
     }
     let account = account::find(context, "user", id)?;
     if input.quota_bytes.or(input.quota_items).is_some() {

@@ -1,11 +1,24 @@
-//! Sets a user's password, enables or disables the user, and ends a lockout.
+//! Sets a user's password, enables, disables or signs out the user, and ends a lockout.
 
 use posthouse_api_types::{InvalidField, MustChange, NewPassword, NewState, validate};
-use posthouse_directory::{Account, AccountOrigin, AccountState, Change};
+use posthouse_auth::{BlockKind, Blocks};
+use posthouse_directory::{
+    Account, AccountId, AccountOrigin, AccountState, Change, ChangeError, ChangeRefusedError,
+    Rights,
+};
 use posthouse_filter::rules::sending_lock;
 use uuid::Uuid;
 
 use crate::{AccountError, AdminContext, Conflict, account, removal};
+
+/// Where a change has taken effect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Applied {
+    /// The change is in the replicated directory.
+    Everywhere,
+    /// The directory is not writable, so the change is among this node's [`Blocks`].
+    Locally,
+}
 
 pub fn external_password_error() -> AccountError {
     AccountError::conflict(
@@ -79,20 +92,89 @@ pub async fn set_must_change(
     if result.await? { Ok(()) } else { Err(external_password_error()) }
 }
 
-/// Enables or disables a user.
+/// Enables or disables a user. If the directory is not writable, disabling imposes a block, and
+/// enabling can only lift one.
 pub async fn set_state(
     context: &AdminContext,
     id: Uuid,
     input: &NewState,
-) -> Result<(), AccountError> {
+) -> Result<Applied, AccountError> {
     let account = account::find_modifiable(context, "user", id)?;
     if input.enabled {
         removal::check_not_being_removed(context, account.id)?;
     }
-    let state = state(&account, input.enabled, &input.because)?;
-    let change = Change::SetState { account: account.id, state };
-    context.directory.change(context.caller.actor.clone(), change).await?;
-    Ok(())
+    match state(&account, input.enabled, &input.because)? {
+        AccountState::Enabled => enable(context, account.id).await,
+        AccountState::Disabled(reason) => disable(context, account.id, reason).await,
+    }
+}
+
+async fn enable(context: &AdminContext, account: AccountId) -> Result<Applied, AccountError> {
+    let actor = &context.caller.actor;
+    let change = Change::SetState { account, state: AccountState::Enabled };
+    let Err(error) = context.directory.change(actor.clone(), change).await else {
+        context.auth.blocks().lift(account, actor).await?;
+        return Ok(Applied::Everywhere);
+    };
+    let replicated = context.directory.replicated_account(account);
+    let is_enabled = replicated.is_some_and(|account| account.state.is_in_use());
+    if is_enabled && context.auth.blocks().lift(account, actor).await? {
+        return Ok(Applied::Locally);
+    }
+    Err(error.into())
+}
+
+async fn disable(
+    context: &AdminContext,
+    account: AccountId,
+    reason: String,
+) -> Result<Applied, AccountError> {
+    let change = Change::SetState { account, state: AccountState::Disabled(reason.clone()) };
+    let Err(error) = context.directory.change(context.caller.actor.clone(), change).await else {
+        return Ok(Applied::Everywhere);
+    };
+    check_can_block(context, error)?;
+    if is_last_administrator(context, account) {
+        return Err(ChangeRefusedError::LastAdministrator.into());
+    }
+    block(context, account, BlockKind::Disable { reason }).await
+}
+
+/// Ends all sessions of a user. If the directory is not writable, it imposes a block that does so.
+pub async fn sign_out(context: &AdminContext, id: Uuid) -> Result<Applied, AccountError> {
+    let account = account::find_modifiable(context, "user", id)?.id;
+    let Err(error) = context.auth.sign_out(context.caller.actor.clone(), account).await else {
+        return Ok(Applied::Everywhere);
+    };
+    check_can_block(context, error)?;
+    block(context, account, context.auth.pending_sign_out(account)).await
+}
+
+/// Returns the error of a change unless a block can take its place.
+fn check_can_block(context: &AdminContext, error: ChangeError) -> Result<(), ChangeError> {
+    let is_refused = matches!(error, ChangeError::Refused(_));
+    if is_refused || !context.directory.supports_level(Blocks::LEVEL) { Err(error) } else { Ok(()) }
+}
+
+/// Returns whether the directory would refuse to disable the account after the pending blocks.
+fn is_last_administrator(context: &AdminContext, account: AccountId) -> bool {
+    let directory = &context.directory;
+    let is_another = |user: Account| {
+        user.id != account
+            && directory.effective_state(&user) == AccountState::Enabled
+            && directory.rights(user.id) == Rights::Full
+    };
+    directory.rights(account) == Rights::Full && !directory.users().any(is_another)
+}
+
+async fn block(
+    context: &AdminContext,
+    account: AccountId,
+    kind: BlockKind,
+) -> Result<Applied, AccountError> {
+    let block = context.auth.new_block(account, kind, context.caller.actor.clone());
+    context.auth.blocks().merge(vec![block]).await?;
+    Ok(Applied::Locally)
 }
 
 /// Ends a user's lockout, and lifts any block on sending to external recipients.

@@ -175,6 +175,8 @@ kinds! {
         Critical, Shared, QUARTER_HOUR, &[];
     DIRECTORY_CONFLICT: "directory_conflict", "Directory account conflict", "/sources",
         Warning, Shared, HOUR, &[];
+    BLOCK_PENDING: "block_pending", "User is blocked on some nodes only", "/users",
+        Warning, Local, AT_ONCE, &[];
     DOMAIN_MEMBERSHIP: "domain_membership", "Active Directory check failed", "/membership",
         Warning, Shared, QUARTER_HOUR, &[];
     KEYTAB_MISSING: "keytab_missing", "No Kerberos keytab", "/kerberos",

@@ -5,6 +5,7 @@
 mod antivirus;
 mod api;
 mod archive;
+mod blocks;
 mod branches;
 mod ca;
 mod connections;
@@ -36,6 +37,7 @@ mod retention;
 mod secure_channel;
 mod snapshot_health;
 mod snapshot_jobs;
+mod source_blocks;
 mod sources;
 mod status;
 mod store_membership;
@@ -71,6 +73,7 @@ use crate::{
 };
 use status::NodeStatus;
 
+pub use blocks::{describe_block, exchange_blocks};
 pub use branches::save_branch_answer;
 pub use ca::CA_SECRET as CLUSTER_CA_SECRET;
 pub use ca::renew_at_startup;
@@ -181,6 +184,8 @@ impl Cluster {
         tasks.spawn_job("local-replicas", self, local_state::run);
         tasks.spawn_job("node-registration", self, registration::run);
         tasks.spawn_job("deferred-audit", self, deferred_audit::run);
+        tasks.spawn_job("pending-blocks", self, blocks::run);
+        tasks.spawn_job("disabled-users", self, source_blocks::run);
         tasks.spawn_job("node-status", self, status::run);
         tasks.spawn_job("cluster-controller", self, controller::run);
         tasks.spawn_job("guarded-time", self, expiry::guard_time);

@@ -2,9 +2,11 @@
 //! that a compromised account can send.
 //!
 //! The limit is cluster-wide. A node claims a slice of the allowance and claims another when that
-//! slice is used up.
+//! slice is used up. While plenty of slices are free, it uses a slice before the claim is confirmed,
+//! so that a submission does not wait for another site. Without a quorum, it takes the slices that
+//! its replica shows as free, so each node enforces the limit by itself.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, sync::Arc};
 
 use parking_lot::Mutex;
 use posthouse_cluster::{Environment, Timestamp};
@@ -54,14 +56,33 @@ struct RateWindow {
     counter: &'static str,
 }
 
+impl RateWindow {
+    /// Returns the key of the ephemeral entry that claims a slice.
+    fn key(self, slice: u64) -> Vec<u8> {
+        let numbers = [self.length, self.index, slice].map(u64::to_be_bytes).concat();
+        [self.account.0.as_bytes().as_slice(), &numbers, self.counter.as_bytes()].concat()
+    }
+}
+
+/// This node's share of a window.
+#[derive(Default)]
+struct Allowance {
+    /// The number of recipients that this node has claimed and not yet used.
+    remaining: u64,
+    /// The last slice that this node has tried to claim. Slices are numbered from 1.
+    last_slice: u64,
+    /// Whether a slice is in use whose claim is still in progress.
+    is_unconfirmed: bool,
+}
+
 /// Enforces the hourly and daily limits on external recipients.
+#[derive(Clone)]
 pub(crate) struct OutboundLimiter {
     directory: Directory,
     stores: Stores,
     host: String,
     env: Environment,
-    /// The allowance that this node has claimed and not yet used.
-    remaining: Mutex<HashMap<RateWindow, u64>>,
+    allowances: Arc<Mutex<HashMap<RateWindow, Allowance>>>,
 }
 
 impl OutboundLimiter {
@@ -71,7 +92,7 @@ impl OutboundLimiter {
         host: String,
         env: Environment,
     ) -> Self {
-        Self { directory, stores, host, env, remaining: Mutex::default() }
+        Self { directory, stores, host, env, allowances: Arc::default() }
     }
 
     /// Counts a user's external recipients and rejects them if they exceed a limit. An account that
@@ -146,43 +167,76 @@ impl OutboundLimiter {
 
     async fn acquire(&self, window: RateWindow, limit: u64, count: u64) -> bool {
         let size = limit.div_ceil(SLICES);
-        let mut slice = 0;
-        loop {
-            {
-                let mut all = self.remaining.lock();
-                if all.len() >= MAX_WINDOWS {
-                    all.clear();
-                }
-                let remaining = all.entry(window).or_default();
-                if *remaining >= count {
-                    *remaining -= count;
-                    return true;
-                }
+        while !self.spend(window, count) {
+            let Some(slice) = self.next_free_slice(window, limit) else { return false };
+            // If all nodes take this slice at once, each can still claim another in its place.
+            let has_reserve = (slice + self.member_count()) * size <= limit;
+            if has_reserve && self.begin_unconfirmed(window) {
+                tokio::spawn(self.clone().confirm(window, limit, slice));
+            } else if self.claim_once(window, slice).await == Ok(false) {
+                continue;
             }
-            let granted = loop {
-                if slice * size >= limit {
-                    return false;
-                }
-                slice += 1;
-                match self.claim_once(window, slice).await {
-                    Ok(true) => break size.min(limit - (slice - 1) * size),
-                    Ok(false) => {}
-                    // The cluster-wide counter is unavailable. The limit fails open, so that mail
-                    // is not delayed.
-                    Err(()) => return true,
-                }
-            };
-            *self.remaining.lock().entry(window).or_default() += granted;
+            let granted = size.min(limit - (slice - 1) * size);
+            self.with_allowance(window, |allowance| allowance.remaining += granted);
         }
+        true
+    }
+
+    fn with_allowance<T>(&self, window: RateWindow, f: impl FnOnce(&mut Allowance) -> T) -> T {
+        let mut all = self.allowances.lock();
+        if all.len() >= MAX_WINDOWS {
+            all.clear();
+        }
+        f(all.entry(window).or_default())
+    }
+
+    /// Uses `count` recipients of this node's allowance if it has that many.
+    fn spend(&self, window: RateWindow, count: u64) -> bool {
+        self.with_allowance(window, |allowance| {
+            let Some(rest) = allowance.remaining.checked_sub(count) else { return false };
+            allowance.remaining = rest;
+            true
+        })
+    }
+
+    /// Returns a slice that this node has not tried and that its replica shows as free.
+    fn next_free_slice(&self, window: RateWindow, limit: u64) -> Option<u64> {
+        let slices = limit.div_ceil(limit.div_ceil(SLICES));
+        let is_free =
+            |slice: &u64| self.directory.ephemeral(EPHEMERAL_SPACE, &window.key(*slice)).is_none();
+        self.with_allowance(window, |allowance| {
+            allowance.last_slice = (allowance.last_slice + 1..=slices).find(is_free)?;
+            Some(allowance.last_slice)
+        })
+    }
+
+    fn member_count(&self) -> u64 {
+        self.directory.nodes().iter().filter(|node| node.is_member()).count() as u64
+    }
+
+    /// Returns whether this node may use an unconfirmed slice. It uses only one at a time.
+    fn begin_unconfirmed(&self, window: RateWindow) -> bool {
+        self.with_allowance(window, |allowance| {
+            !std::mem::replace(&mut allowance.is_unconfirmed, true)
+        })
+    }
+
+    /// Claims a slice that is already in use, or another in its place if a node was faster.
+    async fn confirm(self, window: RateWindow, limit: u64, slice: u64) {
+        let mut next = Some(slice);
+        while let Some(slice) = next
+            && self.claim_once(window, slice).await == Ok(false)
+        {
+            next = self.next_free_slice(window, limit);
+        }
+        self.with_allowance(window, |allowance| allowance.is_unconfirmed = false);
     }
 
     /// Claims `slice` in this window for the whole cluster. Returns false if it was already
-    /// claimed.
+    /// claimed, and an error if the directory is not writable.
     async fn claim_once(&self, window: RateWindow, slice: u64) -> Result<bool, ()> {
-        let RateWindow { account, length, index, counter } = window;
-        let numbers = [length, index, slice].map(u64::to_be_bytes).concat();
-        let key = [account.0.as_bytes().as_slice(), &numbers, counter.as_bytes()].concat();
-        self.insert_if_absent(key, Timestamp((index + 1) * length)).await
+        self.insert_if_absent(window.key(slice), Timestamp((window.index + 1) * window.length))
+            .await
     }
 
     async fn insert_if_absent(&self, key: Vec<u8>, expires: Timestamp) -> Result<bool, ()> {

@@ -5,6 +5,7 @@
 //! Requires root; see `tests/lab/README.md`.
 
 mod credentials;
+mod cut_off;
 mod departures;
 mod signers;
 

@@ -58,9 +58,9 @@ pub(crate) fn account_view(context: &HttpContext, account: &Account) -> AccountV
         AccountOrigin::Local => (false, String::new()),
         AccountOrigin::Mapped { dn, .. } => (true, dn.clone()),
     };
-    let (enabled, disabled_because) = match &account.state {
+    let (enabled, disabled_because) = match context.directory.effective_state(account) {
         AccountState::Enabled => (true, String::new()),
-        AccountState::Disabled(cause) => (false, cause.clone()),
+        AccountState::Disabled(cause) => (false, cause),
     };
     AccountView {
         id: account.id.0,

@@ -9,10 +9,11 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{AppendHeaders, IntoResponse, Response},
 };
+use posthouse_accounts::user_state;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     AccessRuleInput, AccessRuleView, AppPasswordInput, AppPasswordView, CredentialsView,
-    NewAppPassword, UnlockInput,
+    NewAppPassword, PendingAccessChange, UnlockInput,
 };
 use posthouse_auth::{AccessRule, CredentialId, Network, Service, TotpState};
 use posthouse_directory::{Account, AccountId, Actor, Change, DocumentSpace, Relay};
@@ -371,17 +372,18 @@ async fn remove_totp(
     }
 }
 
-/// Ends all web and mail client sessions of a user on all nodes.
-#[operation(POST "/users/{id}/sign-out", ChangeAccounts, tag = "credentials",
-    responses((status = 204, description = "Sessions ended")))]
+/// Ends all web and mail client sessions of a user on all nodes. A node without a quorum starts with
+/// the nodes that it can reach.
+#[operation(POST "/users/{id}/sign-out", ChangeAccounts, without_quorum, tag = "credentials",
+    responses((status = 204, description = "Sessions ended"),
+        (status = 202, body = PendingAccessChange, description = "Ended on the reachable nodes")))]
 async fn sign_out_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
-) -> Result<StatusCode, Problem> {
-    let account = accounts::find_modifiable(&context, &caller, "user", id)?;
-    context.auth.sign_out(caller.actor.clone(), account.id).await?;
-    Ok(StatusCode::NO_CONTENT)
+) -> Result<Response, Problem> {
+    let applied = user_state::sign_out(&context.admin(&caller), id).await?;
+    Ok(super::user_state::share(&context, applied).await)
 }
 
 /// Ends the lockout of a user or an IP address on all nodes.

@@ -2,10 +2,15 @@
 
 use std::sync::Arc;
 
-use axum::{extract::State, http::StatusCode};
-use posthouse_accounts::user_state;
+use axum::{
+    Json,
+    extract::State,
+    http::StatusCode,
+    response::{IntoResponse, Response},
+};
+use posthouse_accounts::user_state::{self, Applied};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{MustChange, NewPassword, NewState};
+use posthouse_api_types::{MustChange, NewPassword, NewState, PendingAccessChange};
 use uuid::Uuid;
 
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
@@ -38,17 +43,28 @@ async fn set_must_change(
 }
 
 /// Enables or disables a user. A disabled user cannot sign in; see `leaver-mail` for how the user's
-/// mail is handled.
-#[operation(PUT "/users/{id}/state", ChangeAccounts, tag = "users",
-    responses((status = 204, description = "Set")))]
+/// mail is handled. A node without a quorum can disable a user, and enable a user whom it has
+/// disabled.
+#[operation(PUT "/users/{id}/state", ChangeAccounts, without_quorum, tag = "users",
+    responses((status = 204, description = "Set"),
+        (status = 202, body = PendingAccessChange, description = "Set on the reachable nodes")))]
 async fn set_state(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<NewState>,
-) -> Result<StatusCode, Problem> {
-    user_state::set_state(&context.admin(&caller), id, &input).await?;
-    Ok(StatusCode::NO_CONTENT)
+) -> Result<Response, Problem> {
+    let applied = user_state::set_state(&context.admin(&caller), id, &input).await?;
+    Ok(share(&context, applied).await)
+}
+
+/// Passes a change that applies only locally to the reachable nodes, and returns the response.
+pub(super) async fn share(context: &HttpContext, applied: Applied) -> Response {
+    if applied == Applied::Everywhere {
+        return StatusCode::NO_CONTENT.into_response();
+    }
+    let unreachable = context.cluster.share_blocks().await;
+    (StatusCode::ACCEPTED, Json(PendingAccessChange { unreachable })).into_response()
 }
 
 /// Ends a user's lockout after failed sign-ins, and lifts any block on sending to external

@@ -12,6 +12,7 @@ use posthouse_accounts::{
     removal::{self, RemovalParams},
     sites,
     user_patch::{self, UserChange},
+    user_state::{self, Applied},
     users,
 };
 use posthouse_api_macros::operation;
@@ -179,15 +180,25 @@ async fn update_user(
     Ok(Json(user_view(&context, &account)))
 }
 
-/// Updates some fields of a user atomically. Omitted fields are left unchanged.
-#[operation(PATCH "/users/{id}", ChangeAccounts, tag = "users")]
+/// Updates some fields of a user atomically. Omitted fields are left unchanged. An update of only
+/// `enabled` and `because` also works without a quorum, like `PUT /users/{id}/state`.
+#[operation(PATCH "/users/{id}", ChangeAccounts, without_quorum, tag = "users")]
 async fn change_user(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
     Input(input): Input<UserChange>,
 ) -> Result<Json<UserView>, Problem> {
-    let account = user_patch::apply(&context.admin(&caller), id, &input).await?;
+    let admin = context.admin(&caller);
+    let Some(state) = input.only_state() else {
+        super::check_writable(&context)?;
+        let account = user_patch::apply(&admin, id, &input).await?;
+        return Ok(Json(user_view(&context, &account)));
+    };
+    if user_state::set_state(&admin, id, &state).await? == Applied::Locally {
+        context.cluster.share_blocks().await;
+    }
+    let account = accounts::find(&context, &caller, "user", id)?;
     Ok(Json(user_view(&context, &account)))
 }
 

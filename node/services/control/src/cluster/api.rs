@@ -172,6 +172,11 @@ impl ClusterControl for ClusterApi {
         })
     }
 
+    fn share_blocks(&self) -> BoxFuture<Vec<String>> {
+        let cluster = self.0.clone();
+        Box::pin(async move { super::exchange_blocks(&cluster.parts, &cluster.links).await })
+    }
+
     fn peers(&self) -> Vec<PeerHealth> {
         let cluster = &self.0;
         let nodes = cluster.parts.directory.nodes().into_iter();

@@ -46,6 +46,7 @@ impl RequestHandler for NodeRequestHandler {
                 NodeRequest::FloatingAddress(request) => {
                     cluster.handle_floating_request(from.0, request).await
                 }
+                NodeRequest::Blocks(blocks) => cluster.merge_blocks(blocks).await,
                 NodeRequest::Connections(search) => cluster.local_connections(&search),
                 NodeRequest::Disconnect(id) => cluster.disconnect_locally(&id).await,
                 NodeRequest::Failures { name, limit } => {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Cluster, floating_address::FloatingRequest};
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A request to another node.
 #[derive(Debug, Serialize, Deserialize)]
@@ -82,6 +82,8 @@ pub(super) enum NodeRequest {
     Jobs,
     /// Acts on a diverged replica that the node keeps.
     Diverged { id: String, action: super::diverged::DivergedAction },
+    /// Merges these blocks into the node's own, and returns the result.
+    Blocks(Vec<posthouse_auth::Block>),
     /// Makes the node poll the status of the sender, which has begun to stop.
     Stopping,
 }

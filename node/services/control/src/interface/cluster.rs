@@ -62,6 +62,12 @@ pub trait ClusterControl: Send + Sync {
         Box::pin(std::future::ready(Vec::new()))
     }
 
+    /// Passes this node's pending blocks to the other nodes, and returns the host names of those
+    /// that have not stored them.
+    fn share_blocks(&self) -> BoxFuture<Vec<String>> {
+        Box::pin(std::future::ready(Vec::new()))
+    }
+
     /// The health of all other members. The call uses cached reports and never blocks.
     fn peers(&self) -> Vec<PeerHealth> {
         Vec::new()

@@ -1,17 +1,20 @@
-//! The findings about directory connections, domain membership, access rules and the keytab.
+//! The findings about directory connections, domain membership, access rules, blocks and the keytab.
 
 use posthouse_accounts::groups;
 use posthouse_alerts::{Finding, kind};
 use posthouse_auth::membership::HealthProblem;
+use posthouse_control::cluster::describe_block;
 use posthouse_directory::SourceSpec;
 
 use crate::{HttpContext, api::domain_join};
 
 /// The maximum number of sync conflicts that are reported individually for one source.
 const MAX_CONFLICTS: usize = 5;
+/// The maximum number of pending blocks that are reported individually.
+const MAX_BLOCKS: usize = 20;
 
 pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
-    let mut all = Vec::new();
+    let mut all = pending_blocks(context);
     let sources = context.directory.sources();
     for source in sources.iter().filter(|source| source.enabled) {
         if !source.problem.is_empty() {
@@ -44,6 +47,23 @@ pub(super) fn findings(context: &HttpContext) -> Vec<Finding> {
         let remedy =
             "Create a keytab in the directory, and upload it under Authentication › Kerberos.";
         all.push(Finding::new(kind::KEYTAB_MISSING, "", message, remedy));
+    }
+    all
+}
+
+/// Reports the blocks that are in force on this node and not yet in the directory. The findings
+/// share a subject, so they raise one alert.
+fn pending_blocks(context: &HttpContext) -> Vec<Finding> {
+    let remedy = "The block applies only on the nodes that have received it, until the cluster has a \
+        quorum and has synchronised the account. To lift it, enable the user.";
+    let finding = |message: String| Finding::new(kind::BLOCK_PENDING, "", message, remedy);
+    let mut blocks = context.auth.blocks().list();
+    blocks.retain(|block| block.lifted_by.is_none());
+    let listed = blocks.iter().take(MAX_BLOCKS);
+    let mut all: Vec<_> =
+        listed.map(|block| finding(describe_block(&context.directory, block))).collect();
+    if blocks.len() > MAX_BLOCKS {
+        all.push(finding(format!("{} more blocks are pending", blocks.len() - MAX_BLOCKS)));
     }
     all
 }

@@ -11,6 +11,7 @@ import { LeaverMail } from "../../parts/leaver";
 import { PasswordStrength } from "../../../shared/parts/password";
 import { Credentials } from "./credentials";
 import { generatePassword } from "./generate-password";
+import { NoQuorumNotice } from "./no-quorum-notice";
 
 type User = Schemas["UserView"];
 
@@ -83,6 +84,7 @@ export function SignOn({ user }: { user: User }) {
   const signOut = useMutation({ mutationFn: () => api("post", "/users/{id}/sign-out", { at }) });
   return (
     <Stack>
+      <NoQuorumNotice />
       <Switch label={t("Account enabled")} checked={form.enabled ?? user.enabled} onChange={(e) => set({ ...form, enabled: e.currentTarget.checked })} />
       {!user.enabled && <Text size="sm" c="dimmed">{t("Reason for disabling: {reason}", { reason: said(user.disabled_because) })}</Text>}
       <LeaverMail of={{ user: user.id }} />
