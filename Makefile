@@ -90,7 +90,7 @@ bench: packages web ## Side by side with Postfix, Dovecot, Cyrus, Radicale, SOGo
 	@tests/tools/bench
 	@tests/tools/bench-cluster
 
-faults: test-packages web ## Break a cluster of real nodes 1,000 times and verify what clients saw (FAULTS, FAULTS_SEED)
+faults: test-packages web ## Break a cluster of real nodes 1,000 times and verify what clients saw (FAULTS, FAULTS_SEED, FAULTS_LAYOUT)
 	@tests/tools/faults
 
 failover: test-packages web ## Measure how long clients wait when the floating address moves (FAILOVER_ROUNDS=50)

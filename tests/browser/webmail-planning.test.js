@@ -462,3 +462,19 @@ scenario("a full week and month are laid out, at a desk and on a phone, with the
   await shot(page, "webmail-calendar-phone-editor");
   await button("Cancel").click();
 });
+
+scenario("a shared calendar whose store is unreachable is reported as unavailable", async () => {
+  const anna = await newPerson("anna", null);
+  const bob = await newPerson("bob", null);
+  const { accountId: owner, list: [{ id }] } = await anna.jmap("Calendar/get", { ids: null });
+  const { accountId } = await bob.call("Mailbox/get", { ids: [] });
+  await anna.jmap("Calendar/set", { update: { [id]: { shareWith: { [accountId]: { mayReadItems: true } } } } });
+  await bob.page.route("**/jmap/api", async (route) => {
+    if (!route.request().postData().includes("Calendar/get")) return route.fallback();
+    const json = await (await route.fetch()).json();
+    json.methodResponses = json.methodResponses.map(([name, answer, call]) => (answer.accountId === owner ? ["error", { type: "serverUnavailable" }, call] : [name, answer, call]));
+    return route.fulfill({ json });
+  });
+  await bob.page.goto(`${URL}/calendar`);
+  await expect(bob.page.getByRole("navigation", { name: "Calendars" })).toContainText(/The items shared by anna.* are temporarily unavailable/i);
+});

@@ -85,6 +85,8 @@ type LinkState = (LinkConditions, u64);
 pub struct LinkProxy {
     runtime: Option<Runtime>,
     links: Arc<LinkTable>,
+    /// The delays that links have even when they are healthy.
+    base_delays: Mutex<HashMap<(usize, usize), Duration>>,
 }
 
 #[derive(Default)]
@@ -116,7 +118,7 @@ impl LinkProxy {
             .thread_name("relay")
             .enable_all()
             .build()?;
-        Ok(Self { runtime: Some(runtime), links: Arc::default() })
+        Ok(Self { runtime: Some(runtime), links: Arc::default(), base_delays: Mutex::default() })
     }
 
     /// Forwards the connections on `listener` to `target`, which is node `to`. If `socket` is
@@ -152,6 +154,7 @@ impl LinkProxy {
 
     /// Sets the conditions from `from` to `to`, including those of open connections.
     pub fn set(&self, from: usize, to: usize, link: LinkConditions) {
+        let link = self.with_base_delay((from, to), link);
         self.links.with(from, to, |state| state.send_modify(|state| state.0 = link));
     }
 
@@ -159,6 +162,18 @@ impl LinkProxy {
     pub fn set_both(&self, one: usize, other: usize, link: LinkConditions) {
         self.set(one, other, link);
         self.set(other, one, link);
+    }
+
+    /// Gives the link between two nodes a permanent one-way delay, to which faults add.
+    pub fn set_base_delay(&self, one: usize, other: usize, delay: Duration) {
+        let both = [((one, other), delay), ((other, one), delay)];
+        self.base_delays.lock().unwrap_or_else(PoisonError::into_inner).extend(both);
+        self.set_both(one, other, LinkConditions::default());
+    }
+
+    fn with_base_delay(&self, pair: (usize, usize), link: LinkConditions) -> LinkConditions {
+        let all = self.base_delays.lock().unwrap_or_else(PoisonError::into_inner);
+        LinkConditions { delay: link.delay + all.get(&pair).copied().unwrap_or_default(), ..link }
     }
 
     /// Aborts the open connections between two nodes.
@@ -176,8 +191,9 @@ impl LinkProxy {
     /// Restores the default conditions on all links.
     pub fn heal(&self) {
         let all = self.links.0.lock().unwrap_or_else(PoisonError::into_inner);
-        for state in all.values() {
-            state.send_modify(|state| state.0 = LinkConditions::default());
+        for (pair, state) in all.iter() {
+            let healthy = self.with_base_delay(*pair, LinkConditions::default());
+            state.send_modify(|state| state.0 = healthy);
         }
     }
 }

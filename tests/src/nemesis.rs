@@ -19,6 +19,7 @@ pub mod disk;
 pub mod io_error;
 mod snapshot;
 pub mod timeline;
+pub mod wan;
 
 use disk::LoopDisk;
 use io_error::{IoErrorInjector, SYNCS};
@@ -76,10 +77,16 @@ pub enum Fault {
     Revert,
     /// Runs an earlier copy of a node on another host, beside the original.
     Clone,
+    /// Blackholes the link between two sites.
+    WanCut,
+    /// Blackholes one direction of the link between two sites.
+    WanOneWay,
+    /// Blackholes the link between two sites for longer than `cluster.replace_after_seconds`.
+    LongWanCut,
 }
 
 impl Fault {
-    /// All kinds of faults.
+    /// The kinds of faults that need only one site.
     pub const ALL: &[Self] = &[
         Self::Kill,
         Self::KillLeader,
@@ -107,15 +114,19 @@ impl Fault {
         Self::Clone,
     ];
 
+    /// The additional faults of the layout in [`wan`]. Short cuts are the most frequent.
+    pub const WAN: &[Self] =
+        &[Self::WanCut, Self::WanCut, Self::WanCut, Self::WanOneWay, Self::LongWanCut];
+
     /// Returns whether the cluster is only required to survive the fault while all links work.
     pub fn needs_working_links(self) -> bool {
-        matches!(self, Self::Revert | Self::Clone)
+        matches!(self, Self::Revert | Self::Clone | Self::LongWanCut)
     }
 
     /// Returns whether the fault only affects links, so that another fault can overlap with it.
     pub fn is_link_fault(self) -> bool {
-        use Fault::{Bridge, Delay, Loss, Narrow, OneWay, Partition};
-        matches!(self, Partition | OneWay | Bridge | Delay | Loss | Narrow)
+        use Fault::{Bridge, Delay, Loss, Narrow, OneWay, Partition, WanCut, WanOneWay};
+        matches!(self, Partition | OneWay | Bridge | Delay | Loss | Narrow | WanCut | WanOneWay)
     }
 }
 
@@ -172,6 +183,8 @@ impl Nemesis<'_> {
     pub fn inject(&mut self, fault: Fault) -> Result<String> {
         let node = 1 + self.rng.below(self.cluster.count());
         let other = 1 + (node + self.rng.below(self.cluster.count() - 1)) % self.cluster.count();
+        // The branch's node is the only voter of its store, so damage to its data may lose writes.
+        let replicated = if node == wan::BRANCH { other } else { node };
         match fault {
             Fault::Kill => self.kill(node),
             Fault::KillLeader => {
@@ -189,7 +202,9 @@ impl Nemesis<'_> {
             | Fault::Bridge
             | Fault::Delay
             | Fault::Loss
-            | Fault::Narrow => {
+            | Fault::Narrow
+            | Fault::WanCut
+            | Fault::WanOneWay => {
                 let text = self.begin_link_fault(fault)?;
                 self.sleep_between(600, 1800);
                 self.heal_links()?;
@@ -204,9 +219,10 @@ impl Nemesis<'_> {
             Fault::Clock => self.shift_clock(),
             Fault::KillAll => self.kill_all(),
             Fault::Rolling => self.rolling_restart(),
-            Fault::FlipBody => self.corrupt_body(node),
-            Fault::Revert => self.revert(node),
+            Fault::FlipBody => self.corrupt_body(replicated),
+            Fault::Revert => self.revert(replicated),
             Fault::Clone => self.run_clone(node),
+            Fault::LongWanCut => self.cut_wan_for_long(),
         }
     }
 
@@ -268,6 +284,9 @@ impl Nemesis<'_> {
 
     /// Starts a link fault that lasts until [`Nemesis::heal_links`] is called.
     pub fn begin_link_fault(&mut self, fault: Fault) -> Result<String> {
+        if matches!(fault, Fault::WanCut | Fault::WanOneWay) {
+            return Ok(self.cut_wan(fault));
+        }
         let count = self.cluster.count();
         let node = 1 + self.rng.below(count);
         let others: Vec<_> = (1..=count).filter(|other| *other != node).collect();

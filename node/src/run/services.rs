@@ -164,7 +164,7 @@ fn start_jobs(
         api: api.clone(),
         mta: mta.clone(),
     };
-    posthouse_maintenance::start(parts, mta, queue, tasks);
+    posthouse_maintenance::start(parts, mta, queue, components.folder_cache.clone(), tasks);
     tasks.spawn_job("ews-properties", parts, posthouse_ews::run_property_cleanup);
     tasks.spawn_job("attachment-index", &parts.stores, |stores| {
         stores.index_attachments(Arc::new(ChildProcessExtractor))

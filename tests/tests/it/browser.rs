@@ -105,6 +105,12 @@ fn admin_console_has_search_help_and_german_texts() -> Result<()> {
 }
 
 #[test]
+fn cluster_page_draws_sites_and_links() -> Result<()> {
+    run(&mut scenarios("topology.test.js"), "the topology")?;
+    run_console_scenarios("site-map.test.js")
+}
+
+#[test]
 fn manual_is_searched_by_text_and_synonyms() -> Result<()> {
     run(&mut scenarios("help-search.test.js"), "the manual's search")?;
     Ok(())

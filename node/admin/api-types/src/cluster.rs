@@ -41,8 +41,35 @@ pub struct ClusterStatus {
     /// The diverged replicas that the responding nodes keep.
     #[serde(default)]
     pub diverged_replicas: Vec<crate::DivergedReplica>,
+    /// The sites that the responding node's site cannot reach.
+    #[serde(default)]
+    pub unreachable_sites: UnreachableSites,
     /// The problems that need attention, most severe first, one sentence each.
     pub warnings: Vec<String>,
+}
+
+/// The sites of which no node responds. They may still be working.
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+pub struct UnreachableSites {
+    /// The names of the sites.
+    pub names: Vec<String>,
+    /// Their nodes.
+    pub nodes: Vec<u64>,
+    /// The replication groups that have no quorum here, but may have one in these sites: the numbers
+    /// of stores, and 0 for the configuration database.
+    pub groups: Vec<u64>,
+}
+
+impl UnreachableSites {
+    /// Returns whether the quorum of the configuration database is in these sites.
+    pub fn have_configuration(&self) -> bool {
+        self.groups.contains(&0)
+    }
+
+    /// Returns whether the quorums of all `stores` are in these sites.
+    pub fn have_all(&self, stores: &[ClusterStore]) -> bool {
+        !stores.is_empty() && stores.iter().all(|store| self.groups.contains(&store.id))
+    }
 }
 
 /// A log entry that cannot be applied because of an internal error.

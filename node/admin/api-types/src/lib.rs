@@ -84,7 +84,7 @@ pub use cluster::{
     AdmitInput, AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterOrder,
     ClusterOutcome, ClusterPlan, ClusterReplica, ClusterStatus, ClusterStore, DomainGroupView,
     FailedLogEntry, InviteInput, InviteState, InviteView, MembershipChange, MoveState, MoveView,
-    NewInvite, OrderInput, PlannedAction, WaitingNode,
+    NewInvite, OrderInput, PlannedAction, UnreachableSites, WaitingNode,
 };
 pub use connections::{
     ConnectionKind, ConnectionList, ConnectionSearch, ConnectionView, DisconnectOutcome,

@@ -50,7 +50,7 @@ pub(super) fn lines(status: &ClusterStatus) -> Vec<String> {
 pub(super) fn stores(status: &ClusterStatus) -> Vec<String> {
     let heading = ["STORE", "HOME", "LEADER", "REPLICAS", "MAILBOXES", "SIZE", "QUORUM", "SITE"];
     let mut rows = vec![to_strings(&heading)];
-    rows.extend(status.stores.iter().map(store_row));
+    rows.extend(status.stores.iter().map(|store| store_row(status, store)));
     table(&rows)
 }
 
@@ -112,11 +112,17 @@ fn header_lines(status: &ClusterStatus) -> Vec<String> {
     let group = &status.domain_group;
     let this = status.nodes.iter().find(|node| node.id == status.this_node);
     let host = this.map_or("", |node| &node.host);
+    let is_elsewhere = status.unreachable_sites.have_configuration();
     let leader = match group.leader {
         Some(node) => format!("led by node {node}"),
+        None if is_elsewhere => "leader unknown".to_owned(),
         None => "without a leader".to_owned(),
     };
-    let majority = if group.quorum { "quorum OK" } else { "NO QUORUM" };
+    let majority = match group.quorum {
+        true => "quorum OK",
+        false if is_elsewhere => "quorum in an unreachable site",
+        false => "NO QUORUM",
+    };
     let mut lines = vec![
         format!("Cluster {}, seen from node {} ({host})", status.name, status.this_node),
         format!(
@@ -131,6 +137,9 @@ fn header_lines(status: &ClusterStatus) -> Vec<String> {
             format!("Settings: READ-ONLY: {}", status.read_only_reason)
         },
     ];
+    if status.nodes.iter().filter(|node| is_member(node)).count() == 2 {
+        lines.push("Failover: automatic failover after a crash needs a third node".to_owned());
+    }
     let authority = &status.authority;
     if !authority.fingerprint.is_empty() {
         lines.push(format!(
@@ -220,9 +229,13 @@ fn format_uptime(seconds: u64) -> String {
     }
 }
 
-fn store_row(store: &ClusterStore) -> Vec<String> {
+fn store_row(status: &ClusterStatus, store: &ClusterStore) -> Vec<String> {
     let replicas: Vec<_> = store.replicas.iter().map(|one| replica(one, store.leader)).collect();
-    let majority = if store.quorum { "yes" } else { "NO" };
+    let majority = match store.quorum {
+        true => "yes",
+        false if status.unreachable_sites.groups.contains(&store.id) => UNKNOWN,
+        false => "NO",
+    };
     vec![
         store.id.to_string(),
         store.home.to_string(),

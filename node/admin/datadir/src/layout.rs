@@ -78,6 +78,10 @@ impl DataDirectory {
     pub fn deferred_audit(&self) -> PathBuf {
         self.data.join("deferred-audit")
     }
+    /// Returns the directory with the folder lists of shared mailboxes.
+    pub fn folder_cache(&self) -> PathBuf {
+        self.data.join("folder-cache")
+    }
     /// Returns the directory for unpacked Outlook files during a migration.
     pub fn unpacked(&self) -> PathBuf {
         self.data.join("unpacked")

@@ -37,6 +37,7 @@ use axum::{
 };
 use posthouse_auth::Identity;
 use posthouse_calendar::{CalendarService, SchedulingAgent};
+use posthouse_mailbox::FolderCache;
 use posthouse_store::Request as StoreRequest;
 
 use crate::codec::{DavHeaders, DavPath, MAX_BODY_SIZE};
@@ -71,7 +72,15 @@ impl Deref for DavContext {
 #[derive(Default)]
 pub struct DavState {
     folder_cache: mounts::SharedFolderCache,
+    node_cache: Option<FolderCache>,
     downloads: published::DownloadPermits,
+}
+
+impl DavState {
+    /// Returns a state that lists the shared folders of an unreachable store from `cache`.
+    pub fn with_folder_cache(cache: FolderCache) -> Self {
+        Self { node_cache: Some(cache), ..Self::default() }
+    }
 }
 
 /// A parsed request.

@@ -38,6 +38,8 @@ pub struct ImapServices {
     pub directory: Directory,
     pub auth: Authenticator,
     pub stores: Stores,
+    /// The source of shared folders while their store is unreachable.
+    pub folder_cache: Option<posthouse_mailbox::FolderCache>,
     /// The server certificate.
     pub tls: ServerTls,
     pub limiter: ConnectionLimiter,

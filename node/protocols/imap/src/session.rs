@@ -36,7 +36,7 @@ use std::{future::Future, sync::Arc};
 
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountId, Directory};
-use posthouse_mailbox::{MailboxView, MailboxWriter, hides_private_mail};
+use posthouse_mailbox::{FolderCache, MailboxView, MailboxWriter, hides_private_mail};
 use posthouse_store::{
     CallError, CallResult, Folder, FolderId, MailboxClient, MailboxId, StoreTransport,
 };
@@ -67,6 +67,10 @@ pub trait SessionBackend: StoreTransport + Send + Sized {
         mailbox: MailboxId,
     ) -> impl Future<Output = CallResult<Vec<Folder>>> + Send {
         MailboxClient::new(self, mailbox).folders()
+    }
+    /// Returns the source of shared folders while their store is unreachable.
+    fn folder_cache(&self) -> Option<&FolderCache> {
+        None
     }
     /// Records the client name and version from the ID command.
     fn set_client_id(&self, _client_id: String) {}

@@ -56,8 +56,9 @@ const HOUR: Delay = Fixed(Duration::from_secs(3600));
 /// The delay for tasks that are normally open while a new installation is being configured.
 const DAY: Delay = Fixed(Duration::from_secs(24 * 3600));
 
-const LOST_NODE: &[&Kind] = &[NODE_UNREACHABLE, NO_QUORUM];
-const LOST_NODE_OR_DISK: &[&Kind] = &[NODE_UNREACHABLE, NO_QUORUM, DISK_FULL, NODE_DEGRADED];
+const LOST_NODE: &[&Kind] = &[NODE_UNREACHABLE, SITE_UNREACHABLE, NO_QUORUM];
+const LOST_NODE_OR_DISK: &[&Kind] =
+    &[NODE_UNREACHABLE, SITE_UNREACHABLE, NO_QUORUM, DISK_FULL, NODE_DEGRADED];
 
 macro_rules! kinds {
     ($($id:ident: $name:literal, $title:literal, $page:literal,
@@ -83,6 +84,8 @@ kinds! {
         Critical, Shared, AFTER_ELECTION, &[];
     NODE_UNREACHABLE: "node_unreachable", "Cluster node unreachable", "/cluster",
         Critical, Shared, NodeDown, &[NO_QUORUM];
+    SITE_UNREACHABLE: "site_unreachable", "Site unreachable", "/cluster",
+        Critical, Shared, NodeDown, &[];
     STORE_NO_QUORUM: "store_no_quorum", "Mail store has no quorum", "/cluster",
         Critical, Shared, NodeDown, &[NO_QUORUM];
     DISK_FULL: "disk_full", "Mail server disk full", "/cluster",

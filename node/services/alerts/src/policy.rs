@@ -11,7 +11,10 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Finding, Severity, Silence,
     finding::{key, truncate},
-    kind::{self, Delay, Kind, NO_QUORUM, NODE_UNREACHABLE, STORE_NO_QUORUM, Visibility},
+    kind::{
+        self, BACKUP_FAILED, CLOCK_JUMP, Delay, Kind, NO_QUORUM, NODE_UNREACHABLE,
+        SITE_UNREACHABLE, STORE_NO_QUORUM, Visibility,
+    },
 };
 
 const REMINDER_INTERVAL: Duration = Duration::from_secs(24 * 3600);
@@ -28,6 +31,10 @@ const MAX_RESOLVE_DELAY: Duration = Duration::from_secs(5 * 60);
 /// message.
 const MAX_ALERTS_PER_MESSAGE: usize = 12;
 const MAX_TEXT_LEN: usize = 700;
+/// The kinds that say that other nodes do not respond.
+const UNREACHABLE: [&Kind; 2] = [NODE_UNREACHABLE, SITE_UNREACHABLE];
+/// The kinds that a node reports wrongly when its copy of the directory is no longer updated.
+const NEED_CURRENT_DIRECTORY: [&Kind; 2] = [BACKUP_FAILED, CLOCK_JUMP];
 
 /// What a node knows about the cluster at one moment.
 #[derive(Clone, Debug, Default)]
@@ -93,6 +100,8 @@ pub(crate) struct Policy {
     tracked: BTreeMap<String, Tracked>,
     /// The number of reachable nodes with a lower id.
     rank: u32,
+    reachable: Vec<u64>,
+    has_quorum: bool,
     has_had_quorum: bool,
     coordinator_since: Option<Duration>,
 }
@@ -112,6 +121,8 @@ impl Policy {
         let Observation { uptime, findings, has_quorum, is_leader, reachable } = observation;
         (self.uptime, self.node_down_delay) = (uptime, node_down_delay);
         self.rank = reachable.iter().filter(|peer| **peer < self.node).count() as u32;
+        self.reachable = reachable;
+        self.has_quorum = has_quorum;
         self.has_had_quorum |= has_quorum;
         let is_coordinator = if has_quorum { is_leader } else { self.rank == 0 };
         self.coordinator_since = is_coordinator.then(|| self.coordinator_since.unwrap_or(uptime));
@@ -211,8 +222,11 @@ impl Policy {
         };
         let last_seen = self.tracked.get(&alert.key()).map_or(Duration::ZERO, |one| one.last_seen);
         // Nothing is known about the state of an unreachable node.
-        let is_unknown =
-            self.recent().any(|one| one.kind == NODE_UNREACHABLE && one.node == alert.node);
+        let is_out_of_reach = |node| node != self.node && !self.reachable.contains(&node);
+        let is_unknown = self.recent().any(|one| {
+            (one.kind == NODE_UNREACHABLE && one.node == alert.node)
+                || (one.kind == SITE_UNREACHABLE && alert.node.is_some_and(is_out_of_reach))
+        });
         is_responsible
             && self.elapsed(last_seen)
                 >= self.delay(kind).clamp(MIN_RESOLVE_DELAY, MAX_RESOLVE_DELAY)
@@ -220,12 +234,14 @@ impl Policy {
             && !self.has_cause(kind, alert.node)
     }
 
-    /// Returns whether another finding explains one of this kind. A lost node or quorum affects the
-    /// whole cluster, and any other cause affects only its own node.
+    /// Returns whether another finding explains one of this kind. A lost node, site or quorum affects
+    /// the whole cluster, and any other cause affects only its own node.
     fn has_cause(&self, kind: &Kind, node: Option<u64>) -> bool {
+        let is_outdated = !self.has_quorum && NEED_CURRENT_DIRECTORY.contains(&kind);
         self.recent().any(|cause| {
-            kind.causes.contains(&cause.kind)
-                && (cause.node == node || [NODE_UNREACHABLE, NO_QUORUM].contains(&cause.kind))
+            let is_global = cause.kind == NO_QUORUM || UNREACHABLE.contains(&cause.kind);
+            (kind.causes.contains(&cause.kind) && (cause.node == node || is_global))
+                || (cause.kind == SITE_UNREACHABLE && is_outdated)
         })
     }
 
@@ -258,10 +274,10 @@ impl Policy {
 fn is_planned(finding: &Finding, all: &[Finding], restarting: &[u64]) -> bool {
     let is_restarting = |one: &Finding| one.node.is_some_and(|node| restarting.contains(&node));
     if [NO_QUORUM, STORE_NO_QUORUM].contains(&finding.kind) {
-        let mut lost = all.iter().filter(|one| one.kind == NODE_UNREACHABLE).peekable();
+        let mut lost = all.iter().filter(|one| UNREACHABLE.contains(&one.kind)).peekable();
         return lost.peek().is_some() && lost.all(is_restarting);
     }
-    finding.kind == NODE_UNREACHABLE && is_restarting(finding)
+    UNREACHABLE.contains(&finding.kind) && is_restarting(finding)
 }
 
 /// Alerts that share a message. As soon as one is due, those that are nearly due go with it.

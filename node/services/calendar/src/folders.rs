@@ -6,6 +6,7 @@ use posthouse_directory::{
     Account, AccountId, AccountKind, Actor, Change, Directory, MailboxAccess, Share, ShareAccess,
     key,
 };
+use posthouse_mailbox::shared_store;
 use posthouse_store::{
     CallError, FolderUse, MailboxId, ObjectFolder, Property, Quota, Refusal, Stores,
 };
@@ -40,7 +41,8 @@ impl CalendarService {
         owner: &Account,
         viewer: &Arc<Account>,
     ) -> Result<Vec<ObjectFolder>, CalendarError> {
-        let store = self.stores.mailbox(MailboxId(owner.id.0));
+        let stores = shared_store(&self.stores, MailboxId(owner.id.0));
+        let store = stores.mailbox(MailboxId(owner.id.0));
         let by = Some(MailboxId(viewer.id.0));
         if !has_no_login(owner) {
             return match store.object_folders(by).await {

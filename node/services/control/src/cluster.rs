@@ -41,6 +41,7 @@ mod source_blocks;
 mod sources;
 mod status;
 mod store_membership;
+mod unreachable_sites;
 mod updates;
 mod view;
 

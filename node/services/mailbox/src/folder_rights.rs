@@ -26,7 +26,7 @@ impl FolderRights {
                 logged: BTreeSet::new(),
             });
         }
-        let mut all = stores.mailbox(view.mailbox()).folders().await?;
+        let mut all = view.stores(stores).mailbox(view.mailbox()).folders().await?;
         all.retain(Folder::is_present);
         Ok(Self::from_folders(view, &all))
     }

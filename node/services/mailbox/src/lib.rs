@@ -8,17 +8,19 @@
 //! lists its rules. An [`AccessUpdate`] changes the shares and the delegation of one grantee.
 //!
 //! [`news`] presents public mail folders as newsgroups, and [`snooze`] returns snoozed messages to
-//! the INBOX.
+//! the INBOX. The [`FolderCache`] lists the folders of a shared mailbox whose store is unreachable.
 #![forbid(unsafe_code)]
 
 mod access_update;
 mod activity_log;
 mod backend;
 mod error;
+mod folder_cache;
 mod folder_name;
 mod folder_rights;
 pub mod news;
 mod private_mail;
+mod shared_store;
 pub mod snooze;
 #[cfg(test)]
 mod tests;
@@ -29,8 +31,10 @@ pub use access_update::{AccessError, AccessUpdate};
 pub use activity_log::PRIVATE_SUBJECT;
 pub use backend::MailboxBackend;
 pub use error::MailboxError;
+pub use folder_cache::{FolderCache, FolderList};
 pub use folder_name::{ancestors, is_descendant};
 pub use folder_rights::FolderRights;
 pub use private_mail::hides_private_mail;
+pub use shared_store::shared_store;
 pub use view::MailboxView;
 pub use writer::{CreatedFolder, Destination, FlagUpdate, MailboxWriter, NewFolder, Subscriptions};

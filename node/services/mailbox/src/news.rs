@@ -122,7 +122,8 @@ impl NewsService {
         for owner in owners.filter(|owner| owner.is_public()) {
             let Some(domain) = domains.iter().find(|one| one.id == owner.domain) else { continue };
             let view = MailboxView::for_owner(owner);
-            let mut folders = match view.all_folders(&self.stores).await {
+            let stores = crate::shared_store(&self.stores, view.mailbox());
+            let mut folders = match view.all_folders(&stores).await {
                 Err(MailboxError::Refused(Refusal::NoSuchMailbox(_))) => continue,
                 folders => folders?,
             };

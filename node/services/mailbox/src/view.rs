@@ -9,7 +9,7 @@ use posthouse_store::{
     Folder, FolderId, FolderUse, MailboxId, PUBLIC_FOLDERS, SharedMailboxAuditEntry, Stores,
 };
 
-use crate::{MailboxError, activity_log, error::require, is_descendant};
+use crate::{MailboxError, activity_log, error::require, is_descendant, shared_store};
 
 /// A mailbox, together with one viewer's access to it. The view is a snapshot of the directory, so
 /// it must not outlive the request for which it was created.
@@ -60,8 +60,14 @@ impl MailboxView {
         self.owner.user().is_some() || self.owner.is_public()
     }
 
+    /// Returns the handle for reading the mailbox; see [`shared_store`].
+    pub(crate) fn stores(&self, stores: &Stores) -> Stores {
+        if self.is_own() { stores.clone() } else { shared_store(stores, self.mailbox()) }
+    }
+
     /// Returns all existing mail folders, including those that are hidden from the viewer.
     pub async fn all_folders(&self, stores: &Stores) -> Result<Vec<Folder>, MailboxError> {
+        let stores = self.stores(stores);
         let client = stores.mailbox(self.mailbox());
         let mut all = client.folders().await?;
         self.recount(client, &mut all).await?;

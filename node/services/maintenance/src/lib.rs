@@ -4,6 +4,7 @@
 mod dkim_keys;
 mod documents;
 mod etrn;
+mod folder_cache;
 mod machine_accounts;
 mod quota_warnings;
 mod scrubber;
@@ -13,6 +14,7 @@ mod write_back;
 use std::sync::Arc;
 
 use posthouse_jobs::{NodeState, ServiceTasks, low_priority};
+use posthouse_mailbox::FolderCache;
 use posthouse_mta::{Mta, QueueContext};
 
 /// The components from which a job is started, and restarted after a panic.
@@ -28,6 +30,7 @@ pub fn start(
     parts: &NodeState,
     mta: &Arc<Mta>,
     queue: &Arc<QueueContext>,
+    cache: FolderCache,
     tasks: &mut ServiceTasks,
 ) {
     let context = JobContext { parts: parts.clone(), mta: mta.clone(), queue: queue.clone() };
@@ -36,6 +39,7 @@ pub fn start(
     tasks.spawn_job("write-back", parts, write_back::run);
     tasks.spawn_job("mailbox-documents", parts, documents::run);
     tasks.spawn_job("snooze", parts, snooze::run);
+    tasks.spawn_job("folder-cache", parts, move |parts| folder_cache::run(parts, cache.clone()));
     tasks.spawn_job("machine-accounts", parts, machine_accounts::run);
     tasks.spawn_graceful_job("dkim-keys", &context, |it, stop| {
         dkim_keys::run(it.parts, it.queue, stop)

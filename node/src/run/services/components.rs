@@ -13,6 +13,7 @@ use posthouse_datadir::NodeConfig;
 use posthouse_devices::DeviceService;
 use posthouse_filter::bayes_training::TrainingQueue;
 use posthouse_jobs::NodeState;
+use posthouse_mailbox::FolderCache;
 use posthouse_mta::{MailingLists, Mta, QueueContext};
 use posthouse_net::dns::{BuiltinResolver, Resolver};
 use tokio_util::sync::CancellationToken;
@@ -30,6 +31,7 @@ pub(super) struct ServiceComponents {
     pub(super) mail: MailService,
     pub(super) antivirus: Arc<Antivirus>,
     pub(super) devices: Arc<DeviceService>,
+    pub(super) folder_cache: FolderCache,
     pub(super) bound: BoundPorts,
 }
 
@@ -106,6 +108,7 @@ impl ServiceComponents {
                 stores.clone(),
                 auth.clone(),
             ),
+            folder_cache: FolderCache::new(env.clone(), node.layout.folder_cache()),
             bound,
         })
     }

@@ -46,7 +46,8 @@ pub(super) fn router(
 ) -> (axum::Router, Arc<JmapContext>) {
     let NodeState { directory, auth, stores, env, .. } = node.open.parts.clone();
     let calendar = api.calendar.clone();
-    let dav = DavContext { service: calendar.clone(), shared: DavState::default() };
+    let shared = DavState::with_folder_cache(components.folder_cache.clone());
+    let dav = DavContext { service: calendar.clone(), shared };
     let items = ItemService {
         directory: directory.clone(),
         stores: stores.clone(),

@@ -55,6 +55,7 @@ impl ProtocolServers {
             limiter: ConnectionLimiter::new(),
             env: env.clone(),
             host: host.clone(),
+            folder_cache: Some(components.folder_cache.clone()),
             source_url: SOURCE_CODE_NOTICE.to_owned(),
         });
         let pop3 = posthouse_pop3::Pop3Context::new(posthouse_pop3::Pop3Services {

@@ -1,6 +1,6 @@
-//! Implements `make faults`. Faults are injected repeatedly into three real nodes, which have their
-//! own network namespaces and disks, while clients use them. The history of each round is checked.
-//! A run is resumed by its seed.
+//! Implements `make faults`. Faults are injected repeatedly into real nodes, which have their own
+//! network namespaces and disks, while clients use them. The history of each round is checked. A run
+//! is resumed by its layout and seed.
 
 use std::{
     fs,
@@ -21,13 +21,12 @@ use posthouse_tests::{
         disk::{self, LoopDisk},
         faketime_wrapper,
         timeline::Timeline,
+        wan,
     },
     netns,
     scorecard::{Scorecard, replace_between},
 };
 
-/// The number of faults per round. A round's history is checked as a whole.
-const FAULTS_PER_ROUND: usize = Fault::ALL.len();
 /// The only node whose clock can be shifted, because libfaketime costs time and may have bugs of
 /// its own.
 const FAKETIME_NODE: usize = 3;
@@ -38,6 +37,58 @@ const TARGET_GAP_MILLIS: u64 = 3000;
 /// A gap begins at the last accepted message, shortly before its cause. One that begins this close
 /// to the end of a fault therefore belongs to the next fault.
 const NEXT_FAULT_MARGIN_NANOS: u64 = 150_000_000;
+
+/// The number of nodes in the main site.
+const MAIN_NODES: usize = 3;
+
+/// The nodes and sites of the cluster, which `FAULTS_LAYOUT` selects.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Layout {
+    OneSite,
+    /// Adds a branch with one node; see [`wan`].
+    TwoSites,
+}
+
+impl Layout {
+    fn from_environment() -> Result<Self> {
+        match std::env::var("FAULTS_LAYOUT").as_deref() {
+            Err(_) | Ok("one-site") => Ok(Self::OneSite),
+            Ok("two-sites") => Ok(Self::TwoSites),
+            Ok(other) => bail!("FAULTS_LAYOUT={other} is neither one-site nor two-sites"),
+        }
+    }
+
+    /// Returns the site of each node.
+    fn sites(self) -> &'static [&'static str] {
+        match self {
+            Self::OneSite => &wan::SITES[..MAIN_NODES],
+            Self::TwoSites => &wan::SITES,
+        }
+    }
+
+    fn faults(self) -> Vec<Fault> {
+        match self {
+            Self::OneSite => Fault::ALL.to_vec(),
+            Self::TwoSites => [Fault::WAN, Fault::ALL].concat(),
+        }
+    }
+
+    /// Returns the folder for the results of this layout.
+    fn folder(self, parent: &str) -> PathBuf {
+        match self {
+            Self::OneSite => parent.into(),
+            Self::TwoSites => Path::new(parent).join("two-sites"),
+        }
+    }
+
+    /// Returns the markers in docs/reliability.md between which the report is inserted.
+    fn report_markers(self) -> (&'static str, &'static str) {
+        match self {
+            Self::OneSite => ("<!-- faults: begin -->", "<!-- faults: end -->"),
+            Self::TwoSites => ("<!-- two sites: begin -->", "<!-- two sites: end -->"),
+        }
+    }
+}
 
 fn number(name: &str, default: u64) -> Result<u64> {
     match std::env::var(name) {
@@ -59,19 +110,18 @@ fn main() -> std::process::ExitCode {
 fn command() -> Result<()> {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
+    let layout = Layout::from_environment()?;
     match args.as_slice() {
-        ["run", folder] => run(Path::new(folder)),
-        ["report", folder, file] => report(Path::new(folder), Path::new(file)),
-        _ => {
-            bail!("usage: faults run FOLDER | report FOLDER FILE; FAULTS, FAULTS_SEED, FAULTS_ONLY")
-        }
+        ["run", folder] => run(layout, &layout.folder(folder)),
+        ["report", folder, file] => report(layout, &layout.folder(folder), Path::new(file)),
+        _ => bail!(
+            "usage: faults run FOLDER | report FOLDER FILE; FAULTS, FAULTS_SEED, FAULTS_ONLY, \
+             FAULTS_LAYOUT"
+        ),
     }
 }
 
-/// The markers in docs/reliability.md between which the report is inserted.
-const REPORT_MARKERS: (&str, &str) = ("<!-- faults: begin -->", "<!-- faults: end -->");
-
-fn report(folder: &Path, file: &Path) -> Result<()> {
+fn report(layout: Layout, folder: &Path, file: &Path) -> Result<()> {
     let card = Scorecard::load(&folder.join("run.json"), number("FAULTS_SEED", 1)?);
     ensure!(card.rounds > 0, "nothing has run in {}", folder.display());
     let text = fs::read_to_string(file)?;
@@ -79,13 +129,15 @@ fn report(folder: &Path, file: &Path) -> Result<()> {
     if !card.findings().is_empty() {
         new += &format!("\nFound:\n\n```text\n{}```\n", card.findings());
     }
-    let text = replace_between(&text, REPORT_MARKERS.0, REPORT_MARKERS.1, &new)
+    let (begin, end) = layout.report_markers();
+    let text = replace_between(&text, begin, end, &new)
         .with_context(|| format!("{} has no place for the report", file.display()))?;
     Ok(fs::write(file, text)?)
 }
 
 /// The disks and clock files of one cluster.
 struct ClusterResources {
+    layout: Layout,
     disks: Vec<LoopDisk>,
     clocks: Vec<(usize, PathBuf)>,
     /// It is dropped last, because it cannot be deleted while the disks are mounted in it.
@@ -93,10 +145,10 @@ struct ClusterResources {
 }
 
 impl ClusterResources {
-    fn new(parent: &Path) -> Result<Self> {
+    fn new(layout: Layout, parent: &Path) -> Result<Self> {
         let folder = tempfile::Builder::new().prefix(RUN_DIR_PREFIX).tempdir_in(parent)?;
         let (mut disks, mut clocks) = (Vec::new(), Vec::new());
-        for number in 1..=3 {
+        for number in 1..=layout.sites().len() {
             let node_dir = folder.path().join(format!("node-{number}"));
             disks.push(LoopDisk::new(&node_dir, DISK_MEGABYTES)?);
             if number == FAKETIME_NODE {
@@ -105,26 +157,27 @@ impl ClusterResources {
                 clocks.push((number, clock));
             }
         }
-        Ok(Self { folder, disks, clocks })
+        Ok(Self { layout, folder, disks, clocks })
     }
 
     fn options(&self) -> ClusterOptions {
-        let mut options = ClusterOptions::nodes(3);
+        let sites = self.layout.sites().iter().map(ToString::to_string).collect();
+        let mut options = ClusterOptions { sites, ..ClusterOptions::default() };
         options.namespaces = true;
         options.address_services = true;
         options.data = self.disks.iter().map(|disk| disk.path().join("data")).collect();
-        options.wrappers = vec![vec![]; 3];
+        options.wrappers = vec![vec![]; self.disks.len()];
         options.wrappers[FAKETIME_NODE - 1] = faketime_wrapper(&self.clocks[0].1);
         options
     }
 }
 
-fn run(folder: &Path) -> Result<()> {
+fn run(layout: Layout, folder: &Path) -> Result<()> {
     netns::check_prerequisites()?;
     fs::create_dir_all(folder)?;
     remove_stale_runs(folder)?;
     let (wanted, seed) = (number("FAULTS", 1000)?, number("FAULTS_SEED", 1)?);
-    let kinds = kinds()?;
+    let kinds = kinds(layout)?;
     let path = folder.join("run.json");
     let mut card = Scorecard::load(&path, seed);
     if card.rounds > 0 {
@@ -132,13 +185,17 @@ fn run(folder: &Path) -> Result<()> {
     }
     while card.total() < wanted {
         // A new cluster is started periodically, and after a round that left the old one unusable.
-        let mut resources = ClusterResources::new(folder)?;
+        let mut resources = ClusterResources::new(layout, folder)?;
         let mut cluster = TestCluster::with(resources.options())?;
+        if layout == Layout::TwoSites {
+            wan::set_up(&cluster)?;
+        }
         for _ in 0..ROUNDS_PER_CLUSTER {
             if card.total() >= wanted {
                 break;
             }
-            let done = round(&mut cluster, &mut resources, &mut card, &kinds, seed);
+            let chosen = round_faults(layout, &kinds, card.rounds, wanted - card.total());
+            let done = round(&mut cluster, &mut resources, &mut card, chosen, seed);
             card.save(&path)?;
             if let Err(error) = done {
                 let text = format!("round {} of seed {seed}: {error:#}", card.rounds);
@@ -165,7 +222,7 @@ fn remove_stale_runs(folder: &Path) -> Result<()> {
         if !entry.file_name().to_string_lossy().starts_with(RUN_DIR_PREFIX) {
             continue;
         }
-        for number in 1..=3 {
+        for number in 1..=wan::SITES.len() {
             disk::unmount(&entry.path().join(format!("node-{number}")));
         }
         fs::remove_dir_all(entry.path())?;
@@ -192,14 +249,24 @@ fn save_logs(folder: &Path, cluster: &TestCluster, card: &Scorecard) -> Result<(
 }
 
 /// Returns the kinds of faults to inject, which can be restricted as in `FAULTS_ONLY=kill,pause`.
-fn kinds() -> Result<Vec<Fault>> {
-    let Ok(text) = std::env::var("FAULTS_ONLY") else { return Ok(Fault::ALL.to_vec()) };
+fn kinds(layout: Layout) -> Result<Vec<Fault>> {
+    let all = layout.faults();
+    let Ok(text) = std::env::var("FAULTS_ONLY") else { return Ok(all) };
     text.split(',')
         .map(|name| {
-            serde_json::from_value(serde_json::Value::String(name.to_owned()))
-                .with_context(|| format!("{name} is no kind of fault"))
+            let fault = serde_json::from_value(serde_json::Value::String(name.to_owned())).ok();
+            let fault = fault.filter(|fault| all.contains(fault));
+            fault.with_context(|| format!("{name} is no kind of fault in this layout"))
         })
         .collect()
+}
+
+/// Returns the faults of a round, at most `remaining`. Each round continues the rotation through the
+/// kinds, so that all are injected equally often.
+fn round_faults(layout: Layout, kinds: &[Fault], round: u64, remaining: u64) -> Vec<Fault> {
+    let per_round = layout.faults().len();
+    let rotation = kinds.iter().copied().cycle().skip(round as usize * per_round % kinds.len());
+    rotation.take(per_round.min(remaining as usize)).collect()
 }
 
 /// Runs one round: injects faults under load, heals the cluster and checks the history.
@@ -207,7 +274,7 @@ fn round(
     cluster: &mut TestCluster,
     resources: &mut ClusterResources,
     card: &mut Scorecard,
-    kinds: &[Fault],
+    mut chosen: Vec<Fault>,
     seed: u64,
 ) -> Result<()> {
     let round = card.rounds;
@@ -220,14 +287,9 @@ fn round(
     let begin = Instant::now();
     // The injected faults, each with its period on the clock of the history.
     let mut periods = Vec::new();
-    // Each round continues the rotation through the kinds, so that all kinds are injected equally
-    // often.
-    let first = (round as usize * FAULTS_PER_ROUND) % kinds.len();
-    let mut chosen: Vec<Fault> =
-        (0..FAULTS_PER_ROUND).map(|at| kinds[(first + at) % kinds.len()]).collect();
     rng.shuffle(&mut chosen);
     let mut nemesis = Nemesis {
-        timeline: Timeline::new(cluster.count()),
+        timeline: Timeline::new(MAIN_NODES),
         cluster,
         load: &load,
         disks: &mut resources.disks,
@@ -304,6 +366,9 @@ fn round(
         gaps.overall,
         gaps.with_majority
     );
+    if resources.layout == Layout::TwoSites {
+        wan::wait_until_independent(cluster)?;
+    }
     empty_inboxes(
         cluster,
         1 + round as usize % 3,

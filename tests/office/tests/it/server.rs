@@ -182,7 +182,17 @@ async fn listen(node: &TestNode, mta: &Arc<Mta>, port: Port) -> SocketAddr {
         }
         Port::Imaps => {
             let source_url = String::new();
-            let all = ImapServices { directory, auth, stores, tls, limiter, env, host, source_url };
+            let all = ImapServices {
+                directory,
+                auth,
+                stores,
+                folder_cache: None,
+                tls,
+                limiter,
+                env,
+                host,
+                source_url,
+            };
             let mode = posthouse_imap::TlsMode::Implicit;
             posthouse_imap::serve(socket, mode, ImapContext::new(all), stop)
         }

@@ -33,7 +33,7 @@ struct Sender {
 
 pub(super) fn set_up_sender(cluster: &TestCluster, _: &Client) -> Result<Box<dyn Workload>> {
     let address = cluster.hosts.as_ref().context("no namespaces")?.ip(FLOATING_HOST);
-    wait(TIMEOUT, || cli(cluster, &format!("floating-address set {address}")))?;
+    wait(TIMEOUT, || cli(cluster, &format!("floating-address set --site main {address}")))?;
     Ok(Box::new(Sender { address, sent: Outcomes::new() }))
 }
 

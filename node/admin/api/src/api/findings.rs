@@ -9,6 +9,7 @@ mod releases;
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use posthouse_alerts::{Finding, kind};
+use posthouse_api_types::{ClusterStatus, UnreachableSites};
 use posthouse_directory::UnreadableDocument;
 
 use super::{client_host_name, floating_address, mobile_devices, trusted_proxies};
@@ -24,9 +25,14 @@ const DISK_FULL_REMEDY: &str = "Free at least 256 MiB on the data disk, or enlar
 /// Returns the problems that this node observes, critical ones first.
 pub async fn findings(context: &HttpContext) -> Vec<Finding> {
     let mut all = outages(context);
-    all.extend(no_quorum(context));
-    all.extend(replication(context));
-    all.extend(context.cluster.peers().into_iter().filter_map(peer));
+    // The cluster status has one finding for an unreachable site, which replaces its consequences.
+    let ClusterStatus { unreachable_sites: unreachable, stores, .. } =
+        status_during_outage(context).await;
+    all.retain(|finding| finding.kind != kind::NODE_NOT_READY || !unreachable.have_all(&stores));
+    all.extend(no_quorum(context, &unreachable));
+    all.extend(replication(context, &unreachable));
+    let peers = context.cluster.peers().into_iter();
+    all.extend(peers.filter(|peer| !unreachable.nodes.contains(&peer.id)).filter_map(peer));
     all.extend(low_disk(context).await);
     all.extend(directory::findings(context));
     all.extend(mail_flow(context));
@@ -54,6 +60,14 @@ pub async fn findings(context: &HttpContext) -> Vec<Finding> {
     all.extend(of_cluster);
     all.sort_by_key(|finding| Reverse(finding.severity));
     all
+}
+
+/// Returns the cluster status, or an empty one if all nodes are reachable.
+async fn status_during_outage(context: &HttpContext) -> ClusterStatus {
+    if context.cluster.peers().iter().all(|peer| peer.reachable) {
+        return ClusterStatus::default();
+    }
+    context.cluster.status().await.unwrap_or_default()
 }
 
 /// Renders the number of findings by kind and severity in the Prometheus text format.
@@ -112,17 +126,25 @@ fn sentence(text: &str) -> String {
     first.chain(letters).chain(['.']).collect()
 }
 
-fn no_quorum(context: &HttpContext) -> Option<Finding> {
+fn no_quorum(context: &HttpContext, unreachable: &UnreachableSites) -> Option<Finding> {
+    if unreachable.have_configuration() {
+        return None;
+    }
     // A replica that has failed loses contact with the quorum, which the other nodes may still have.
     let reason =
         context.cluster.writable().err().filter(|_| context.directory.status().failed.is_none())?;
-    let remedy = "Start the missing nodes, or repair the network connection to them. If they are \
-        lost permanently, recover the cluster with posthouse cluster recover or the appliance console.";
+    // A recovery would expel the nodes of a site that may still be accepting mail.
+    let remedy = if unreachable.names.is_empty() {
+        "Start the missing nodes, or repair the network connection to them. If they are lost \
+            permanently, recover the cluster with posthouse cluster recover or the appliance console."
+    } else {
+        "Start the missing nodes, or repair the network connection to them."
+    };
     Some(Finding::new(kind::NO_QUORUM, "", reason, remedy))
 }
 
 /// Reports the problems of this node's Raft groups, and the stores that it cannot reach.
-fn replication(context: &HttpContext) -> Vec<Finding> {
+fn replication(context: &HttpContext, unreachable: &UnreachableSites) -> Vec<Finding> {
     let mut all = Vec::new();
     // The cluster status reports a failed entry, with its own remedy.
     for group in (context.groups)().into_iter().filter(|group| group.failed_entry.is_none()) {
@@ -131,13 +153,14 @@ fn replication(context: &HttpContext) -> Vec<Finding> {
             let message = format!("the replication group {name} cannot accept writes: {reason}");
             let remedy = "Free up space or replace the disk, then restart the node.";
             all.push(own(context, kind::NODE_DEGRADED, "", message, remedy));
-        } else if group.leader.is_none() {
+        } else if group.leader.is_none() && !unreachable.groups.contains(&group.id.0) {
             let message = format!("the replication group {name} has no leader");
             let remedy = "Wait a moment. If the problem persists, check the other nodes.";
             all.push(own(context, kind::NO_LEADER, name, message, remedy));
         }
     }
-    for store in context.stores.all().into_iter().filter(|id| !context.stores.is_reachable(*id)) {
+    let stores = context.stores.all().into_iter().filter(|id| !unreachable.groups.contains(&id.0));
+    for store in stores.filter(|id| !context.stores.is_reachable(*id)) {
         let name = format!("store {}", store.0);
         let message = format!("{name} is unreachable from this node");
         let remedy = "Check the network connection to the store's nodes, and that a quorum of them \

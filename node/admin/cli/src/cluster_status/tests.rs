@@ -156,3 +156,12 @@ fn sizes_use_binary_units() {
         assert_eq!(format_size(bytes), text);
     }
 }
+
+#[test]
+fn only_two_nodes_are_told_to_add_a_third() {
+    for count in 1..=3 {
+        let mut status = two_nodes();
+        status.nodes.resize(count, ClusterNode::default());
+        assert_eq!(lines(&status).join("\n").contains("needs a third node"), count == 2);
+    }
+}

@@ -3,10 +3,10 @@
 
 use std::collections::HashMap;
 
-use futures_util::{StreamExt, stream};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use posthouse_directory::{Account, AccountId, MailboxAccess, Share};
-use posthouse_store::ObjectFolder;
+use posthouse_store::{MailboxId, ObjectFolder};
 
 use super::{DavContext, error::DavError, view::CollectionView, viewer::Viewer};
 
@@ -29,8 +29,8 @@ impl SharedFolderCache {
         all.insert(key, folders.to_vec());
     }
 
-    fn get(&self, key: (AccountId, AccountId)) -> Vec<ObjectFolder> {
-        self.0.lock().get(&key).cloned().unwrap_or_default()
+    fn get(&self, key: (AccountId, AccountId)) -> Option<Vec<ObjectFolder>> {
+        self.0.lock().get(&key).cloned()
     }
 
     fn contains(&self, key: (AccountId, AccountId), folder: u64) -> bool {
@@ -39,25 +39,42 @@ impl SharedFolderCache {
 }
 
 impl DavContext {
-    /// Returns all shared folders to which the viewer is subscribed.
-    pub(super) async fn mounts(&self, viewer: &Viewer) -> Vec<CollectionView> {
+    /// Returns all shared folders to which the viewer is subscribed. Clients delete collections that
+    /// are missing from a listing, so this fails if the folders of any account are unknown.
+    pub(super) async fn mounts(&self, viewer: &Viewer) -> Result<Vec<CollectionView>, DavError> {
         let views_of = |opened: MailboxAccess| async move {
-            let Some(owner) = self.directory.account(opened.owner) else { return Vec::new() };
+            let Some(owner) = self.directory.account(opened.owner) else { return Ok(Vec::new()) };
             let folders = match self.load_shared_folders(&owner, viewer).await {
                 Ok(folders) => folders,
-                // The cached folders are used because clients delete collections that are missing
-                // from a listing.
-                Err(_) => self.shared.folder_cache.get((owner.id, viewer.account.id)),
+                Err(error @ DavError::Transient(_)) => {
+                    self.last_known_folders(&owner, viewer).await.ok_or(error)?
+                }
+                Err(_) => self.last_known_folders(&owner, viewer).await.unwrap_or_default(),
             };
-            let is_subscribed = |folder: &&ObjectFolder| {
-                opened.is_subscribed(folder.id.0) && opened.is_subscribed(Share::ALL)
-            };
+            let is_subscribed = |folder: &&ObjectFolder| opened.is_subscribed(folder.id.0);
             let mounted =
                 |folder| self.mount_view(&viewer.account, (&owner, &opened), folder, &folders);
-            folders.iter().filter(is_subscribed).filter_map(mounted).collect()
+            Ok(folders.iter().filter(is_subscribed).filter_map(mounted).collect::<Vec<_>>())
         };
-        let opened = self.directory.shared_with(viewer.account.id);
-        stream::iter(opened).map(views_of).buffered(MAX_CONCURRENT_MAILBOXES).concat().await
+        let mut opened = self.directory.shared_with(viewer.account.id);
+        opened.retain(|one| one.is_subscribed(Share::ALL));
+        stream::iter(opened).map(views_of).buffered(MAX_CONCURRENT_MAILBOXES).try_concat().await
+    }
+
+    /// Prefers the viewer's last listing to the node's cache, which lacks the names and colours that
+    /// the viewer has chosen.
+    async fn last_known_folders(
+        &self,
+        owner: &Account,
+        viewer: &Viewer,
+    ) -> Option<Vec<ObjectFolder>> {
+        let listed = self.shared.folder_cache.get((owner.id, viewer.account.id));
+        let Some(cache) = &self.shared.node_cache else { return listed };
+        let Some(mut cached) = cache.get(MailboxId(owner.id.0)).await else { return listed };
+        let mut all = listed.unwrap_or_default();
+        cached.objects.retain(|folder| all.iter().all(|known| known.id != folder.id));
+        all.append(&mut cached.objects);
+        Some(all)
     }
 
     async fn load_shared_folders(

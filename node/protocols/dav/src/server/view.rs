@@ -120,7 +120,8 @@ impl DavContext {
         views.sort_by_key(|view| {
             (!view.is_default, view.folder.purpose != FolderUse::Calendar, view.folder.id)
         });
-        views.extend(self.mounts(viewer).await.into_iter().filter(|view| view.home_kind() == kind));
+        views
+            .extend(self.mounts(viewer).await?.into_iter().filter(|view| view.home_kind() == kind));
         Ok(views)
     }
 
@@ -162,8 +163,10 @@ impl DavContext {
             // A client may request a default folder by a path that it remembers from before the
             // mailbox was migrated, so the full list of collections is searched too.
             None if is_default_folder(home.kind, slug) => {
-                let all = self.list_collections(viewer, home.kind).await?;
-                all.into_iter().find(|view| view.slug == slug).ok_or(DavError::Status(404))
+                let all = self.own_collections(viewer).await?;
+                let is_match =
+                    |view: &CollectionView| view.home_kind() == home.kind && view.slug == slug;
+                all.into_iter().find(is_match).ok_or(DavError::Status(404))
             }
             None => Err(DavError::Status(404)),
         }

@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Directory};
-use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter};
+use posthouse_mailbox::{FolderCache, MailboxBackend, MailboxView, MailboxWriter, shared_store};
 use posthouse_store::{
     Actor, CallResult, Folder, MailboxId, Request, Response, StoreError, StoreTransport,
 };
@@ -72,7 +72,11 @@ impl SessionBackend for StoreBackend {
 
     async fn shared_folders(&self, mailbox: MailboxId) -> CallResult<Vec<Folder>> {
         let stores = self.0.services.stores.with_timeout(SHORT_STORE_TIMEOUT);
-        stores.mailbox(mailbox).folders().await
+        shared_store(&stores, mailbox).mailbox(mailbox).folders().await
+    }
+
+    fn folder_cache(&self) -> Option<&FolderCache> {
+        self.0.services.folder_cache.as_ref()
     }
 
     fn directory(&self) -> Option<&Directory> {

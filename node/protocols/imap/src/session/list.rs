@@ -6,7 +6,7 @@ use posthouse_store::Folder;
 
 use super::{
     CommandError, ImapSession, OkResponse, ResponseOutput, ResponseStream, SessionBackend,
-    namespaces::PLACEHOLDER_FOLDER_ID,
+    namespaces::{ListingGaps, PLACEHOLDER_FOLDER_ID},
 };
 use crate::codec::{ListArgs, ResponseCode, SPECIAL_USES, limits};
 
@@ -90,6 +90,12 @@ fn check_list_cost(patterns: &[Vec<char>], folders: &[Folder]) -> Result<(), Com
     Ok(())
 }
 
+/// Returns whether a pattern can match a name that begins with `root`, or an ancestor of one.
+fn may_match_below(pattern: &[char], root: &str) -> bool {
+    let literal = pattern.iter().take_while(|c| !matches!(c, '*' | '%'));
+    literal.zip(root.chars()).all(|(wanted, actual)| *wanted == actual)
+}
+
 /// The attribute of a mailbox that exists only as a subscription (RFC 9051 §7.3.1).
 const NON_EXISTENT: &str = "\\NonExistent";
 
@@ -110,10 +116,15 @@ fn write_list<W: ResponseStream>(
 impl<P: SessionBackend> ImapSession<P> {
     /// Returns the user's folders, the remaining subscriptions of deleted folders, and shared
     /// folders. Without `with_counters`, the counters may include hidden messages.
-    async fn list_folders(&self, with_counters: bool) -> Result<Vec<Folder>, CommandError> {
+    async fn list_folders(
+        &self,
+        patterns: &[Vec<char>],
+        with_counters: bool,
+    ) -> Result<(Vec<Folder>, ListingGaps), CommandError> {
         let mut folders = self.client(self.own_mailbox()?).folders().await?;
-        self.add_shared_folders(&mut folders, with_counters).await;
-        Ok(folders)
+        let is_wanted = |root: &str| patterns.iter().any(|one| may_match_below(one, root));
+        let gaps = self.add_shared_folders(&mut folders, is_wanted, with_counters).await;
+        Ok((folders, gaps))
     }
 
     fn decode_pattern(&self, raw_pattern: &str) -> Result<String, CommandError> {
@@ -137,7 +148,7 @@ impl<P: SessionBackend> ImapSession<P> {
         for raw_pattern in &list.patterns {
             patterns.push(pattern(&reference, &self.decode_pattern(raw_pattern)?));
         }
-        let folders = self.list_folders(list.return_status.is_some()).await?;
+        let (folders, gaps) = self.list_folders(&patterns, list.return_status.is_some()).await?;
         check_list_cost(&patterns, &folders)?;
         let existing = folders.iter().filter(|folder| folder.is_present());
         let with_children = ancestor_names(existing.map(|folder| folder.name.as_str()));
@@ -174,7 +185,9 @@ impl<P: SessionBackend> ImapSession<P> {
                 attributes.push("\\Subscribed");
             }
             write_list(&attributes, &folder.name, child_subscribed, out);
-            if let Some(items) = list.return_status.as_ref().filter(|_| folder.is_present()) {
+            // RFC 5819 §2 allows omitting a status that cannot be looked up.
+            let has_status = folder.is_present() && !gaps.cached.contains(&folder.name);
+            if let Some(items) = list.return_status.as_ref().filter(|_| has_status) {
                 self.write_status(folder, items, out);
             }
             out.flush_if_full().await?;
@@ -186,6 +199,7 @@ impl<P: SessionBackend> ImapSession<P> {
         for name in missing.into_iter().filter(|name| matches_any(name)) {
             write_list(&[NON_EXISTENT], name, true, out);
         }
+        gaps.check_complete()?;
         Ok(OkResponse::ok())
     }
 
@@ -196,7 +210,7 @@ impl<P: SessionBackend> ImapSession<P> {
         out: &mut ResponseOutput<W>,
     ) -> Result<OkResponse, CommandError> {
         let pattern = pattern(&self.decode_pattern(reference)?, &self.decode_pattern(raw_pattern)?);
-        let mut folders = self.list_folders(false).await?;
+        let (mut folders, gaps) = self.list_folders(std::slice::from_ref(&pattern), false).await?;
         folders.retain(|folder| folder.subscribed);
         check_list_cost(std::slice::from_ref(&pattern), &folders)?;
         // If a subscribed folder does not match the pattern but an unsubscribed ancestor does, as
@@ -222,13 +236,30 @@ impl<P: SessionBackend> ImapSession<P> {
             out.writer.text("\r\n");
             out.flush_if_full().await?;
         }
+        gaps.check_complete()?;
         Ok(OkResponse::ok())
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{matches, pattern};
+    use super::{matches, may_match_below, pattern};
+
+    #[test]
+    fn shared_mailbox_is_read_only_for_patterns_that_can_reach_it() {
+        for (text, expected) in [
+            ("*", true),
+            ("%", true),
+            ("Shared", true),
+            ("Sh%/bob/*", true),
+            ("Shared/anna/INBOX", true),
+            ("INBOX", false),
+            ("Sent/*", false),
+            ("Shared/bob/%", false),
+        ] {
+            assert_eq!(may_match_below(&pattern("", text), "Shared/anna/"), expected, "{text}");
+        }
+    }
 
     #[test]
     fn wildcards_rfc9051_section_6_3_9() {

@@ -44,6 +44,27 @@ impl SharedMount {
         };
         Some(Self { view, prefix })
     }
+
+    /// Returns the text with which the names of all its folders begin.
+    fn root(&self) -> String {
+        if self.prefix.is_empty() { format!("{PUBLIC_FOLDERS}/") } else { self.prefix.clone() }
+    }
+}
+
+/// What a listing lacks because the stores of shared folders did not respond.
+#[derive(Default)]
+pub(super) struct ListingGaps {
+    /// The names of the folders that come from the cache, whose counters are out of date.
+    pub(super) cached: HashSet<String>,
+    /// The error of a mailbox whose folders are unknown.
+    error: Option<CallError>,
+}
+
+impl ListingGaps {
+    /// Fails if folders are missing, which a client would otherwise take for deleted.
+    pub(super) fn check_complete(self) -> Result<(), CommandError> {
+        self.error.map_or(Ok(()), |error| Err(error.into()))
+    }
 }
 
 /// The quota root of another account is named after the place where its folders appear.
@@ -259,17 +280,41 @@ impl<P: SessionBackend> ImapSession<P> {
         Ok(all)
     }
 
-    /// Appends the shared folders and their ancestor names to the user's folders. Stores that do
-    /// not respond are skipped, so that they cannot block access to the user's own mail.
-    pub(super) async fn add_shared_folders(&self, folders: &mut Vec<Folder>, with_counters: bool) {
+    async fn cached_folders(&self, view: &MailboxView) -> Option<Vec<Folder>> {
+        Some(self.backend.folder_cache()?.get(view.mailbox()).await?.mail)
+    }
+
+    /// Appends the shared folders and their ancestor names to the user's folders. A mailbox is read
+    /// only if `is_wanted` accepts the beginning of its folders' names.
+    pub(super) async fn add_shared_folders(
+        &self,
+        folders: &mut Vec<Folder>,
+        is_wanted: impl Fn(&str) -> bool,
+        with_counters: bool,
+    ) -> ListingGaps {
         let list_mount =
             async |mount: SharedMount| (self.folders_of(&mount.view, with_counters).await, mount);
-        let requests: Vec<_> = self.mounts().into_iter().map(list_mount).collect();
+        let mut mounts = self.mounts();
+        mounts.retain(|mount| is_wanted(&mount.root()));
+        let requests: Vec<_> = mounts.into_iter().map(list_mount).collect();
         let mut mounted = Vec::new();
+        let mut gaps = ListingGaps::default();
         for (response, mount) in
             stream::iter(requests).buffered(LIST_CONCURRENCY).collect::<Vec<_>>().await
         {
-            let Ok(all) = response else { continue };
+            let all = match response {
+                Ok(all) => all,
+                Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => continue,
+                Err(error) => {
+                    let Some(all) = self.cached_folders(&mount.view).await else {
+                        gaps.error = Some(error);
+                        continue;
+                    };
+                    gaps.cached
+                        .extend(all.iter().map(|one| format!("{}{}", mount.prefix, one.name)));
+                    all
+                }
+            };
             let visible =
                 all.into_iter().filter(|folder| mount.view.folder_access(folder).is_some());
             mounted.extend(visible.map(|folder| Folder {
@@ -283,10 +328,11 @@ impl<P: SessionBackend> ImapSession<P> {
             }));
         }
         if mounted.is_empty() {
-            return;
+            return gaps;
         }
         let own = folders.iter().filter(|folder| folder.is_present());
         let mut known: HashSet<String> = own.map(|folder| folder.name.clone()).collect();
+        gaps.cached.retain(|name| !known.contains(name));
         mounted.retain(|folder| known.insert(folder.name.clone()));
         let mut placeholders = Vec::new();
         for folder in &mounted {
@@ -307,5 +353,6 @@ impl<P: SessionBackend> ImapSession<P> {
         let names: HashSet<&str> = mounted.iter().map(|folder| folder.name.as_str()).collect();
         folders.retain(|folder| !names.contains(folder.name.as_str()));
         folders.append(&mut mounted);
+        gaps
     }
 }

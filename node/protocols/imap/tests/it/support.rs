@@ -38,6 +38,7 @@ impl Deref for TestServer {
 
 fn services(node: &TestNode) -> ImapServices {
     ImapServices {
+        folder_cache: None,
         directory: node.directory.clone(),
         auth: node.auth.clone(),
         stores: node.stores.clone(),

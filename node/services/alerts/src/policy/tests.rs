@@ -213,3 +213,40 @@ fn many_alerts_are_split_across_messages() {
     let sizes: Vec<_> = messages.iter().map(|text| text.matches("Firing").count()).collect();
     assert_eq!(sizes, [12, 8]);
 }
+
+#[test]
+fn unreachable_site_is_one_alert_on_either_side() {
+    let site = Finding::new(SITE_UNREACHABLE, "b", "", "");
+    let findings = [
+        site,
+        Finding::new(QUEUE_DELAYED, "", "", ""),
+        Finding::new(BACKUP_FAILED, "daily", "", ""),
+    ];
+    let mut leader = Node::leader();
+    assert_eq!(
+        leader.run(HOUR, &findings),
+        ["5: Firing backup_failed/daily", "60: Firing site_unreachable/b"]
+    );
+    // A site without the quorum does not learn of the backups that the other one makes.
+    let mut branch = Node::new(4, false, false, &[]);
+    assert_eq!(branch.run(HOUR, &findings), ["60: Firing site_unreachable/b"]);
+}
+
+#[test]
+fn alert_about_a_node_stays_open_while_its_site_is_unreachable() {
+    let mut node = Node::leader();
+    node.state.reachable = vec![2];
+    node.run(70, &[Finding::new(NODE_UNREACHABLE, "n3", "", "").on_node(3)]);
+    let site = [Finding::new(SITE_UNREACHABLE, "b", "", "")];
+    assert_eq!(node.run(HOUR, &site), ["60: Firing site_unreachable/b"]);
+    node.state.reachable = vec![2, 3];
+    node.run(70, &[]);
+    assert!(node.sent.iter().all(|alert| alert.status == AlertStatus::Resolved));
+}
+
+#[test]
+fn planned_restart_of_the_only_node_of_a_site_is_no_alert() {
+    let mut node = Node::leader();
+    node.restarting = vec![4];
+    assert_eq!(node.run(300, &[Finding::new(SITE_UNREACHABLE, "b", "", "").on_node(4)]), NOTHING);
+}

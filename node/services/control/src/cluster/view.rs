@@ -3,7 +3,7 @@
 use posthouse_alerts::{Finding, kind};
 use posthouse_api_types::{
     AuthorityView, ClusterLink, ClusterNode, ClusterNodeState, ClusterReplica, ClusterStatus,
-    ClusterStore, DomainGroupView, MembershipChange, PlannedAction,
+    ClusterStore, DomainGroupView, MembershipChange, PlannedAction, UnreachableSites,
 };
 use posthouse_cluster::{
     GroupId, NodeId,
@@ -17,6 +17,7 @@ use super::{
     Cluster, failed_entries,
     group_state::{GroupState, leader_status, replica_status},
     status::{NodeStatus, NodeStatuses},
+    unreachable_sites,
 };
 
 /// The clock skew above which a warning is shown.
@@ -58,8 +59,14 @@ impl Cluster {
             recovery: self.recovery_status(),
             failed_entries: failed_entries::list(&statuses),
             diverged_replicas: self.diverged_replicas(),
+            unreachable_sites: UnreachableSites::default(),
             warnings: Vec::new(),
         };
+        status.unreachable_sites = unreachable_sites::detect(&status);
+        if !status.unreachable_sites.groups.is_empty() {
+            // The impact would count the groups in the other sites as failed.
+            status.nodes.iter_mut().for_each(|node| node.what_if_lost.clear());
+        }
         status.warnings = self.snapshot_findings().into_iter().map(|found| found.message).collect();
         status.warnings.extend(warnings(&status));
         status.warnings.extend(self.replica_findings().into_iter().map(|found| found.message));
@@ -273,16 +280,20 @@ pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
             format!("this node is recovering the cluster from lost nodes: {}", status.recovery);
         all.push(finding(kind::CLUSTER_RECOVERY, "", message));
     }
-    if !status.settings_writable {
+    let unreachable = &status.unreachable_sites;
+    all.extend(unreachable_sites::findings(status));
+    if !status.settings_writable && !unreachable.have_configuration() {
         all.push(finding(kind::NO_QUORUM, "", status.read_only_reason.clone()));
     }
-    for ClusterStore { id, .. } in status.stores.iter().filter(|store| !store.quorum) {
+    let is_down = |store: &&ClusterStore| !store.quorum && !unreachable.groups.contains(&store.id);
+    for ClusterStore { id, .. } in status.stores.iter().filter(is_down) {
         let message = format!(
             "store {id} has no quorum: its mailboxes are unavailable, and mail for them is deferred"
         );
         all.push(finding(kind::STORE_NO_QUORUM, id, message));
     }
     let members = status.nodes.iter().filter(|node| node.state != ClusterNodeState::Removed);
+    let members = members.filter(|node| !unreachable.nodes.contains(&node.id));
     all.extend(members.flat_map(node_findings));
     if let Some(change) = &status.domain_group.membership_change {
         let message = unfinished_change_warning("the configuration database", change);
@@ -307,7 +318,9 @@ pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
 /// Returns a warning if a store has no second replica, or has fewer than configured for lack of
 /// disk space.
 fn missing_replica_warning(status: &ClusterStatus, store: &ClusterStore) -> Option<String> {
-    if !store.quorum || status.nodes.len() < 2 {
+    let is_unknown =
+        |replica: &ClusterReplica| status.unreachable_sites.nodes.contains(&replica.node);
+    if !store.quorum || status.nodes.len() < 2 || store.replicas.iter().any(is_unknown) {
         return None;
     }
     let (id, cause) = (store.id, lack_of_space(status, store));

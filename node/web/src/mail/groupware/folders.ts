@@ -1,5 +1,5 @@
 // Calendars, lists of tasks, notebooks and address books: one's own, and those that others share.
-import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { keepPreviousData, type QueryClient, useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
 
 import { Problem } from "../../shared/api/client";
@@ -49,8 +49,12 @@ export const colours = () => [
 
 export const keyOf = (accountId: string, id: string) => `${accountId}-${id}`;
 
-async function foldersOf(type: FolderType, accounts: string[]): Promise<Stored[]> {
+/** The query that holds the ids of the accounts that the last listing could not reach. */
+export const unavailableKey = (type: FolderType) => ["unavailable accounts", type];
+
+async function foldersOf(client: QueryClient, type: FolderType, accounts: string[]): Promise<Stored[]> {
   const all: Stored[] = [];
+  const unavailable: string[] = [];
   for (let at = 0; at < accounts.length; at += CALLS_AT_ONCE) {
     const some = accounts.slice(at, at + CALLS_AT_ONCE);
     const answers = await settled(some.map((accountId): Call => [`${type}/get`, { accountId, ids: null }]));
@@ -58,11 +62,13 @@ async function foldersOf(type: FolderType, accounts: string[]): Promise<Stored[]
       const accountId = some[place];
       // a colleague's mailbox that is away must not take one's own folders with it
       if (answer instanceof Problem && accountId === ownAccount()) throw answer;
+      if (answer instanceof Problem && answer.status === 503) unavailable.push(accountId);
       const list = answer instanceof Problem ? [] : (answer as Got<Stored>).list;
       list.sort((a, b) => Number(!!b.isDefault) - Number(!!a.isDefault) || (a.sortOrder ?? 0) - (b.sortOrder ?? 0) || a.name.localeCompare(b.name));
       all.push(...list.map((folder) => ({ ...folder, accountId })));
     });
   }
+  client.setQueryData(unavailableKey(type), unavailable);
   return all;
 }
 
@@ -81,7 +87,7 @@ function colourOf({ color, accountId, id, isDefault }: Stored): string {
 export function useFolders(type: FolderType) {
   const session = useJmapSession();
   const accounts = accountsWith(session, type === "AddressBook" ? "contacts" : "calendars");
-  const { data, error, refetch } = useQuery({ queryKey: [type, "list", accounts], queryFn: () => foldersOf(type, accounts), placeholderData: keepPreviousData, ...FRESH });
+  const { data, error, refetch } = useQuery({ queryKey: [type, "list", accounts], queryFn: ({ client }) => foldersOf(client, type, accounts), placeholderData: keepPreviousData, ...FRESH });
   useFresh(type);
   const folders = useMemo(() => data?.map((stored): Folder => {
     const [isOwn, owner, title] = [stored.accountId === ownAccount(), session?.accounts[stored.accountId]?.name ?? "", titleOf(stored)];

@@ -10,6 +10,7 @@ import { Icon, Tool } from "../shell/icon";
 import { changeFolder, colours, type Folder, type FolderType, keyOf } from "./folders";
 import { AskToRemove, Dialog, Form, FormEnd, tinted, useAction } from "./parts";
 import { attempt, changing, create, destroy, difference } from "./records";
+import { UnavailableAccounts } from "./unavailable-accounts";
 
 const ImportDialog = lazy(() => import("./import"));
 const Sharing = lazy(() => import("./sharing"));
@@ -62,6 +63,7 @@ export function Frame({ type, folders = [], choice, add, side, below, bar, child
       <div className="gw-heading"><h2>{words.all}</h2><Tool icon="plus" label={words.add} onClick={() => ask({ what: "edit" })} /></div>
       {rows(folders.filter((folder) => folder.isOwn))}
       {shared.length > 0 && <><div className="gw-heading"><h2>{t("Shared with you")}</h2></div>{rows(shared)}</>}
+      <UnavailableAccounts type={type} />
       {below}
     </Closes>
   );

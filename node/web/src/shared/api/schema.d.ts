@@ -8545,6 +8545,7 @@ export interface components {
             planned: components["schemas"]["PlannedAction"][];
             /** @description The reason why settings are read-only, as a sentence fragment; empty if they are writable. */
             read_only_reason: string;
+            unreachable_sites?: { names: string[]; nodes: number[]; groups: number[] };
             /**
              * @description What a recovery from lost nodes is waiting for on the responding node; empty if no recovery
              *     is in progress.

@@ -15,6 +15,7 @@ import { LossTable, MatrixTable } from "./matrix";
 import { Moves } from "./moves";
 import { Nodes } from "./nodes";
 import { Replication } from "./replication";
+import { SiteMap } from "./site-map";
 import { Snapshots } from "./snapshots";
 import { Stores } from "./stores";
 
@@ -51,6 +52,7 @@ function ClusterView({ cluster }: { cluster: Cluster }) {
         </Alert>
       )}
       <Summary cluster={cluster} />
+      <SiteMap cluster={cluster} />
       <Tabs defaultValue="nodes">
         <Tabs.List>
           <Tabs.Tab value="nodes">{t("Nodes")}</Tabs.Tab>
@@ -95,11 +97,12 @@ export function nodeName(cluster: Cluster, id: number | null | undefined): strin
 function Summary({ cluster }: { cluster: Cluster }) {
   const group = cluster.domain_group;
   const sites = new Set(cluster.nodes.filter((node) => node.state !== "removed").map((node) => node.site));
+  const isElsewhere = cluster.unreachable_sites?.groups.includes(0);
   const facts: [string, string, string?][] = [
     [t("Cluster"), cluster.name],
     [t("This node"), nodeName(cluster, cluster.this_node)],
-    [t("Configuration leader"), nodeName(cluster, group.leader)],
-    [t("Quorum"), group.quorum ? t("OK") : t("lost"), group.quorum ? undefined : "red"],
+    [t("Configuration leader"), isElsewhere ? t("unknown") : nodeName(cluster, group.leader)],
+    [t("Quorum"), group.quorum ? t("OK") : isElsewhere ? t("in an unreachable site") : t("lost"), group.quorum ? undefined : "red"],
     [t("Voters"), group.voters.join(", ") || "—"],
     [t("Feature level"), String(group.level)],
     [t("Sites"), [...sites].join(", ") || "—"],

@@ -18,6 +18,7 @@ type Replica = Schemas["ClusterReplica"];
 export function Stores({ cluster }: { cluster: Cluster }) {
   const [opened, setOpened] = useState<number | null>(null);
   const store = cluster.stores.find((one) => one.id === opened);
+  const isElsewhere = (one: Store) => cluster.unreachable_sites?.groups.includes(one.id);
   if (cluster.stores.length === 0) return <Empty title={t("No stores were found")} />;
   return (
     <>
@@ -26,11 +27,11 @@ export function Stores({ cluster }: { cluster: Cluster }) {
           { title: t("Store"), cell: (one) => t("Store {id}", { id: one.id }), by: true },
           { title: t("Site"), cell: (one) => one.site ?? "", by: true },
           { title: t("Home node"), cell: (one) => nodeName(cluster, one.home), by: true },
-          { title: t("Leader"), cell: (one) => nodeName(cluster, one.leader), by: true },
+          { title: t("Leader"), cell: (one) => isElsewhere(one) ? t("unknown") : nodeName(cluster, one.leader), by: true },
           { title: t("Replicas"), cell: (one) => <Replicas store={one} cluster={cluster} /> },
           { title: t("Mailboxes"), cell: (one) => one.mailboxes.toLocaleString(locale), by: (one) => one.mailboxes },
           { title: t("Size"), cell: (one) => bytes(one.bytes), by: (one) => one.bytes },
-          { title: t("Quorum"), cell: (one) => one.quorum ? <Badge color="green" variant="light">{t("OK")}</Badge> : <Badge color="red" variant="filled">{t("lost")}</Badge> },
+          { title: t("Quorum"), cell: (one) => one.quorum ? <Badge color="green" variant="light">{t("OK")}</Badge> : isElsewhere(one) ? <Badge color="gray" variant="light">{t("unknown")}</Badge> : <Badge color="red" variant="filled">{t("lost")}</Badge> },
         ]} />
       {store && <StoreDialog store={store} cluster={cluster} close={() => setOpened(null)} />}
     </>
