@@ -123,8 +123,7 @@ impl CommandContext<'_> {
                 continue;
             }
             let draining = home(&store).is_some_and(|node| node.state == MembershipState::Draining);
-            let other_site =
-                site.is_some_and(|site| home(&store).is_none_or(|node| node.site != site));
+            let other_site = site.is_some() && self.assigned_site(&store)?.as_deref() != site;
             let key = (draining, other_site, mailbox_count(self.db, store.id)?);
             if best.as_ref().is_none_or(|(known, _)| key < *known) {
                 best = Some((key, store.id));

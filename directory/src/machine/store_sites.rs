@@ -17,7 +17,7 @@ impl CommandContext<'_> {
         Ok(rows::node(self.db, id)?.map(|node| node.site))
     }
 
-    fn assigned_site(&self, store: &StoreInfo) -> CommandResult<Option<String>> {
+    pub(super) fn assigned_site(&self, store: &StoreInfo) -> CommandResult<Option<String>> {
         match self.load_document::<StoreSite>(store.id)? {
             Some(recorded) => Ok(Some(recorded.site)),
             None => self.site_of_node(store.home),
