@@ -192,6 +192,7 @@ impl<'a> BatchProposer<'a> {
         loop {
             for (key, photo) in page {
                 let account = self.directory.mapped_account(self.spec.id, &key);
+                let account = account.and_then(|one| self.directory.replicated_account(one.id));
                 let Some(account) = account.filter(|account| mapped.contains(&account.id)) else {
                     continue;
                 };
@@ -211,7 +212,8 @@ impl<'a> BatchProposer<'a> {
             page = reader.next_photo_page(since, &mut cursor).await?;
         }
         stale_photos.retain(|id| !incomplete.contains(id));
-        for account in stale_photos.into_iter().filter_map(|id| self.directory.account(id)) {
+        for id in stale_photos {
+            let Some(account) = self.directory.replicated_account(id) else { continue };
             self.upsert(self.with_photo(&account, Vec::new()), None).await?;
         }
         Ok(())

@@ -304,8 +304,14 @@ pub async fn replace_with(
 pub(crate) fn guarded_changes(
     context: &AdminContext,
     before: &Account,
-    account: Account,
+    mut account: Account,
 ) -> Vec<Change> {
+    // The state of `before` may come from a pending block, which an edit must not make permanent.
+    if account.state == before.state
+        && let Some(replicated) = context.directory.replicated_account(before.id)
+    {
+        account.state = replicated.state;
+    }
     let same = Change::IfUnchanged { account: before.id, changed: before.changed };
     // The precondition is omitted while the cluster has nodes whose older version does not support
     // it.
