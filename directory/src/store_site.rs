@@ -34,8 +34,8 @@ impl Document for Branch {
 }
 
 impl Index {
-    /// See [`Directory::assigned_store_site`].
-    pub(crate) fn assigned_store_site(&self, store: StoreId) -> Option<String> {
+    /// See [`Directory::store_site`].
+    pub(crate) fn store_site(&self, store: StoreId) -> Option<String> {
         let home = self.configuration.stores.iter().find(|info| info.id == store)?.home;
         let of_home = || self.configuration.nodes.iter().find(|node| node.id == home);
         let recorded = self.get::<StoreSite>(store).ok().flatten();
@@ -45,7 +45,7 @@ impl Index {
 
 impl Directory {
     /// Returns the site to which a store belongs, even while an outage keeps it elsewhere.
-    pub fn assigned_store_site(&self, store: StoreId) -> Option<String> {
-        self.read(|index| index.assigned_store_site(store))
+    pub fn store_site(&self, store: StoreId) -> Option<String> {
+        self.read(|index| index.store_site(store))
     }
 }

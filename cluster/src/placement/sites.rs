@@ -6,8 +6,8 @@ use super::{ClusterView, NodeView};
 use crate::NodeId;
 
 impl ClusterView {
-    /// Returns the site that must not depend on any other. Declared branches are passed over. There
-    /// is none among three or more sites of which no single one is the largest.
+    /// Returns the site that must not depend on any other. Declared branches are passed over. Among
+    /// three or more sites there is none, unless one is a declared branch and another is the largest.
     ///
     /// Unreachable and draining nodes count, so that an outage or maintenance does not change the
     /// result.
@@ -17,6 +17,10 @@ impl ClusterView {
             sites.entry(&node.site).or_default().push(node);
         }
         sites.retain(|_, nodes| nodes.iter().any(|node| !node.draining));
+        // Such a cluster survives the loss of any site, which only a declaration may give up.
+        if sites.len() >= 3 && sites.keys().all(|site| !self.branches.contains_key(*site)) {
+            return None;
+        }
         if sites.keys().any(|site| !self.branches.contains_key(*site)) {
             sites.retain(|site, _| !self.branches.contains_key(*site));
         }

@@ -70,9 +70,10 @@ fn domain_voters_are_odd_and_spread_over_sites() {
         // The only voter is draining, so the other node replaces it regardless of site.
         ("1a 2a-", &[2], &[1]),
         ("1a 2b-", &[2], &[1]),
-        // Of three sites, the largest has the quorum. If there is none, no site has it.
-        ("1a 2a 3b 4c", &[1, 3, 4], &[1, 2, 3]),
-        ("1a 2a 3a 4a 5a 6b 7c", &[1, 6, 7], &[1, 2, 3, 4, 5]),
+        // With three sites and no declared branch, no site has a quorum.
+        ("1a 2a 3b 4c", &[1, 2, 3], &[1, 3, 4]),
+        ("1a 2a 3a 4b 5b 6c", &[1, 2, 3], &[1, 2, 4, 5, 6]),
+        ("1a 2a 3a 4a 5a 6b 7c", &[1, 2, 3], &[1, 6, 7]),
         ("1a 2b 3c", &[1], &[1, 2, 3]),
         ("1a 2a 3b 4b 5c", &[1, 2, 3], &[1, 2, 3, 4, 5]),
         ("1a 2a 3a 4b 5b 6b 7c", &[1, 2, 3], &[1, 2, 4, 5, 7]),

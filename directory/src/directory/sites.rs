@@ -1,4 +1,4 @@
-//! Reads the sites of stores and accounts.
+//! Reads the sites of accounts.
 
 use crate::{
     Account, AccountId, AccountOrigin, Change, Directory, DocumentSpace, MailboxPlacer,
@@ -6,11 +6,6 @@ use crate::{
 };
 
 impl Directory {
-    /// Returns the site to which a store belongs.
-    pub fn store_site(&self, store: StoreId) -> Option<String> {
-        self.read(|index| index.store_site(store).map(str::to_owned))
-    }
-
     /// Returns the site of the store that holds an account's mailbox.
     pub fn mailbox_site(&self, account: AccountId) -> Option<String> {
         self.store_site(self.store_of(account)?)

@@ -1,16 +1,9 @@
-//! The sites of stores and accounts.
+//! The sites of accounts.
 
 use super::Index;
-use crate::{Account, AccountSite, SiteAssignment, SiteReason, SiteRules, SiteSubject, StoreId};
+use crate::{Account, AccountSite, SiteAssignment, SiteReason, SiteRules, SiteSubject};
 
 impl Index {
-    /// Returns the site to which a store belongs.
-    pub(crate) fn store_site(&self, store: StoreId) -> Option<&str> {
-        let store = self.configuration.stores.iter().find(|known| known.id == store)?;
-        let home = self.configuration.nodes.iter().find(|node| node.id == store.home)?;
-        Some(&home.site)
-    }
-
     /// See [`crate::Directory::site_under`].
     pub(crate) fn site_under(
         &self,

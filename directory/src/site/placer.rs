@@ -73,7 +73,7 @@ fn candidate(index: &Index, store: &StoreInfo) -> Option<Candidate> {
     let arriving = index.moves.values().filter(|one| one.to == store.id && !one.state.is_final());
     Some(Candidate {
         id: store.id,
-        site: index.store_site(store.id)?.to_owned(),
+        site: index.store_site(store.id)?,
         mailboxes: present + arriving.count() as u64,
     })
 }

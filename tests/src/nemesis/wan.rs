@@ -28,7 +28,7 @@ pub fn set_up(cluster: &TestCluster) -> Result<()> {
     (1..BRANCH).for_each(|node| cluster.proxy.set_base_delay(node, BRANCH, ONE_WAY_DELAY));
     let store = branch_store(cluster)?["id"].as_u64().context("no id")?;
     for command in [
-        format!("store set-replicas {store} 2 --yes"),
+        "cluster set-branch branch independent --yes".to_owned(),
         format!("setting set cluster.replace_after_seconds {}", REPLACE_AFTER_MILLIS / 1000),
     ] {
         wait(TIMEOUT, || cluster.node(1).json(command.split(' ')))?;

@@ -56,7 +56,7 @@ fn store_keeps_its_site_unless_an_administrator_changes_it() {
         let mut fixture = two_sites(level);
         let text = format!("{changes:?}");
         fixture.ok(Change::All(changes));
-        let site = fixture.shared.index.read().assigned_store_site(StoreId(1));
+        let site = fixture.shared.index.read().store_site(StoreId(1));
         assert_eq!(site.as_deref(), Some(expected), "{text}");
     }
 }

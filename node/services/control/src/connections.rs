@@ -5,7 +5,6 @@ use std::time::Duration;
 use posthouse_api_types::{ConnectionKind, ConnectionList, ConnectionSearch, ConnectionView};
 use posthouse_auth::{Authenticator, ConnectionInfo, WebSessionId, WebSessionInfo};
 use posthouse_directory::{AccountId, ChangeError, Directory};
-use posthouse_documents::MailboxDocuments;
 use posthouse_store::Stores;
 use uuid::Uuid;
 
@@ -44,8 +43,14 @@ impl NodeConnections<'_> {
         let found = self.auth.web_sessions().into_iter().find(|one| session_id(one.id) == id);
         if let Some(session) = found {
             self.auth.end_web_session(session.id).await?;
-            let documents = MailboxDocuments::new(self.directory, self.stores, session.user);
-            posthouse_push::remove_session_subscriptions(documents, session.id).await;
+            let Self { directory, stores, .. } = self;
+            posthouse_push::remove_session_subscriptions(
+                directory,
+                stores,
+                session.user,
+                session.id,
+            )
+            .await;
         }
         Ok(true)
     }

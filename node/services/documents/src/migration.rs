@@ -8,8 +8,10 @@ use posthouse_store::{CallError, CallResult, DocumentChange, DocumentRow, Stores
 
 use crate::{MailboxDocuments, directory_error, read::owner_of, spaces::SPACES};
 
-/// The size at which a batch ends.
+/// The size at which a command for a store ends.
 const BATCH_BYTES: u64 = 1 << 20;
+/// The number of documents that the directory releases in one command.
+const RELEASE_BATCH: usize = 1000;
 
 /// Migrates the documents of all mailboxes, and returns their number. A mailbox or store that fails
 /// does not hold up the others, and the last error is returned.
@@ -18,15 +20,16 @@ pub async fn migrate(directory: &Directory, stores: &Stores) -> CallResult<usize
     let mut failure = None;
     let mut failed_stores = BTreeSet::new();
     for space in SPACES.iter().map(|rules| rules.space) {
-        let all = directory.documents(space, &[]);
-        for owner in BTreeSet::from_iter(all.iter().filter_map(|(key, _)| owner_of(key))) {
+        let all = directory.documents(space, &[]).into_iter();
+        let mut adopted = Vec::new();
+        for owner in BTreeSet::from_iter(all.filter_map(|(key, _)| owner_of(&key))) {
             let documents = MailboxDocuments::new(directory, stores, owner);
             let store = stores.store_of(documents.mailbox());
             if !documents.is_in_store() || failed_stores.contains(&store) {
                 continue;
             }
-            match documents.migrate_space(space).await {
-                Ok(migrated) => count += migrated,
+            match documents.adopt(space).await {
+                Ok(keys) => adopted.extend(keys),
                 Err(error) => {
                     if matches!(error, CallError::Failed(_)) {
                         failed_stores.insert(store);
@@ -34,41 +37,45 @@ pub async fn migrate(directory: &Directory, stores: &Stores) -> CallResult<usize
                     failure = Some(error);
                 }
             }
+            if adopted.len() >= RELEASE_BATCH {
+                count += release(directory, space, std::mem::take(&mut adopted)).await?;
+            }
         }
+        count += release(directory, space, adopted).await?;
     }
     failure.map_or(Ok(count), Err)
 }
 
-impl MailboxDocuments<'_> {
-    async fn migrate_space(self, space: DocumentSpace) -> CallResult<usize> {
-        let mut count = 0;
-        loop {
-            // References are updated as of this time, so it must not be later than the read.
-            let read_at = self.directory.environment().clock.now();
-            let documents = self.next_batch(space);
-            if documents.is_empty() {
-                return Ok(count);
-            }
-            count += documents.len();
-            let keys = documents.iter().map(|(key, _)| key.clone()).collect();
-            let name = space.key().to_owned();
-            self.send(DocumentChange::Adopt { space: name, documents, read_at }).await?;
-            let actor = Actor::System("migration of mailbox settings".to_owned());
-            let release = Change::ReleaseDocuments { space, keys };
-            self.directory.change(actor, release).await.map_err(directory_error)?;
-        }
+async fn release(
+    directory: &Directory,
+    space: DocumentSpace,
+    keys: Vec<Vec<u8>>,
+) -> CallResult<usize> {
+    for batch in keys.chunks(RELEASE_BATCH) {
+        let actor = Actor::System("migration of mailbox settings".to_owned());
+        let change = Change::ReleaseDocuments { space, keys: batch.to_vec() };
+        directory.change(actor, change).await.map_err(directory_error)?;
     }
+    Ok(keys.len())
+}
 
-    fn next_batch(self, space: DocumentSpace) -> Vec<(Vec<u8>, String)> {
-        let mut batch = Vec::new();
-        let mut bytes = 0;
-        for (key, text) in self.directory.documents(space, &self.owner.encode()) {
-            if bytes >= BATCH_BYTES {
-                break;
+impl MailboxDocuments<'_> {
+    /// Copies a space from the directory to the store, and returns the keys.
+    async fn adopt(self, space: DocumentSpace) -> CallResult<Vec<Vec<u8>>> {
+        // References are updated as of this time, so it must not be later than the read.
+        let read_at = self.directory.environment().clock.now();
+        let all = self.directory.documents(space, &self.owner.encode());
+        let mut rest = all.iter().peekable();
+        while rest.peek().is_some() {
+            let mut documents = Vec::new();
+            let mut bytes = 0;
+            while let Some((key, text)) = rest.next_if(|_| bytes < BATCH_BYTES) {
+                bytes += DocumentRow::OVERHEAD + text.len() as u64;
+                documents.push((key.clone(), text.to_string()));
             }
-            bytes += DocumentRow::OVERHEAD + text.len() as u64;
-            batch.push((key, text.to_string()));
+            let space = space.key().to_owned();
+            self.send(DocumentChange::Adopt { space, documents, read_at }).await?;
         }
-        batch
+        Ok(all.into_iter().map(|(key, _)| key).collect())
     }
 }

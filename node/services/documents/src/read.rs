@@ -147,6 +147,10 @@ impl<'a> MailboxDocuments<'a> {
     pub fn load_cached(self, space: DocumentSpace) -> BoxFuture<'a, CallResult<DocumentSet>> {
         Box::pin(async move {
             let mut set = DocumentSet::from_directory(self.directory, space, &self.all_keys());
+            // Otherwise the cache could still be empty when the migration has emptied the directory.
+            if !set.is_empty() {
+                return self.load(space).await;
+            }
             if self.is_in_store() {
                 set.overlay(&or_none(
                     self.stores.cached_documents(self.mailbox(), space.key()).await,

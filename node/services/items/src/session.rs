@@ -3,7 +3,7 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use posthouse_auth::Identity;
-use posthouse_directory::{Account, Actor, MailboxAccess};
+use posthouse_directory::{Account, AccountId, Actor, MailboxAccess};
 use posthouse_documents::MailboxDocuments;
 use posthouse_mailbox::{MailboxBackend, MailboxView, MailboxWriter, hides_private_mail};
 use posthouse_store::{MailboxClient, MailboxId};

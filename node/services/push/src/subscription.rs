@@ -5,9 +5,11 @@ use std::{net::IpAddr, time::Duration};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_auth::{Identity, Service, StoredLogin, WebSessionId};
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, Actor, Change, ChangeError, Document, DocumentSpace, new_id};
+use posthouse_directory::{
+    AccountId, Actor, Change, ChangeError, Directory, Document, DocumentSpace, new_id,
+};
 use posthouse_documents::MailboxDocuments;
-use posthouse_store::{CallError, CallResult};
+use posthouse_store::{CallError, CallResult, Stores};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -20,6 +22,10 @@ const VERIFICATION_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 const MAX_TYPES: usize = 64;
 /// The maximum length of a type name and of a client id, in bytes.
 const MAX_NAME_LEN: usize = 255;
+/// The time for which a sign-out waits for the user's mailbox.
+const SIGN_OUT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The ephemeral key space of web sessions whose subscriptions could not be removed.
+const ENDED_SESSIONS: &str = "ended push session";
 const SEAL_CONTEXT: &str = "push endpoint";
 
 /// The account id and the subscription id.
@@ -181,7 +187,10 @@ impl PushService {
     /// Returns the subscriber's identity, or `None` if the subscription or its login has ended.
     pub(crate) fn identity(&self, subscription: &Subscription) -> Option<Identity> {
         let identity = self.auth.validate_stored_login(&subscription.login, Service::Jmap);
-        identity.filter(|_| self.now() < subscription.ends_at())
+        let has_ended =
+            |id: &String| self.directory.ephemeral(ENDED_SESSIONS, id.as_bytes()).is_some();
+        let is_signed_out = subscription.session.as_ref().is_some_and(has_ended);
+        identity.filter(|_| self.now() < subscription.ends_at() && !is_signed_out)
     }
 
     pub(crate) fn endpoint(&self, subscription: &Subscription) -> Option<Endpoint> {
@@ -238,22 +247,43 @@ impl PushService {
     }
 }
 
-/// Removes the subscriptions of a web session that the user or an administrator has ended. A
-/// failure is only logged, because it must not prevent the sign-out.
-pub async fn remove_session_subscriptions(documents: MailboxDocuments<'_>, session: WebSessionId) {
-    let account = documents.owner();
-    let session = Some(session.to_string());
+/// Removes the subscriptions of a web session that the user or an administrator has ended. If the
+/// mailbox is unreachable, the directory records that they are invalid. A failure of that too is only
+/// logged, because it must not prevent the sign-out.
+pub async fn remove_session_subscriptions(
+    directory: &Directory,
+    stores: &Stores,
+    account: AccountId,
+    session: WebSessionId,
+) {
+    let stores = stores.with_timeout(SIGN_OUT_TIMEOUT);
+    let documents = MailboxDocuments::new(directory, &stores, account);
+    let session = session.to_string();
     let remove = async {
         let stored = documents.load(Subscription::SPACE).await?;
         for (key, subscription) in stored.get_all::<Subscription>() {
-            if subscription.session == session {
+            if subscription.session.as_ref() == Some(&session) {
                 let change = Change::remove::<Subscription>(key);
                 documents.change(Actor::Account(account), change).await?;
             }
         }
         CallResult::Ok(())
     };
-    if let Err(error) = remove.await {
+    if remove.await.is_ok() {
+        return;
+    }
+    let ended = Change::PutEphemeral {
+        space: ENDED_SESSIONS.to_owned(),
+        key: session.into_bytes(),
+        value: Some(Vec::new()),
+        expires: directory
+            .environment()
+            .clock
+            .now()
+            .after(Duration::from_secs(MAX_LIFETIME_SECONDS)),
+        only_new: false,
+    };
+    if let Err(error) = directory.change(Actor::Account(account), ended).await {
         tracing::warn!(target: "warning", account = %account.0, %error,
             "cannot remove the push subscription of a web session that has ended");
     }

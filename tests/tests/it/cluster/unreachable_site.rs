@@ -40,7 +40,7 @@ fn run(node: &TestNode, command: &str) -> Result<Value> {
 fn start() -> Result<TestCluster> {
     let sites = ["berlin", "berlin", "hamburg"].map(str::to_owned).to_vec();
     let cluster = TestCluster::with(ClusterOptions { sites, ..ClusterOptions::default() })?;
-    run(cluster.node(1), "store set-replicas 3 2 --yes")?;
+    run(cluster.node(1), "cluster set-branch hamburg independent --yes")?;
     cluster.move_mailbox("chen", 3)?;
     wait(TIMEOUT, || {
         let store = cluster.status(BRANCH)?["stores"][2].take();
@@ -244,7 +244,7 @@ fn unreachable_shared_folder_is_never_presented_as_deleted() -> Result<()> {
     phone.id_by_name("Projects")?;
 
     cluster.partition(&[BRANCH]);
-    cluster.stop(BRANCH)?;
+    cluster.kill(BRANCH)?;
     cluster.restart(BRANCH)?;
     wait_for_cut(&cluster)?;
     for side in &SIDES {

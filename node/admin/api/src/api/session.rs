@@ -326,7 +326,13 @@ async fn logout(
     if let Some(token) = session_token(&headers) {
         context.auth.end_session(token).await;
         if let Some((account, id)) = caller.account.zip(WebSessionId::from_token(token)) {
-            posthouse_push::remove_session_subscriptions(context.documents(account.id), id).await;
+            posthouse_push::remove_session_subscriptions(
+                &context.directory,
+                &context.stores,
+                account.id,
+                id,
+            )
+            .await;
         }
     }
     (StatusCode::NO_CONTENT, [(header::SET_COOKIE, Cookie::SESSION.format("", Some(0)))])

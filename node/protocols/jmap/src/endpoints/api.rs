@@ -134,7 +134,7 @@ impl MethodCall {
         match name {
             "Core/echo" if is_used(CORE) => return Ok(arguments.into()),
             "PushSubscription/get" if is_used(CORE) => {
-                return push_subscription::get(self, &arguments);
+                return push_subscription::get(self, arguments).await;
             }
             "PushSubscription/set" if is_used(CORE) => {
                 return push_subscription::set(self, arguments).await;

@@ -68,8 +68,8 @@ fn without(mut object: Value, names: &[&str]) -> Value {
     object
 }
 
-pub(super) fn get(call: &MethodCall, arguments: &Object) -> MethodResult {
-    let get = GetRequest::parse(arguments)?;
+pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let get = GetRequest::parse(&arguments)?;
     if get.properties.iter().flatten().any(|name| name == "url" || name == "keys") {
         return Err(MethodError::new("forbidden", "the URL and the keys are never returned"));
     }

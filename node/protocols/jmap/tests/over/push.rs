@@ -198,7 +198,13 @@ async fn subscriptions_are_validated_limited_and_private() {
         assert!(create(&anna, json!({ "url": URL })).await["id"].is_string());
     }
     assert_eq!(create(&anna, json!({ "url": URL })).await["type"], "overQuota");
-    posthouse_push::remove_session_subscriptions(server.documents(anna.id), session).await;
+    posthouse_push::remove_session_subscriptions(
+        &server.directory,
+        &server.stores,
+        anna.id,
+        session,
+    )
+    .await;
     assert_eq!(call(&anna, "get", json!({})).await["list"].as_array().unwrap().len(), 1);
     assert_eq!(call(&anna, "set", destroy).await["destroyed"], json!([id]));
 }

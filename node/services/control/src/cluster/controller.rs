@@ -165,7 +165,7 @@ fn placement_store(info: StoreInfo, directory: &Directory, statuses: &NodeStatus
     };
     StoreView {
         id,
-        site: directory.assigned_store_site(info.id).unwrap_or_default(),
+        site: directory.store_site(info.id).unwrap_or_default(),
         home: NodeId(info.home),
         replicas: info.replicas.into_iter().map(NodeId).collect(),
         wanted: info.wanted,

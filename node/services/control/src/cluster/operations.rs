@@ -103,7 +103,7 @@ impl Cluster {
         plan.steps.push(format!("node {node} ({}) is assigned to site {site}", info.host));
         let directory = &self.parts.directory;
         for store in directory.stores().iter().filter(|store| store.home == node) {
-            if directory.assigned_store_site(store.id).as_ref() == Some(&info.site) {
+            if directory.store_site(store.id).as_ref() == Some(&info.site) {
                 plan.steps.push(format!("store {} follows its home node there", store.id.0));
             }
         }

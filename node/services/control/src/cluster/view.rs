@@ -164,7 +164,7 @@ impl Cluster {
         let main = leading.and_then(|node| replica_status(info.id.0, node.0, statuses));
         let main = main
             .or_else(|| nodes.iter().find_map(|node| replica_status(info.id.0, *node, statuses)));
-        let site = self.parts.directory.assigned_store_site(info.id).unwrap_or_default();
+        let site = self.parts.directory.store_site(info.id).unwrap_or_default();
         let branch = self.parts.directory.get::<Branch>(site.clone()).ok().flatten();
         ClusterStore {
             id: info.id.0,
