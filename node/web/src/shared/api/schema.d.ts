@@ -3552,7 +3552,7 @@ export interface paths {
         get: operations["get_resource"];
         /**
          * Updates a resource. For one from an external directory, only the managers, bookers, addresses,
-         *     description and address book visibility can be changed.
+         *     description, site and address book visibility can be changed.
          */
         put: operations["update_resource"];
         post?: never;
@@ -5096,6 +5096,60 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/sites": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the sites in which mailboxes can be placed. */
+        get: operations["list_mailbox_sites"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/sites/misplaced": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the mailboxes that are not in the site of their user or room. */
+        get: operations["list_misplaced_mailboxes"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/sites/moves": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Queues the moves of mailboxes to the sites of their users and rooms. `GET /cluster/moves` shows
+         *     the progress, and the setting `cluster.move_bytes_per_second` limits the bandwidth.
+         */
+        post: operations["move_mailboxes_to_sites"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/sources": {
         parameters: {
             query?: never;
@@ -5254,6 +5308,44 @@ export interface paths {
         /** Updates the mapping of a source, which is then synchronised immediately. */
         put: operations["set_mapping"];
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/sources/{id}/sites": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the default site and the site rules of a source. */
+        get: operations["get_site_rules"];
+        /** Replaces the default site and the site rules of a source. No mailbox is moved. */
+        put: operations["set_site_rules"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/sources/{id}/sites/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Shows the site that each synchronised user and room of a source would have under these rules,
+         *     and where its mailbox is. This operation changes nothing.
+         */
+        post: operations["preview_site_rules"];
         delete?: never;
         options?: never;
         head?: never;
@@ -5878,7 +5970,10 @@ export interface paths {
         delete: operations["remove_user"];
         options?: never;
         head?: never;
-        /** Updates some fields of a user atomically. Omitted fields are left unchanged. */
+        /**
+         * Updates some fields of a user atomically. Omitted fields are left unchanged. An update of only
+         *     `enabled` and `because` also works without a quorum, like `PUT /users/{id}/state`.
+         */
         patch: operations["change_user"];
         trace?: never;
     };
@@ -6713,7 +6808,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Ends all web and mail client sessions of a user on all nodes. */
+        /**
+         * Ends all web and mail client sessions of a user on all nodes. A node without a quorum starts with
+         *     the nodes that it can reach.
+         */
         post: operations["sign_out_user"];
         delete?: never;
         options?: never;
@@ -6731,7 +6829,8 @@ export interface paths {
         get?: never;
         /**
          * Enables or disables a user. A disabled user cannot sign in; see `leaver-mail` for how the user's
-         *     mail is handled.
+         *     mail is handled. A node without a quorum can disable a user, and enable a user whom it has
+         *     disabled.
          */
         put: operations["set_state"];
         post?: never;
@@ -6886,6 +6985,21 @@ export interface components {
             name: string;
             /** @description Whether the account appears in the address book. The default is true. */
             published?: boolean;
+        };
+        /** @description The site of a user or room. */
+        AccountSiteView: {
+            /**
+             * @description The account's own site, or else the one from the rules of its directory connection, or else
+             *     that of its mailbox.
+             */
+            effective_site: string;
+            /**
+             * @description The site that holds the mailbox. If it differs from `effective_site`, the mailbox is in the
+             *     wrong site.
+             */
+            mailbox_site: string;
+            /** @description The site assigned directly to the account; empty if there is none. */
+            site: string;
         };
         /** @description The fields common to all accounts. */
         AccountView: {
@@ -8468,6 +8582,23 @@ export interface components {
         } | {
             /** @enum {string} */
             kind: "restored";
+        } | {
+            /** @enum {string} */
+            kind: "set_store_site";
+            /** @description The site. */
+            site: string;
+            /**
+             * Format: int64
+             * @description The store.
+             */
+            store: number;
+        } | {
+            /** @description Whether the branch must work without its WAN link; null if the site is not a branch. */
+            independent?: boolean | null;
+            /** @enum {string} */
+            kind: "set_branch";
+            /** @description The site. */
+            site: string;
         };
         /** @description The result of a cluster command. */
         ClusterOutcome: components["schemas"]["ClusterPlan"] & {
@@ -8545,7 +8676,6 @@ export interface components {
             planned: components["schemas"]["PlannedAction"][];
             /** @description The reason why settings are read-only, as a sentence fragment; empty if they are writable. */
             read_only_reason: string;
-            unreachable_sites?: { names: string[]; nodes: number[]; groups: number[] };
             /**
              * @description What a recovery from lost nodes is waiting for on the responding node; empty if no recovery
              *     is in progress.
@@ -8560,6 +8690,8 @@ export interface components {
              * @description The ID of the responding node.
              */
             this_node: number;
+            /** @description The sites that the responding node's site cannot reach. */
+            unreachable_sites?: components["schemas"]["UnreachableSites"];
             /** @description The problems that need attention, most severe first, one sentence each. */
             warnings: string[];
         };
@@ -8580,6 +8712,8 @@ export interface components {
              * @description The store ID.
              */
             id: number;
+            /** @description Whether that site must work without its WAN link; null if it is not a branch. */
+            independent?: boolean | null;
             /**
              * Format: int64
              * @description The leader; null while there is none.
@@ -8595,6 +8729,8 @@ export interface components {
             quorum: boolean;
             /** @description The replicas. */
             replicas: components["schemas"]["ClusterReplica"][];
+            /** @description The site to which the store belongs, and to which it returns after an outage. */
+            site?: string;
             /**
              * Format: int32
              * @description The desired number of replicas.
@@ -9997,6 +10133,11 @@ export interface components {
             /** @description The host name of the only node that may use the invite; empty for any node. */
             host?: string;
             /**
+             * @description For a node at a branch: whether the branch must work without its WAN link. The replicas of
+             *     the site's stores are set accordingly.
+             */
+            independent?: boolean | null;
+            /**
              * Format: int32
              * @description The lifetime in minutes, up to seven days. The default is the setting
              *     `cluster.invite_minutes`.
@@ -10323,6 +10464,8 @@ export interface components {
              *     externally. A leaver's forwards are suspended unless `outside` is set.
              */
             rule_forwards?: string[];
+            /** @description The user's mailbox did not respond, so `rule_forwards` is unknown. */
+            rules_unchecked?: boolean;
             /** @description The forwarding address; empty if mail is not forwarded. */
             to: string;
         };
@@ -10587,11 +10730,56 @@ export interface components {
              */
             rules: components["schemas"]["MailRule"][];
         };
+        /** @description A page of mailboxes. Those in the wrong site come first. */
+        MailboxPlacementPage: {
+            /** @description The mailboxes on this page. */
+            items: components["schemas"]["MailboxPlacementView"][];
+            /** @description The number of mailboxes that are in the wrong site. */
+            misplaced: number;
+            /** @description The number of those that are being moved. */
+            moving: number;
+            /** @description The total number of mailboxes. */
+            total: number;
+            /** @description Sites without a store, and rules that cannot match. */
+            warnings: string[];
+        };
+        /**
+         * @description Whether a mailbox is in the site of its account.
+         * @enum {string}
+         */
+        MailboxPlacementState: "in_site" | "misplaced" | "moving" | "no_store";
+        /** @description Where the mailbox of a user or room belongs, and where it is. */
+        MailboxPlacementView: {
+            /**
+             * Format: uuid
+             * @description The account ID.
+             */
+            id: string;
+            /** @description The site that holds the mailbox. */
+            mailbox_site: string;
+            /** @description The account name with its domain. */
+            name: string;
+            /** @description Why the account has this site. */
+            reason: components["schemas"]["SiteReasonName"];
+            /** @description The number of the matching rule, counted from 1. */
+            rule?: number | null;
+            /** @description The account's site. */
+            site: string;
+            /** @description Whether the mailbox is in the account's site. */
+            state: components["schemas"]["MailboxPlacementState"];
+        };
         /**
          * @description The purpose of a user's mailbox.
          * @enum {string}
          */
         MailboxPurpose: "person" | "shared" | "public";
+        /** @description The sites in which mailboxes can be placed. */
+        MailboxSites: {
+            /** @description The site that receives the mailboxes of new synchronised accounts that have no site. */
+            main_site?: string | null;
+            /** @description The sites that have a store that accepts mailboxes. */
+            sites: string[];
+        };
         /** @description A new or changed mailing list. The name is the local part of its address and cannot be changed. */
         MailingListInput: components["schemas"]["AccountInput"] & {
             options?: components["schemas"]["MailingListOptions"];
@@ -12111,6 +12299,14 @@ export interface components {
          * @enum {string}
          */
         PasswordChangeName: "auto" | "ldap" | "kerberos" | "never";
+        /**
+         * @description A change to a user's access that the node could not replicate. It applies on the nodes that this
+         *     node can reach, and on the others once a quorum is available.
+         */
+        PendingAccessChange: {
+            /** @description The host names of the nodes on which the change does not apply yet. */
+            unreachable: string[];
+        };
         /** @description A person's details in the address book. */
         PersonView: {
             /**
@@ -12788,6 +12984,11 @@ export interface components {
             /** @description True for a room, false for equipment. */
             room: boolean;
             /**
+             * @description The site in which the mailbox belongs; empty for none. If omitted, it is unchanged. A new
+             *     mailbox is created in this site, but an existing one is not moved.
+             */
+            site?: string | null;
+            /**
              * Format: int32
              * @description The booking window: the number of days from now within which a booking must start, up to
              *     1,080. This field, `open_to_all`, `bookers` and `ask_managers` are unchanged if omitted.
@@ -12802,7 +13003,7 @@ export interface components {
             total: number;
         };
         /** @description A room or a piece of equipment. */
-        ResourceView: components["schemas"]["AccountView"] & {
+        ResourceView: components["schemas"]["AccountView"] & components["schemas"]["AccountSiteView"] & {
             /**
              * @description Whether the managers decide on requests from other users or beyond the booking window.
              *     Otherwise such requests are declined.
@@ -13520,6 +13721,54 @@ export interface components {
             /** @description The request to submit to the CA, in PEM format. */
             pem: string;
         };
+        /** @description The mailboxes to move to the sites of their accounts. Exactly one field must be given. */
+        SiteMovesInput: {
+            /** @description The IDs of users and rooms. */
+            accounts?: string[];
+            /** @description Whether to move all mailboxes that are in the wrong site. */
+            all?: boolean;
+        };
+        /** @description The result of a request to move mailboxes to their sites. */
+        SiteMovesView: {
+            /** @description The mailboxes whose moves were queued. */
+            queued: components["schemas"]["MailboxPlacementView"][];
+            /** @description The mailboxes that were not queued. Their state gives the reason. */
+            skipped: components["schemas"]["MailboxPlacementView"][];
+        };
+        /**
+         * @description Why an account has its site.
+         * @enum {string}
+         */
+        SiteReasonName: "account" | "rule" | "default" | "mailbox";
+        /**
+         * @description What a site rule tests.
+         * @enum {string}
+         */
+        SiteRuleKind: "ou" | "group" | "office" | "department" | "company" | "postal_address" | "site_attribute";
+        /** @description A rule that gives synchronised accounts a site. */
+        SiteRuleView: {
+            /** @description The name of the group, unless it has been removed. It is ignored in a request. */
+            group_name?: string | null;
+            /** @description What the rule tests. */
+            kind: components["schemas"]["SiteRuleKind"];
+            /** @description The site of the accounts that match. */
+            site: string;
+            /**
+             * @description The distinguished name of a unit, the ID of a group, or a pattern with the wildcards `*` and
+             *     `?`. Case is ignored.
+             */
+            value: string;
+        };
+        /** @description The site rules of a directory connection. */
+        SiteRulesView: {
+            /**
+             * @description The site of the accounts that match no rule. If it is empty, they have no site: new
+             *     mailboxes are created in the main site, and existing ones may be in any site.
+             */
+            default_site?: string;
+            /** @description The rules. The first one that matches applies. */
+            rules?: components["schemas"]["SiteRuleView"][];
+        };
         /** @description A user's mail rules. */
         SortingView: {
             /** @description The exclusive end of the out-of-office reply in RFC 3339 format; empty if there is none. */
@@ -13599,6 +13848,8 @@ export interface components {
              *     through SRV records.
              */
             controllers?: string[];
+            /** @description The default site of the source's accounts; only on creation. */
+            default_site?: string | null;
             /** @description Name of the directory's domain, such as `ad.example.test`. */
             directory_domain: string;
             /**
@@ -14041,6 +14292,11 @@ export interface components {
              * @default none
              */
             rights: components["schemas"]["RightsName"];
+            /**
+             * @description The users' site.
+             * @default null
+             */
+            site: string | null;
         };
         /** @description A template with its id. */
         TemplateView: components["schemas"]["Template"] & {
@@ -14263,6 +14519,18 @@ export interface components {
             /** @description The suggested remedy. */
             remedy: string;
         };
+        /** @description The sites of which no node responds. They may still be working. */
+        UnreachableSites: {
+            /**
+             * @description The replication groups that have no quorum here, but may have one in these sites: the numbers
+             *     of stores, and 0 for the configuration database.
+             */
+            groups: number[];
+            /** @description The names of the sites. */
+            names: string[];
+            /** @description Their nodes. */
+            nodes: number[];
+        };
         /** @description A disk that an appliance does not use. */
         UnusedDisk: {
             /**
@@ -14414,6 +14682,11 @@ export interface components {
             quota_items: number | null;
             /** @default null */
             rights: components["schemas"]["RightsName"] | null;
+            /**
+             * @description The site in which the mailbox belongs; empty for none. The mailbox is not moved.
+             * @default null
+             */
+            site: string | null;
         };
         /** @description The ActiveSync state of one user. */
         UserDevices: {
@@ -14462,6 +14735,11 @@ export interface components {
             quota_items?: number | null;
             /** @description The rights assigned directly to the user. */
             rights?: components["schemas"]["RightsName"];
+            /**
+             * @description The site in which the mailbox belongs; empty for none. If omitted, it is unchanged. A new
+             *     mailbox is created in this site, but an existing one is not moved.
+             */
+            site?: string | null;
             /**
              * Format: uuid
              * @description The template that supplies omitted values; only on creation.
@@ -14545,7 +14823,7 @@ export interface components {
             users: number;
         };
         /** @description A user. */
-        UserView: components["schemas"]["AccountView"] & {
+        UserView: components["schemas"]["AccountView"] & components["schemas"]["AccountSiteView"] & {
             /**
              * @description The name and address conflicts of a synchronised user. The field is omitted if there are
              *     none.
@@ -15158,7 +15436,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used" | "site";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
@@ -17277,7 +17555,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used" | "site";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
@@ -19262,7 +19540,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used" | "site";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
@@ -22930,7 +23208,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used" | "site";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
@@ -26297,7 +26575,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used" | "site";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
             };
@@ -26345,6 +26623,99 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["SharedMailboxView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_mailbox_sites: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MailboxSites"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_misplaced_mailboxes: {
+        parameters: {
+            query?: {
+                /** @description The number of items to skip. */
+                offset?: number;
+                /** @description The maximum number of items. The default is 50. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MailboxPlacementPage"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    move_mailboxes_to_sites: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SiteMovesInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SiteMovesView"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -26758,6 +27129,109 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["MappingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_site_rules: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SiteRulesView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_site_rules: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SiteRulesView"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SiteRulesView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_site_rules: {
+        parameters: {
+            query?: {
+                /** @description The number of items to skip. */
+                offset?: number;
+                /** @description The maximum number of items. The default is 50. */
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SiteRulesView"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MailboxPlacementPage"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -27859,7 +28333,7 @@ export interface operations {
                 /** @description The maximum number of items, up to 1,000. */
                 limit?: number;
                 /** @description The sort key for the whole list. The default is the login name. */
-                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used";
+                sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used" | "site";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
                 /** @description Matches users who have existed, and have not signed in, for at least this many days. */
@@ -30148,6 +30622,15 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
+            /** @description Ended on the reachable nodes */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PendingAccessChange"];
+                };
+            };
             /** @description Sessions ended */
             204: {
                 headers: {
@@ -30181,6 +30664,15 @@ export interface operations {
             };
         };
         responses: {
+            /** @description Set on the reachable nodes */
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PendingAccessChange"];
+                };
+            };
             /** @description Set */
             204: {
                 headers: {
