@@ -43,6 +43,31 @@ fn single_node_stays_consistent_across_kills_and_stops() {
 }
 
 #[test]
+fn stops_of_either_of_two_nodes_under_load_leave_all_data_on_the_other() {
+    let mut cluster = TestCluster::start(2).unwrap();
+    let options = LoadOptions { large_every: 2, ..LoadOptions::default() };
+    let load = Load::start(&cluster, options.clone()).unwrap();
+    load.wait_for(100, TIMEOUT).unwrap();
+    cluster.stop(1).unwrap();
+    load.refresh(&cluster);
+    load.wait_for(60, TIMEOUT).unwrap();
+    cluster.restart(1).unwrap();
+    load.refresh(&cluster);
+    cluster.wait_until_healthy().unwrap();
+    cluster.stop(2).unwrap();
+    load.refresh(&cluster);
+    load.wait_for(60, TIMEOUT).unwrap();
+    for node in [1, 2] {
+        assert!(!cluster.node(node).log().contains("did not finish"), "{}", cluster.logs());
+    }
+    let history = load.finish();
+    cluster.wait_until_delivered().unwrap();
+    let (last, damaged) = read_final_views(&cluster, 1, &options.mailboxes).unwrap();
+    let report = check_history(&history, &last, &damaged);
+    assert!(report.violations.is_empty() && report.acknowledged > 40, "{report:#?}");
+}
+
+#[test]
 fn leader_kills_under_load_lose_no_acknowledged_data() {
     let mut cluster = TestCluster::start(3).unwrap();
     let options = LoadOptions::default();

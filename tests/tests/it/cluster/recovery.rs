@@ -408,6 +408,8 @@ fn node_drains_and_leaves_while_mail_is_delivered() {
     .unwrap_or_else(|error| panic!("{error:#}\n{}", cluster.logs()));
     // The administrator cancels twice: first the drain, then the leave.
     run_ok(cluster.node(2), &["store", "undrain", "1", "--yes"]);
+    // A node without replicas would leave before the request can be cancelled.
+    cluster.wait_until_healthy().unwrap();
     run_ok(cluster.node(1), &["cluster", "leave", "--yes"]);
     run_ok(cluster.node(2), &["store", "undrain", "1", "--yes"]);
     let state = cluster.status(2).unwrap()["nodes"][0]["state"].clone();
