@@ -316,6 +316,8 @@ fn failure_impact_lines(status: &ClusterStatus) -> Vec<String> {
     let lost = affected.map(|node| format!("  {} ({}): {}", node.id, node.host, node.what_if_lost));
     let with_problems =
         status.nodes.iter().filter(|node| is_member(node) && !node.problem.is_empty());
+    let with_problems =
+        with_problems.filter(|node| !status.unreachable_sites.nodes.contains(&node.id));
     lost.chain(with_problems.map(|node| format!("  ! node {}: {}", node.id, node.problem)))
         .collect()
 }

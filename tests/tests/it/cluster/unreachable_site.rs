@@ -190,7 +190,6 @@ fn expect(node: &TestNode, side: &Side, probe: Probe, parts: &[&str]) -> Result<
     let started = Instant::now();
     let response = probe(node, side)?;
     let elapsed = started.elapsed();
-    println!("{elapsed:?} {} {parts:?}", side.viewer); // DEBUG
     let is_expected = elapsed < NO_WAIT && parts.iter().all(|part| response.contains(part));
     ensure!(
         is_expected,
