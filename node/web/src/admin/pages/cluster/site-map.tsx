@@ -42,7 +42,7 @@ export function SiteMap({ cluster }: { cluster: Cluster }) {
       {nodeCount === 2 && (
         <Alert variant="light" role="note" mt="md">
           {t(
-            "Automatic failover after a crash needs a third node. With two nodes, only a clean shutdown or an update hands everything over.",
+            "Automatic failover after a crash needs a third node. With two nodes, only a clean shutdown or an update can hand over.",
           )}
         </Alert>
       )}
