@@ -5,6 +5,7 @@
 //   dead                  one node, POSTHOUSE_AWAY, does not answer; POSTHOUSE_NODE_URLS are those that do
 //   cut                   the node at POSTHOUSE_CUT_URL is cut off from the majority
 //   move                  as whole; the mailbox of POSTHOUSE_MOVED is moved to store POSTHOUSE_MOVED_TO
+//   sites                 the sites hq and branch; dora, whose office is Hamburg, comes from the SCIM connection entra
 // POSTHOUSE_NODE_URLS     admin addresses, separated by commas
 // POSTHOUSE_NODES         how many nodes the cluster has, if not as many as addresses
 import { after, before } from "node:test";
@@ -146,4 +147,51 @@ scene("move", "a mailbox is moved from the page of its user, and page and queue 
   const other = await administrator(URLS[1]);
   const there = await mailbox(other.page, name);
   await there.getByText(new RegExp(`^Store ${to}:`)).first().waitFor({ timeout: SETTLES });
+});
+
+scene("sites", "sites come from a rule or the user, and misplaced mailboxes are moved", async () => {
+  const tab = await administrator(URLS[0]);
+  const { page } = tab;
+  const choose = async (scope, label, option) => {
+    await scope.getByLabel(label, { exact: true }).first().click();
+    await page.getByRole("option", { name: option, exact: true }).click();
+  };
+
+  await go(page, "Directories");
+  await page.getByRole("button", { name: "entra", exact: true }).click();
+  const editor = page.getByRole("dialog", { name: "entra" });
+  await editor.getByRole("button", { name: "Add a rule" }).click();
+  await choose(editor, "Match by", "Office");
+  await choose(editor, "Site", "branch");
+  await editor.getByLabel("Pattern").fill("ham*");
+  await editor.getByRole("button", { name: "Preview sites" }).click();
+  await rows(page, "Preview sites", /dora.*branch.*Rule 1.*hq.*wrong site/, 1);
+  await shot(page, "sites-rules");
+  await editor.getByRole("button", { name: "Save" }).click();
+  await editor.waitFor({ state: "hidden" });
+
+  await go(page, "Users");
+  await page.getByRole("button", { name: "anna Example" }).click();
+  await choose(page.getByRole("tabpanel", { name: "Account" }), "Site", "branch");
+  const saved = page.waitForResponse((response) => response.request().method() === "PUT" && response.ok());
+  await page.getByRole("button", { name: "Save" }).click();
+  await saved;
+  await go(page, "Users");
+  await rows(page, "Users", "branch (mailbox in hq)", 2);
+  await shot(page, "sites-users");
+
+  await go(page, "Cluster");
+  await page.getByRole("tab", { name: /^Moves/ }).click();
+  await page.getByRole("checkbox", { name: "Select dora@example.test" }).check();
+  await assertFits(page);
+  await shot(page, "sites-misplaced");
+  await page.getByRole("link", { name: "Change the bandwidth limit" }).click();
+  await expect(page.getByLabel("Bandwidth limit for mailbox moves").first()).toBeFocused();
+  for (const [button, left] of [["Move selected", 1], ["Move all", 0]]) {
+    await page.getByRole("button", { name: button }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Move", exact: true }).click();
+    await rows(page, "Moves", "completed", 2 - left);
+    await rows(page, "Mailboxes in the wrong site", "@example.test", left);
+  }
+  await finish(tab);
 });

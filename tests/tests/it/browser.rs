@@ -7,7 +7,7 @@ use std::{ffi::OsStr, fs, process::Command};
 
 use anyhow::{Context, Result, ensure};
 use posthouse_tests::{
-    cluster::TestCluster,
+    cluster::{ClusterOptions, TestCluster},
     fake_ldap::{self, FakeEntry, FakeLdap, READER},
     node::{NodeOptions, PASSWORD, TestNode},
     npm::folder,
@@ -334,6 +334,20 @@ fn web_ui_shows_healthy_cluster_move_partition_and_dead_node() -> Result<()> {
     cluster.wait_until_healthy()?;
     cluster.kill(3)?;
     scene(&cluster, "dead", &[("POSTHOUSE_AWAY", "3".to_owned())])
+}
+
+#[test]
+fn web_ui_assigns_sites_and_moves_misplaced_mailboxes() -> Result<()> {
+    use crate::cluster::scim;
+
+    let sites = ["hq", "branch"].map(str::to_owned).into();
+    let cluster = TestCluster::with(ClusterOptions { sites, ..ClusterOptions::default() })?;
+    let node = cluster.node(1);
+    let token = scim::text(&node.json(["source", "add-scim", "entra"])?, "token")?;
+    let office = json!({"type": "work", "formatted": "Hamburg"});
+    let user = json!({"userName": "dora@example.test", "addresses": [office]});
+    assert_eq!(scim::send(node, &token, "POST", "Users", &user).0, 201);
+    scene(&cluster, "sites", &[])
 }
 
 #[test]
