@@ -119,7 +119,7 @@ impl<'a> Client<'a> {
         curl.args(["-sS", "--fail-with-body", "--noproxy", "*", "--max-time", "60", "-X", method]);
         curl.args(["-u", &format!("{}:{}", self.address(self.name), self.password)]);
         curl.args(["-H", &format!("Content-Type: {media_type}"), "--data-raw", body]);
-        curl.arg("--cacert").arg(self.node.ca());
+        curl.args(["-H", "X-Posthouse-Request: 1", "--cacert"]).arg(self.node.ca());
         let url = format!("https://localhost:{}{path}", self.node.port("https").port());
         let output = curl.arg(url).output()?;
         ensure!(output.status.success(), "{method} {path}: {output:?}");
