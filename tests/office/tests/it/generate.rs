@@ -40,7 +40,17 @@ fn weight(verb: Verb) -> usize {
     }
 }
 
-pub(crate) fn script(seed: u64, length: usize) -> Vec<Step> {
+/// Returns the combinations that change neither accounts nor rights.
+pub(crate) fn own_work() -> Vec<(Verb, Protocol)> {
+    use Verb::*;
+    let mail = [Send, Reply, File, Delete, Draft, Revise, Filter, Forward];
+    let calendar = [Invite, Edit, Answer, Rsvp, Cancel, AddCalendar, RemoveCalendar];
+    let mut all = combinations();
+    all.retain(|(verb, _)| mail.contains(verb) || calendar.contains(verb));
+    all
+}
+
+pub(crate) fn script(seed: u64, length: usize, actions: &[(Verb, Protocol)]) -> Vec<Step> {
     let random = ChaCha8Rng::seed_from_u64(seed);
     let mut generator = Generator { random, model: Model::after_setup(), steps: Vec::new() };
     // Drawing without replacement covers all combinations in far fewer steps.
@@ -49,7 +59,7 @@ pub(crate) fn script(seed: u64, length: usize) -> Vec<Step> {
         deck.shuffle(&mut generator.random);
         match deck.iter().position(|&(verb, protocol)| generator.add(verb, protocol)) {
             Some(index) => drop(deck.swap_remove(index)),
-            None => deck.extend(combinations().iter().flat_map(|one| vec![*one; weight(one.0)])),
+            None => deck.extend(actions.iter().flat_map(|one| vec![*one; weight(one.0)])),
         }
     }
     generator.steps

@@ -67,7 +67,14 @@ pub(crate) fn applicable(steps: &[Step]) -> Vec<Step> {
     steps.iter().filter(|step| model.apply(step) != Outcome::Inapplicable).cloned().collect()
 }
 
-pub(crate) fn run(steps: &[Step]) -> Option<Finding> {
+/// The state of the link to the directory's quorum after the setup.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Link {
+    Up,
+    Down,
+}
+
+pub(crate) fn run(steps: &[Step], link: Link) -> Option<Finding> {
     assert_eq!(script::print(&applicable(steps)), script::print(steps), "a step does not apply");
     let mut office = Office {
         server: Rc::new(Server::start()),
@@ -77,7 +84,7 @@ pub(crate) fn run(steps: &[Step]) -> Option<Finding> {
         checked: BTreeMap::new(),
         finding: Finding { steps: Vec::new(), differences: BTreeMap::new() },
     };
-    if let Err(panic) = catch_unwind(AssertUnwindSafe(|| office.play(steps))) {
+    if let Err(panic) = catch_unwind(AssertUnwindSafe(|| office.play(steps, link))) {
         let text = panic.downcast_ref::<String>().map_or("see the output", String::as_str);
         office.note("the test", format!("panic: {text}"));
     }
@@ -95,9 +102,12 @@ struct Office {
 }
 
 impl Office {
-    fn play(&mut self, steps: &[Step]) {
+    fn play(&mut self, steps: &[Step], link: Link) {
         script::parse(SETUP).iter().for_each(|step| self.perform(step));
         self.check(None);
+        if link == Link::Down {
+            self.server.cut_off();
+        }
         for (index, step) in steps.iter().enumerate() {
             if !self.finding.differences.is_empty() {
                 return;

@@ -10,6 +10,7 @@ use axum::{
     http::{Request, Response},
 };
 use posthouse_auth::TlsSessionInfo;
+use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, Change, NodeInfo, Rights, StoreId, StoreInfo, User};
 use posthouse_http::{Peer, resolve_deferred};
 use posthouse_imap::{ImapContext, ImapServices};
@@ -79,6 +80,13 @@ impl Server {
 
     pub(crate) fn take_responses(&self) -> String {
         self.responses.take()
+    }
+
+    /// Leaves the node as a branch is without its WAN link: its store works, and its directory can
+    /// only be read.
+    pub(crate) fn cut_off(&self) {
+        self.runtime.block_on(self.node.raft().stop_group(GroupId::DOMAIN)).unwrap();
+        assert!(!self.node.directory.has_quorum());
     }
 
     pub(crate) fn settle(&self) {

@@ -12,7 +12,7 @@ use crate::{
 pub(crate) fn shrink(
     mut finding: Finding,
     limit: Duration,
-    run: fn(&[Step]) -> Option<Finding>,
+    run: impl Fn(&[Step]) -> Option<Finding>,
 ) -> Finding {
     let start = Instant::now();
     let mut size = finding.steps.len();

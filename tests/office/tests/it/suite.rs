@@ -9,7 +9,7 @@ use std::{
 use crate::{
     generate,
     model::{Model, Outcome},
-    run::{Finding, run},
+    run::{Finding, Link, run},
     script::{self, Step},
     shrink::shrink,
 };
@@ -25,11 +25,12 @@ fn number(variable: &str) -> Option<u64> {
 }
 
 fn seeded(seed: u64) -> (String, Vec<Step>) {
-    (format!("seed {seed}"), generate::script(seed, STEPS))
+    (format!("seed {seed}"), generate::script(seed, STEPS, &generate::combinations()))
 }
 
 /// Runs all scripts, and then shrinks and reports the shortest finding of each kind.
-fn run_all(scripts: &mut dyn Iterator<Item = (String, Vec<Step>)>) {
+fn run_all(scripts: &mut dyn Iterator<Item = (String, Vec<Step>)>, link: Link) {
+    let run = |steps: &[Step]| run(steps, link);
     let mut groups = BTreeMap::<String, Vec<(String, Finding)>>::new();
     for (name, steps) in scripts {
         if let Some(finding) = run(&steps) {
@@ -53,12 +54,23 @@ fn run_all(scripts: &mut dyn Iterator<Item = (String, Vec<Step>)>) {
 
 #[test]
 fn first_fixed_seed() {
-    run_all(&mut [seeded(FIXED_SEEDS[0])].into_iter());
+    run_all(&mut [seeded(FIXED_SEEDS[0])].into_iter(), Link::Up);
 }
 
 #[test]
 fn second_fixed_seed() {
-    run_all(&mut [seeded(FIXED_SEEDS[1])].into_iter());
+    run_all(&mut [seeded(FIXED_SEEDS[1])].into_iter(), Link::Up);
+}
+
+#[test]
+fn users_work_at_a_branch_that_is_cut_off() {
+    let actions = generate::own_work();
+    let steps = generate::script(1, STEPS, &actions);
+    for (verb, protocol) in actions {
+        let is_performed = |step: &Step| (step.action.verb(), step.protocol) == (verb, protocol);
+        assert!(steps.iter().any(is_performed), "no step is {verb:?} by {protocol:?}");
+    }
+    run_all(&mut [("own work".into(), steps)].into_iter(), Link::Down);
 }
 
 /// A run fails unless the server accepts what the model accepts, so the model can show this alone.
@@ -86,7 +98,7 @@ fn scripts() {
         fs::read_dir("scripts").unwrap().map(|file| file.unwrap().path().display().to_string());
     let names =
         env::var("POSTHOUSE_OFFICE_SCRIPT").map_or_else(|_| files.collect(), |one| vec![one]);
-    run_all(&mut names.into_iter().map(read));
+    run_all(&mut names.into_iter().map(read), Link::Up);
 }
 
 #[test]
@@ -95,5 +107,6 @@ fn new_seeds() {
     let first = number("POSTHOUSE_SIM_FIRST_SEED").expect("POSTHOUSE_SIM_FIRST_SEED is not set");
     let end =
         Instant::now() + Duration::from_secs(60 * number("POSTHOUSE_SIM_MINUTES").unwrap_or(0));
-    run_all(&mut (first..).take_while(|seed| *seed == first || Instant::now() < end).map(seeded));
+    let seeds = (first..).take_while(|seed| *seed == first || Instant::now() < end);
+    run_all(&mut seeds.map(seeded), Link::Up);
 }
