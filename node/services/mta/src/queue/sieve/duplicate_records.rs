@@ -15,6 +15,7 @@ use posthouse_documents::{ConditionalWrite, MailboxDocuments};
 use posthouse_filter::rules::DuplicateId;
 use posthouse_store::{CallError, CallResult, DeliveryId, DocumentKeys, ModSeq, Refusal};
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 /// The ephemeral key space of the records.
 const SPACE: &str = "mail rules";
@@ -23,9 +24,16 @@ const MAX_LOCAL_RECORDS: usize = 50_000;
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct Record {
-    /// The first delivery with this id, whose retry is not a duplicate.
-    delivery: DeliveryId,
+    /// The first delivery with this id, whose retry is not a duplicate. It has the form of a UUID,
+    /// because few JSON readers accept a number of 128 bits.
+    delivery: Uuid,
     expires: Timestamp,
+}
+
+impl Record {
+    fn delivery(self) -> DeliveryId {
+        DeliveryId(self.delivery.as_u128())
+    }
 }
 
 impl Document for Record {
@@ -92,7 +100,7 @@ impl DuplicateRecords {
         let (first, version) = self.read(documents, &key).await?;
         let expires = self.now().after(Duration::from_secs(id.seconds));
         if first.is_none() || id.renew {
-            let record = Record { delivery: first.unwrap_or(delivery), expires };
+            let record = Record { delivery: Uuid::from_u128(first.unwrap_or(delivery).0), expires };
             let is_stored = match documents.is_in_store() {
                 true => store_in_mailbox(documents, &key, record, version).await?,
                 false => self.store(&key, record, first.is_none()).await,
@@ -113,7 +121,7 @@ impl DuplicateRecords {
         let stored = documents.select(Record::SPACE, DocumentKeys::Exact(key.to_vec())).await?;
         let version = stored.iter().next().map_or(0, |(_, document)| document.version);
         let record = stored.get::<Record>(key.to_vec()).ok().flatten();
-        let first = record.filter(|record| record.expires > self.now()).map(|one| one.delivery);
+        let first = record.filter(|record| record.expires > self.now()).map(Record::delivery);
         Ok((first.or_else(|| self.first_delivery(key)), version))
     }
 
@@ -126,7 +134,7 @@ impl DuplicateRecords {
             return Some(DeliveryId(u128::from_be_bytes(*stored.first_chunk()?)));
         }
         let record = *self.local.lock().get(key)?;
-        (record.expires > self.now()).then_some(record.delivery)
+        (record.expires > self.now()).then_some(record.delivery())
     }
 
     /// Returns whether the record was stored.
@@ -135,7 +143,7 @@ impl DuplicateRecords {
             let change = Change::PutEphemeral {
                 space: SPACE.to_owned(),
                 key: key.to_vec(),
-                value: Some(record.delivery.0.to_be_bytes().to_vec()),
+                value: Some(record.delivery().0.to_be_bytes().to_vec()),
                 expires: record.expires,
                 only_new,
             };
