@@ -49,6 +49,11 @@ impl<'a> MailboxDocuments<'a> {
         self.stores.level() >= DOCUMENTS_LEVEL && self.directory.store_of(self.owner).is_some()
     }
 
+    /// Returns whether the account was removed, so that only its mailbox can still have documents.
+    fn is_orphaned(self) -> bool {
+        self.stores.level() >= DOCUMENTS_LEVEL && self.directory.account(self.owner).is_none()
+    }
+
     /// Returns whether the documents are known to be writable, and reads to be recent.
     pub fn is_available(self) -> bool {
         self.is_in_store() || self.directory.has_quorum()

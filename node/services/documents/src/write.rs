@@ -42,7 +42,7 @@ impl<'a> MailboxDocuments<'a> {
     /// Atomically applies a change that consists of this account's documents and of audit entries.
     pub fn change(self, actor: Actor, change: Change) -> BoxFuture<'a, CallResult<()>> {
         Box::pin(async move {
-            if !self.is_in_store() {
+            if !self.is_in_store() && !self.is_orphaned() {
                 let written = self.directory.change(actor.clone(), change.clone()).await;
                 written.map_err(directory_error)?;
                 // If the level has risen meanwhile, a document in the store could hide this write.

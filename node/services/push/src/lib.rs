@@ -1,7 +1,7 @@
 //! Push subscriptions (RFC 8620 §7.2) and their delivery by Web Push (RFC 8030).
 //!
-//! Subscriptions are documents of the mailbox. The leader of a user's store runs one watcher for each of
-//! the user's subscriptions, and the dispatcher wakes it when a mailbox changes. The protocol
+//! Subscriptions are documents of the mailbox. The leader of a user's store runs one watcher for
+//! each of the user's subscriptions, and the dispatcher wakes it when a mailbox changes. The protocol
 //! supplies the state strings and the format of the messages (docs/decisions/0036).
 #![forbid(unsafe_code)]
 

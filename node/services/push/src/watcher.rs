@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use posthouse_auth::Identity;
 use posthouse_cluster::{Backoff, Timestamp};
 use posthouse_directory::AccountId;
-use posthouse_store::{ChangeCursor, FolderScope, MailboxId};
+use posthouse_store::{CallError, ChangeCursor, FolderScope, MailboxId, Refusal};
 use tokio::{
     sync::Notify,
     time::{sleep, timeout},
@@ -45,7 +45,7 @@ impl Watcher {
         Self { service, protocol, key, is_started: false, states, mail_cursor: None, schedule }
     }
 
-    /// Runs until the dispatcher aborts the task.
+    /// Runs until the dispatcher aborts the task, or the mailbox is removed.
     pub(crate) async fn run(mut self, wake: Arc<Notify>) {
         let mut retries = 0_u32;
         loop {
@@ -57,11 +57,14 @@ impl Watcher {
                     let _ = timeout(next.since(self.service.now()), wake.notified()).await;
                     continue;
                 }
-                Err(Failure::Gone) => {
-                    if let Err(error) = self.service.write(self.key, None).await {
-                        self.warn("cannot remove a push subscription", &error.to_string());
+                Err(Failure::Gone) => match self.service.write(self.key, None).await {
+                    Ok(()) => {}
+                    // The subscription was removed with its mailbox.
+                    Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => return,
+                    Err(error) => {
+                        self.warn("cannot remove a push subscription", &error.to_string())
                     }
-                }
+                },
                 Err(Failure::Temporary { reason, retry_after }) => {
                     self.warn("cannot send a push message", &reason);
                     delay = delay.max(retry_after);
