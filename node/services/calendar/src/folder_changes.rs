@@ -94,6 +94,10 @@ impl CalendarService {
         if view.access.is_some() {
             return self.unmount(&actor.account, view).await.map(|()| 0);
         }
+        // Without a quorum, the folder would be gone although the request fails.
+        if !self.directory.unshare(view.owner, view.folder.id.0).is_empty() {
+            self.directory.catch_up().await?;
+        }
         let unsent = self.cancel_meetings(actor, view, notify).await?;
         self.stores.mailbox(view.mailbox()).remove_object_folder(view.folder.id).await?;
         self.change_directory(actor, self.directory.unshare(view.owner, view.folder.id.0)).await?;

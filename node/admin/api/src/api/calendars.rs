@@ -211,7 +211,7 @@ async fn rename_own_calendar(
 
 /// Removes one of the caller's calendars or address books with all its contents.
 /// Its meetings are cancelled or declined.
-#[operation(DELETE "/session/calendars/{calendar}", Authenticated, tag = "session",
+#[operation(DELETE "/session/calendars/{calendar}", Authenticated, without_quorum, tag = "session",
     responses((status = 204, description = "Removed")))]
 async fn remove_own_calendar(
     State(context): State<Arc<HttpContext>>,
