@@ -105,7 +105,7 @@ impl DeviceService {
                 continue;
             }
             if wipe.state != WipeState::Pending && self.access(key) == AccessState::Allowed {
-                // A wiped device starts anew, so state that remains is merely unused.
+                // A wiped device synchronises from the start, so state that remains is merely unused.
                 if let Err(error) = self.remove_state(key).await {
                     tracing::debug!(%error, "cannot remove the sync state of a device");
                 }

@@ -8,7 +8,7 @@ use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 use super::Stores;
 use crate::{CallResult, DocumentKeys, DocumentRow, Event, MailboxId};
 
-/// The size at which the cache starts anew.
+/// The size at which the cache is emptied.
 const CAPACITY: u64 = 16 << 20;
 /// Bounds the staleness on a node whose events lag, because its replica is out of contact.
 const MAX_AGE: Duration = Duration::from_secs(30);

@@ -116,7 +116,7 @@ fn user_works_on_a_node_that_is_cut_off() -> Result<()> {
 }
 
 #[test]
-fn update_migrates_settings_and_no_phone_starts_anew() -> Result<()> {
+fn update_migrates_settings_and_phones_keep_their_sync_keys() -> Result<()> {
     let options = ClusterOptions { extra_node_toml: OLD_LEVEL.into(), ..ClusterOptions::nodes(3) };
     let mut cluster = TestCluster::with(options)?;
     change_settings(&Client::new(cluster.node(1), "anna", DOMAIN)?, "old")?;
