@@ -40,19 +40,37 @@ fn weight(verb: Verb) -> usize {
     }
 }
 
-/// Returns the combinations that change neither accounts nor rights.
-pub(crate) fn own_work() -> Vec<(Verb, Protocol)> {
-    use Verb::*;
-    let mail = [Send, Reply, File, Delete, Draft, Revise, Filter, Forward];
-    let calendar = [Invite, Edit, Answer, Rsvp, Cancel, AddCalendar, RemoveCalendar];
-    let mut all = combinations();
-    all.retain(|(verb, _)| mail.contains(verb) || calendar.contains(verb));
-    all
+/// The actors and actions of a script.
+pub(crate) struct Scope {
+    actors: Vec<Role>,
+    addresses: Vec<Role>,
+    pub(crate) actions: Vec<(Verb, Protocol)>,
 }
 
-pub(crate) fn script(seed: u64, length: usize, actions: &[(Verb, Protocol)]) -> Vec<Step> {
+impl Scope {
+    pub(crate) fn all() -> Self {
+        Self { actors: ACTORS.into(), addresses: ADDRESSES.into(), actions: combinations() }
+    }
+
+    /// Excludes the administrator, all changes of accounts and rights, and the list, whose moderation
+    /// needs the directory's quorum.
+    pub(crate) fn own_work() -> Self {
+        use Verb::*;
+        let mail = [Send, Reply, File, Delete, Draft, Revise, Filter, Forward];
+        let calendar = [Invite, Edit, Answer, Rsvp, Cancel, AddCalendar, RemoveCalendar];
+        let mut scope = Self::all();
+        scope.actors.retain(|actor| *actor != Admin);
+        scope.addresses.retain(|address| *address != List);
+        scope.actions.retain(|(verb, _)| mail.contains(verb) || calendar.contains(verb));
+        scope
+    }
+}
+
+pub(crate) fn script(seed: u64, length: usize, scope: Scope) -> Vec<Step> {
+    let Scope { actors, addresses, actions } = scope;
     let random = ChaCha8Rng::seed_from_u64(seed);
-    let mut generator = Generator { random, model: Model::after_setup(), steps: Vec::new() };
+    let model = Model::after_setup();
+    let mut generator = Generator { random, actors, addresses, model, steps: Vec::new() };
     // Drawing without replacement covers all combinations in far fewer steps.
     let mut deck = Vec::new();
     while generator.steps.len() < length {
@@ -67,6 +85,8 @@ pub(crate) fn script(seed: u64, length: usize, actions: &[(Verb, Protocol)]) -> 
 
 struct Generator {
     random: ChaCha8Rng,
+    actors: Vec<Role>,
+    addresses: Vec<Role>,
     model: Model,
     steps: Vec<Step>,
 }
@@ -102,7 +122,7 @@ impl Generator {
         is_wanted: &dyn Fn(&Step, Outcome) -> bool,
     ) -> bool {
         for _ in 0..ATTEMPTS {
-            let actor = self.pick(ACTORS);
+            let actor = *self.actors.choose(&mut self.random).unwrap();
             let Some(action) = self.action(verb, actor) else { break };
             let step = Step { actor, protocol, action };
             let mut next = self.model.clone();
@@ -147,7 +167,12 @@ impl Generator {
         Some(match verb {
             Verb::Send => {
                 let from = self.pick(&[actor, actor, mailbox, Alias]);
-                Action::Send { id: new, from, to: self.recipients(ADDRESSES), private }
+                Action::Send {
+                    id: new,
+                    from,
+                    to: self.recipients(&self.addresses.clone()),
+                    private,
+                }
             }
             Verb::Reply => Action::Reply {
                 id: new,

@@ -77,7 +77,7 @@ pub(crate) enum Link {
 pub(crate) fn run(steps: &[Step], link: Link) -> Option<Finding> {
     assert_eq!(script::print(&applicable(steps)), script::print(steps), "a step does not apply");
     let mut office = Office {
-        server: Rc::new(Server::start()),
+        server: Rc::new(Server::start(link)),
         model: Model::default(),
         clients: BTreeMap::new(),
         pooled_ids: BTreeMap::new(),

@@ -1,6 +1,7 @@
 //! A node with the real protocol servers. Its interface blocks, so the rest of the test has no futures.
 
 mod http;
+mod link;
 
 use std::{cell::RefCell, net::SocketAddr, sync::Arc};
 
@@ -24,6 +25,7 @@ use tower::ServiceExt;
 
 use crate::{
     facts::{Fact, Item, Topic},
+    run::Link,
     script::{Folder, Role},
 };
 
@@ -49,9 +51,14 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    pub(crate) fn start() -> Self {
+    pub(crate) fn start(link: Link) -> Self {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let node = runtime.block_on(TestNode::builder().start());
+        let mut builder = TestNode::builder();
+        if link == Link::Down {
+            builder =
+                builder.remote_stores(Arc::new(link::FailedLink), Arc::new(link::BranchStore));
+        }
+        let node = runtime.block_on(builder.start());
         runtime.block_on(Box::pin(configure(&node)));
         let services = runtime.block_on(node.start_services());
         let ports = [Port::Smtp, Port::Submissions, Port::Imaps, Port::Pop3s, Port::Sieve];

@@ -7,7 +7,7 @@ use std::{
 };
 
 use crate::{
-    generate,
+    generate::{self, Scope},
     model::{Model, Outcome},
     run::{Finding, Link, run},
     script::{self, Step},
@@ -25,7 +25,7 @@ fn number(variable: &str) -> Option<u64> {
 }
 
 fn seeded(seed: u64) -> (String, Vec<Step>) {
-    (format!("seed {seed}"), generate::script(seed, STEPS, &generate::combinations()))
+    (format!("seed {seed}"), generate::script(seed, STEPS, Scope::all()))
 }
 
 /// Runs all scripts, and then shrinks and reports the shortest finding of each kind.
@@ -64,9 +64,8 @@ fn second_fixed_seed() {
 
 #[test]
 fn users_work_at_a_branch_that_is_cut_off() {
-    let actions = generate::own_work();
-    let steps = generate::script(1, STEPS, &actions);
-    for (verb, protocol) in actions {
+    let steps = generate::script(1, STEPS, Scope::own_work());
+    for (verb, protocol) in Scope::own_work().actions {
         let is_performed = |step: &Step| (step.action.verb(), step.protocol) == (verb, protocol);
         assert!(steps.iter().any(is_performed), "no step is {verb:?} by {protocol:?}");
     }
