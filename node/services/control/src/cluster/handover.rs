@@ -32,6 +32,10 @@ impl Cluster {
         }
         self.stopping.store(true, Ordering::SeqCst);
         let me = NodeId(self.parts.node);
+        // The cached status of a node that has just restarted still says that it is stopping.
+        let others = self.parts.directory.nodes().into_iter().map(|node| node.id);
+        let others = others.filter(|node| *node != me.0 && self.is_reachable(*node));
+        join_all(others.map(|node| self.poll_status(node))).await;
         let view = self.placement_view().await;
         let led = groups(&view).filter(|(_, group)| group.leader.is_some());
         let successors: BTreeMap<GroupId, NodeId> = led
