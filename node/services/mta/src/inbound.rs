@@ -1,5 +1,6 @@
 //! Inbound mail: checks senders and recipients, and takes responsibility for messages.
 
+mod accepting_store;
 mod client_checks;
 mod collected;
 mod commit;

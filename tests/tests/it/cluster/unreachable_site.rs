@@ -10,6 +10,7 @@ use posthouse_tests::{
     activesync::Phone,
     cluster::{ClusterOptions, TIMEOUT, TestCluster, wait},
     dav::DavClient,
+    link_proxy::LinkConditions,
     node::{PASSWORD, TestNode},
     wire::{Imap, LineStream},
 };
@@ -264,4 +265,26 @@ fn unreachable_shared_folder_is_never_presented_as_deleted() -> Result<()> {
     expect(branch, side, |node, side| imap(node, side.viewer, "LIST \"\" INBOX"), &[" OK "])?;
     expect(branch, side, calendars, &["HTTP 503"])?;
     expect(branch, side, newsgroups, &["403 "])
+}
+
+#[test]
+fn mail_in_flight_when_the_link_fails_is_archived_once() -> Result<()> {
+    let cluster = start()?;
+    let archived = || run(cluster.node(1), "archive search --by anna");
+    run(cluster.node(1), "archive on")?;
+    run(cluster.node(1), "archive grant anna")?;
+    archived()?;
+    ensure!(cluster.deliver(1, "chen", "before")?.starts_with("250"));
+    cluster.wait_for_inbox(BRANCH, "chen", &["before"])?;
+
+    // The branch still receives requests, but its responses are lost.
+    (1..BRANCH).for_each(|node| cluster.proxy.set(BRANCH, node, LinkConditions::BLACKHOLE));
+    let reply = cluster.deliver(1, "chen", "in-flight")?;
+    ensure!(reply.starts_with("250"), "{reply}");
+    cluster.heal()?;
+    cluster.wait_until_delivered()?;
+    cluster.wait_for_inbox(BRANCH, "chen", &["before", "in-flight"])?;
+    let found = archived()?;
+    ensure!(found["items"].as_array().map(Vec::len) == Some(2), "{found:#}");
+    Ok(())
 }

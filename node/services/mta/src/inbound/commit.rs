@@ -83,7 +83,10 @@ impl Mta {
             }
             None if plan.len() == 0 && !mail.held_forwards.is_empty() => Reply::Accepted,
             None if plan.len() == 0 => self.ingest_report(message).await,
-            None => self.deliver(&stores, transaction, plan, delivery, message).await,
+            None => {
+                plan.is_from_user = user.is_some();
+                self.deliver(&stores, transaction, plan, delivery, message).await
+            }
         }
     }
 
@@ -303,39 +306,6 @@ impl Mta {
             true => Reply::AcceptedQueued,
             false => Reply::Accepted,
         }
-    }
-
-    /// Chooses the store that accepts the message: the recipients' store if they share one, and
-    /// otherwise a store that this node leads or can reach.
-    pub(super) fn choose_store(
-        &self,
-        plan: &DeliveryPlan,
-        excluded: &BTreeSet<GroupId>,
-    ) -> Option<GroupId> {
-        if let Some(store) = plan.pinned_store {
-            return (!excluded.contains(&store)).then_some(store);
-        }
-        let targets: BTreeSet<GroupId> =
-            plan.local.keys().map(|mailbox| self.stores.store_of(*mailbox)).collect();
-        let one = targets.first().copied().filter(|_| targets.len() == 1);
-        let (mut led, mut all) = (self.stores.led_stores(), self.stores.all());
-        // A retired store is used only if it holds a recipient's mailbox, because it may be removed
-        // at any time, together with its archive.
-        for retired in self.directory.stores().into_iter().filter(|store| store.retired) {
-            let stays = |store: &GroupId| store.0 != retired.id.0 || targets.contains(store);
-            led.retain(stays);
-            all.retain(stays);
-        }
-        let is_reachable = |store: &GroupId| self.stores.is_reachable(*store);
-        let in_order = one
-            .filter(is_reachable)
-            .into_iter()
-            .chain(led.iter().copied().filter(|store| targets.contains(store)))
-            .chain(led.iter().copied())
-            .chain(targets.iter().copied().filter(is_reachable))
-            .chain(all.iter().copied().filter(is_reachable))
-            .chain(all.iter().copied());
-        in_order.into_iter().find(|store| !excluded.contains(store))
     }
 
     /// Returns the plan for `store`: its own mailboxes are delivered directly, and all other

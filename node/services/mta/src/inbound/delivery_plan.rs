@@ -33,6 +33,8 @@ pub(super) struct DeliveryPlan {
     pub(super) is_meeting: bool,
     /// The only store that may accept the message, if the choice must not depend on the node.
     pub(super) pinned_store: Option<posthouse_cluster::GroupId>,
+    /// Whether an authenticated user waits for the message to be accepted.
+    pub(super) is_from_user: bool,
     /// A repetition is never intentional, so the spool ignores it too.
     pub(super) is_spooled_once: bool,
     /// The message may have packed files, which the queue converts at delivery.
