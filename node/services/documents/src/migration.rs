@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use posthouse_cluster::failpoint;
 use posthouse_directory::{Actor, Change, Directory, DocumentKey, DocumentSpace};
 use posthouse_store::{CallError, CallResult, DocumentChange, DocumentRow, Stores};
 
@@ -52,6 +53,7 @@ async fn release(
     keys: Vec<Vec<u8>>,
 ) -> CallResult<usize> {
     for batch in keys.chunks(RELEASE_BATCH) {
+        failpoint::hit("documents-adopted");
         let actor = Actor::System("migration of mailbox settings".to_owned());
         let change = Change::ReleaseDocuments { space, keys: batch.to_vec() };
         directory.change(actor, change).await.map_err(directory_error)?;
