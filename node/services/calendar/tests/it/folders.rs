@@ -1,6 +1,7 @@
 //! Tests the creation, properties, shares and deletion of folders.
 
 use posthouse_calendar::{CalendarError, FolderActor, NewFolder, NotifyScope, property};
+use posthouse_cluster::GroupId;
 use posthouse_directory::ShareAccess;
 use posthouse_store::{FolderUse, Property};
 
@@ -55,4 +56,21 @@ async fn refused_cancellation_stops_a_user_but_not_an_administrator() {
     assert!(sent.len() == 1 && sent[0].1.contains("UID:b"), "{sent:?}");
     let remaining = service.own_views(anna.id).await.unwrap();
     assert!(remaining.iter().all(|one| one.folder.id != view.folder.id));
+}
+
+#[tokio::test]
+async fn shared_calendar_is_not_deleted_without_a_quorum() {
+    let site = Fixture::start().await;
+    let Fixture { service, anna, ben, node } = &site;
+    let shared = site.add_calendar().await;
+    let unshared = site.add_calendar().await;
+    service.share(anna, &shared, &[(ben.id, Some(ShareAccess::Read))]).await.unwrap();
+    node.raft().stop_group(GroupId::DOMAIN).await.unwrap();
+
+    for (view, is_deleted) in [(&shared, false), (&unshared, true)] {
+        let result = service.delete_folder(&FolderActor::user(anna), view, NotifyScope::All).await;
+        assert_eq!(result.is_ok(), is_deleted, "{result:?}");
+        let remaining = service.own_views(anna.id).await.unwrap();
+        assert_eq!(remaining.iter().all(|one| one.folder.id != view.folder.id), is_deleted);
+    }
 }
