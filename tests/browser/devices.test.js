@@ -101,6 +101,7 @@ scenario("the registry file for Outlook contains the free/busy URL that is shown
   await shot(page, "outlook-setup");
   await assertAccessible(page);
   assert.ok((await download(page.getByRole("button", { name: "Download registry file" }))).toString("utf16le").includes(url));
+  assert.ok((await download(page.getByRole("button", { name: "Download logon script" }))).includes("posthouse-outlook.ps1"));
 });
 
 scenario("a user downloads the phone profile, removes one device and wipes the account from another", async () => {

@@ -31,6 +31,23 @@ impl DomainArgument {
 
 #[derive(Debug, Subcommand)]
 pub enum OutlookCommand {
+    /// Save the logon script that sets up mail, calendars, contacts and tasks through Group Policy.
+    #[command(after_help = "\
+The ZIP archive has the PowerShell script, its settings and the profile file. Calendars, contacts and
+tasks need the add-in CalDav Synchronizer.
+
+Example:
+  posthouse outlook package /tmp/posthouse-outlook.zip")]
+    Package {
+        /// The ZIP archive to create. It must not exist.
+        #[arg(default_value = "posthouse-outlook.zip")]
+        file: PathBuf,
+        /// Sign in to IMAP and SMTP with NTLM, which must be enabled in auth.ntlm.networks.
+        #[arg(long)]
+        ntlm: bool,
+        #[command(flatten)]
+        domain: DomainArgument,
+    },
     /// Save the registry file and the profile file that set up Outlook through Group Policy.
     #[command(after_help = "\
 The profile file has an IMAP account for %USERNAME%@DOMAIN and the LDAP address book. The registry
@@ -60,6 +77,12 @@ Example:
 
 pub(super) async fn outlook(session: &CliSession, command: OutlookCommand) -> Result<()> {
     match command {
+        OutlookCommand::Package { file, ntlm, domain } => {
+            let path = format!("outlook/package?ntlm={ntlm}&{}", domain.query());
+            save(session, &path, &file).await?;
+            let file = file.display().to_string();
+            session.print_success(&format!("Saved {file}."), &json!({ "package": file }))
+        }
         OutlookCommand::Policy { folder, profile_path, domain } => {
             let (query, path) = (domain.query(), percent::encode(&profile_path));
             let [registry, profile] = ["reg", "prf"]

@@ -44,6 +44,7 @@ IMAPUseSPA=PT_LONG,0x0108
 SMTPServer=PT_UNICODE,0x0200
 SMTPPort=PT_LONG,0x0201
 SMTPUseAuth=PT_LONG,0x0203
+SMTPUseSPA=PT_LONG,0x0207
 SMTPAuthMethod=PT_LONG,0x0208
 SMTPSecureConnection=PT_LONG,0x020A
 ";
@@ -60,6 +61,9 @@ pub struct OutlookProfile<'a> {
     pub name: &'a str,
     /// The user's address, which is also the login name.
     pub address: &'a str,
+    /// Whether IMAP and SMTP use NTLM, which Outlook calls Secure Password Authentication (SPA).
+    /// Outlook then never falls back to a password.
+    pub ntlm: bool,
 }
 
 impl OutlookProfile<'_> {
@@ -68,6 +72,7 @@ impl OutlookProfile<'_> {
         let [host, domain, name, address] =
             [self.host, self.primary_domain, self.name, self.address].map(single_line);
         let base = domain.replace('.', ",dc=");
+        let spa = u8::from(self.ntlm);
         windows_text(&format!(
             "\
 ; Outlook profile for {host}. Import it with: outlook.exe /importprf FILE
@@ -111,10 +116,11 @@ IMAPServer={host}
 IMAPUserName={address}
 IMAPPort={IMAPS_PORT}
 IMAPUseSSL=1
-IMAPUseSPA=0
+IMAPUseSPA={spa}
 SMTPServer={host}
 SMTPPort={SUBMISSIONS_PORT}
 SMTPUseAuth=1
+SMTPUseSPA={spa}
 SMTPAuthMethod=0
 SMTPSecureConnection=1
 
@@ -202,6 +208,7 @@ mod tests {
             primary_domain: "example.test",
             name: "Änne\r\n[General]",
             address: "anna@example.org",
+            ntlm: false,
         };
         let sections = read(&profile.file());
         let lists = sections["Service List"].iter().chain(&sections["Internet Account List"]);

@@ -1,6 +1,9 @@
 //! Serves the files and the Internet free/busy URL that set up classic Outlook with IMAP.
 
-use std::sync::Arc;
+use std::{
+    io::{self, Cursor, Write},
+    sync::Arc,
+};
 
 use axum::{
     Json,
@@ -16,10 +19,15 @@ use posthouse_http::{
     outlook::{OutlookProfile, registry_file},
 };
 use serde::Deserialize;
+use serde_json::json;
 use utoipa::IntoParams;
+use zip::{ZipWriter, write::SimpleFileOptions};
 
 use super::devices::{certified_host, own_mailbox};
 use crate::{Caller, HttpContext, Problem, problem::Params, validate};
+
+/// The logon script. It is the same for every server, and reads its settings from a JSON file.
+const LOGON_SCRIPT: &str = include_str!("outlook/posthouse-outlook.ps1");
 
 /// The domain whose users are set up.
 #[derive(Deserialize, IntoParams)]
@@ -36,6 +44,15 @@ pub(crate) struct RegistryParams {
     /// The local or UNC path at which Outlook finds the profile file. The default is
     /// `C:\Program Files\Posthouse\posthouse-outlook.prf`.
     profile_path: Option<String>,
+}
+
+/// How Outlook signs in.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct SignInParams {
+    /// Whether Outlook signs in to IMAP and SMTP with NTLM, which must be enabled in
+    /// `auth.ntlm.networks`. The default is false.
+    ntlm: Option<bool>,
 }
 
 fn find_domain(context: &HttpContext, name: Option<&str>) -> Result<Arc<Domain>, Problem> {
@@ -62,10 +79,37 @@ fn profile_file(
     headers: &HeaderMap,
     name: &str,
     address: &str,
-) -> Result<Response, Problem> {
+    ntlm: bool,
+) -> Result<Vec<u8>, Problem> {
+    if ntlm && context.directory.text(key::NTLM_NETWORKS).trim().is_empty() {
+        return Err(Problem::invalid(
+            "ntlm",
+            "NTLM is disabled, because auth.ntlm.networks is empty",
+        ));
+    }
     let host = &context.directory.host_for_clients(certified_host(context, headers));
     let primary_domain = &find_domain(context, None)?.name;
-    Ok(download("prf", OutlookProfile { host, primary_domain, name, address }.file()))
+    Ok(OutlookProfile { host, primary_domain, name, address, ntlm }.file())
+}
+
+fn domain_profile_file(
+    context: &HttpContext,
+    headers: &HeaderMap,
+    domain: &Domain,
+    sign_in: &SignInParams,
+) -> Result<Vec<u8>, Problem> {
+    let address = format!("%USERNAME%@{}", domain.name);
+    profile_file(context, headers, "%USERNAME%", &address, sign_in.ntlm.unwrap_or(false))
+}
+
+/// Returns a ZIP archive of the files, each given by its extension and its content.
+fn pack(files: &[(&str, &[u8])]) -> io::Result<Vec<u8>> {
+    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
+    for (extension, content) in files {
+        zip.start_file(format!("posthouse-outlook.{extension}"), SimpleFileOptions::default())?;
+        zip.write_all(content)?;
+    }
+    Ok(zip.finish()?.into_inner())
 }
 
 fn download(extension: &str, file: Vec<u8>) -> Response {
@@ -121,15 +165,39 @@ async fn outlook_registry_file(
 
 /// Returns an Outlook profile file for all users of a domain, with an IMAP account and the LDAP
 /// address book. The address of each user is `%USERNAME%@domain`.
-#[operation(GET "/outlook/profile-file", Read, tag = "settings", params(DomainParams),
+#[operation(GET "/outlook/profile-file", Read, tag = "settings",
+    params(DomainParams, SignInParams),
     responses((status = 200, content_type = "application/octet-stream", body = Vec<u8>)))]
 async fn outlook_profile_file(
     State(context): State<Arc<HttpContext>>,
     Params(params): Params<DomainParams>,
+    Params(sign_in): Params<SignInParams>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let domain = find_domain(&context, params.domain.as_deref())?;
-    profile_file(&context, &headers, "%USERNAME%", &format!("%USERNAME%@{}", domain.name))
+    Ok(download("prf", domain_profile_file(&context, &headers, &domain, &sign_in)?))
+}
+
+/// Returns a ZIP archive for Group Policy, with a PowerShell logon script, its settings and the
+/// profile file. The script sets up mail, the address book and free/busy times in classic Outlook,
+/// and calendars, contacts and tasks in the add-in CalDav Synchronizer.
+#[operation(GET "/outlook/package", Full, tag = "settings", params(DomainParams, SignInParams),
+    responses((status = 200, content_type = "application/octet-stream", body = Vec<u8>)))]
+async fn outlook_package(
+    State(context): State<Arc<HttpContext>>,
+    Params(params): Params<DomainParams>,
+    Params(sign_in): Params<SignInParams>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    let domain = find_domain(&context, params.domain.as_deref())?;
+    let profile = domain_profile_file(&context, &headers, &domain, &sign_in)?;
+    let free_busy_url = free_busy_url(&context, domain.id).await?;
+    let settings = json!({ "server": context.public_url(), "free_busy_url": free_busy_url });
+    let settings = format!("{settings:#}\n");
+    let script = LOGON_SCRIPT.replace('\n', "\r\n");
+    let files = [("ps1", script.as_bytes()), ("json", settings.as_bytes()), ("prf", &profile[..])];
+    let archive = pack(&files).map_err(|error| Problem::internal(&error.to_string()))?;
+    Ok(download("zip", archive))
 }
 
 /// Returns an Outlook profile file with the caller's name and address. It contains no password.
@@ -142,7 +210,7 @@ async fn own_outlook_profile_file(
 ) -> Result<Response, Problem> {
     let (account, address) = own_mailbox(&context, &caller)?;
     let name = if account.display_name.is_empty() { &account.name } else { &account.display_name };
-    profile_file(&context, &headers, name, &address)
+    Ok(download("prf", profile_file(&context, &headers, name, &address, false)?))
 }
 
 /// Returns the URLs that the caller enters in a phone or in Outlook.
