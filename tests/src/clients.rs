@@ -32,6 +32,31 @@ pub async fn run_with_input(command: &mut Command, input: &str) -> Result<String
     Ok(output_to_string(&output.await.with_context(|| format!("{command:?} does not end"))??))
 }
 
+/// Runs an installation script in `tests/tools`, and returns the path that it prints.
+pub fn installed(script: &str, arguments: &[&str]) -> Result<PathBuf> {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tools").join(script);
+    let output = std::process::Command::new(script).args(arguments).output()?;
+    ensure!(output.status.success(), "{}", output_to_string(&output));
+    Ok(String::from_utf8(output.stdout)?.trim().into())
+}
+
+/// Prepares a client that runs a scenario of `tests/clients`. The client has a time limit, and
+/// inherits no proxy, time zone or configuration from the account that runs the tests.
+pub fn scenario_command(node: &TestNode, program: &Path) -> std::process::Command {
+    let mut command = std::process::Command::new("timeout");
+    command.arg("330").arg(program).current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/clients"));
+    command.env_clear().env("PATH", "/usr/bin:/bin").env("HOME", node.scratch());
+    command.env("LANG", "C.UTF-8").env("TZ", "UTC");
+    command
+}
+
+/// Runs a scenario, and fails with its output and the node's log unless it succeeds.
+pub fn run_scenario(node: &TestNode, command: &mut std::process::Command) -> Result<()> {
+    let output = command.output()?;
+    ensure!(output.status.success(), "{}\n{}", output_to_string(&output), node.log());
+    Ok(())
+}
+
 /// Polls `probe` until it returns a value or the timeout expires.
 pub async fn wait_for<T>(what: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> Result<T> {
     let deadline = Instant::now() + TIMEOUT;

@@ -20,6 +20,7 @@ mod mechanisms;
 mod ntlm;
 mod od_sources;
 mod od_user;
+mod outlook_rollout;
 mod proxies;
 mod remote_storage;
 mod renamed_branch;
