@@ -1,5 +1,5 @@
-//! The personal contacts in users' own address books. They are loaded from the store when their
-//! owner searches, and cached for later searches.
+//! The contacts in address books. They are loaded from the store when a user searches, and cached
+//! for later searches.
 
 use std::{
     collections::HashMap,
@@ -8,17 +8,20 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use posthouse_directory::{AccountEntry, AccountId};
+use posthouse_directory::AccountEntry;
 use posthouse_store::{
     CallError, FolderId, FolderUse, MailboxId, ModSeq, Object, ObjectId, ObjectKind,
     ObjectSelector, Refusal, Request, Stores,
 };
 use tokio::sync::Semaphore;
 
+mod books;
 mod vcard;
-pub(crate) use vcard::is_personal_contact;
+pub(crate) use books::BookSelection;
+use books::Source;
+pub(crate) use vcard::{is_personal_contact, is_shared_contact};
 
-/// The maximum number of contacts per user.
+/// The maximum number of contacts per mailbox.
 const MAX_CONTACTS: usize = 10_000;
 /// The maximum number of contacts that a node caches for all users. Those of the least recently
 /// active user are evicted first.
@@ -35,7 +38,7 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of users whose vCards are loaded concurrently.
 const MAX_CONCURRENT_LOADS: usize = 4;
 
-/// A snapshot of one user's contacts.
+/// A snapshot of the contacts in some address books.
 #[derive(Default)]
 pub(crate) struct PersonalContacts {
     /// The id, validity and modseq of each address book. The list changes whenever the contacts do.
@@ -47,6 +50,7 @@ pub(crate) struct PersonalContacts {
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct ObjectVersion {
+    folder: FolderId,
     id: ObjectId,
     modseq: ModSeq,
 }
@@ -63,7 +67,7 @@ struct CacheEntry {
 /// The cached contacts of the users who have searched recently.
 pub(crate) struct ContactCache {
     stores: Stores,
-    cache: Mutex<HashMap<AccountId, CacheEntry>>,
+    cache: Mutex<HashMap<Source, CacheEntry>>,
     permits: Semaphore,
 }
 
@@ -72,22 +76,22 @@ impl ContactCache {
         Self { stores, cache: Mutex::default(), permits: Semaphore::new(MAX_CONCURRENT_LOADS) }
     }
 
-    /// Returns a user's contacts, or `None` if none are cached and the store does not respond.
-    pub(crate) async fn get(self: &Arc<Self>, owner: AccountId) -> Option<Arc<PersonalContacts>> {
-        let (mut loading, requested_at) = self.start_refresh(owner);
+    /// Returns the contacts, or `None` if none are cached and the store does not respond.
+    async fn get(self: &Arc<Self>, source: &Source) -> Option<Arc<PersonalContacts>> {
+        let (mut loading, requested_at) = self.start_refresh(source);
         // The wait ends when the loading task drops the sender.
         let _ =
             tokio::time::timeout_at((requested_at + STORE_TIMEOUT).into(), loading.changed()).await;
-        self.cache.lock().get(&owner)?.contacts.clone()
+        self.cache.lock().get(source)?.contacts.clone()
     }
 
     /// Starts a refresh from the store, unless one is in progress or was started recently.
     fn start_refresh(
         self: &Arc<Self>,
-        owner: AccountId,
+        source: &Source,
     ) -> (tokio::sync::watch::Receiver<()>, Instant) {
         let mut cache = self.cache.lock();
-        let known = cache.get(&owner);
+        let known = cache.get(source);
         let is_recent = |one: &&CacheEntry| {
             one.requested_at.elapsed() < CACHE_TTL || one.loading.has_changed().is_ok()
         };
@@ -97,32 +101,32 @@ impl ContactCache {
         let contacts = known.and_then(|one| one.contacts.clone());
         let ((done, loading), requested_at) = (tokio::sync::watch::channel(()), Instant::now());
         cache.insert(
-            owner,
+            source.clone(),
             CacheEntry { contacts: contacts.clone(), requested_at, loading: loading.clone() },
         );
         let this = self.clone();
+        let source = source.clone();
         tokio::spawn(async move {
-            if let Some(contacts) =
-                this.load(MailboxId(owner.0), contacts.unwrap_or_default()).await
-            {
-                this.insert(owner, contacts);
+            if let Some(contacts) = this.load(&source, contacts.unwrap_or_default()).await {
+                this.insert(&source, contacts);
             }
             drop(done);
         });
         (loading, requested_at)
     }
 
-    fn insert(&self, owner: AccountId, contacts: Arc<PersonalContacts>) {
+    fn insert(&self, source: &Source, contacts: Arc<PersonalContacts>) {
         let mut cache = self.cache.lock();
-        let Some(one) = cache.get_mut(&owner) else { return };
+        let Some(one) = cache.get_mut(source) else { return };
         if one.contacts.replace(contacts.clone()).is_some_and(|old| Arc::ptr_eq(&old, &contacts)) {
             return;
         }
         let size = |one: &CacheEntry| 1 + one.contacts.as_ref().map_or(0, |all| all.entries.len());
         let mut all: usize = cache.values().map(size).sum();
         while all > MAX_CACHED_CONTACTS {
-            let others = cache.iter().filter(|(id, _)| **id != owner);
-            let Some(oldest) = others.min_by_key(|(_, one)| one.requested_at).map(|(id, _)| *id)
+            let others = cache.iter().filter(|(id, _)| *id != source);
+            let Some(oldest) =
+                others.min_by_key(|(_, one)| one.requested_at).map(|(id, _)| id.clone())
             else {
                 return;
             };
@@ -133,9 +137,11 @@ impl ContactCache {
     /// Loads the contacts, reusing those in `known` that have not changed.
     async fn load(
         &self,
-        mailbox: MailboxId,
+        source: &Source,
         known: Arc<PersonalContacts>,
     ) -> Option<Arc<PersonalContacts>> {
+        let mailbox = MailboxId(source.owner.0);
+        let is_shared = source.is_shared;
         if self.stores.level() < Request::OBJECTS_LEVEL {
             return Some(known);
         }
@@ -144,7 +150,9 @@ impl ContactCache {
             Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => Vec::new(),
             Err(_) => return None,
         };
-        let books = folders.iter().filter(|folder| folder.purpose == FolderUse::Contacts);
+        let books = folders
+            .iter()
+            .filter(|folder| folder.purpose == FolderUse::Contacts && source.includes(folder.id));
         let state: Vec<_> = books.map(|book| (book.id, book.validity, book.modseq)).collect();
         if state == known.state {
             return Some(known);
@@ -152,17 +160,17 @@ impl ContactCache {
         let _permit = self.permits.acquire().await.ok()?;
         let known: HashMap<_, _> = known.versions.iter().zip(&known.entries).collect();
         let (mut found, mut left) = (Vec::new(), MAX_CONTACTS);
-        for (folder, ..) in &state {
+        for &(folder, ..) in &state {
             let (mut names, mut after) = (Vec::new(), Some(String::new()));
             while after.is_some() && left > 0 {
                 let objects =
-                    self.next_objects(mailbox, *folder, ObjectSelector::All, &mut after).await?;
+                    self.next_objects(mailbox, folder, ObjectSelector::All, &mut after).await?;
                 let is_included = |one: &Object| {
                     one.row.facts.kind == ObjectKind::Contact && one.size <= MAX_CARD_BYTES
                 };
                 for Object { row, .. } in objects.into_iter().filter(is_included).take(left) {
                     left -= 1;
-                    let version = ObjectVersion { id: row.id, modseq: row.modseq };
+                    let version = ObjectVersion { folder, id: row.id, modseq: row.modseq };
                     match known.get(&version) {
                         Some(entry) => found.push((version, (*entry).clone())),
                         None => names.push(row.name),
@@ -173,8 +181,9 @@ impl ContactCache {
                 let mut after = Some(String::new());
                 while after.is_some() {
                     let which = ObjectSelector::Names(names.to_vec());
-                    let objects = self.next_objects(mailbox, *folder, which, &mut after).await?;
-                    let read = move || objects.iter().filter_map(parse_object).collect::<Vec<_>>();
+                    let objects = self.next_objects(mailbox, folder, which, &mut after).await?;
+                    let parse = move |object: &Object| parse_object(object, folder, is_shared);
+                    let read = move || objects.iter().filter_map(parse).collect::<Vec<_>>();
                     found.extend(tokio::task::spawn_blocking(read).await.ok()?);
                 }
             }
@@ -200,7 +209,12 @@ impl ContactCache {
     }
 }
 
-fn parse_object(object: &Object) -> Option<(ObjectVersion, AccountEntry)> {
-    let entry = vcard::vcard_to_entry(object.row.id.0, object.content.as_deref()?, object.changed)?;
-    Some((ObjectVersion { id: object.row.id, modseq: object.row.modseq }, entry))
+fn parse_object(
+    object: &Object,
+    folder: FolderId,
+    is_shared: bool,
+) -> Option<(ObjectVersion, AccountEntry)> {
+    let id = vcard::contact_id(object.row.id.0, is_shared);
+    let entry = vcard::vcard_to_entry(id, object.content.as_deref()?, object.changed)?;
+    Some((ObjectVersion { folder, id: object.row.id, modseq: object.row.modseq }, entry))
 }

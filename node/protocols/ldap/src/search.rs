@@ -203,7 +203,7 @@ impl SearchQuery {
         match (&self.node, &self.scope) {
             (TreeNode::RootDse, Scope::Subtree | Scope::Children) => self.tree.personal_contacts(),
             (TreeNode::Virtual(folder), scope)
-                if folder.shows_personal && *scope != Scope::Base =>
+                if folder.books.is_some() && *scope != Scope::Base =>
             {
                 self.tree.personal_contacts()
             }

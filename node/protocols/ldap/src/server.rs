@@ -111,7 +111,7 @@ impl LdapContext {
         }
     }
 
-    /// Enables personal contacts from these stores. Each user sees only their own.
+    /// Enables personal contacts from these stores. Each user sees those that the user may read.
     pub fn with_stores(self, stores: Stores) -> Self {
         Self { contacts: Some(Arc::new(ContactCache::new(stores))), ..self }
     }

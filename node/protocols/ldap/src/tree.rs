@@ -10,10 +10,12 @@ use posthouse_directory::{
 };
 
 use crate::{
-    contacts::{PersonalContacts, is_personal_contact},
+    contacts::{PersonalContacts, is_personal_contact, is_shared_contact},
     cost::{CostCounter, MAX_SEARCH_COST},
     dn::{Dn, escape},
-    virtual_containers::{PERSONAL_CONTACTS_DN, VirtualContainer, is_legacy_base},
+    virtual_containers::{
+        PERSONAL_CONTACTS_DN, SHARED_CONTACTS_DN, VirtualContainer, is_legacy_base,
+    },
 };
 
 /// The DN of the subschema subentry.
@@ -177,6 +179,9 @@ impl DirectoryTree {
     }
 
     pub(crate) fn dn(&self, account: &AccountView<'_>) -> String {
+        if is_shared_contact(account.id) {
+            return format!("entryUUID={},{SHARED_CONTACTS_DN}", account.id.0);
+        }
         if is_personal_contact(account.id) {
             return format!("entryUUID={},{PERSONAL_CONTACTS_DN}", account.id.0);
         }

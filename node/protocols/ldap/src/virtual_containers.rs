@@ -4,6 +4,7 @@
 use posthouse_directory::AccountId;
 
 use crate::{
+    contacts::BookSelection,
     dn::{Dn, escape},
     tree::{DirectoryTree, StaticEntry, TreeNode},
 };
@@ -18,13 +19,15 @@ pub(crate) fn is_legacy_base(name: &Dn) -> bool {
 
 /// The parent DN of the bound user's personal contacts.
 pub(crate) const PERSONAL_CONTACTS_DN: &str = "fn=personal,fn=ContactRoot";
+/// The parent DN of the contacts in shared and public address books.
+pub(crate) const SHARED_CONTACTS_DN: &str = "fn=shared,fn=ContactRoot";
 
 #[derive(Clone, Debug)]
 pub(crate) struct VirtualContainer {
     /// Whether the container includes the company address book.
     pub(crate) shows_directory: bool,
-    /// Whether the container includes the bound user's personal contacts.
-    pub(crate) shows_personal: bool,
+    /// The address books that the container includes.
+    pub(crate) books: Option<BookSelection>,
     pub(crate) entry: StaticEntry,
 }
 
@@ -51,7 +54,7 @@ impl DirectoryTree {
         match rest {
             [] => Some(TreeNode::Virtual(Box::new(VirtualContainer {
                 shows_directory: true,
-                shows_personal: false,
+                books: None,
                 entry: container_entry(name),
             }))),
             [(attribute, own)] if attribute == "cn" => self.find_by_name(own, |_| true),
@@ -61,14 +64,19 @@ impl DirectoryTree {
 
     /// Resolves a legacy search base, which is a DN at or below `fn=ContactRoot`. Such a base
     /// selects all contacts together (personal, subscribed and public), the contacts of one user,
-    /// or the public contacts, which are the company address book.
+    /// or the public contacts, which include the company address book.
     pub(crate) fn resolve_legacy_base(&self, name: &Dn) -> Option<TreeNode> {
         let parts: Vec<(&str, &str)> =
             name.0.iter().rev().skip(1).map(|(a, v)| (a.as_str(), v.as_str())).collect();
-        let shows_directory = match parts.as_slice() {
-            [] | [("fn", "public")] | [("fn", "public"), ("fn", "contacts")] => true,
-            [("fn", "personal")] | [("fn", "personal"), ("fn", "contacts")] => false,
-            [("fn", "personal"), ("entryuuid", id)] => {
+        let books = match parts.as_slice() {
+            [] => Some(BookSelection::All),
+            [("fn", "public")] => Some(BookSelection::Public),
+            [("fn", "public"), ("fn", "contacts")] => None,
+            [("fn", "personal")] | [("fn", "personal"), ("fn", "contacts")] => {
+                Some(BookSelection::Own)
+            }
+            [("fn", "shared")] => Some(BookSelection::Shared),
+            [("fn", "personal" | "shared"), ("entryuuid", id)] => {
                 let id = AccountId(id.parse().ok()?);
                 return self
                     .personal_contacts()
@@ -79,14 +87,20 @@ impl DirectoryTree {
             }
             [("cn", owner)] | [("cn", owner), ("fn", "contacts")] => {
                 let owner = self.directory.user_by_login(owner)?;
-                (self.viewer == Some(owner.id)).then_some(false)?
+                Some(match self.viewer? {
+                    viewer if viewer == owner.id => BookSelection::Own,
+                    viewer => {
+                        BookSelection::Of(self.directory.mailbox_access(viewer, owner.id)?.owner)
+                    }
+                })
             }
             _ => return None,
         };
-        let shows_personal = !shows_directory || parts.is_empty();
+        let shows_directory =
+            matches!(books, None | Some(BookSelection::All | BookSelection::Public));
         Some(TreeNode::Virtual(Box::new(VirtualContainer {
             shows_directory,
-            shows_personal,
+            books,
             entry: container_entry(name),
         })))
     }

@@ -11,17 +11,33 @@ use uuid::Uuid;
 const MAX_VALUE_CHARS: usize = 200;
 const MAX_ADDRESSES: usize = 8;
 
+/// Returns whether an entry comes from an address book, rather than from the directory.
 pub(crate) fn is_personal_contact(id: AccountId) -> bool {
-    matches!(id.0.as_u64_pair(), (PERSONAL_ID_PREFIX, _))
+    matches!(id.0.as_u64_pair(), (PERSONAL_ID_PREFIX | SHARED_ID_PREFIX, _))
+}
+
+/// Returns whether an entry comes from the address book of another account.
+pub(crate) fn is_shared_contact(id: AccountId) -> bool {
+    matches!(id.0.as_u64_pair(), (SHARED_ID_PREFIX, _))
 }
 
 /// The upper 64 bits of the id of every personal contact. They encode no valid UUID version, so a
 /// contact id cannot collide with an account id.
 const PERSONAL_ID_PREFIX: u64 = 0xc047_ac75 << 32;
+const SHARED_ID_PREFIX: u64 = PERSONAL_ID_PREFIX + 1;
 
-/// Converts a vCard. `object` is its id in the store. Returns `None` if the vCard cannot be parsed
-/// or has no name.
-pub(super) fn vcard_to_entry(object: u64, text: &[u8], changed: Timestamp) -> Option<AccountEntry> {
+/// Returns the id of the entry for the object that has the id `object` in the store.
+pub(super) fn contact_id(object: u64, is_shared: bool) -> AccountId {
+    let prefix = if is_shared { SHARED_ID_PREFIX } else { PERSONAL_ID_PREFIX };
+    AccountId(Uuid::from_u64_pair(prefix, object))
+}
+
+/// Converts a vCard. Returns `None` if it cannot be parsed or has no name.
+pub(super) fn vcard_to_entry(
+    id: AccountId,
+    text: &[u8],
+    changed: Timestamp,
+) -> Option<AccountEntry> {
     let text = Card::parse(text).ok()?.to_version(VCardVersion::V3);
     let card = Card::parse(&text).ok()?;
     let card = card.root();
@@ -53,7 +69,7 @@ pub(super) fn vcard_to_entry(object: u64, text: &[u8], changed: Timestamp) -> Op
     let addresses: Vec<_> = addresses.filter(|one| !one.is_empty()).take(MAX_ADDRESSES).collect();
     let names = [property("FN"), person.company.clone()].into_iter().chain(addresses.clone());
     let account = Account {
-        id: AccountId(Uuid::from_u64_pair(PERSONAL_ID_PREFIX, object)),
+        id,
         domain: DomainId::default(),
         name: String::new(),
         display_name: names.into_iter().find(|name| !name.is_empty())?,
@@ -106,7 +122,7 @@ mod tests {
 
     fn read(version: &str, lines: &str) -> Option<AccountEntry> {
         let text = format!("BEGIN:VCARD\r\nVERSION:{version}\r\n{lines}\r\nEND:VCARD\r\n");
-        vcard_to_entry(7, text.as_bytes(), Timestamp(0))
+        vcard_to_entry(contact_id(7, false), text.as_bytes(), Timestamp(0))
     }
 
     #[test]

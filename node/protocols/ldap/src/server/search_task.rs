@@ -21,7 +21,7 @@ use super::{LdapContext, search_limiter::SearchPermit};
 use crate::{
     codec::encode,
     compile::count_items,
-    contacts::is_personal_contact,
+    contacts::{BookSelection, is_personal_contact},
     cost::CostCounter,
     dn::Dn,
     entry::TreeEntry,
@@ -191,7 +191,7 @@ impl SearchTask {
         Ok((bytes, done))
     }
 
-    /// Loads the bound user's personal contacts if the search base includes them.
+    /// Loads the contacts of the address books that the search base includes.
     async fn add_contacts(&mut self) -> Result<(), SearchFailure> {
         let (Some(contacts), Some(account)) = (&self.context.contacts, self.job.account) else {
             return Ok(());
@@ -205,9 +205,13 @@ impl SearchTask {
         if !is_root_subtree && !is_legacy_base(&base) {
             return Ok(());
         }
-        self.tree.contacts = contacts.get(account).await;
-        let is_personal_only = || matches!(self.tree.resolve(&base), Some(TreeNode::Virtual(folder)) if !folder.shows_directory);
-        if self.tree.contacts.is_none() && is_personal_only() {
+        let (books, shows_directory) = match self.tree.resolve(&base) {
+            Some(TreeNode::Virtual(folder)) => (folder.books, folder.shows_directory),
+            _ => (Some(BookSelection::All), true),
+        };
+        let Some(books) = books else { return Ok(()) };
+        self.tree.contacts = contacts.select(&self.context.directory, account, books).await;
+        if self.tree.contacts.is_none() && !shows_directory {
             return Err((
                 Code::Unavailable,
                 "your contacts are temporarily unavailable: try again later".to_owned(),

@@ -104,7 +104,7 @@ impl TestServer {
         let (ca, tls) = certificates();
         let context =
             LdapContext::new(node.directory.clone(), node.auth.clone(), tls, node.limiter.clone());
-        let context = Arc::new(change(context));
+        let context = Arc::new(change(context.with_stores(node.stores.clone())));
         let mut addresses = Vec::new();
         for mode in [ListenerMode::StartTls, ListenerMode::ImplicitTls] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
