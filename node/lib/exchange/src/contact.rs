@@ -3,6 +3,7 @@
 //! Exchange has a fixed number of slots for addresses and telephone numbers. Properties that fit no
 //! slot are not shown to the client, and no change affects them.
 
+mod file_as;
 mod group;
 mod slots;
 #[cfg(test)]
@@ -70,6 +71,9 @@ pub enum Field {
     /// The display name. A change applies only to a contact without name parts, because clients
     /// generate this field in formats of their own.
     FileAs,
+    /// The name under which the user files the contact; see [`Contact::file_as`]. A change also
+    /// applies to [`Self::FileAs`].
+    FilingName,
     /// The honorific prefix.
     Title,
     FirstName,
@@ -283,6 +287,7 @@ impl Contact {
             contact.set(field, &card.root().text(name).unwrap_or_default());
         }
         contact.read_name(&record["name"]);
+        contact.read_filing_name(card);
         contact
     }
 
@@ -308,7 +313,8 @@ impl Contact {
             picture: patch.picture.as_ref().unwrap_or(&self.picture).clone(),
         };
         for (&field, value) in &patch.fields {
-            if is_same_text(self.get(field), value) {
+            let old = if field == Field::FilingName { self.file_as() } else { self.get(field) };
+            if is_same_text(old, value) {
                 continue;
             }
             let value = clean(value);
@@ -323,6 +329,10 @@ impl Contact {
                 }
                 Field::WebPage | Field::InstantMessaging(_) => {
                     new.set(field, &value.replace(['\n', '\t'], " "));
+                }
+                Field::FilingName => {
+                    new.set(field, &value);
+                    new.set(Field::FileAs, &value);
                 }
                 _ => new.set(field, &value),
             }
@@ -341,9 +351,10 @@ impl ContactPatch {
     pub fn apply(&self, content: &[u8], now: i64) -> Result<Vec<u8>, MergeError> {
         let card = Card::parse(content)?;
         let stored = card_to_json(&card);
-        let slots = Slots::of(&card, &stored);
-        let old = Contact::from_record(&card, &stored, &slots);
+        let mut slots = Slots::of(&card, &stored);
+        let mut old = Contact::from_record(&card, &stored, &slots);
         let new = old.patched(self);
+        let has_moves = follow_moves(&mut old, &mut slots, &new);
         let mut edit = CardEdit { old: &old, new: &new, record: stored.clone(), slots };
         edit.write_name();
         self.display_name.iter().for_each(|name| edit.write_display_name(name));
@@ -353,7 +364,8 @@ impl ContactPatch {
         self.categories.iter().for_each(|all| set_categories(&mut edit.record, all));
         let extensions: Vec<_> =
             EXTENSIONS.iter().filter(|(field, _)| edit.differs(*field)).collect();
-        if edit.record == stored && extensions.is_empty() {
+        let is_refiled = edit.differs(Field::FilingName);
+        if edit.record == stored && extensions.is_empty() && !has_moves && !is_refiled {
             return Ok(content.to_vec());
         }
         let CardEdit { mut record, slots, .. } = edit;
@@ -364,8 +376,46 @@ impl ContactPatch {
             let line = new.fields.get(field).map(|value| format!("{name}:{}", escape_text(value)));
             content = replace_lines(&content, "VCARD", Some(name), line.as_slice());
         }
+        if is_refiled {
+            content = file_as::write(&content, new.get(Field::FilingName))?;
+        }
         slots.preserve(content, &order)
     }
+}
+
+/// Moves each entry to the slot in which the client now has its value, so that it keeps its types
+/// and its label. Returns whether any has moved.
+fn follow_moves(old: &mut Contact, slots: &mut Slots, new: &Contact) -> bool {
+    let mut has_moves = false;
+    for (to, target, _) in entry_fields() {
+        let value = new.get(to);
+        let is_source = |from: Field| {
+            are_interchangeable(from, to) && old.get(from) == value && new.get(from) != value
+        };
+        if !value.is_empty()
+            && old.get(to) != value
+            && let Some((from, source, _)) = entry_fields().find(|(from, ..)| is_source(*from))
+        {
+            let displaced = old.get(to).to_owned();
+            old.set(from, &displaced);
+            old.set(to, value);
+            slots.swap(source, target);
+            has_moves = true;
+        }
+    }
+    has_moves
+}
+
+/// Returns whether two fields differ only in their position in a list.
+fn are_interchangeable(one: Field, other: Field) -> bool {
+    use {Field::*, PhoneKind::*};
+    matches!(
+        (one, other),
+        (Email(_), Email(_))
+            | (InstantMessaging(_), InstantMessaging(_))
+            | (Phone(Business | Business2), Phone(Business | Business2))
+            | (Phone(Home | Home2), Phone(Home | Home2))
+    )
 }
 
 /// Writes the differences between two states of a contact into its JSContact record.

@@ -209,6 +209,11 @@ impl Slots {
         &mut record[slot.0.property()][key.as_str()]
     }
 
+    pub(super) fn swap(&mut self, one: (Family, usize), other: (Family, usize)) {
+        let moved = [(other, self.0.remove(&one)), (one, self.0.remove(&other))];
+        self.0.extend(moved.into_iter().filter_map(|(slot, key)| Some((slot, key?))));
+    }
+
     pub(super) fn remove(&mut self, record: &mut Value, slot: (Family, usize)) {
         let entries = record.get_mut(slot.0.property()).and_then(Value::as_object_mut);
         if let Some((entries, key)) = entries.zip(self.0.remove(&slot)) {

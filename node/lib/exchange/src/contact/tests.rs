@@ -116,6 +116,50 @@ fn display_name_follows_the_name_and_substitutes_for_it() {
     assert!(renamed.contains("FN:Anna Berg\r\nN:Berg;Anna;;;\r\n"), "{renamed}");
 }
 
+#[test]
+fn chosen_filing_name_is_kept_and_a_generated_one_follows_the_name() {
+    let card =
+        "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:1\r\nFN:Eva Berg\r\nN:Berg;Eva;;;\r\nEND:VCARD\r\n";
+    for (sent, after_rename) in
+        [("Plumber; (Eva)", "Plumber; (Eva)"), ("Berg, Eva", "Koch, Eva"), ("Eva Berg", "Eva Koch")]
+    {
+        let filed = change(card, Field::FilingName, sent);
+        assert_eq!([read(&filed).file_as(), read(&filed).get(Field::FileAs)], [sent, "Eva Berg"]);
+        assert_eq!(
+            read(&filed.replace("Eva Berg\r", "Eva Koch\r").replace("N:Berg", "N:Koch")).file_as(),
+            after_rename
+        );
+        assert_eq!(change(&filed, Field::FilingName, ""), card);
+    }
+}
+
+#[test]
+fn entry_that_moves_to_another_slot_keeps_its_line() {
+    let work = [PhoneKind::Business, PhoneKind::Business2].map(Field::Phone);
+    for (fields, first, second, value) in [
+        (
+            [0, 1].map(Field::Email),
+            "EMAIL;TYPE=WORK:w@x.test",
+            "EMAIL;TYPE=HOME:h@x.test",
+            "h@x.test",
+        ),
+        (
+            [0, 1].map(Field::InstantMessaging),
+            "IMPP;TYPE=WORK:sip:w",
+            "IMPP;TYPE=HOME:sip:h",
+            "sip:h",
+        ),
+        (work, "TEL;TYPE=WORK;X-A=desk:1", "TEL;TYPE=WORK;X-A=lab:2", "2"),
+    ] {
+        let card = format!(
+            "BEGIN:VCARD\r\nVERSION:3.0\r\nUID:1\r\nFN:A\r\n{first}\r\n{second}\r\nEND:VCARD\r\n"
+        );
+        let fields = fields.into_iter().zip([value.to_owned(), String::new()]).collect();
+        let changed = apply(&card, &ContactPatch { fields, ..ContactPatch::default() });
+        assert!(changed.contains(second) && !changed.contains(first), "{changed}");
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, ..Default::default() })]
 
