@@ -15,7 +15,8 @@ use super::{
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewAttachment {
     pub name: String,
-    /// The media type as the client gave it. An invalid type becomes `application/octet-stream`.
+    /// The media type as the client gave it. An empty one follows from the name, and an invalid one
+    /// becomes `application/octet-stream`.
     pub media_type: String,
     pub content: Vec<u8>,
     pub content_id: Option<String>,
@@ -29,7 +30,10 @@ impl NewAttachment {
             let is_allowed = |c: char| c.is_ascii_alphanumeric() || "!#$&^_.+-".contains(c);
             !text.is_empty() && text.chars().all(is_allowed)
         };
-        let given = self.media_type.split(';').next().unwrap_or_default().trim().to_lowercase();
+        let given = match self.media_type.split(';').next().unwrap_or_default().trim() {
+            "" => mime_guess::from_path(&self.name).first_or_octet_stream().to_string(),
+            stated => stated.to_lowercase(),
+        };
         let media_type = match given.split_once('/') {
             Some((kind, subtype)) if kind != "multipart" && is_token(kind) && is_token(subtype) => {
                 given.as_str()

@@ -64,9 +64,9 @@ impl Response<'_> {
 
     fn merged_content(&self) -> Content {
         let (own, original) = (self.own, self.original);
-        let summary = self.summary();
         let (own_text, original_text) =
             (own.body(BodyFormat::Text), original.body(BodyFormat::Text));
+        let summary = if introduces(&own_text, original) { String::new() } else { self.summary() };
         let text = format!(
             "{}\r\n\r\n{}\r\n{summary}\r\n{original_text}",
             own_text.trim_end(),
@@ -81,8 +81,9 @@ impl Response<'_> {
             };
             let summary = escape_html(&summary).replace("\r\n", "<br>\r\n");
             let original_html = original.body(BodyFormat::Html);
-            let quote =
-                format!("<hr>\r\n<div>{summary}<br></div>\r\n{}", split_body(&original_html).1);
+            let (original_head, original_body, _) = split_body(&original_html);
+            let styles = style_elements(original_head);
+            let quote = format!("<hr>\r\n<div>{summary}<br></div>\r\n{styles}{original_body}");
             let (head, body, tail) = split_body(&own_html);
             content.html =
                 Some(text_entity(BodyFormat::Html, &[head, body, &quote, tail].concat()));
@@ -141,6 +142,28 @@ fn is_protected(message: &Message<'_>) -> bool {
         || matches!(message.structure.root.subtype.as_str(), "signed" | "encrypted")
 }
 
+/// Returns whether the client has written the lines that introduce the original, in any language.
+fn introduces(text: &str, original: &Message<'_>) -> bool {
+    let values = || text.lines().filter_map(|line| Some(line.split_once(':')?.1.trim()));
+    let names_author = |author: &Mailbox| values().any(|value| value.contains(&author.address));
+    original.from.as_ref().is_some_and(names_author)
+        && values().any(|value| value == original.subject)
+}
+
+/// Returns the style elements in the head of a document. They can change what its body says.
+fn style_elements(head: &str) -> String {
+    const END: &str = "</style>";
+    let lower = head.to_ascii_lowercase();
+    let mut styles = String::new();
+    let mut offset = 0;
+    for piece in lower.split_inclusive(END) {
+        let start = piece.find("<style").filter(|_| piece.ends_with(END));
+        styles.extend(start.and_then(|start| head.get(offset + start..offset + piece.len())));
+        offset += piece.len();
+    }
+    styles
+}
+
 /// Splits an HTML document into the content of its body element and the text around that.
 fn split_body(html: &str) -> (&str, &str, &str) {
     let lower = html.to_ascii_lowercase();
@@ -155,6 +178,48 @@ fn split_body(html: &str) -> (&str, &str, &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn forward(own: &str, original: &str, format: BodyFormat) -> String {
+        let own = Message::parse(own.as_bytes());
+        let original = Message::parse(original.as_bytes());
+        let response = Response { kind: ResponseKind::Forward, own: &own, original: &original };
+        Message::parse(&response.with_original()).body(format)
+    }
+
+    #[test]
+    fn style_sheets_of_the_original_are_kept() {
+        for (head, expected) in [
+            (
+                "<title>Ü</title><STYLE media=all>.a{}</STYLE><style>.b{}</style>",
+                "<STYLE media=all>.a{}</STYLE><style>.b{}</style>",
+            ),
+            ("<style>.unclosed{}", "</div>\r\n"),
+        ] {
+            let original = format!(
+                "Content-Type: text/html; charset=utf-8\r\n\r\n<head>{head}</head><body><p>9</p></body>"
+            );
+            let html = forward("\r\nLook", &original, BodyFormat::Html);
+            assert!(
+                html.contains(&format!("{expected}<p>9</p>")) && !html.contains("title"),
+                "{html}"
+            );
+        }
+    }
+
+    #[test]
+    fn original_is_introduced_once() {
+        let original = "From: Eva <eva@x.test>\r\nSubject: Re: Offer\r\n\r\nHello";
+        for (own, is_added) in [
+            ("\r\nVon: Eva <eva@x.test>\r\nBetreff: Re: Offer\r\n", false),
+            ("\r\nAsk her: eva@x.test\r\n", true),
+        ] {
+            assert_eq!(
+                forward(own, original, BodyFormat::Text).contains("From: "),
+                is_added,
+                "{own}"
+            );
+        }
+    }
 
     #[test]
     fn response_to_a_private_message_is_private() {
