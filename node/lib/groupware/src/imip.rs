@@ -1,5 +1,7 @@
 //! Builds the email that carries an iTIP message (iMIP), with a readable text and a calendar part.
 
+mod rewrite;
+
 use std::fmt::Write;
 
 use posthouse_mime::{
@@ -7,6 +9,7 @@ use posthouse_mime::{
     format_date,
 };
 
+pub use self::rewrite::replace_object;
 use crate::{
     attachment::split_into_parts,
     calendar::Calendar,
@@ -204,7 +207,7 @@ fn readable_content(
         rows.push(("Who", describe::format_list(&names)));
         description = text("DESCRIPTION").chars().take(MAX_DESCRIPTION_CHARS).collect();
     }
-    if outgoing.method.is_from_attendee() {
+    if outgoing.method.is_from_attendee() || outgoing.method == ItipMethod::Cancel {
         rows.push(("Comment", text("COMMENT")));
     }
     rows.retain(|(_, value)| !value.is_empty());

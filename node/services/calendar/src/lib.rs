@@ -20,6 +20,8 @@ mod folders;
 mod free_busy;
 mod global_address_list;
 mod incoming;
+mod outgoing;
+mod outlook;
 mod participants;
 pub mod property;
 mod proposals;
@@ -52,6 +54,7 @@ pub use global_address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressLis
 pub use incoming::{
     BookingResult, Invitation, ItipReceiver, MessageOrigin, MtaHooks, unchanged_note,
 };
+pub use outlook::{CreatedObject, OutlookMail};
 pub use participants::with_addresses_of;
 pub use proposals::ProposalRequest;
 pub use room_booking::is_orphaned_booking;
