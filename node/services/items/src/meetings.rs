@@ -10,7 +10,11 @@ use posthouse_exchange::{
     appointment::Appointment,
     meeting::{self, MeetingMessage},
 };
-use posthouse_groupware::{Calendar, attachment::calendar_with_files, itip::ParticipationStatus};
+use posthouse_groupware::{
+    Calendar,
+    attachment::calendar_with_files,
+    itip::{ParticipationStatus, outgoing},
+};
 use posthouse_mailbox::MailboxView;
 use posthouse_store::{FolderUse, Item, Object, ObjectId, ObjectSelector, Uid};
 
@@ -234,7 +238,17 @@ async fn with_response(session: &ItemSession, target: Target, answer: &Answer) -
             let message = Calendar::parse(text.as_bytes()).ok()?;
             String::from_utf8(with_addresses_of(&service.directory, &message, &meeting)?).ok()
         });
-        request.apply(&context, content.as_deref(), aligned.as_deref().or(invitation.as_deref()))
+        let invitation = aligned.as_deref().or(invitation.as_deref());
+        let text = request.apply(&context, content.as_deref(), invitation)?;
+        // A response that was first stored without a reply can be sent later.
+        let copy = Calendar::parse(&text).map_err(CalendarError::from)?;
+        let marked = match request.sends_reply {
+            true => outgoing::with_overdue_reply(&copy),
+            false => {
+                (content.as_deref() != Some(&text[..])).then(|| outgoing::with_unsent_reply(&copy))
+            }
+        };
+        Ok::<_, ItemError>(marked.unwrap_or_else(|| text.clone()))
     };
     let text = service.compute(is_cheap, change).await?;
     Ok(NewContent::new(text, answer.sends_reply).replacing(stored.as_ref()))

@@ -4,6 +4,7 @@
 //! repeated request finds the submission and completes the rest.
 
 mod repetition;
+mod report;
 
 use std::time::Duration;
 
@@ -12,9 +13,9 @@ use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::MoveState;
 use posthouse_exchange::message::{Mailbox, Message, Origin, complete_header};
 use posthouse_store::{
-    CallError, DeliveryFolder, DeliveryId, Envelope, EnvelopeAddress, Flags, FolderDelivery,
-    FolderUse, LocalRecipient, MailboxId, NewDelivery, Refusal, Submission, SubmissionOptions,
-    SubmissionRequest,
+    BodyHash, CallError, DeliveryFolder, DeliveryId, Envelope, EnvelopeAddress, Flags,
+    FolderDelivery, FolderUse, LocalRecipient, MailboxId, NewDelivery, Refusal, Submission,
+    SubmissionError, SubmissionOptions, SubmissionRequest,
 };
 
 use self::repetition::{Earlier, Note, Verdict, classify, recent_client_id};
@@ -49,6 +50,8 @@ pub struct Attempt {
     known: Vec<DeliveryId>,
     verdict: Verdict,
     options: SendOptions,
+    reports_refusals: bool,
+    copy_flags: Flags,
 }
 
 impl Attempt {
@@ -88,11 +91,30 @@ impl Attempt {
         }
         let verdict = classify(note, fingerprint.meeting.is_some(), &earlier, now);
         let known = found.iter().map(|one| one.id).collect();
-        Ok(Self { key, note, known, verdict, options: SendOptions::default() })
+        Ok(Self {
+            key,
+            note,
+            known,
+            verdict,
+            options: SendOptions::default(),
+            reports_refusals: false,
+            copy_flags: Flags::default(),
+        })
     }
 
     pub fn with_options(self, options: SendOptions) -> Self {
         Self { options, ..self }
+    }
+
+    /// Makes a refused recipient cause a non-delivery report instead of an error. The other
+    /// recipients then get the message.
+    pub fn reporting_refusals(self) -> Self {
+        Self { reports_refusals: true, ..self }
+    }
+
+    /// Gives the sender's copy the follow-up flag and the keywords of its draft.
+    pub fn with_copy_flags(self, draft: Flags) -> Self {
+        Self { copy_flags: Flags { system: draft.system & Flags::FLAGGED, ..draft }, ..self }
     }
 
     pub fn is_repetition(&self) -> bool {
@@ -106,6 +128,16 @@ impl Attempt {
         message: Bytes,
         copy: SentCopy<'_>,
     ) -> Result<()> {
+        self.send_and_identify(session, message, copy).await.map(drop)
+    }
+
+    /// Like [`Self::send`], and returns the hash of the copy.
+    pub async fn send_and_identify(
+        self,
+        session: &ItemSession,
+        message: Bytes,
+        copy: SentCopy<'_>,
+    ) -> Result<BodyHash> {
         if let SentCopy::Folder(folder) = copy {
             folder.check_writable()?;
         }
@@ -121,6 +153,9 @@ impl Attempt {
             (Bytes::from(complete_header(&message, &origin)), sender, message.recipients())
         };
         let (message, sender, recipients) = compute(session, &message, complete).await?;
+        let hash = compute(session, &message, |bytes| BodyHash(blake3::hash(bytes).into())).await?;
+        let mut flags = self.copy_flags.clone();
+        flags.system |= Flags::SEEN;
         let submission = match self.verdict {
             Verdict::Repeats(id) => id,
             Verdict::New => {
@@ -128,7 +163,7 @@ impl Attempt {
             }
             Verdict::OverLimit => return Err(ItemError::TooManyMeetingMessages),
         };
-        save_copy(session, submission, sender, message, copy).await
+        save_copy(session, submission, sender, message, flags, copy).await.map(|()| hash)
     }
 
     /// The submission service checks the sender and removes Bcc. If another node accepts the same
@@ -147,7 +182,7 @@ impl Attempt {
         let notify = || ("NOTIFY".to_owned(), Some("SUCCESS,FAILURE,DELAY".to_owned()));
         let parameters = Vec::from_iter(self.options.notifies_success.then(notify));
         let recipient = |address| EnvelopeAddress { address, parameters: parameters.clone() };
-        let request = SubmissionRequest {
+        let mut request = SubmissionRequest {
             options: SubmissionOptions {
                 owner: own_mailbox(session),
                 key: self.key,
@@ -167,7 +202,26 @@ impl Attempt {
                 _ => None,
             },
         };
-        Ok(session.service.submission.submit(request).await?.id)
+        let submission = &session.service.submission;
+        let refused = match submission.submit(request.clone()).await {
+            Err(SubmissionError::Recipients(refused)) if self.reports_refusals => refused,
+            result => return Ok(result?.id),
+        };
+        // The report comes first, because a repeated request that finds the submission ends there.
+        let Note { client_id, message_id, content } = self.note;
+        let request_id = message_id.unwrap_or(client_id).to_be_bytes();
+        let id = session.operation_id(&[
+            b"report",
+            &self.key.to_be_bytes(),
+            &request_id,
+            &content.to_be_bytes(),
+        ]);
+        report::deliver(session, DeliveryId(id), &request, &refused).await?;
+        request.to.retain(|one| refused.iter().all(|(address, _)| *address != one.address));
+        match request.to.is_empty() {
+            true => Ok(DeliveryId(id)),
+            false => Ok(submission.submit(request).await?.id),
+        }
     }
 }
 
@@ -216,6 +270,7 @@ async fn save_copy(
     submission: DeliveryId,
     sender: String,
     message: Bytes,
+    flags: Flags,
     copy: SentCopy<'_>,
 ) -> Result<()> {
     let (mailbox, destination) = match copy {
@@ -226,7 +281,7 @@ async fn save_copy(
     let copy = FolderDelivery {
         recipient: LocalRecipient { mailbox, address: sender.clone() },
         destination,
-        flags: Flags { system: Flags::SEEN, keywords: Vec::new() },
+        flags,
     };
     let (eight_bit, utf8) = (!message.is_ascii(), !sender.is_ascii());
     let new = NewDelivery {
