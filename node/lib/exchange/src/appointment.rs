@@ -10,14 +10,18 @@ mod event;
 mod export;
 mod occurrences;
 mod patch;
+mod place;
+mod unmapped;
 
 pub use attachments::{AttachmentPatch, EventAttachment};
 pub use event::Event;
 pub use occurrences::Occurrence;
 pub use patch::{AppointmentPatch, DetailsPatch, ExceptionPatch};
+pub use place::{Place, PlacePart};
 use posthouse_groupware::{Calendar, InvalidObjectError, TimeZones, js::PropertyError};
+pub use unmapped::{with_cancellation_reason, with_day_zone, with_html};
 
-use crate::{recurrence::Recurrence, time_zone::TimeZoneRule};
+use crate::{message::Importance, recurrence::Recurrence, time_zone::TimeZoneRule};
 
 /// The highest number of exceptions that clients accept in one series.
 pub const MAX_EXCEPTIONS: usize = 1_000;
@@ -158,14 +162,23 @@ pub struct Details {
     pub times: Times,
     pub subject: String,
     pub location: String,
+    pub place: Place,
     /// The description as plain text.
     pub body: String,
     pub attachments: Vec<EventAttachment>,
     pub categories: Vec<String>,
     pub sensitivity: Sensitivity,
+    /// Refines [`Sensitivity::Private`].
+    pub is_personal: bool,
     pub busy_status: BusyStatus,
+    /// Refines [`BusyStatus::Free`].
+    pub is_working_elsewhere: bool,
     /// The minutes between the reminder and the start.
     pub reminder: Option<u32>,
+    /// The minutes from the start to a reminder that follows it, as on the morning of an all-day
+    /// appointment.
+    pub late_reminder: Option<u32>,
+    pub importance: Importance,
     /// The attendees other than the organizer.
     pub attendees: Vec<Attendee>,
     /// The response of the calendar's owner.

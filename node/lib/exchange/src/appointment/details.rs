@@ -11,10 +11,12 @@ use serde_json::{Map, Value, json};
 
 use super::{
     Attendee, AttendeeKind, BusyStatus, Context, Details, DetailsPatch, Person, Response,
-    Sensitivity, Times, attachments,
+    Sensitivity, Times, attachments, place,
 };
 use crate::{
-    merge::{categories, clean, is_same_text, set_categories, set_text, text},
+    merge::{
+        categories, clean, importance, is_same_text, set_categories, set_importance, set_text, text,
+    },
     recurrence::{DAY, date_of, midnight},
 };
 
@@ -23,6 +25,8 @@ pub(super) type Extension = (&'static str, &'static str);
 
 const ORGANIZER: &str = "organizerCalendarAddress";
 const BUSY_STATUS: &str = "X-MICROSOFT-CDO-BUSYSTATUS";
+const WORKING_ELSEWHERE: &str = "WORKINGELSEWHERE";
+const PERSONAL: &str = "X-POSTHOUSE-PERSONAL";
 const RESPONSES: [(Response, &str); 4] = [
     (Response::NotResponded, "needs-action"),
     (Response::Tentative, "tentative"),
@@ -62,29 +66,45 @@ pub(super) fn read(record: &Value, instance: &Instance<'_>, context: Context<'_>
         times: times(instance, context),
         subject: text(&record["title"]).to_owned(),
         location: text(&record["locations"]["1"]["name"]).to_owned(),
+        place: place::read(record),
         body: text(&record["description"]).to_owned(),
         attachments: attachments::read(record),
         categories: categories(record),
         sensitivity: from_name(&SENSITIVITIES, &record["privacy"]),
+        is_personal: instance.component.has_value(PERSONAL, "TRUE"),
+        is_working_elsewhere: instance.component.has_value(BUSY_STATUS, WORKING_ELSEWHERE),
         busy_status: match busy_type(instance, context.owner_addresses) {
             None => BusyStatus::Free,
             Some(BusyType::Tentative) => BusyStatus::Tentative,
             Some(BusyType::Busy) => BusyStatus::Busy,
             Some(BusyType::Unavailable) => BusyStatus::OutOfOffice,
         },
-        reminder: reminder(record).map(|(_, minutes)| minutes),
+        reminder: reminder(record, Side::Before).map(|(_, minutes)| minutes),
+        late_reminder: reminder(record, Side::After).map(|(_, minutes)| minutes),
+        importance: importance(record),
         response: own.map(|one| one.response).unwrap_or_default(),
         attendees,
         is_cancelled: instance.is_cancelled(),
     }
 }
 
+/// The position of a reminder in relation to the start. One at the start counts as before it.
+#[derive(Clone, Copy)]
+enum Side {
+    Before,
+    After,
+}
+
 /// Returns the key and the minutes of the first alert that Exchange can express.
-fn reminder(record: &Value) -> Option<(String, u32)> {
+fn reminder(record: &Value, side: Side) -> Option<(String, u32)> {
     entries(&record["alerts"]).find_map(|(key, alert)| {
         let offset: jiff::Span = alert["trigger"]["offset"].as_str()?.parse().ok()?;
         let hours = i64::from(offset.get_days()) * 24 + i64::from(offset.get_hours());
-        let minutes = u32::try_from(-(hours * 60 + offset.get_minutes())).ok()?;
+        let after = hours * 60 + offset.get_minutes();
+        let minutes = match side {
+            Side::Before => u32::try_from(-after).ok()?,
+            Side::After => u32::try_from(after).ok().filter(|minutes| *minutes > 0)?,
+        };
         let is_reminder = alert["action"] == "display" && alert["trigger"]["relativeTo"] == "start";
         is_reminder.then(|| (key.clone(), minutes))
     })
@@ -147,6 +167,9 @@ pub(super) fn merge(record: &mut Value, old: &Details, patch: &DetailsPatch) -> 
     {
         record["locations"] = json!({ "1": { "name": clean(name) } });
     }
+    if let Some(new) = &patch.place {
+        place::write(record, new);
+    }
     if let Some(new) = &patch.categories {
         set_categories(record, new);
     }
@@ -154,24 +177,39 @@ pub(super) fn merge(record: &mut Value, old: &Details, patch: &DetailsPatch) -> 
         record["privacy"] = to_name(&SENSITIVITIES, new);
     }
     if let Some(new) = patch.reminder.filter(|new| *new != old.reminder) {
-        write_reminder(record, new);
+        write_reminder(record, Side::Before, new);
     }
-    let Some(status) = patch.busy_status.filter(|new| *new != old.busy_status) else {
-        return Vec::new();
-    };
-    record["freeBusyStatus"] = json!(if status == BusyStatus::Free { "free" } else { "busy" });
-    vec![match status {
-        BusyStatus::Tentative => (BUSY_STATUS, "TENTATIVE"),
-        BusyStatus::OutOfOffice => (BUSY_STATUS, "OOF"),
-        BusyStatus::Free | BusyStatus::Busy => (BUSY_STATUS, ""),
-    }]
+    if let Some(new) = patch.late_reminder.filter(|new| *new != old.late_reminder) {
+        write_reminder(record, Side::After, new);
+    }
+    set_importance(record, patch.importance);
+    let personal = patch.is_personal.filter(|new| *new != old.is_personal);
+    let personal = personal.map(|new| (PERSONAL, if new { "TRUE" } else { "" }));
+    personal.into_iter().chain(merge_busy_status(record, old, patch)).collect()
 }
 
-fn write_reminder(record: &mut Value, minutes: Option<u32>) {
-    let key = reminder(record).map_or_else(|| "new".to_owned(), |(key, _)| key);
+fn merge_busy_status(record: &mut Value, old: &Details, patch: &DetailsPatch) -> Option<Extension> {
+    let is_refined = patch.is_working_elsewhere.is_some_and(|new| new != old.is_working_elsewhere);
+    let status = patch.busy_status.filter(|new| *new != old.busy_status || is_refined)?;
+    record["freeBusyStatus"] = json!(if status == BusyStatus::Free { "free" } else { "busy" });
+    let name = match status {
+        BusyStatus::Tentative => "TENTATIVE",
+        BusyStatus::OutOfOffice => "OOF",
+        BusyStatus::Free if patch.is_working_elsewhere == Some(true) => WORKING_ELSEWHERE,
+        BusyStatus::Free | BusyStatus::Busy => "",
+    };
+    Some((BUSY_STATUS, name))
+}
+
+fn write_reminder(record: &mut Value, side: Side, minutes: Option<u32>) {
+    let (new_key, sign) = match side {
+        Side::Before => ("new", "-"),
+        Side::After => ("late", ""),
+    };
+    let key = reminder(record, side).map_or_else(|| new_key.to_owned(), |(key, _)| key);
     record["alerts"][key] = json!(minutes.map(|minutes| json!({
         "action": "display",
-        "trigger": { "offset": format!("-PT{minutes}M"), "relativeTo": "start" },
+        "trigger": { "offset": format!("{sign}PT{minutes}M"), "relativeTo": "start" },
     })));
 }
 

@@ -11,13 +11,14 @@ use serde_json::{Value, json};
 
 use super::{
     Appointment, AppointmentError, AttachmentPatch, Attendee, BusyStatus, Context, Event,
-    MAX_EXCEPTIONS, Person, Role, Sensitivity, Times,
+    MAX_EXCEPTIONS, Person, Place, Role, Sensitivity, Times,
     approximation::{SLOT_OFFSET, YEAR},
     details::{self, Invitation},
     event::{OVERRIDES, zone_reference},
 };
 use crate::{
     merge::text,
+    message::Importance,
     recurrence::{DAY, Recurrence, RecurrenceEnd, date_of, midnight},
     time_zone::{TimeZoneRule, UTC},
 };
@@ -30,12 +31,17 @@ pub struct DetailsPatch {
     pub times: Option<Times>,
     pub subject: Option<String>,
     pub location: Option<String>,
+    pub place: Option<Place>,
     pub body: Option<String>,
     pub attachments: AttachmentPatch,
     pub categories: Option<Vec<String>>,
     pub sensitivity: Option<Sensitivity>,
+    pub is_personal: Option<bool>,
     pub busy_status: Option<BusyStatus>,
+    pub is_working_elsewhere: Option<bool>,
     pub reminder: Option<Option<u32>>,
+    pub late_reminder: Option<Option<u32>>,
+    pub importance: Option<Importance>,
     /// The attendees. They are ignored in an attendee's copy of a meeting.
     pub attendees: Option<Vec<Attendee>>,
 }
