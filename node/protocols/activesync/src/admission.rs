@@ -52,7 +52,7 @@ pub(crate) async fn changed(session: &Session) {
 }
 
 pub(crate) fn supports_account_wipe(line: &RequestLine) -> bool {
-    line.version >= Version::V16_1
+    line.version >= Version::V16_1 && !line.is_16_0
 }
 
 fn device_request(session: &Session) -> DeviceRequest<'_> {
@@ -63,7 +63,7 @@ fn device_request(session: &Session) -> DeviceRequest<'_> {
         client_id: &line.device_id,
         device_type: &line.device_type,
         user_agent: &line.user_agent,
-        protocol_version: line.version.as_str(),
+        protocol_version: line.version_name(),
         supports_account_wipe: supports_account_wipe(line),
         is_non_provisionable: session.is_outlook(),
         policy_key: needs_policy_key.then_some(line.policy_key),

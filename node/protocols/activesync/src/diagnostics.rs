@@ -97,7 +97,7 @@ fn trace_entry(session: &Session, exchange: &Exchange<'_>) -> String {
         exchange.duration.as_millis(),
         line.device_id,
         line.device_type,
-        line.version.as_str(),
+        line.version_name(),
         line.user_agent,
         render('>', exchange.request),
         render('<', exchange.response),

@@ -79,6 +79,8 @@ fn capabilities() -> Response {
         ("allow", "OPTIONS,POST"),
         ("ms-asprotocolversions", Version::ANNOUNCED),
         ("ms-asprotocolcommands", &commands.join(",")),
+        // Nine uses version 16.1 only with a server that has this field, as Exchange does.
+        ("x-aspnet-version", "4.0.30319"),
     ];
     fields.into_response()
 }

@@ -31,6 +31,8 @@ pub(crate) struct ObjectContext {
     pub(crate) version: Version,
     /// The `DeviceType` of the request.
     pub(crate) device_type: String,
+    /// See [`RequestLine::is_android`](crate::request_line::RequestLine::is_android).
+    pub(crate) is_android: bool,
     pub(crate) owner: OwnerContext,
     pub(crate) options: Options,
     /// The `Supported` list of the first Sync request, if that had one.
@@ -50,6 +52,7 @@ impl ObjectContext {
         Self {
             version: session.version(),
             device_type: session.line.device_type.clone(),
+            is_android: session.line.is_android(),
             owner: OwnerContext::new(session, folder),
             options: options.clone(),
             supported: None,

@@ -1,4 +1,4 @@
-//! Exchange ActiveSync 14.0, 14.1 and 16.1 (MS-ASHTTP, MS-ASCMD).
+//! Exchange ActiveSync 14.0 to 16.1 (MS-ASHTTP, MS-ASCMD).
 //!
 //! [`router`] decodes a request with [`wbxml`] and dispatches it to a module of `commands` or to
 //! `sync`. The modules of `items` translate between WBXML and the item model, and

@@ -18,23 +18,15 @@ pub(crate) enum Version {
 }
 
 impl Version {
-    pub(crate) const ANNOUNCED: &str = "14.0,14.1,16.1";
+    pub(crate) const ANNOUNCED: &str = "14.0,14.1,16.0,16.1";
 
-    /// Clients that were set up against Exchange may send 16.0, which is a subset of 16.1.
+    /// Version 16.0 is served as 16.1, of which it is a subset.
     fn from_tenths(tenths: u8) -> Option<Self> {
         match tenths {
             140 => Some(Self::V14_0),
             141 => Some(Self::V14_1),
             160 | 161 => Some(Self::V16_1),
             _ => None,
-        }
-    }
-
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::V14_0 => "14.0",
-            Self::V14_1 => "14.1",
-            Self::V16_1 => "16.1",
         }
     }
 }
@@ -99,6 +91,8 @@ const ACCEPT_MULTIPART_BIT: u8 = 2;
 pub(crate) struct RequestLine {
     pub(crate) command: Command,
     pub(crate) version: Version,
+    /// The client has stated version 16.0, and so lacks the additions of 16.1.
+    pub(crate) is_16_0: bool,
     /// The id that the device has chosen. A binary id is written in hexadecimal.
     pub(crate) device_id: String,
     pub(crate) device_type: String,
@@ -121,6 +115,22 @@ struct Query {
 }
 
 impl RequestLine {
+    /// Returns the version that the client has stated.
+    pub(crate) fn version_name(&self) -> &'static str {
+        match self.version {
+            Version::V14_0 => "14.0",
+            Version::V14_1 => "14.1",
+            Version::V16_1 if self.is_16_0 => "16.0",
+            Version::V16_1 => "16.1",
+        }
+    }
+
+    /// Returns whether the client is the one of the Android Open Source Project, or derives from it.
+    /// Other apps state the same device type.
+    pub(crate) fn is_android(&self) -> bool {
+        self.device_type == "Android" && self.user_agent.starts_with("Android")
+    }
+
     pub(crate) fn parse(query: &str, headers: &HeaderMap) -> Result<Self> {
         let field = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
         let query = plain_query(query).or_else(|| base64_query(query)).ok_or(Error::BAD_REQUEST)?;
@@ -128,6 +138,7 @@ impl RequestLine {
         let version = query
             .version
             .or_else(|| field("ms-asprotocolversion")?.trim().replace('.', "").parse().ok());
+        let is_16_0 = version == Some(160);
         let version = version.and_then(Version::from_tenths).ok_or(Error::BAD_REQUEST)?;
         let is_valid = |text: &str, max| text.len() <= max && !text.contains(char::is_control);
         if query.device_id.is_empty()
@@ -141,6 +152,7 @@ impl RequestLine {
         Ok(Self {
             command,
             version,
+            is_16_0,
             device_id: query.device_id,
             device_type: query.device_type,
             policy_key: policy_key.unwrap_or(0),
@@ -219,6 +231,16 @@ mod tests {
             (&*line.device_id, &*line.device_type, line.policy_key),
             ("Appl1", "iPhone", 77)
         );
+    }
+
+    #[test]
+    fn version_16_0_is_served_without_the_account_wipe() {
+        for (tenths, name, can_wipe) in [(160, "16.0", false), (161, "16.1", true)] {
+            let query = STANDARD.encode([tenths, 0, 9, 4, 1, b'a', 0, 0]);
+            let line = RequestLine::parse(&query, &HeaderMap::new()).unwrap();
+            assert_eq!((line.version, line.version_name()), (Version::V16_1, name));
+            assert_eq!(crate::admission::supports_account_wipe(&line), can_wipe);
+        }
     }
 
     #[test]

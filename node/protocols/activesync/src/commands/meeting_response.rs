@@ -5,6 +5,7 @@
 //! request has `SendResponse`. An earlier client can reply only in its user's name, so the server
 //! sends the reply for a delegate.
 
+use posthouse_exchange::message::html_to_text;
 use posthouse_groupware::itip::ParticipationStatus;
 use posthouse_items::{
     ItemError,
@@ -14,7 +15,8 @@ use posthouse_items::{
 use crate::{
     collection::{Collection, MailIds, ObjectIds, collection_of},
     error::{Error, Result, status},
-    items::calendar::original_start,
+    items::{calendar::original_start, text_fields::sent_body},
+    options::BodyType,
     request_line::Version,
     session::Session,
     wbxml::{
@@ -39,8 +41,20 @@ fn parse(request: &Element, version: Version) -> Result<Answer> {
     let occurrence = instance.map(|id| {
         Occurrence::by(move |series| original_start(series, &id).map_err(|_| ItemError::Malformed))
     });
-    let sends_reply = version == Version::V16_1 && request.has(tags::SendResponse);
-    Ok(Answer { response, occurrence, sends_reply, comment: None })
+    let reply = request.child(tags::SendResponse).filter(|_| version == Version::V16_1);
+    // Every meeting is sent with `DisallowNewTimeProposal`.
+    if reply
+        .and_then(|reply| reply.text_of(tags::ProposedStartTime))
+        .is_some_and(|time| !time.is_empty())
+    {
+        return Err(Error::Denied);
+    }
+    let comment = reply.and_then(sent_body).map(|(kind, text)| match kind {
+        BodyType::Html => html_to_text(text),
+        _ => text.to_owned(),
+    });
+    let comment = comment.filter(|text| !text.trim().is_empty());
+    Ok(Answer { response, occurrence, sends_reply: reply.is_some(), comment })
 }
 
 pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Element> {

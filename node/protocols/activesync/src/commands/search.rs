@@ -1,18 +1,23 @@
-//! Search and Find (MS-ASCMD §2.2.1.16, §2.2.1.2) in the mail of one mailbox.
+//! Search and Find (MS-ASCMD §2.2.1.16, §2.2.1.2) in the mail of one mailbox. Search also finds
+//! the items of other classes.
 
+mod objects;
 mod query;
 
 use posthouse_exchange::message::Message;
 use posthouse_items::mail::{compute, is_draft, read};
 use posthouse_store::{Flags, Item};
 
-use self::query::{MailQuery, Page};
+use self::{
+    objects::ObjectQuery,
+    query::{MailQuery, requested_range},
+};
 use super::address_list;
 use crate::{
-    collection::{Class, MailFolder, MailIds, class_name},
+    collection::{Class, Collection, MailFolder, MailIds, ObjectIds, class_name},
     dates,
     error::{Error, Result, status::SUCCESS},
-    items::mail,
+    items::{self, mail},
     options::{BodyPreference, BodyType, Options},
     session::Session,
     wbxml::{
@@ -56,29 +61,73 @@ pub(crate) async fn search(session: &Session, request: &Element) -> Result<Eleme
 
 async fn search_mailbox(session: &Session, store: &Element) -> Result<Vec<Element>> {
     let given = store.child(search::Options);
-    let query = MailQuery::parse(store.child(search::Query).ok_or(Error::Malformed)?, given)?;
+    let query = store.child(search::Query).ok_or(Error::Malformed)?;
+
     let mut options = given.map(Options::parse).unwrap_or_default();
     if options.bodies.is_empty() {
         let text = BodyPreference::whole(BodyType::Text);
         options.bodies.push(BodyPreference { truncation: Some(DEFAULT_BODY_BYTES), ..text });
     }
+    let mut content = match ObjectQuery::parse(query)? {
+        Some(query) => search_objects(session, &query, requested_range(given)?, &options).await?,
+        None => {
+            search_mail(session, &MailQuery::parse(query, given, session.now())?, &options).await?
+        }
+    };
+    // A search without matches has one empty result (MS-ASCMD §2.2.3.155.3).
+    if content.iter().all(|one| one.tag != search::Result) {
+        content.insert(0, search::Result.empty());
+    }
+    Ok(content)
+}
+
+fn search_result(class: Class, folder_id: String, id: String, properties: Vec<Element>) -> Element {
+    search::Result.of([
+        air_sync::Class.text(class_name(class)),
+        search::LongId.text(id),
+        air_sync::CollectionId.text(folder_id),
+        search::Properties.of(properties),
+    ])
+}
+
+async fn search_objects(
+    session: &Session,
+    query: &ObjectQuery<'_>,
+    (start, count): (usize, usize),
+    options: &Options,
+) -> Result<Vec<Element>> {
+    let hits = query.run(session).await?;
+    let mut results = Results::default();
+    for (folder, id) in hits.iter().skip(start).take(count) {
+        let id = folder.server_id(*id);
+        let properties =
+            items::render(session, &Collection::Objects(folder.clone()), &id, options).await;
+        if !results
+            .add(properties.map(|all| search_result(folder.class(), folder.id(), id, all)))?
+        {
+            break;
+        }
+    }
+    Ok(results.finish(start, hits.len() as u64, search::Range, search::Total))
+}
+
+async fn search_mail(
+    session: &Session,
+    query: &MailQuery,
+    options: &Options,
+) -> Result<Vec<Element>> {
     let mut results = Results::default();
     let page = query.run(session).await?;
     for (folder, item) in &page.hits {
         let id = folder.id_of(session, item.uid).await?;
-        let result = mail::render(session, folder, id, item, &options).await.map(|properties| {
-            search::Result.of([
-                air_sync::Class.text(class_name(Class::Email)),
-                search::LongId.text(folder.server_id(id)),
-                air_sync::CollectionId.text(folder.id()),
-                search::Properties.of(properties),
-            ])
-        });
+        let result = mail::render(session, folder, id, item, options)
+            .await
+            .map(|all| search_result(Class::Email, folder.id(), folder.server_id(id), all));
         if !results.add(result)? {
             break;
         }
     }
-    Ok(results.finish(&page, search::Range, search::Total))
+    Ok(results.finish(page.start, page.total, search::Range, search::Total))
 }
 
 pub(crate) async fn find(session: &Session, request: &Element) -> Result<Element> {
@@ -100,14 +149,15 @@ pub(crate) async fn find(session: &Session, request: &Element) -> Result<Element
 async fn find_in_mailbox(session: &Session, criteria: &Element) -> Result<Vec<Element>> {
     let criterion = criteria.child(find::MailBoxSearchCriterion).ok_or(Error::Malformed)?;
     let query = criterion.child(find::Query).ok_or(Error::Malformed)?;
-    let page = MailQuery::parse(query, criterion.child(find::Options))?.run(session).await?;
+    let query = MailQuery::parse(query, criterion.child(find::Options), session.now())?;
+    let page = query.run(session).await?;
     let mut results = Results::default();
     for (folder, item) in &page.hits {
         if !results.add(find_result(session, folder, item).await)? {
             break;
         }
     }
-    Ok(results.finish(&page, find::Range, find::Total))
+    Ok(results.finish(page.start, page.total, find::Range, find::Total))
 }
 
 async fn find_result(session: &Session, folder: &MailFolder, item: &Item) -> Result<Element> {
@@ -164,15 +214,11 @@ impl Results {
         Ok(self.size < MAX_PAGE_BYTES)
     }
 
-    fn finish(mut self, page: &Page, range: Tag, total: Tag) -> Vec<Element> {
+    fn finish(mut self, start: usize, count: u64, range: Tag, total: Tag) -> Vec<Element> {
         if self.covered > 0 {
-            self.elements.push(range.text(format!(
-                "{}-{}",
-                page.start,
-                page.start + self.covered - 1
-            )));
+            self.elements.push(range.text(format!("{}-{}", start, start + self.covered - 1)));
         }
-        self.elements.push(total.text(page.total));
+        self.elements.push(total.text(count));
         self.elements
     }
 }

@@ -1,5 +1,6 @@
 //! SendMail, SmartReply and SmartForward (MS-ASCMD §2.2.1.17, §2.2.1.19, §2.2.1.20).
 
+mod scheduling;
 mod source;
 pub(crate) mod submission;
 
@@ -31,12 +32,17 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<()> {
         compose::SmartForward => ResponseKind::Forward,
         _ => {
             let attempt = Attempt::begin(session, client_id, "", &own).await?;
+            let own = scheduling::reconcile(session, &attempt, own).await?;
             return submission::send(session, attempt, own, save).await;
         }
     };
     let source = Source::parse(request)?;
     let context = format!("{kind:?} {}", source.item);
     let attempt = Attempt::begin(session, client_id, &context, &own).await?;
+    let own = match kind {
+        ResponseKind::Reply => scheduling::reconcile(session, &attempt, own).await?,
+        ResponseKind::Forward => own,
+    };
     let is_complete = request.flag_of(compose::ReplaceMime) == Some(true);
     let original = match source.load(session, kind).await {
         Ok(original) => original,

@@ -24,6 +24,10 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Eleme
     for property in request.children() {
         let (status, values) = match process(session, property).await {
             Ok(values) => (SUCCESS, values),
+            // The schema requires this `Get` even with a failure.
+            Err(Error::Status(status @ RIGHTS_MANAGEMENT_DISABLED)) => {
+                (status, Some(tag::Get.empty()))
+            }
             Err(Error::Status(status)) => (status, None),
             Err(Error::Malformed) => (PROTOCOL_ERROR, None),
             Err(error) => return Err(error),

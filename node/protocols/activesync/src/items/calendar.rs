@@ -9,22 +9,25 @@
 //! | The UID of a new item | `UID` | Chosen by the server, from `ClientUid` |
 
 pub(crate) mod attachments;
+pub(crate) mod location;
 mod parse;
 mod render;
 
 use posthouse_exchange::{
-    appointment::{Appointment, Attendee, Response, Role},
+    appointment::{Appointment, AppointmentError, Attendee, Event, Response, Role, with_html},
     meeting::{respond, unwrap_uid},
+    note::is_rendering_of,
 };
 use posthouse_groupware::{Calendar, itip::ParticipationStatus};
 
 pub(crate) use self::{
     parse::original_start,
-    render::{Clock, busy_status, location, sensitivity, time_zone},
+    render::{Clock, busy_status, sensitivity, time_zone},
 };
-use super::{ObjectContext, ObjectEdit, StoredObject};
+use super::{ObjectContext, ObjectEdit, StoredObject, text_fields::sent_body};
 use crate::{
     error::{Error, Result},
+    options::BodyType,
     request_line::Version,
     wbxml::{Element, tags::calendar},
 };
@@ -35,12 +38,30 @@ pub(crate) fn render(
     server_id: &str,
     object: &StoredObject<'_>,
 ) -> Result<Vec<Element>> {
-    let appointment = Appointment::read(object.content, context.model())?;
-    Ok(render::appointment(context, server_id, &appointment, object.modified))
+    let parsed = Calendar::parse(object.content).map_err(AppointmentError::from)?;
+    let event = Event::new(&parsed, context.model())?;
+    if !event.has_start() {
+        return Err(AppointmentError::InvalidTimes.into());
+    }
+    Ok(render::appointment(context, server_id, &event, object.modified))
 }
 
 /// Returns the content after the edit. An edit that changes nothing returns the same bytes.
 pub(crate) fn apply(context: &ObjectContext, edit: &ObjectEdit<'_>) -> Result<Vec<u8>> {
+    let content = apply_fields(context, edit)?;
+    let Some((BodyType::Html, html)) = edit.data.and_then(sent_body) else { return Ok(content) };
+    let changed = Appointment::read(&content, context.model())?;
+    let occurrence = edit.instance.map(|id| original_start(&changed, id)).transpose()?;
+    let plain = occurrence
+        .map_or_else(|| changed.details.body.clone(), |start| changed.occurrence(start).body);
+    // The formatting of a truncated description would hide the rest from other clients.
+    Ok(match is_rendering_of(html, &plain) {
+        true => with_html(&content, occurrence, html, context.model())?,
+        false => content,
+    })
+}
+
+fn apply_fields(context: &ObjectContext, edit: &ObjectEdit<'_>) -> Result<Vec<u8>> {
     let model = context.model();
     let Some(content) = edit.existing else {
         let data = edit.data.ok_or(Error::Malformed)?;

@@ -44,7 +44,7 @@ const FIELDS: [(Tag, Field); 55] = [
     (tag::Email1Address, Field::Email(0)),
     (tag::Email2Address, Field::Email(1)),
     (tag::Email3Address, Field::Email(2)),
-    (tag::FileAs, Field::FileAs),
+    (tag::FileAs, Field::FilingName),
     (tag::FirstName, Field::FirstName),
     (tag::Home2PhoneNumber, Field::Phone(PhoneKind::Home2)),
     (tag::HomeAddressCity, Field::Address(Home, City)),
@@ -102,10 +102,12 @@ fn picture_to_send(contact: &Contact) -> Option<&Vec<u8>> {
 
 /// Returns the children of `ApplicationData`. Empty fields are left out.
 pub(crate) fn render(context: &ObjectContext, object: &StoredObject<'_>) -> Result<Vec<Element>> {
-    let contact = Contact::read(object.content).map_err(Error::conversion)?;
+    let mut contact = Contact::read(object.content).map_err(Error::conversion)?;
     if contact.is_group {
         return Err(Error::conversion("ActiveSync has no contact groups"));
     }
+    let file_as = Some(contact.file_as().to_owned()).filter(|name| !name.is_empty());
+    contact.fields.extend(file_as.map(|name| (Field::FilingName, name)));
     let notes = contact.fields.get(&Field::Notes);
     let special = [
         notes.map(|notes| context.options.text_preference().body(notes.as_bytes())),
@@ -227,8 +229,8 @@ mod tests {
 
     #[test]
     fn every_field_survives_an_addition() {
-        let texts = FIELDS.iter().filter(|(one, _)| *one != tag::FileAs);
-        let sent: Vec<_> = texts
+        let sent: Vec<_> = FIELDS
+            .iter()
             .map(|(one, _)| one.text(format!("{one:?}; ü,\\")))
             .chain([
                 tag::Anniversary.text("2010-06-01T00:00:00.000Z"),

@@ -11,7 +11,7 @@ use posthouse_exchange::message::ConversationId;
 use posthouse_groupware::calendar_text;
 use posthouse_items::mail::{change_state, compute, draft::keeps_ids, is_draft, read};
 use posthouse_mime::may_have_calendar;
-use posthouse_store::{Item, Uid};
+use posthouse_store::{Flags, Item, Uid};
 
 pub(crate) use draft::{DraftCopy, add, change as change_draft, is_edit};
 pub(crate) use file_reference::{PartRef, parse_file_reference};
@@ -71,7 +71,13 @@ pub(crate) async fn change_flags(
     command: &Element,
     operation: u128,
 ) -> Result<()> {
-    Ok(change_state(session, folder, uid, &flags::parse(command), operation).await?)
+    let patch = flags::parse(command);
+    change_state(session, folder, uid, &patch, operation).await?;
+    // The rest of the change has taken effect, and the device is sent the resulting flags.
+    match patch.change(&[]).set.keywords.iter().all(|one| one.len() <= Flags::MAX_KEYWORD_BYTES) {
+        true => Ok(()),
+        false => Err(Error::conversion("the name of a category is too long")),
+    }
 }
 
 pub(crate) fn parse_conversation_id(element: &Element) -> Result<ConversationId> {

@@ -86,8 +86,7 @@ fn schedule(message: &meeting::MeetingMessage, version: Version, now: i64) -> Ve
         Some(email::DtStamp.text(dates::extended(message.appointment.updated.unwrap_or(now)))),
         message.has_times.then(|| email::EndTime.text(time(times.end))),
         Some(email::InstanceType.text(instance_type)),
-        (!details.location.is_empty())
-            .then(|| location(version, email::Location, &details.location)),
+        (!details.location.is_empty()).then(|| location::render(version, email::Location, details)),
         (!organizer.address.is_empty()).then(|| email::Organizer.text(mailbox(organizer))),
         message.occurrence.map(|start| email::RecurrenceId.text(time(start))),
         reminder.map(|seconds| email::Reminder.text(seconds)),

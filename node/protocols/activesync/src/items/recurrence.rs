@@ -139,7 +139,9 @@ impl Page {
         let month = number(element, self.month_of_year)?.unwrap_or(start.month());
         let absolute =
             MonthDay::Absolute(number(element, self.day_of_month)?.unwrap_or(start.day()));
-        let week = number(element, self.week_of_month)?.unwrap_or((start.day() + 6) / 7);
+        // Android omits the week for the last day of the month.
+        let own_week = if days == Weekdays::ALL { LAST_WEEK } else { (start.day() + 6) / 7 };
+        let week = number(element, self.week_of_month)?.unwrap_or(own_week);
         // Android passes on the -1 of an RRULE.
         let relative = MonthDay::Relative { week: if week == -1 { LAST_WEEK } else { week }, days };
         Ok(match element.parse::<u8>(self.kind).ok_or(Error::Malformed)? {

@@ -1,10 +1,11 @@
 //! The Tasks class (MS-ASTASK).
 
+use jiff::{Unit, civil::Date};
 use posthouse_exchange::{
     appointment::Sensitivity,
     message::Importance,
-    recurrence::{Recurrence, date_of, midnight},
-    task::{Task, TaskPatch, TaskTime},
+    recurrence::{MonthDay, Pattern, Recurrence, Weekdays, date_of, midnight},
+    task::{Regeneration, Task, TaskPatch, TaskTime},
 };
 
 use super::{
@@ -46,10 +47,14 @@ pub(crate) fn render(context: &ObjectContext, object: &StoredObject<'_>) -> Resu
     }
     fields
         .extend(list([tag::Categories, tag::Category], task.categories.iter().map(String::as_str)));
-    if let Some((recurrence, first)) = task.recurrence.zip(task.start.or(task.due)) {
+    let first = task.start.or(task.due);
+    let regenerating =
+        task.regeneration.zip(first).map(|(rule, first)| as_recurrence(rule, date_of(first.local)));
+    if let Some((recurrence, first)) = regenerating.or(task.recurrence).zip(first) {
         let mut pattern = TASKS.render(&recurrence, context.version, midnight).children().to_vec();
         // The schema places Start after Type.
         pattern.insert(pattern.len().min(1), at(tag::Start, midnight(date_of(first.local))));
+        pattern.extend(regenerating.map(|_| tag::Regenerate.flag(true)));
         fields.push(tag::Recurrence.of(pattern));
     }
     fields.push(tag::Complete.flag(task.is_complete));
@@ -82,7 +87,17 @@ fn parse(context: &ObjectContext, data: &Element, stored: Option<&Task>) -> Resu
     if let Some(pattern) = data.child(tag::Recurrence).filter(|_| start.or(due).is_none()) {
         start = task_time(context, pattern, [tag::UtcStartDate, tag::Start])?;
     }
-    let recurrence = recurrence(data, start.or(due))?;
+    let zone = context.zones.default_zone();
+    let today = date_of(zone.to_local(context.now));
+    let first = start.or(due).or_else(|| stored.and_then(|task| task.start.or(task.due)));
+    let recurrence = recurrence(data, first.map_or(today, |time| date_of(time.local)))?;
+    // iCalendar counts a recurrence from a date.
+    if recurrence.is_some() && start.or(due).is_none() {
+        start =
+            first.or(Some(TaskTime { local: midnight(today), utc: zone.to_utc(midnight(today)) }));
+    }
+    let regenerates = data.child(tag::Recurrence).and_then(|one| one.flag_of(tag::Regenerate));
+    let regeneration = recurrence.filter(|_| regenerates == Some(true)).map(as_regeneration);
     let is_whole = data.has(tag::Subject);
     Ok(TaskPatch {
         subject: data.text_of(tag::Subject).map(str::to_owned),
@@ -100,7 +115,9 @@ fn parse(context: &ObjectContext, data: &Element, stored: Option<&Task>) -> Resu
         }),
         start: (is_whole || start.is_some()).then_some(start),
         due: (is_whole || due.is_some()).then_some(due),
-        recurrence: (is_whole || recurrence.is_some()).then_some(recurrence),
+        recurrence: ((is_whole || recurrence.is_some()) && regeneration.is_none())
+            .then_some(recurrence),
+        regeneration: regenerates.map(|_| regeneration),
         is_complete: data.flag_of(tag::Complete),
         completed: time(data, tag::DateCompleted)?,
         reminder: match data.flag_of(tag::ReminderSet) {
@@ -131,12 +148,34 @@ fn task_time(
     })
 }
 
-fn recurrence(data: &Element, first: Option<TaskTime>) -> Result<Option<Recurrence>> {
+fn as_regeneration(Recurrence { pattern, interval, end, .. }: Recurrence) -> Regeneration {
+    let unit = match pattern {
+        Pattern::Daily => Unit::Day,
+        Pattern::Weekly(_) => Unit::Week,
+        Pattern::Monthly(_) => Unit::Month,
+        Pattern::Yearly { .. } => Unit::Year,
+    };
+    Regeneration { unit, interval, end }
+}
+
+/// The schema requires the days of a pattern, although a regenerating task has none.
+fn as_recurrence(rule: Regeneration, first: Date) -> Recurrence {
+    let day = MonthDay::Absolute(first.day());
+    let pattern = match rule.unit {
+        Unit::Week => Pattern::Weekly(Weekdays::from_iter([first.weekday()])),
+        Unit::Month => Pattern::Monthly(day),
+        Unit::Year => Pattern::Yearly { month: first.month(), day },
+        _ => Pattern::Daily,
+    };
+    Recurrence { pattern, ..rule.as_daily() }
+}
+
+fn recurrence(data: &Element, first: Date) -> Result<Option<Recurrence>> {
     // DeadOccur marks the copy that a client leaves behind for a completed occurrence.
     let is_live =
         |one: &&Element| !one.children().is_empty() && one.flag_of(tag::DeadOccur) != Some(true);
     let Some(pattern) = data.child(tag::Recurrence).filter(is_live) else { return Ok(None) };
-    TASKS.parse(pattern, date_of(first.ok_or(Error::Malformed)?.local), date_of).map(Some)
+    TASKS.parse(pattern, first, date_of).map(Some)
 }
 
 #[cfg(test)]
@@ -188,6 +227,39 @@ mod tests {
             assert!(found.children().starts_with(field.children()), "{found:?}");
         }
         assert_eq!([applied(Some(&stored), &sent), applied(Some(&stored), &back)], [&*stored; 2]);
+    }
+
+    #[test]
+    fn regenerating_task_stays_one() {
+        for kind in [0, 1, 2, 5] {
+            let task = |regenerates| {
+                let rule = [
+                    tag::Type.text(kind),
+                    tag::Interval.text(2),
+                    tag::Regenerate.flag(regenerates),
+                ];
+                ApplicationData
+                    .of([tag::DueDate.text("2027-01-31T00:00:00.000Z"), tag::Recurrence.of(rule)])
+            };
+            let rule = |stored: &str| {
+                let rule = rendered(stored).child(tag::Recurrence).unwrap().clone();
+                (rule.parse(tag::Type), rule.parse(tag::Interval), rule.has(tag::Regenerate))
+            };
+            let stored = applied(None, &task(true));
+            assert_eq!(rule(&stored), (Some(kind), Some(2), true));
+            assert_eq!(applied(Some(&stored), &rendered(&stored)), stored);
+            assert_eq!(rule(&applied(Some(&stored), &task(false))), (Some(kind), Some(2), false));
+        }
+    }
+
+    #[test]
+    fn recurring_task_without_any_date_starts_today() {
+        let data = ApplicationData.of([tag::Recurrence.of([tag::Type.text(0)])]);
+        let back = rendered(&applied(None, &data));
+        assert_eq!(
+            back.at(&[tag::Recurrence, tag::Start]).unwrap().as_text(),
+            "2027-01-15T00:00:00.000Z"
+        );
     }
 
     #[test]

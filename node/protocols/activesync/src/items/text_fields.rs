@@ -85,6 +85,7 @@ pub(crate) mod tests {
         ObjectContext {
             version: Version::V16_1,
             device_type: "iPhone".into(),
+            is_android: false,
             owner: OwnerContext {
                 zones: TimeZones::default().with_default("Europe/Berlin").unwrap(),
                 now: 1_800_000_000,

@@ -99,7 +99,7 @@ code_pages! {
         DisplayName 0x0a, EmailAddress 0x0b, Certificates 0x0c, Certificate 0x0d,
         MiniCertificate 0x0e, Options 0x0f, To 0x10, CertificateRetrieval 0x11, RecipientCount 0x12,
         MaxCertificates 0x13, MaxAmbiguousRecipients 0x14, CertificateCount 0x15, Availability 0x16,
-        StartTime 0x17, EndTime 0x18, MergedFreeBusy 0x19, Picture 0x1a, MaxSize 0x21, Data 0x1c,
+        StartTime 0x17, EndTime 0x18, MergedFreeBusy 0x19, Picture 0x1a, MaxSize 0x1b, Data 0x1c,
         MaxPictures 0x1d
     }
     validate_cert = 11 "ValidateCert" {
@@ -192,6 +192,6 @@ code_pages! {
         Find 0x05, SearchId 0x06, ExecuteSearch 0x07, MailBoxSearchCriterion 0x08, Query 0x09,
         Status 0x0a, FreeText 0x0b, Options 0x0c, Range 0x0d, DeepTraversal 0x0e, Response 0x11,
         Result 0x12, Properties 0x13, Preview 0x14, HasAttachments 0x15, Total 0x16, DisplayCc 0x17,
-        DisplayBcc 0x18, GalSearchCriterion 0x19, MaxPictures 0x20, MaxSize 0x1b, Picture 0x22
+        DisplayBcc 0x18, GalSearchCriterion 0x19, MaxPictures 0x20, MaxSize 0x21, Picture 0x22
     }
 }

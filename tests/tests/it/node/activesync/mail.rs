@@ -258,8 +258,8 @@ fn a_draft_that_cannot_be_sent_keeps_its_final_text() -> Result<()> {
     let drafts = phone.id(DRAFTS);
     phone.sync(&drafts)?;
     let id = phone.add(&drafts, [email::Subject.text("First")])?;
-    let fields = [email::To.text("nobody@example.test"), email::Subject.text("Final")];
-    let send = change(&id, fields).with(email2::Send.empty());
+    // The draft has no recipient.
+    let send = change(&id, [email::Subject.text("Final")]).with(email2::Send.empty());
     assert_eq!(statuses(&phone.sync_once(&drafts, &[send])?), [6]);
     let mut other = Phone::set_up(&node, "anna", "two")?;
     assert_eq!(other.sync(&drafts)?.find(email::Subject, "Final")?, id);

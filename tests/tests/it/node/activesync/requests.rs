@@ -16,7 +16,7 @@ fn invalid_requests_get_the_status_of_the_protocol() -> Result<()> {
     let mut phone = Phone::set_up(&node, "anna", "phone")?;
     let connection = phone.connection.clone();
     let options = HttpResponse::read(connection.start("OPTIONS", "", &[])?)?;
-    assert!(options.head.contains("ms-asprotocolversions: 14.0,14.1,16.1\n"), "{options:?}");
+    assert!(options.head.contains("ms-asprotocolversions: 14.0,14.1,16.0,16.1\n"), "{options:?}");
     assert!(options.head.contains(",find\n") && !options.head.contains("x-ms-location"));
 
     let status = |command: &str, body: &[u8]| -> Result<String> {

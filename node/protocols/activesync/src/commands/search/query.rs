@@ -22,9 +22,9 @@ use crate::{
 };
 
 const MAX_RESULTS: usize = 100;
-const MAX_CRITERIA: usize = 64;
+pub(super) const MAX_CRITERIA: usize = 64;
 /// The id of the root of the folder hierarchy.
-const ROOT: &str = "0";
+pub(super) const ROOT: &str = "0";
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct MailQuery {
@@ -49,19 +49,16 @@ pub(super) struct Page {
 impl MailQuery {
     /// Reads the `Query` and `Options` elements of either command. An unsupported criterion is an
     /// [`Error::Conversion`].
-    pub(super) fn parse(query: &Element, options: Option<&Element>) -> Result<Self> {
+    pub(super) fn parse(query: &Element, options: Option<&Element>, now: i64) -> Result<Self> {
         let option = |tags: [_; 2]| tags.into_iter().find_map(|tag| options?.child(tag));
-        let (start, count) = match option([search::Range, find::Range]) {
-            Some(range) => parse_range(range.as_text()).ok_or(Error::Malformed)?,
-            None => (0, MAX_RESULTS),
-        };
+        let (start, count) = requested_range(options)?;
         let includes_subfolders = option([search::DeepTraversal, find::DeepTraversal]).is_some();
         let mut parsed = Self { includes_subfolders, start, count, ..Self::default() };
         let criteria = query.child(search::And).unwrap_or(query);
         if criteria.children().len() > MAX_CRITERIA {
             return Err(Error::conversion("too many criteria"));
         }
-        criteria.children().iter().try_for_each(|criterion| parsed.add(criterion))?;
+        criteria.children().iter().try_for_each(|criterion| parsed.add(criterion, now))?;
         let classes: Vec<_> = criteria.all(air_sync::Class).map(Element::as_text).collect();
         if !classes.is_empty() && !classes.contains(&class_name(Class::Email)) {
             parsed.is_for_sms = classes.iter().all(|class| *class == "SMS");
@@ -72,13 +69,14 @@ impl MailQuery {
         Ok(parsed)
     }
 
-    fn add(&mut self, criterion: &Element) -> Result<()> {
+    fn add(&mut self, criterion: &Element, now: i64) -> Result<()> {
         match criterion.tag {
             air_sync::Class => {}
             air_sync::CollectionId if criterion.as_text() == ROOT => {}
             air_sync::CollectionId => self.folders.push(criterion.as_text().to_owned()),
             search::FreeText | find::FreeText => {
-                self.filters.push(keywords::parse(criterion.as_text())?)
+                let filter = keywords::parse(criterion.as_text(), keywords::Context::for_mail(now));
+                self.filters.push(filter.map_err(Error::conversion)?);
             }
             search::ConversationId => self.conversation = Some(parse_conversation_id(criterion)?),
             search::GreaterThan | search::LessThan if criterion.has(email::DateReceived) => {
@@ -159,6 +157,12 @@ impl MailQuery {
     }
 }
 
+/// Returns the position of the first result to return, and the number of results.
+pub(super) fn requested_range(options: Option<&Element>) -> Result<(usize, usize)> {
+    let range = [search::Range, find::Range].into_iter().find_map(|tag| options?.text_of(tag));
+    range.map_or(Some((0, MAX_RESULTS)), parse_range).ok_or(Error::Malformed)
+}
+
 /// Parses an inclusive range into its start and the number of results to return.
 fn parse_range(text: &str) -> Option<(usize, usize)> {
     let (first, last) = text.trim().split_once('-')?;
@@ -173,7 +177,7 @@ mod tests {
     use super::*;
 
     fn parse(criteria: impl IntoIterator<Item = Element>) -> Result<MailQuery> {
-        MailQuery::parse(&search::Query.of([search::And.of(criteria)]), None)
+        MailQuery::parse(&search::Query.of([search::And.of(criteria)]), None, 0)
     }
 
     #[test]
@@ -197,7 +201,7 @@ mod tests {
             count: 100,
             ..MailQuery::default()
         };
-        assert_eq!(MailQuery::parse(&query, Some(&options)), Ok(expected));
+        assert_eq!(MailQuery::parse(&query, Some(&options), 0), Ok(expected));
         assert_eq!(
             [parse_range("5-4"), parse_range("x"), parse_range("3-3")],
             [None, None, Some((3, 1))]

@@ -21,6 +21,7 @@ pub(crate) const SUBMISSION_FAILED: u16 = 120;
 const ATTACHMENT_TOO_LARGE: u16 = 122;
 
 /// Sends the message unless it has been sent already, and saves it in Sent if `save` is set.
+/// A status cannot name an address, so refused recipients are reported by mail.
 pub(crate) async fn send(
     session: &Session,
     attempt: Attempt,
@@ -28,7 +29,7 @@ pub(crate) async fn send(
     save: bool,
 ) -> Result<()> {
     let copy = if save { SentCopy::Sent } else { SentCopy::None };
-    let result = attempt.send(session, message, copy).await;
+    let result = attempt.reporting_refusals().send(session, message, copy).await;
     // A status carries no text, so the log is the only place where the reason appears.
     match &result {
         Err(ItemError::TooManyMeetingMessages) => {

@@ -69,7 +69,7 @@ fn render(reply: &OutOfOffice, as_html: bool) -> Element {
             audience.empty(),
             tag::Enabled.flag(is_enabled),
             tag::ReplyMessage.text(if as_html { text_to_html(text) } else { text.to_owned() }),
-            tag::BodyType.text(if as_html { "HTML" } else { "Text" }),
+            tag::BodyType.text(if as_html { "HTML" } else { "TEXT" }),
         ])
     };
     let external = [tag::AppliesToExternalKnown, tag::AppliesToExternalUnknown];
@@ -91,17 +91,20 @@ fn merge(stored: &OutOfOffice, request: &Element) -> Result<OutOfOffice> {
             reply.enabled = true;
             reply.set_period(None, None);
         }
+        Some(Some(SCHEDULED)) if !request.has(tag::StartTime) && !request.has(tag::EndTime) => {
+            reply.enabled = true
+        }
         Some(Some(SCHEDULED)) => {
             let (start, end) = (time(tag::StartTime)?, time(tag::EndTime)?);
             schedule(&mut reply, start, end).map_err(|_| INVALID_ARGUMENTS)?;
         }
         Some(_) => return Err(Error::Malformed),
     }
-    merge_messages(&mut reply, stored, request);
+    merge_messages(&mut reply, stored, request)?;
     Ok(reply)
 }
 
-fn merge_messages(reply: &mut OutOfOffice, stored: &OutOfOffice, request: &Element) {
+fn merge_messages(reply: &mut OutOfOffice, stored: &OutOfOffice, request: &Element) -> Result<()> {
     let message = |audience| request.all(tag::OofMessage).find(|one| one.has(audience));
     let (known, unknown) =
         (message(tag::AppliesToExternalKnown), message(tag::AppliesToExternalUnknown));
@@ -110,14 +113,17 @@ fn merge_messages(reply: &mut OutOfOffice, stored: &OutOfOffice, request: &Eleme
         unknown.into_iter().chain(known).find_map(|one| reply_text(one, external_text(stored)));
     set_texts(reply, internal, external);
     // Clients disable every audience when they turn the reply off, which is not the user's choice.
-    // A reply for known senders only must not reach unknown ones, so it is sent to neither.
+
     let is_enabled = |message: Option<&Element>| message?.flag_of(tag::Enabled);
     match (is_enabled(known), is_enabled(unknown)) {
         _ if !reply.enabled => {}
+        // The server cannot tell known external senders from unknown ones.
+        (Some(known), Some(unknown)) if known != unknown => return Err(CONFLICTING_ARGUMENTS),
         (Some(false), _) | (_, Some(false)) => reply.colleagues_only = true,
         (_, Some(true)) => reply.colleagues_only = false,
         _ => {}
     }
+    Ok(())
 }
 
 /// Returns the plain text of a message, or `None` if it is blank.
@@ -174,15 +180,19 @@ mod tests {
     }
 
     #[test]
-    fn reply_for_known_senders_never_reaches_unknown_senders() {
+    fn reply_for_known_senders_only_is_refused() {
         let set = tag::Set.of([
             tag::OofState.text(1),
             message(tag::AppliesToExternalKnown, true, "In hospital."),
             message(tag::AppliesToExternalUnknown, false, ""),
         ]);
-        let reply = merge(&stored(), &set).unwrap();
-        assert!(reply.colleagues_only && reply.until.is_empty());
-        assert_eq!((reply.text, &*reply.outside), (stored().text, "In hospital."));
+        assert_eq!(merge(&stored(), &set), Err(CONFLICTING_ARGUMENTS));
+    }
+
+    #[test]
+    fn scheduled_state_without_times_keeps_the_period() {
+        let disabled = OutOfOffice { enabled: false, ..stored() };
+        assert_eq!(merge(&disabled, &tag::Set.of([tag::OofState.text(2)])), Ok(stored()));
     }
 
     #[test]

@@ -13,7 +13,13 @@ use posthouse_exchange::{
 };
 use posthouse_groupware::{MAX_ATTENDEES, MAX_SIZE};
 
-use super::{attachments, render::IS_RECEIVED};
+use super::{
+    attachments, location,
+    render::{
+        IS_RECEIVED, PERSONAL, WORKING_ELSEWHERE, hides_reminder, knows_working_elsewhere,
+        subject_mark,
+    },
+};
 use crate::{
     dates,
     error::{Error, Result},
@@ -28,7 +34,8 @@ use crate::{
     },
 };
 
-/// The length of a new appointment without `EndTime`.
+/// The length of a new appointment without `EndTime`, and the step to which a missing start is
+/// rounded up (MS-ASCAL §3.2.4.4).
 const DEFAULT_LENGTH: i64 = 30 * 60;
 /// The elements that a client before 16.1 clears by omitting them.
 const CLEARABLE: [Tag; 7] = [
@@ -47,9 +54,7 @@ pub(super) fn series(
     data: &Element,
     stored: Option<Appointment>,
 ) -> Result<AppointmentPatch> {
-    if stored.is_none() && data.text_of(calendar::StartTime).is_none_or(str::is_empty) {
-        return Err(AppointmentError::InvalidTimes.into());
-    }
+    let is_new = stored.is_none();
     let data = &with_cleared_elements(context, data);
     let time_zone =
         data.text_of(calendar::Timezone).and_then(|text| STANDARD.decode(text.trim()).ok());
@@ -57,7 +62,8 @@ pub(super) fn series(
     let mut known = stored.unwrap_or_else(|| template(context, data));
     known.time_zone = time_zone.clone().unwrap_or(known.time_zone);
     let mut reader = Reader { context, known };
-    let details = reader.details(data, &reader.known.details)?;
+    let mut details = reader.details(data, &reader.known.details)?;
+    details.times = details.times.or(is_new.then_some(reader.known.details.times));
     // The recurrence and the exceptions refer to the new start.
     reader.known.details.times = details.times.unwrap_or(reader.known.details.times);
     let exceptions = data.child(calendar::Exceptions).map(Element::children).unwrap_or_default();
@@ -107,11 +113,12 @@ fn to_date(time: i64, zone: &TimeZoneRule) -> i64 {
 
 /// Returns the defaults of a new appointment.
 fn template(context: &ObjectContext, data: &Element) -> Appointment {
-    let start = data.text_of(calendar::StartTime).and_then(dates::parse).unwrap_or(context.now);
+    let rounded_now = context.now + (-context.now).rem_euclid(DEFAULT_LENGTH);
+    let start = data.text_of(calendar::StartTime).and_then(dates::parse).unwrap_or(rounded_now);
     Appointment {
         time_zone: TimeZoneRule::from_zone(context.zones.default_zone(), &context.zones, start),
         details: Details {
-            times: Times { end: DEFAULT_LENGTH, ..Times::default() },
+            times: Times { start, end: start + DEFAULT_LENGTH, is_all_day: false },
             ..Details::default()
         },
         ..Appointment::default()
@@ -158,26 +165,38 @@ impl Reader<'_> {
 
     fn details(&self, data: &Element, old: &Details) -> Result<DetailsPatch> {
         let preference = self.context.options.text_preference();
+        let is_android = self.context.is_android;
+        let unmarked =
+            |subject: &str| subject.strip_prefix(subject_mark(old)).unwrap_or(subject).to_owned();
+        // Android sends "personal" for the visibility "public".
+        let sensitivity = data
+            .parse::<u8>(calendar::Sensitivity)
+            .map(|number| if is_android && number == PERSONAL { 0 } else { number });
+        let busy_status = data.parse::<u8>(calendar::BusyStatus);
         Ok(DetailsPatch {
             times: self.times(data, old.times)?,
-            subject: data.text_of(calendar::Subject).map(str::to_owned),
+            subject: data.text_of(calendar::Subject).map(unmarked),
             location: data
                 .child(base::Location)
-                .map(location)
+                .map(location::name)
                 .or_else(|| data.text_of(calendar::Location).map(str::to_owned)),
+            place: data.child(base::Location).and_then(|one| location::place(one, &old.location)),
             body: edited_text(data, &old.body, preference),
             attachments: attachments::parse(data)?,
             categories: data
                 .child(calendar::Categories)
                 .map(|all| edited_list(all, &old.categories)),
-            sensitivity: data.parse(calendar::Sensitivity).map(|number: u8| match number {
+            is_personal: sensitivity.filter(|_| !is_android).map(|number| number == PERSONAL),
+            sensitivity: sensitivity.map(|number| match number {
                 0 => Sensitivity::Normal,
-                1 | 2 => Sensitivity::Private,
+                PERSONAL | 2 => Sensitivity::Private,
                 _ => Sensitivity::Confidential,
             }),
-            busy_status: data.parse(calendar::BusyStatus).map(|number: u8| match number {
-                // 4 is "working elsewhere", which leaves the user available.
-                0 | 4 => BusyStatus::Free,
+            is_working_elsewhere: busy_status
+                .filter(|_| knows_working_elsewhere(self.context))
+                .map(|number| number == WORKING_ELSEWHERE),
+            busy_status: busy_status.map(|number| match number {
+                0 | WORKING_ELSEWHERE => BusyStatus::Free,
                 1 => BusyStatus::Tentative,
                 3 => BusyStatus::OutOfOffice,
                 _ => BusyStatus::Busy,
@@ -185,8 +204,13 @@ impl Reader<'_> {
             // Some clients write "no reminder" as -1, in a signed or an unsigned number.
             reminder: data
                 .has(calendar::Reminder)
-                .then(|| data.parse::<i32>(calendar::Reminder)?.try_into().ok()),
-            attendees: data.child(calendar::Attendees).map(attendees).transpose()?,
+                .then(|| data.parse::<i32>(calendar::Reminder)?.try_into().ok())
+                .filter(|new: &Option<u32>| new.is_some() || !hides_reminder(old)),
+            attendees: data
+                .child(calendar::Attendees)
+                .map(|all| attendees(all, is_android))
+                .transpose()?,
+            ..DetailsPatch::default()
         })
     }
 
@@ -236,23 +260,12 @@ impl Reader<'_> {
     }
 }
 
-/// Returns the name of a structured location, or else its address.
-fn location(element: &Element) -> String {
-    let texts = |tags: &[Tag]| {
-        let parts =
-            tags.iter().filter_map(|tag| element.text_of(*tag)).filter(|part| !part.is_empty());
-        Some(parts.collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
-    };
-    let address = [base::Street, base::City, base::State, base::PostalCode, base::Country];
-    texts(&[base::DisplayName]).or_else(|| texts(&address)).unwrap_or_default()
-}
-
 fn person(element: &Element, name: Tag, address: Tag) -> Option<Person> {
     let address = element.text_of(address)?.trim().to_owned();
     Some(Person { name: element.text_of(name).unwrap_or_default().to_owned(), address })
 }
 
-fn attendees(all: &Element) -> Result<Vec<Attendee>> {
+fn attendees(all: &Element, is_android: bool) -> Result<Vec<Attendee>> {
     if all.children().len() > MAX_ATTENDEES {
         return Err(Error::conversion("the meeting has too many attendees"));
     }
@@ -262,6 +275,8 @@ fn attendees(all: &Element) -> Result<Vec<Attendee>> {
             3 => AttendeeKind::Resource,
             _ => AttendeeKind::Required,
         });
+        // Android sends "required" for every attendee.
+        let kind = kind.filter(|kind| !is_android || *kind != AttendeeKind::Required);
         let response = match one.parse::<u8>(calendar::AttendeeStatus) {
             Some(2) => Response::Tentative,
             Some(3) => Response::Accepted,

@@ -4,21 +4,22 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use jiff::civil::Date;
 use posthouse_exchange::{
     appointment::{
-        Appointment, Attendee, AttendeeKind, BusyStatus, Details, EventAttachment, Exception,
-        Response, Role, Sensitivity, Times,
+        Appointment, Attendee, AttendeeKind, BusyStatus, Details, Event, EventAttachment,
+        Exception, Response, Role, Sensitivity, Times,
     },
     recurrence::{DAY, midnight},
     time_zone::TimeZoneRule,
 };
 
-use super::attachments;
+use super::{attachments, location};
 use crate::{
     dates,
     items::{ObjectContext, recurrence, text_fields::list},
+    options::BodyType,
     request_line::Version,
     wbxml::{
         Element, Tag,
-        tags::{base, calendar, meeting_response},
+        tags::{base, calendar},
     },
 };
 
@@ -27,6 +28,10 @@ const MAX_UID_CHARS: usize = 300;
 const IS_MEETING: u8 = 1;
 pub(super) const IS_RECEIVED: u8 = 2;
 const IS_CANCELLED: u8 = 4;
+/// The value of `Sensitivity` that refines "private".
+pub(super) const PERSONAL: u8 = 1;
+/// The value of `BusyStatus` that refines "free".
+pub(super) const WORKING_ELSEWHERE: u8 = 4;
 
 /// Converts the times of an appointment to those that a client receives.
 pub(crate) struct Clock<'a> {
@@ -55,14 +60,18 @@ pub(crate) fn time_zone(tag: Tag, zone: &TimeZoneRule) -> Element {
     tag.text(STANDARD.encode(zone.to_bytes()))
 }
 
-/// Returns the location, which has the tag `plain` before 16.1.
-pub(crate) fn location(version: Version, plain: Tag, name: &str) -> Element {
-    match version {
-        Version::V16_1 => {
-            base::Location.of((!name.is_empty()).then(|| base::DisplayName.text(name)))
-        }
-        _ => plain.text(name),
-    }
+/// Returns the text that precedes the subject. Android shows a cancellation in no other way.
+pub(super) fn subject_mark(details: &Details) -> &'static str {
+    if details.is_cancelled && !details.subject.starts_with("Cancel") { "Cancelled: " } else { "" }
+}
+
+/// Returns whether the stored reminder is withheld, because the user will not attend.
+pub(super) fn hides_reminder(details: &Details) -> bool {
+    details.is_cancelled || details.response == Response::Declined
+}
+
+pub(super) fn knows_working_elsewhere(context: &ObjectContext) -> bool {
+    context.version >= Version::V16_1
 }
 
 pub(crate) fn busy_status(status: BusyStatus) -> u8 {
@@ -98,19 +107,19 @@ pub(super) fn uid(uid: &str) -> Element {
 pub(super) fn appointment(
     context: &ObjectContext,
     server_id: &str,
-    appointment: &Appointment,
+    event: &Event<'_>,
     modified: i64,
 ) -> Vec<Element> {
+    let appointment = &event.appointment();
     let Appointment { details, organizer, .. } = appointment;
     let (version, times) = (context.version, details.times);
     // Outlook needs the zone of an all-day series, whichever version it uses.
     let has_plain_dates =
         version == Version::V16_1 && !context.device_type.starts_with("WindowsOutlook");
     let clock = Clock { zone: &appointment.time_zone, has_plain_dates };
-    let writer = Writer { context, server_id, appointment, clock };
+    let writer = Writer { context, server_id, event, appointment, clock };
     let has_zone = !(times.is_all_day && writer.clock.has_plain_dates);
-    let mut all =
-        Vec::from_iter(has_zone.then(|| time_zone(calendar::Timezone, &appointment.time_zone)));
+    let mut all = Vec::from_iter(has_zone.then(|| writer.time_zone()));
     all.extend([
         calendar::DtStamp.text(dates::compact(appointment.updated.unwrap_or(modified))),
         uid(&appointment.uid),
@@ -123,7 +132,7 @@ pub(super) fn appointment(
     ]);
     all.extend(writer.times(times));
     // Before 16.1, an item is replaced as a whole, and an empty `Reminder` would be read as zero.
-    let properties = writer.properties(details);
+    let properties = writer.properties(details, None);
     let is_needed = |one: &&Element| version == Version::V16_1 || **one != one.tag.empty();
     all.extend(properties.iter().filter(is_needed).cloned());
     all.extend(writer.attachments(details, &[]));
@@ -143,29 +152,73 @@ pub(super) fn appointment(
     }
     let url = appointment.online_meeting_url.as_ref().filter(|_| version > Version::V14_0);
     all.extend(url.map(|url| calendar::OnlineMeetingExternalLink.text(url)));
-    all.push(base::NativeBodyType.text(1));
+    let body = properties.iter().find(|one| one.tag == base::Body);
+    all.push(
+        base::NativeBodyType.text(body.and_then(BodyType::of).unwrap_or(BodyType::Text) as u8),
+    );
     all
 }
 
 struct Writer<'a> {
     context: &'a ObjectContext,
     server_id: &'a str,
+    event: &'a Event<'a>,
     appointment: &'a Appointment,
     clock: Clock<'a>,
 }
 
 impl Writer<'_> {
+    /// Some Android devices fall back to UTC for a zone with a name. UTC itself keeps its name, because
+    /// a structure of zeros means that there is no zone.
+    fn time_zone(&self) -> Element {
+        let mut zone = self.appointment.time_zone.clone();
+        if self.context.is_android && (zone.bias != 0 || zone.daylight.is_some()) {
+            zone.name.clear();
+        }
+        time_zone(calendar::Timezone, &zone)
+    }
+
     fn times(&self, times: Times) -> [Element; 3] {
         let time = |at| dates::compact(self.clock.time(at, times.is_all_day));
+        // Android ignores `AllDayEvent` unless the start that it has read so far is at midnight.
         [
-            calendar::AllDayEvent.flag(times.is_all_day),
             calendar::StartTime.text(time(times.start)),
             calendar::EndTime.text(time(times.end)),
+            calendar::AllDayEvent.flag(times.is_all_day),
         ]
     }
 
+    /// Returns the formatted description if the client accepts all of it, and else the plain one.
+    fn body(&self, details: &Details, occurrence: Option<i64>) -> Element {
+        let options = &self.context.options;
+        let html = options
+            .preference(BodyType::Html)
+            .and_then(|preference| Some(preference.body(self.event.html(occurrence)?.as_bytes())));
+        html.filter(|body| body.flag_of(base::Truncated) == Some(false))
+            .unwrap_or_else(|| options.text_preference().body(details.body.as_bytes()))
+    }
+
+    fn sensitivity(&self, details: &Details) -> u8 {
+        match details.sensitivity {
+            // Android would show such an event as public.
+            Sensitivity::Private if details.is_personal && !self.context.is_android => PERSONAL,
+            other => sensitivity(other),
+        }
+    }
+
+    fn busy_status(&self, details: &Details) -> u8 {
+        match details.busy_status {
+            BusyStatus::Free
+                if details.is_working_elsewhere && knows_working_elsewhere(self.context) =>
+            {
+                WORKING_ELSEWHERE
+            }
+            other => busy_status(other),
+        }
+    }
+
     /// Returns one element for each property other than the times, even for an empty one.
-    fn properties(&self, details: &Details) -> Vec<Element> {
+    fn properties(&self, details: &Details, occurrence: Option<i64>) -> Vec<Element> {
         let cancelled = if details.is_cancelled { IS_CANCELLED } else { 0 };
         let (meeting_status, response_type) = match self.appointment.role {
             Role::Personal if cancelled == 0 => (0, 0),
@@ -175,17 +228,18 @@ impl Writer<'_> {
         let categories = details.categories.iter().map(String::as_str);
         let categories = list([calendar::Categories, calendar::Category], categories);
         vec![
-            calendar::Subject.text(&details.subject),
-            location(self.context.version, calendar::Location, &details.location),
-            self.context.options.text_preference().body(details.body.as_bytes()),
+            calendar::Subject.text([subject_mark(details), &details.subject].concat()),
+            location::render(self.context.version, calendar::Location, details),
+            self.body(details, occurrence),
             categories.unwrap_or(calendar::Categories.empty()),
-            calendar::Sensitivity.text(sensitivity(details.sensitivity)),
-            calendar::BusyStatus.text(busy_status(details.busy_status)),
+            calendar::Sensitivity.text(self.sensitivity(details)),
+            calendar::BusyStatus.text(self.busy_status(details)),
             details
                 .reminder
+                .filter(|_| !hides_reminder(details))
                 .map_or(calendar::Reminder.empty(), |minutes| calendar::Reminder.text(minutes)),
             calendar::MeetingStatus.text(meeting_status),
-            calendar::Attendees.of(details.attendees.iter().map(|one| self.attendee(one))),
+            calendar::Attendees.of(details.attendees.iter().map(Self::attendee)),
             calendar::ResponseType.text(response_type),
         ]
     }
@@ -196,28 +250,23 @@ impl Writer<'_> {
             .then(|| attachments::render(self.server_id, &details.attachments))
     }
 
-    fn attendee(&self, Attendee { person, kind, response: status }: &Attendee) -> Element {
+    fn attendee(Attendee { person, kind, response: status }: &Attendee) -> Element {
         let kind = match kind {
             None | Some(AttendeeKind::Required) => 1,
             Some(AttendeeKind::Optional) => 2,
             Some(AttendeeKind::Resource) => 3,
         };
-        // iOS shows its own proposal of a new time until it receives these elements empty.
-        let clears_proposal = self.context.version == Version::V16_1
-            && self.context.owner_addresses.contains(&person.address);
-        let proposal = [meeting_response::ProposedStartTime, meeting_response::ProposedEndTime];
-        calendar::Attendee
-            .of([
-                calendar::Email.text(&person.address),
-                calendar::Name.text(if person.name.is_empty() {
-                    &person.address
-                } else {
-                    &person.name
-                }),
-                calendar::AttendeeStatus.text(response(*status)),
-                calendar::AttendeeType.text(kind),
-            ])
-            .with_all(proposal.into_iter().filter(|_| clears_proposal).map(Tag::empty))
+
+        calendar::Attendee.of([
+            calendar::Email.text(&person.address),
+            calendar::Name.text(if person.name.is_empty() {
+                &person.address
+            } else {
+                &person.name
+            }),
+            calendar::AttendeeStatus.text(response(*status)),
+            calendar::AttendeeType.text(kind),
+        ])
     }
 
     /// Writes an exception with those properties that differ from the `inherited` ones.
@@ -231,7 +280,10 @@ impl Writer<'_> {
         let Some(details) = &exception.details else {
             return calendar::Exception.of([calendar::Deleted.flag(true), id]);
         };
-        let own = self.properties(details).into_iter().filter(|one| !inherited.contains(one));
+        let own = self
+            .properties(details, Some(exception.original_start))
+            .into_iter()
+            .filter(|one| !inherited.contains(one));
         let own = own.chain(self.attachments(details, &self.appointment.details.attachments));
         calendar::Exception.of([id]).with_all(self.times(details.times)).with_all(own)
     }

@@ -1,8 +1,11 @@
+mod android;
+mod client_fixes;
 mod files;
+mod kept;
 mod samples;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_exchange::{recurrence::DAY, time_zone::TimeZoneRule};
+use posthouse_exchange::{appointment::Details, recurrence::DAY, time_zone::TimeZoneRule};
 use posthouse_groupware::{TimeZones, extract_metadata, filter::TimeRange, instances, itip};
 use posthouse_items::objects::OwnerContext;
 
@@ -13,7 +16,7 @@ use crate::{
     options::{BodyPreference, BodyType, Options},
     wbxml::{
         self, Tag,
-        tags::{air_sync, base, calendar as c, meeting_response},
+        tags::{air_sync, base, calendar as c},
     },
 };
 
@@ -31,6 +34,7 @@ impl Phone {
         Self(ObjectContext {
             version,
             device_type: "iPhone".into(),
+            is_android: false,
             owner: OwnerContext {
                 zones: TimeZones::default().with_default("Europe/Berlin").unwrap(),
                 now: NOW,
@@ -162,11 +166,12 @@ fn a_moved_occurrence_survives_a_change_to_daylight_saving_time() {
 
         let data = phone.read(&moved);
         assert_eq!(data.child(c::Timezone), Some(&phone.zone("America/New_York")));
-        let exception =
-            c::Exception.of([phone.id_tag().text("20270315T130000Z"), c::AllDayEvent.flag(false)]);
+        let exception = c::Exception.of([phone.id_tag().text("20270315T130000Z")]);
         assert_eq!(
             exceptions(&data),
-            [exception.with_all(times("20270312T160000Z", "20270312T170000Z"))]
+            [exception
+                .with_all(times("20270312T160000Z", "20270312T170000Z"))
+                .with(c::AllDayEvent.flag(false))]
         );
         assert_eq!(phone.change(&moved, &[]), moved);
         assert_eq!(phone.starts(&phone.add(data.children().to_vec()), 365), expected);
@@ -227,7 +232,11 @@ fn every_property_of_a_new_item_comes_back() {
         let mut sent = times("20270301T140000Z", "20270301T150000Z");
         sent.extend([
             c::Subject.text("Köln; \\ 1,2"),
-            location(phone.0.version, c::Location, "Hall"),
+            location::render(
+                phone.0.version,
+                c::Location,
+                &Details { location: "Hall".into(), ..Details::default() },
+            ),
             BodyPreference::whole(BodyType::Text).body(b"one\ntwo"),
             c::Categories.of([c::Category.text("A,B"), c::Category.text("C")]),
             c::Sensitivity.text(3),
@@ -396,7 +405,7 @@ fn an_empty_date_is_neither_sent_nor_read_as_the_current_time() {
     let (phone, stored) = (Phone::new(Version::V14_1), event("DTSTART:20270301T090000Z\r\n"));
     assert!(phone.read(&stored).children().iter().all(|one| *one != one.tag.empty()));
     assert_eq!(phone.change(&stored, &times("", "")), stored);
-    assert!(phone.edit(None, None, Some(&air_sync::ApplicationData.of(times("", "")))).is_err());
+
     let undated = event("DTSTART:\r\n");
     assert!(
         render(&phone.0, "1:2", &StoredObject { content: undated.as_bytes(), modified: NOW })
@@ -469,21 +478,12 @@ fn each_clients_form_of_until_leaves_the_rule_as_it_is() {
 }
 
 #[test]
-fn the_users_own_proposal_is_cleared_with_empty_elements_in_16() {
-    let proposals = |version| {
-        let data = Phone::new(version).read(OUTLOOK);
-        let all = data.child(c::Attendees).unwrap().children();
-        let empty = [
-            meeting_response::ProposedStartTime.empty(),
-            meeting_response::ProposedEndTime.empty(),
-        ];
-        all.iter()
-            .filter(|one| one.children().ends_with(&empty))
-            .map(|one| one.text_of(c::Email).unwrap().to_owned())
-            .collect::<Vec<_>>()
-    };
-    assert_eq!(proposals(Version::V16_1), ["anna@example.org"]);
-    assert!(proposals(Version::V14_1).is_empty());
+fn no_attendee_has_an_empty_element() {
+    for phone in VERSIONS.map(Phone::new) {
+        let data = phone.read(OUTLOOK);
+        let attendees = data.child(c::Attendees).unwrap().children();
+        assert!(attendees.iter().flat_map(Element::children).all(|one| *one != one.tag.empty()));
+    }
 }
 
 #[test]

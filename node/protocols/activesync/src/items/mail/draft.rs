@@ -285,14 +285,15 @@ impl DraftEdit {
 
     fn parse_attachment_change(&mut self, change: &Element, server_id: &str) -> Result<()> {
         let text = |tag| change.text_of(tag).filter(|text| !text.is_empty()).map(str::to_owned);
-        if change.tag == base::Add {
+        // iOS sends some additions without content, which must not fail the draft.
+        if let Some(content) = change.child(base::Content).filter(|_| change.tag == base::Add) {
             let is_message = change.parse(base::Method) == Some(METHOD_MESSAGE);
             let media_type = is_message.then(|| "message/rfc822".to_owned());
-            self.client_ids.push(text(base::ClientId).ok_or(Error::Malformed)?);
+            self.client_ids.push(text(base::ClientId).unwrap_or_default());
             self.patch.added_attachments.push(NewAttachment {
                 name: text(base::DisplayName).unwrap_or_default(),
                 media_type: media_type.or_else(|| text(base::ContentType)).unwrap_or_default(),
-                content: change.child(base::Content).ok_or(Error::Malformed)?.as_bytes().to_vec(),
+                content: content.as_bytes().to_vec(),
                 content_id: text(base::ContentId),
                 content_location: text(base::ContentLocation),
                 is_inline: change.flag_of(base::IsInline).unwrap_or(false),

@@ -11,6 +11,7 @@ use crate::wbxml::{
 
 /// The value of `Status` for a follow-up flag that is neither cleared nor complete.
 const FLAG_ACTIVE: u8 = 2;
+const FLAG_COMPLETE: u8 = 1;
 /// The values of `LastVerbExecuted`.
 const VERB_REPLY: u8 = 1;
 const VERB_FORWARD: u8 = 3;
@@ -22,8 +23,10 @@ pub(super) fn render(flags: &Flags) -> Vec<Element> {
 }
 
 pub(super) fn follow_up(state: &MessageState) -> Element {
-    let active = [email::Status.text(FLAG_ACTIVE), email::FlagType.text("Flag for follow up")];
-    email::Flag.of(active.into_iter().filter(|_| state.is_flagged))
+    let status =
+        state.is_flagged.then_some(FLAG_ACTIVE).or(state.is_completed().then_some(FLAG_COMPLETE));
+    let fields = |status| [email::Status.text(status), email::FlagType.text("Flag for follow up")];
+    email::Flag.of(status.into_iter().flat_map(fields))
 }
 
 /// Flags do not record which action came last, so a reply takes precedence over a forward.
@@ -42,11 +45,11 @@ pub(super) fn parse(command: &Element) -> StatePatch {
     let Some(data) = command.child(air_sync::ApplicationData) else { return Default::default() };
     let names =
         |list: &Element| list.all(email::Category).map(|one| one.as_text().into()).collect();
+    let has_status = |status| Some(data.child(email::Flag)?.parse(email::Status) == Some(status));
     StatePatch {
         is_read: data.flag_of(email::Read),
-        is_flagged: data
-            .child(email::Flag)
-            .map(|flag| flag.parse(email::Status) == Some(FLAG_ACTIVE)),
+        is_flagged: has_status(FLAG_ACTIVE),
+        is_completed: has_status(FLAG_COMPLETE),
         categories: data.child(email::Categories).map(names),
     }
 }

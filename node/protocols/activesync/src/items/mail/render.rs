@@ -203,7 +203,8 @@ pub(crate) fn addresses(tag: Tag, list: &[Mailbox]) -> Option<Element> {
         length <= MAX_ADDRESS_LIST
     };
     let texts: Vec<_> = list.chunks(1).map(Mailbox::display_list).take_while(fits).collect();
-    (!texts.is_empty()).then(|| tag.text(texts.join(", ")))
+    let separator = if tag == email::ReplyTo { "; " } else { ", " };
+    (!texts.is_empty()).then(|| tag.text(texts.join(separator)))
 }
 
 pub(crate) fn names(list: &[Mailbox]) -> String {

@@ -1,5 +1,5 @@
 use posthouse_cluster::Timestamp;
-use posthouse_exchange::message::BodyFormat;
+use posthouse_exchange::message::{BodyFormat, Message};
 use posthouse_store::{BodyHash, Flags, FolderUse};
 
 use super::{draft::DraftEdit, render::Context, *};
@@ -174,4 +174,32 @@ fn a_text_message_is_never_stored_as_mail() {
     assert!(!draft::may_add(Version::V16_1, FolderUse::Drafts, &add("SMS")));
     assert!(!draft::may_add(Version::V16_1, FolderUse::Inbox, &add("Email")));
     assert!(!draft::may_add(Version::V14_1, FolderUse::Drafts, &add("Email")));
+}
+
+#[test]
+fn a_follow_up_flag_comes_back_with_its_status() {
+    let mut stored = Flags::default();
+    for status in [2, 1, 2, 0, 1, 0] {
+        stored = flags::apply(&command([email::Flag.of([email::Status.text(status)])]), stored);
+        let data = air_sync::ApplicationData.of(flags::render(&stored));
+        assert_eq!(data.child(email::Flag).unwrap().parse(email::Status).unwrap_or(0), status);
+    }
+}
+
+#[test]
+fn a_draft_needs_neither_the_content_nor_the_type_of_an_attachment() {
+    let file = [base::DisplayName.text("b.pdf"), base::Content.opaque("%PDF")];
+    let files = [base::Add.of([base::ClientId.text("empty")]), base::Add.of(file)];
+    let edit = DraftEdit::parse(&command([base::Attachments.of(files)]), "").unwrap();
+    let draft = edit.patch.apply(&Message::parse(b""));
+    let types: Vec<_> =
+        Message::parse(&draft).attachments().iter().map(|one| one.media_type()).collect();
+    assert_eq!(types, ["application/pdf"]);
+}
+
+#[test]
+fn reply_addresses_are_separated_by_semicolons() {
+    let message = "From: a@x.test\r\nReply-To: B <b@x.test>, C <c@x.test>\r\n\r\n";
+    let data = rendered(context(Version::V14_1, Options::default()), message);
+    assert_eq!(data.text_of(email::ReplyTo), Some("\"B\" <b@x.test>; \"C\" <c@x.test>"));
 }
