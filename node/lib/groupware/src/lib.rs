@@ -35,6 +35,7 @@ pub mod filter;
 pub mod free_busy;
 #[doc(hidden)]
 pub mod fuzz;
+pub mod global_object_id;
 pub mod ics_file;
 pub mod imip;
 pub mod itip;

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The cluster level from which every node copies the MIME parts of an invitation to its event.
-const FILE_PARTS_LEVEL: u32 = 42;
+pub(crate) const FILE_PARTS_LEVEL: u32 = 42;
 
 /// The recipients who are notified of a removal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,6 +99,9 @@ impl CalendarService {
             existing => existing,
         };
         let restored = match existing.as_ref().filter(|_| keeps_attachments) {
+            _ if agent == SchedulingAgent::Outlook && !view.is_address_book() => {
+                self.complete_from_outlook(view, existing.as_ref(), text.clone()).await?
+            }
             Some(stored) => self.with_stored_attachments(view, stored, text.clone()).await?,
             None => None,
         };
@@ -215,12 +218,11 @@ impl CalendarService {
         notify: NotifyScope,
     ) -> Result<Vec<OutgoingMessage>, CalendarError> {
         let facts = &object.row.facts;
-        let is_quiet = notify == NotifyScope::Nobody
-            || facts.flags & ObjectMetadata::MEETING > 0
-                && self.find_copy(view, &facts.ident).await?.is_some();
+        let is_quiet = facts.flags & ObjectMetadata::MEETING == 0
+            || self.find_copy(view, &facts.ident).await?.is_some();
         match is_quiet {
             true => Ok(Vec::new()),
-            false => self.removal_messages(view, object, notify == NotifyScope::All).await,
+            false => self.removal_messages(view, object, notify).await,
         }
     }
 
@@ -364,11 +366,8 @@ impl CalendarService {
         self: &Arc<Self>,
         view: &CollectionView,
         object: &Object,
-        send_reply: bool,
+        notify: NotifyScope,
     ) -> Result<Vec<OutgoingMessage>, CalendarError> {
-        if object.row.facts.flags & ObjectMetadata::MEETING == 0 {
-            return Ok(Vec::new());
-        }
         let (view, text) = (view.clone(), object.content.clone().unwrap_or_default());
         let uid = object.row.facts.ident.clone();
         let removed = self.state.removals.find(view.owner, &uid);
@@ -382,9 +381,13 @@ impl CalendarService {
             let now = service.now();
             let owner =
                 itip::CalendarOwner { addresses: &addresses, zones: &zones, now, previous_stamp };
-            let messages = itip::on_remove(&calendar, owner, send_reply)?;
+            let messages = match notify {
+                NotifyScope::Nobody => Vec::new(),
+                _ => itip::on_remove(&calendar, owner, notify == NotifyScope::All)?,
+            };
             check_lost_alias(lost_alias.as_deref(), &messages)?;
-            // Even a removal without messages takes away the record of the replies sent so far.
+            // Even a removal without messages takes away the record of the replies sent so far, and
+            // of the SEQUENCE that a cancellation from the client must exceed.
             let stamp = itip::next_stamp(Some(&calendar), owner);
             let removal = Removal { stamp, sequence: itip::cancel_sequence(&calendar) };
             service.state.removals.record(view.owner, uid, removal, now);

@@ -1,10 +1,22 @@
-//! Interprets `SCHEDULE-AGENT=CLIENT` as the Outlook add-in CalDav Synchronizer uses it.
+//! Scheduling with Outlook for Windows and its add-in CalDav Synchronizer.
 //!
-//! In RFC 6638 §7.1, the parameter takes a participant out of the server's scheduling until it is
-//! removed. The add-in sets it on every save, and means only that Outlook has sent the messages for
-//! this change.
+//! In RFC 6638 §7.1, `SCHEDULE-AGENT=CLIENT` takes a participant out of the server's scheduling
+//! until it is removed. The add-in sets it on every save, and means only that Outlook has sent the
+//! messages for this change.
+
+mod identity;
+mod mailed_update;
+mod rooms;
+mod unmapped;
 
 use std::collections::HashSet;
+
+use ical::tree::cst::IcalItem;
+
+pub use identity::{is_same_meeting, with_uid};
+pub use mailed_update::with_mailed_update;
+pub use rooms::{added_rooms, with_room_replies};
+pub use unmapped::with_unmapped;
 
 use super::{
     CalendarOwner,
@@ -13,13 +25,27 @@ use super::{
 };
 use crate::{
     calendar::Calendar,
-    calendar_user::email_address,
+    calendar_user::{email_address, find_attendee},
     content_line::{Property, set_parameter},
 };
 
 const SCHEDULE_AGENT: &str = "SCHEDULE-AGENT";
 /// The start of the PRODID that the add-in's iCalendar library writes.
 const PRODID_PREFIX: &str = "-//ddaysoftware.com//";
+/// The start of the PRODID in the messages that Outlook itself composes.
+const OUTLOOK_PRODID_PREFIX: &str = "-//Microsoft Corporation//Outlook";
+
+/// Returns whether Outlook has composed an iTIP message.
+pub fn is_from_outlook(message: &Calendar<'_>) -> bool {
+    message.root().text("PRODID").is_some_and(|id| id.starts_with(OUTLOOK_PRODID_PREFIX))
+}
+
+/// Returns whether the attendee with these addresses declines a whole meeting.
+pub fn is_declined(meeting: &Calendar<'_>, addresses: &[String]) -> bool {
+    let master = meeting.items().find(|item| item.property("RECURRENCE-ID").is_none());
+    let own = master.and_then(|master| find_attendee(master, addresses));
+    own.is_some_and(|line| line.has_parameter("PARTSTAT", "DECLINED"))
+}
 
 /// Returns whether the ORGANIZER has `SCHEDULE-AGENT=CLIENT`. The add-in sets it there in the
 /// copies of the organizer and of the attendees.
@@ -64,4 +90,22 @@ pub(super) fn repair(stored: &Calendar<'_>, owner: CalendarOwner<'_>) -> Option<
     let is_from_add_in = stored.root().text("PRODID")?.starts_with(PRODID_PREFIX);
     (is_from_add_in && is_client_scheduled(stored))
         .then(|| with_server_scheduling(None, stored, owner))
+}
+
+/// Copies the time zones of `source` that `target` refers to but lacks.
+fn copy_time_zones(target: &mut Calendar<'_>, source: &Calendar<'_>) {
+    let lines = target.items().flat_map(|item| item.properties());
+    let mut missing: HashSet<String> =
+        lines.filter_map(|line| Some(line.parameter("TZID")?.into_owned())).collect();
+    for name in target.components().filter_map(|part| part.text("TZID")) {
+        missing.remove(name.trim());
+    }
+    for zone in source.components().filter(|part| part.is("VTIMEZONE")) {
+        if zone.text("TZID").is_some_and(|name| missing.remove(name.trim())) {
+            let first =
+                target.tree.items.iter().position(|one| matches!(one, IcalItem::Component(_)));
+            let zone = IcalItem::Component(Box::new(zone.to_editable().into_static()));
+            target.tree.items.insert(first.unwrap_or(0), zone);
+        }
+    }
 }
