@@ -32,6 +32,7 @@ impl TestNode {
             let mta = Arc::new(self.new_mta());
             self.start_queue(self.new_queue(mta.clone(), failing_resolver().await));
             let calendar = self.calendar_service(send_policy(mta.clone()));
+            mta.set_calendar(&calendar);
             let items = self.item_service(calendar.clone(), mta.clone());
             Services { mta, calendar, items }
         })

@@ -28,6 +28,7 @@ mod recipient;
 mod restrictions;
 mod routing;
 pub(crate) mod scheduled;
+mod scheduling_mail;
 mod send_as;
 mod split_domain;
 mod subject_tags;
@@ -36,9 +37,13 @@ mod transform;
 mod user_notification;
 mod virus_scan;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, OnceLock, Weak},
+    time::Duration,
+};
 
 use posthouse_auth::{Authenticator, ServerTls};
+use posthouse_calendar::CalendarService;
 use posthouse_cluster::Environment;
 use posthouse_directory::Directory;
 use posthouse_filter::bayes_training::TrainingQueue;
@@ -83,6 +88,7 @@ pub struct Mta {
     callout_cache: split_domain::CalloutCache,
     etrn_throttle: etrn::EtrnThrottle,
     tracker: Option<MessageTracker>,
+    calendar: OnceLock<Weak<CalendarService>>,
 }
 
 impl Mta {
@@ -115,6 +121,7 @@ impl Mta {
             callout_cache: split_domain::CalloutCache::default(),
             etrn_throttle: etrn::EtrnThrottle::default(),
             tracker: None,
+            calendar: OnceLock::new(),
         }
     }
 

@@ -117,11 +117,12 @@ pub(super) fn plain_router(node: &NodeResources<'_>, https_port: u16) -> axum::R
     posthouse_http::autodiscover_router(settings).merge(challenges).merge(redirect)
 }
 
-fn calendar_service(node: &NodeResources<'_>, mta: Arc<Mta>) -> CalendarService {
+fn calendar_service(node: &NodeResources<'_>, mta: &Arc<Mta>) -> Arc<CalendarService> {
     let NodeState { directory, stores, env, .. } = node.open.parts.clone();
-    CalendarService {
+    let policy_mta = mta.clone();
+    let service = Arc::new(CalendarService {
         send_policy: Box::new(move |account, to| {
-            let mta = mta.clone();
+            let mta = policy_mta.clone();
             Box::pin(async move { mta.check_invitation_recipients(&account, &to).await })
         }),
         state: CalendarServiceState::default(),
@@ -130,7 +131,9 @@ fn calendar_service(node: &NodeResources<'_>, mta: Arc<Mta>) -> CalendarService 
         env,
         host: node.config.host.clone(),
         zones: zones(),
-    }
+    });
+    mta.set_calendar(&service);
+    service
 }
 
 /// Builds the context of the admin API. This also writes the local token for the CLI to the data
@@ -151,7 +154,7 @@ pub(super) fn api_context(
         directory,
         auth,
         stores,
-        calendar: Arc::new(calendar_service(node, components.mta.clone())),
+        calendar: calendar_service(node, &components.mta),
         usage_cache: Default::default(),
         tls: tls.clone(),
         host: node.config.host.clone(),

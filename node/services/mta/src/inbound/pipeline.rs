@@ -2,7 +2,7 @@
 
 use posthouse_smtp_proto::{Rejection, Reply};
 
-use super::{Mta, mail::InboundMail};
+use super::{Mta, mail::InboundMail, scheduling_mail};
 use crate::{
     message::log_id,
     transaction::{AuthenticatedUser, Peer, Transaction},
@@ -22,9 +22,14 @@ impl Mta {
         &self,
         peer: &Peer,
         user: Option<&AuthenticatedUser>,
-        transaction: Transaction,
+        mut transaction: Transaction,
     ) -> Result<Accepted, Rejection> {
-        self.process(InboundMail::new(peer, user, transaction, None)).await
+        let scheduling = self.prepare_scheduling_mail(user, &mut transaction.message).await;
+        let accepted = self.process(InboundMail::new(peer, user, transaction, None)).await?;
+        if let Some(scheduling) = scheduling {
+            scheduling_mail::record(scheduling).await;
+        }
+        Ok(accepted)
     }
 
     /// The steps of the pipeline. The first one that fails determines the reply.
