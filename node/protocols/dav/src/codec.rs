@@ -29,7 +29,7 @@ pub use multistatus::{
     refused_properties, schedule_response,
 };
 pub use name::XmlName;
-pub use path::{DavPath, Home, HomeKind, INBOX, OUTBOX, PathError};
+pub use path::{DavPath, Home, HomeKind, INBOX, OUTBOX, PathError, ProxyAccess};
 pub use posthouse_net::xml::{Element, MAX_BODY_SIZE, Node};
 pub use propfind::Propfind;
 pub use proppatch::{CollectionType, Mkcol, PropertyChange, Proppatch};

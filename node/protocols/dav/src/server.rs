@@ -15,6 +15,7 @@ mod principals;
 mod properties;
 mod propfind;
 mod proppatch;
+mod proxies;
 mod published;
 mod report;
 mod resource;
@@ -49,7 +50,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 /// The value of the `DAV` header (RFC 4791 §5.1, RFC 6352 §6.1, RFC 6638 §2). DAVx5 relies on it
 /// during principal discovery.
 const COMPLIANCE_CLASSES: &str = "1, 3, access-control, calendar-access, calendar-auto-schedule, \
-                       addressbook, extended-mkcol, calendarserver-sharing";
+                       addressbook, extended-mkcol, calendarserver-sharing, calendar-proxy";
 const ALLOWED_METHODS: &str = "OPTIONS, GET, HEAD, PUT, DELETE, POST, COPY, MOVE, PROPFIND, PROPPATCH, \
                        MKCOL, MKCALENDAR, REPORT";
 
@@ -148,8 +149,14 @@ fn scheduling_agent(headers: &HeaderMap) -> SchedulingAgent {
     }
 }
 
-/// Recognises the clients that neither show the attachments of an event nor send them all back.
+/// Recognises the client that neither shows the attachments of an event nor sends them all back.
 fn discards_attachments(headers: &HeaderMap) -> bool {
+    headers.get(header::USER_AGENT).is_some_and(|name| name.as_bytes().starts_with(b"DAVx5"))
+}
+
+/// Recognises the clients that list the calendars in all homes together. They would show a proxy's
+/// calendars twice, because the viewer's own home has them too.
+fn merges_homes(headers: &HeaderMap) -> bool {
     let name = headers.get(header::USER_AGENT).map(HeaderValue::as_bytes).unwrap_or_default();
     name.starts_with(b"CalDavSynchronizer") || name.starts_with(b"DAVx5")
 }
@@ -189,13 +196,11 @@ impl DavContext {
             _ => MAX_BODY_SIZE,
         };
         let path = parse_path(&parts.uri)?;
-        // Other users' homes are reported as missing. Shared folders appear in the viewer's own
-        // home.
-        if path.owner().is_some_and(|owner| owner != identity.account.id.0) {
-            return Err(DavError::Status(404));
-        }
+        let viewer =
+            Viewer { uses_proxies: !merges_homes(&parts.headers), ..Viewer::new(identity) };
+        self.check_home(&viewer, &path).await?;
         let dav_request = DavRequest {
-            viewer: Viewer::new(identity),
+            viewer,
             path,
             original_uri: parts.extensions.get::<Uri>().cloned(),
             headers,

@@ -6,8 +6,9 @@ use std::fmt;
 use posthouse_net::percent;
 use uuid::Uuid;
 
-/// The maximum length of a path segment, in bytes of UTF-8.
-const MAX_SEGMENT_LEN: usize = 255;
+/// The maximum length of a path segment, in bytes of UTF-8. The store takes names of 255 bytes, and
+/// Outlook's add-in asks for an extension in addition.
+const MAX_SEGMENT_LEN: usize = 259;
 /// The slug of the scheduling inbox in a calendar home. No calendar can use it.
 pub const INBOX: &str = "inbox";
 /// The slug of the scheduling outbox, which receives free/busy requests. No calendar can use it.
@@ -22,6 +23,8 @@ pub enum DavPath {
     Principals,
     /// `/dav/principals/<account>/`
     Principal(Uuid),
+    /// `/dav/principals/<account>/calendar-proxy-read/`, and `calendar-proxy-write`
+    ProxyGroup(Uuid, ProxyAccess),
     /// `/dav/cal/<account>/`, `/dav/card/<account>/`
     Home(Home),
     /// `/dav/cal/<account>/inbox/`
@@ -52,12 +55,31 @@ pub enum HomeKind {
     AddressBooks,
 }
 
+/// The access that the members of a proxy group have to its owner's calendars.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum ProxyAccess {
+    Read,
+    Write,
+}
+
+impl ProxyAccess {
+    pub const ALL: [Self; 2] = [Self::Read, Self::Write];
+
+    /// Returns the last segment of the group's path.
+    pub fn slug(self) -> &'static str {
+        match self {
+            Self::Read => "calendar-proxy-read",
+            Self::Write => "calendar-proxy-write",
+        }
+    }
+}
+
 /// The reason why a path identifies no resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PathError {
     /// The path is outside the URL layout (404).
     NotFound,
-    /// A segment is not a valid name, such as `..`, or has control characters or more than 255
+    /// A segment is not a valid name, such as `..`, or has control characters or more than 259
     /// bytes (400).
     InvalidName,
 }
@@ -66,7 +88,7 @@ impl DavPath {
     /// Returns the owner of the home that contains the resource.
     pub fn owner(&self) -> Option<Uuid> {
         match self {
-            Self::Root | Self::Principals | Self::Principal(_) => None,
+            Self::Root | Self::Principals | Self::Principal(_) | Self::ProxyGroup(..) => None,
             Self::Inbox(owner) | Self::InboxItem(owner, _) | Self::Outbox(owner) => Some(*owner),
             Self::Home(home) | Self::Collection(home, _) | Self::Object(home, ..) => {
                 Some(home.owner)
@@ -102,6 +124,10 @@ impl DavPath {
         let kind = match (area.as_str(), owner, &slug) {
             ("principals", None, _) => return Ok(Self::Principals),
             ("principals", Some(owner), None) => return Ok(Self::Principal(owner)),
+            ("principals", Some(owner), Some(slug)) if name.is_none() => {
+                let access = ProxyAccess::ALL.into_iter().find(|one| one.slug() == slug.as_str());
+                return access.map(|one| Self::ProxyGroup(owner, one)).ok_or(PathError::NotFound);
+            }
             ("cal", ..) => HomeKind::Calendars,
             ("card", ..) => HomeKind::AddressBooks,
             _ => return Err(PathError::NotFound),
@@ -137,6 +163,9 @@ impl fmt::Display for DavPath {
             Self::Root => f.write_str("/dav/"),
             Self::Principals => f.write_str("/dav/principals/"),
             Self::Principal(owner) => write!(f, "/dav/principals/{owner}/"),
+            Self::ProxyGroup(owner, access) => {
+                write!(f, "{}{}/", Self::Principal(*owner), access.slug())
+            }
             Self::Home(home) => home.fmt(f),
             Self::Inbox(owner) => write!(f, "{}{INBOX}/", home(owner)),
             Self::InboxItem(owner, name) => {
@@ -229,7 +258,7 @@ mod tests {
             (format!("{home}/work/%2e%2E"), Err(PathError::InvalidName)),
             (format!("{home}/work/a%00"), Err(PathError::InvalidName)),
             (format!("{home}/work/%FC"), Err(PathError::InvalidName)),
-            (format!("{home}/work/{}", "%C3%BC".repeat(128)), Err(PathError::InvalidName)),
+            (format!("{home}/work/{}", "%C3%BC".repeat(130)), Err(PathError::InvalidName)),
             (format!("{home}/work/{}", "%C3%BC".repeat(127)), object(&"ü".repeat(127))),
             (format!("{home}//x"), Err(PathError::NotFound)),
             (format!("{home}/outbox/x"), Err(PathError::NotFound)),

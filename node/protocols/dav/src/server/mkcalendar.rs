@@ -35,7 +35,7 @@ impl DavContext {
         if is_address_list(*home, slug) {
             return Err(DavError::Status(405));
         }
-        if shared_folder_id(slug).is_some() {
+        if shared_folder_id(slug).is_some() || home.owner != request.viewer.id() {
             return Err(DavError::Status(403));
         }
         let mkcol = Mkcol::parse(&request.body, is_calendar)?;

@@ -43,22 +43,31 @@ impl DavContext {
     /// are missing from a listing, so this fails if the folders of any account are unknown.
     pub(super) async fn mounts(&self, viewer: &Viewer) -> Result<Vec<CollectionView>, DavError> {
         let views_of = |opened: MailboxAccess| async move {
-            let Some(owner) = self.directory.account(opened.owner) else { return Ok(Vec::new()) };
-            let folders = match self.load_shared_folders(&owner, viewer).await {
-                Ok(folders) => folders,
-                Err(error @ DavError::Transient(_)) => {
-                    self.last_known_folders(&owner, viewer).await.ok_or(error)?
-                }
-                Err(_) => self.last_known_folders(&owner, viewer).await.unwrap_or_default(),
-            };
-            let is_subscribed = |folder: &&ObjectFolder| opened.is_subscribed(folder.id.0);
-            let mounted =
-                |folder| self.mount_view(&viewer.account, (&owner, &opened), folder, &folders);
-            Ok(folders.iter().filter(is_subscribed).filter_map(mounted).collect::<Vec<_>>())
+            let mut views = self.shared_views(viewer, &opened).await?;
+            views.retain(|view| opened.is_subscribed(view.folder.id.0));
+            Ok::<_, DavError>(views)
         };
         let mut opened = self.directory.shared_with(viewer.account.id);
         opened.retain(|one| one.is_subscribed(Share::ALL));
         stream::iter(opened).map(views_of).buffered(MAX_CONCURRENT_MAILBOXES).try_concat().await
+    }
+
+    /// Returns the folders of one account to which the viewer has access.
+    pub(super) async fn shared_views(
+        &self,
+        viewer: &Viewer,
+        opened: &MailboxAccess,
+    ) -> Result<Vec<CollectionView>, DavError> {
+        let Some(owner) = self.directory.account(opened.owner) else { return Ok(Vec::new()) };
+        let folders = match self.load_shared_folders(&owner, viewer).await {
+            Ok(folders) => folders,
+            Err(error @ DavError::Transient(_)) => {
+                self.last_known_folders(&owner, viewer).await.ok_or(error)?
+            }
+            Err(_) => self.last_known_folders(&owner, viewer).await.unwrap_or_default(),
+        };
+        let mounted = |folder| self.mount_view(&viewer.account, (&owner, opened), folder, &folders);
+        Ok(folders.iter().filter_map(mounted).collect())
     }
 
     /// Prefers the viewer's last listing to the node's cache, which lacks the names and colours that

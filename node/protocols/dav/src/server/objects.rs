@@ -176,6 +176,19 @@ impl DavContext {
         let converted =
             self.compute(is_cheap, move |_| convert_body(&body, label.as_deref(), kind)).await?;
         let view = self.find_destination(&request.viewer, *home, slug).await?;
+        if request.scheduling_agent == SchedulingAgent::Outlook
+            && request.headers.preconditions.is_create_only()
+            && !view.is_address_book()
+        {
+            let text = converted.as_ref().unwrap_or(&request.body).clone();
+            let created =
+                self.create_from_outlook(&request.viewer.account, &view, name, text).await;
+            let created = created.map_err(|error| view.to_dav_error(error))?;
+            let location = (created.name != *name)
+                .then(|| [(header::LOCATION, view.object_href(&created.name))]);
+            let response = put_response(&view, created.result, converted.is_some());
+            return Ok((location, response).into_response());
+        }
         // With `If-None-Match: *`, the read is skipped and the store checks that the object is new.
         let existing = match request.headers.preconditions.is_create_only() {
             true => None,
@@ -221,7 +234,9 @@ impl DavContext {
         request: DavRequest,
     ) -> Result<Response, DavError> {
         match &request.path {
-            DavPath::Collection(home, slug) if !is_address_list(*home, slug) => {
+            DavPath::Collection(home, slug)
+                if !is_address_list(*home, slug) && home.owner == request.viewer.id() =>
+            {
                 let view = self.find_collection(&request.viewer, *home, slug).await?;
                 let tag = view.sync_token();
                 request

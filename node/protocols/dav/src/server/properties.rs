@@ -11,6 +11,7 @@ use super::{
     address_list::{self, DirectoryCard},
     etag::{etag, schedule_tag},
     principals::Principal,
+    proxies::{ProxyGroup, is_proxy_property, proxy_property},
     view::{CollectionView, DavCollection},
     viewer::Viewer,
 };
@@ -25,6 +26,7 @@ pub(super) enum DavResource<'a> {
     Root,
     Principals,
     Principal(&'a Principal),
+    ProxyGroup(&'a ProxyGroup),
     Home(Home),
     /// The scheduling inbox, with the calendar that receives invitations.
     Inbox(Option<&'a CollectionView>),
@@ -124,15 +126,16 @@ impl DavContext {
             dav::PRINCIPAL_COLLECTION_SET => Some(hrefs(&[DavPath::Principals])),
             dav::SUPPORTED_PRIVILEGE_SET => Some(PropertyValue::AllPrivileges),
             dav::CURRENT_USER_PRIVILEGE_SET => {
-                Some(PropertyValue::Privileges(privileges(resource)))
+                Some(PropertyValue::Privileges(privileges(viewer, resource)))
             }
             dav::OWNER => Some(PropertyValue::Hrefs(vec![owner_href(viewer, resource)])),
             dav::QUOTA_USED_BYTES | dav::QUOTA_AVAILABLE_BYTES => {
                 // The quota usage of other users' mailboxes is not disclosed.
-                let is_own = matches!(
-                    resource,
-                    DavResource::Home(_) | DavResource::Folder(CollectionView { access: None, .. })
-                );
+                let is_own = match resource {
+                    DavResource::Home(home) => home.owner == viewer.id(),
+                    DavResource::Folder(view) => view.access.is_none(),
+                    _ => false,
+                };
                 let (used, limit) = viewer.quota.filter(|_| is_own)?;
                 let bytes =
                     if name == dav::QUOTA_USED_BYTES { used } else { limit?.saturating_sub(used) };
@@ -162,13 +165,16 @@ impl DavContext {
                 ])),
                 _ => None,
             },
-            DavResource::Principal(principal) => principal_property(viewer, principal, name),
+            DavResource::Principal(principal) => self.principal_property(viewer, principal, name),
+            DavResource::ProxyGroup(group) => group.property(name),
             DavResource::Home(home) => match name {
                 dav::RESOURCE_TYPE => Some(PropertyValue::Names(vec![dav::COLLECTION])),
                 dav::SUPPORTED_REPORT_SET => {
                     Some(PropertyValue::Reports(vec![dav::EXPAND_PROPERTY]))
                 }
-                dav::DISPLAY_NAME => Some(viewer.account.name.clone().into()),
+                dav::DISPLAY_NAME => {
+                    Some(self.directory.account(AccountId(home.owner))?.name.clone().into())
+                }
                 cal::SUPPORTED_CALENDAR_COMPONENT_SETS if home.kind == HomeKind::Calendars => None,
                 _ => None,
             },
@@ -202,6 +208,28 @@ impl DavContext {
                 dav::GET_CONTENT_LENGTH => Some(one.text.len().to_string().into()),
                 dav::GET_LAST_MODIFIED => Some(http_date(one.modified).into()),
                 _ => None,
+            },
+        }
+    }
+
+    /// Adds the properties that concern proxies to those of [`principal_property`].
+    fn principal_property<'a>(
+        &self,
+        viewer: &Viewer,
+        principal: &Principal,
+        name: (&str, &str),
+    ) -> Option<PropertyValue<'a>> {
+        let is_viewer = principal.id == viewer.id();
+        let has_box =
+            || is_viewer || self.directory.acts_for(viewer.account.id, AccountId(principal.id));
+        match name {
+            cal::SCHEDULE_INBOX_URL if has_box() => Some(hrefs(&[DavPath::Inbox(principal.id)])),
+            cal::SCHEDULE_OUTBOX_URL if has_box() => Some(hrefs(&[DavPath::Outbox(principal.id)])),
+            _ => match &viewer.proxy_for {
+                Some(all) if is_viewer && is_proxy_property(name) => {
+                    Some(proxy_property(all, name))
+                }
+                _ => principal_property(viewer, principal, name),
             },
         }
     }
@@ -254,7 +282,7 @@ impl DavContext {
             cs::INVITE => PropertyValue::Sharees(self.sharees(view)),
             dav::ACL => PropertyValue::Acl(vec![Ace {
                 principal: viewer.principal(),
-                privileges: privileges(&DavResource::Folder(view)),
+                privileges: privileges(viewer, &DavResource::Folder(view)),
                 protected: true,
             }]),
             other => {
@@ -269,7 +297,7 @@ impl DavContext {
         let mut kinds = vec![dav::COLLECTION];
         kinds.push(if is_calendar { cal::CALENDAR } else { card::ADDRESSBOOK });
         match view.access {
-            Some(_) => kinds.push(cs::SHARED),
+            Some(_) => kinds.extend(view.is_mounted().then_some(cs::SHARED)),
             None if self.directory.folder_shares(view.owner, view.folder.id.0).is_empty() => {}
             None => kinds.push(cs::SHARED_OWNER),
         }
@@ -280,7 +308,7 @@ impl DavContext {
         let own = view.folder.property(Property::NAME).unwrap_or(&view.slug);
         match view.access {
             // The owner's name is appended, unless the viewer has renamed the folder.
-            Some(_) if !has_per_user_value(view, Property::NAME) => {
+            Some(_) if view.is_mounted() && !has_per_user_value(view, Property::NAME) => {
                 match self.directory.account(view.owner).filter(|one| !one.is_public()) {
                     Some(owner) => format!("{own} ({})", owner.display_name_or_login()).into(),
                     None => own.into(),
@@ -351,11 +379,13 @@ fn owner_href(viewer: &Viewer, resource: &DavResource<'_>) -> String {
             DavPath::Principal(view.owner.0).to_string()
         }
         DavResource::Principal(principal) => DavPath::Principal(principal.id).to_string(),
+        DavResource::ProxyGroup(ProxyGroup { owner, .. })
+        | DavResource::Home(Home { owner, .. }) => DavPath::Principal(*owner).to_string(),
         _ => viewer.principal(),
     }
 }
 
-fn privileges(resource: &DavResource<'_>) -> Vec<StaticName> {
+fn privileges(viewer: &Viewer, resource: &DavResource<'_>) -> Vec<StaticName> {
     let mut all = vec![dav::READ, dav::READ_CURRENT_USER_PRIVILEGE_SET];
     let access = match resource {
         DavResource::Folder(view) | DavResource::Object(view, _) => {
@@ -371,7 +401,8 @@ fn privileges(resource: &DavResource<'_>) -> Vec<StaticName> {
                 _ => access,
             }
         }
-        DavResource::Home(_) => ShareAccess::Write,
+        DavResource::Home(home) if home.owner == viewer.id() => ShareAccess::Write,
+        DavResource::ProxyGroup(group) if group.owner == viewer.id() => ShareAccess::Own,
         DavResource::Inbox(_) => {
             all.extend([
                 cal::SCHEDULE_DELIVER,
@@ -469,16 +500,14 @@ fn principal_property<'a>(
         cs::EMAIL_ADDRESS_SET => {
             PropertyValue::Texts(cs::EMAIL_ADDRESS, principal.addresses.clone())
         }
-        // The calendar home is reported for every principal, although other users' homes are
-        // inaccessible, because clients skip search results that have no home.
+        // The calendar home is reported for every principal, although only proxies can open
+        // that of another user, because clients skip search results that have no home.
         cal::CALENDAR_HOME_SET => {
             hrefs(&[DavPath::Home(Home { kind: HomeKind::Calendars, owner: principal.id })])
         }
         card::ADDRESSBOOK_HOME_SET if is_viewer => {
             hrefs(&[DavPath::Home(viewer.home(HomeKind::AddressBooks))])
         }
-        cal::SCHEDULE_INBOX_URL if is_viewer => hrefs(&[DavPath::Inbox(principal.id)]),
-        cal::SCHEDULE_OUTBOX_URL if is_viewer => hrefs(&[DavPath::Outbox(principal.id)]),
         dav::SUPPORTED_REPORT_SET => PropertyValue::Reports(vec![
             dav::EXPAND_PROPERTY,
             dav::PRINCIPAL_PROPERTY_SEARCH,

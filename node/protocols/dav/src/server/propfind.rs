@@ -11,14 +11,15 @@ use super::{
     error::DavError,
     multistatus,
     properties::DavResource,
+    proxies::is_proxy_property,
     resource::{LoadedResource, default_calendar},
     response_builder::{ResponseBuilder, check_response_size},
     view::CollectionView,
     viewer::Viewer,
 };
 use crate::codec::{
-    DavPath, Depth, FailedCondition, Home, HomeKind, Multistatus, Propfind, RequestedProperties,
-    name::dav,
+    DavPath, Depth, FailedCondition, Home, HomeKind, Multistatus, Propfind, ProxyAccess,
+    RequestedProperties, name::dav,
 };
 
 impl DavContext {
@@ -44,6 +45,13 @@ impl DavContext {
         let DavRequest { mut viewer, path, original_uri, headers, body, .. } = request;
         let requested = self.parse_body(&body, Propfind::parse).await?;
         self.load_quota(&mut viewer, &requested).await?;
+        let is_own_principal = path == DavPath::Principal(viewer.id());
+        if let Propfind::Properties(names) | Propfind::All(names) = &requested
+            && is_own_principal
+            && names.iter().any(|name| is_proxy_property(name.parts()))
+        {
+            self.load_proxy_for(&mut viewer).await?;
+        }
         // Only a home has more than one level below it, and listing all of it costs too much.
         if headers.depth == Some(Depth::Infinity) && matches!(path, DavPath::Home(_)) {
             return Err(FailedCondition::Named(dav::PROPFIND_FINITE_DEPTH).into());
@@ -59,6 +67,14 @@ impl DavContext {
         let resource = self.load_resource(&viewer, &path).await?;
         add(&path, &resource.as_resource());
         match resource {
+            LoadedResource::Principal(_)
+                if is_own_principal && headers.depth == Some(Depth::One) =>
+            {
+                for access in ProxyAccess::ALL {
+                    let group = self.proxy_group(&viewer, viewer.id(), access).await?;
+                    add(&group.path(), &DavResource::ProxyGroup(&group));
+                }
+            }
             LoadedResource::Home(home) if with_members => {
                 self.list_home(&viewer, home, &mut add).await?;
             }
@@ -119,7 +135,7 @@ impl DavContext {
         home: Home,
         add: &mut impl FnMut(&DavPath, &DavResource<'_>),
     ) -> Result<(), DavError> {
-        let views = self.list_collections(viewer, home.kind).await?;
+        let views = self.list_collections(viewer, home).await?;
         for view in &views {
             add(&DavPath::Collection(home, view.slug.clone()), &DavResource::Folder(view));
         }

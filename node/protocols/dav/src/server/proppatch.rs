@@ -84,6 +84,9 @@ impl DavContext {
 
     /// Handles PROPPATCH. The changes are applied atomically.
     pub(super) async fn proppatch(&self, request: DavRequest) -> Result<Response, DavError> {
+        if let DavPath::ProxyGroup(owner, access) = request.path {
+            return self.set_proxies(&request, owner, access).await;
+        }
         let Proppatch(changes) = Proppatch::parse(&request.body)?;
         let view = match &request.path {
             DavPath::Collection(home, slug) if is_address_list(*home, slug) => None,

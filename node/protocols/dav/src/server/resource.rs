@@ -10,7 +10,8 @@ use super::{
     error::DavError,
     principals::Principal,
     properties::DavResource,
-    view::CollectionView,
+    proxies::ProxyGroup,
+    view::{CollectionView, DavCollection},
     viewer::Viewer,
 };
 use crate::codec::{DavPath, Home};
@@ -20,8 +21,9 @@ pub(super) enum LoadedResource {
     Root,
     Principals,
     Principal(Principal),
+    ProxyGroup(ProxyGroup),
     Home(Home),
-    /// The scheduling inbox, with the viewer's own collections.
+    /// The scheduling inbox, with the collections of its owner.
     Inbox(Vec<CollectionView>),
     Outbox,
     Folder(Box<CollectionView>),
@@ -36,6 +38,7 @@ impl LoadedResource {
             Self::Root => DavResource::Root,
             Self::Principals => DavResource::Principals,
             Self::Principal(principal) => DavResource::Principal(principal),
+            Self::ProxyGroup(group) => DavResource::ProxyGroup(group),
             Self::Home(home) => DavResource::Home(*home),
             Self::Inbox(views) => DavResource::Inbox(default_calendar(views)),
             Self::Outbox => DavResource::Outbox,
@@ -47,10 +50,10 @@ impl LoadedResource {
     }
 }
 
-/// Returns the viewer's calendar that receives invitations.
+/// Returns the calendar that receives the invitations of a home's owner.
 pub(super) fn default_calendar(views: &[CollectionView]) -> Option<&CollectionView> {
     let is_own_calendar =
-        |view: &CollectionView| view.access.is_none() && view.folder.purpose == FolderUse::Calendar;
+        |view: &CollectionView| !view.is_mounted() && view.folder.purpose == FolderUse::Calendar;
     views.iter().find(|view| view.is_default && is_own_calendar(view))
 }
 
@@ -62,8 +65,8 @@ impl DavContext {
         path: &DavPath,
     ) -> Result<LoadedResource, DavError> {
         let missing = || DavError::Status(404);
+        self.check_home(viewer, path).await?;
         Ok(match path {
-            _ if path.owner().is_some_and(|owner| owner != viewer.id()) => return Err(missing()),
             DavPath::Root => LoadedResource::Root,
             DavPath::Principals => LoadedResource::Principals,
             DavPath::Principal(id) => {
@@ -71,7 +74,13 @@ impl DavContext {
                 let principal = listed.or_else(|| self.find_folder_owner(viewer, *id));
                 LoadedResource::Principal(self.with_aliases(viewer, principal.ok_or_else(missing)?))
             }
+            DavPath::ProxyGroup(owner, access) => {
+                LoadedResource::ProxyGroup(self.proxy_group(viewer, *owner, *access).await?)
+            }
             DavPath::Home(home) => LoadedResource::Home(*home),
+            DavPath::Inbox(owner) if *owner != viewer.id() => {
+                LoadedResource::Inbox(self.proxied_collections(viewer, *owner).await?)
+            }
             DavPath::Inbox(_) => LoadedResource::Inbox(self.own_collections(viewer).await?),
             DavPath::InboxItem(..) => return Err(missing()),
             DavPath::Outbox(_) => LoadedResource::Outbox,

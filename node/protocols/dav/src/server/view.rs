@@ -14,6 +14,9 @@ use crate::codec::{
 /// DAV-specific operations on a [`CollectionView`].
 pub(super) trait DavCollection {
     fn home_kind(&self) -> HomeKind;
+    /// Returns whether the folder appears in the viewer's home although it belongs to another
+    /// account. Otherwise it is in its owner's home, which the owner's proxies can also see.
+    fn is_mounted(&self) -> bool;
     fn href(&self) -> String;
     /// Returns the href of the object that has this name in the store.
     fn object_href(&self, name: &str) -> String;
@@ -67,6 +70,10 @@ impl DavCollection for CollectionView {
         home_kind(self.folder.purpose)
     }
 
+    fn is_mounted(&self) -> bool {
+        self.access.is_some() && self.slug != self.folder.slug
+    }
+
     fn href(&self) -> String {
         DavPath::Collection(home(self), self.slug.clone()).to_string()
     }
@@ -85,7 +92,8 @@ impl DavCollection for CollectionView {
 }
 
 fn home(view: &CollectionView) -> Home {
-    Home { kind: view.home_kind(), owner: view.viewer }
+    let owner = if view.is_mounted() { view.viewer } else { view.owner.0 };
+    Home { kind: view.home_kind(), owner }
 }
 
 pub(super) fn home_kind(purpose: FolderUse) -> HomeKind {
@@ -108,13 +116,16 @@ impl DavContext {
         Ok(self.own_views(viewer.account.id).await?)
     }
 
-    /// Returns all collections of one kind that the viewer sees. The viewer's own come first,
-    /// because macOS uses the first address book.
+    /// Returns the collections that the viewer sees in a home. The viewer's own come first, because
+    /// macOS uses the first address book.
     pub(super) async fn list_collections(
         &self,
         viewer: &Viewer,
-        kind: HomeKind,
+        Home { kind, owner }: Home,
     ) -> Result<Vec<CollectionView>, DavError> {
+        if owner != viewer.id() {
+            return self.proxied_collections(viewer, owner).await;
+        }
         let mut views = self.own_collections(viewer).await?;
         views.retain(|view| view.home_kind() == kind);
         views.sort_by_key(|view| {
@@ -148,7 +159,9 @@ impl DavContext {
         slug: &str,
     ) -> Result<CollectionView, DavError> {
         if home.owner != viewer.id() {
-            return Err(DavError::Status(404));
+            let mut views = self.proxied_collections(viewer, home.owner).await?.into_iter();
+            let view = views.find(|view| view.home_kind() == home.kind && view.slug == slug);
+            return view.ok_or(DavError::Status(404));
         }
         if let Some(folder_id) = shared_folder_id(slug) {
             let view = self.mount(viewer, folder_id).await?;

@@ -7,7 +7,7 @@ use posthouse_directory::Account;
 use posthouse_store::MailboxId;
 use uuid::Uuid;
 
-use crate::codec::{DavPath, Home, HomeKind};
+use crate::codec::{DavPath, Home, HomeKind, ProxyAccess};
 
 /// The user who makes the request.
 #[derive(Clone)]
@@ -15,11 +15,15 @@ pub(super) struct Viewer {
     pub(super) account: Arc<Account>,
     /// The mailbox's used bytes and limit. They are loaded only if a quota property is requested.
     pub(super) quota: Option<(u64, Option<u64>)>,
+    /// Whether the client is told of the accounts whose proxy the viewer is.
+    pub(super) uses_proxies: bool,
+    /// Those accounts. They are loaded only if a property lists them.
+    pub(super) proxy_for: Option<Vec<(Uuid, ProxyAccess)>>,
 }
 
 impl Viewer {
     pub(super) fn new(identity: &Identity) -> Self {
-        Self { account: identity.account.clone(), quota: None }
+        Self { account: identity.account.clone(), quota: None, uses_proxies: true, proxy_for: None }
     }
 
     pub(super) fn id(&self) -> Uuid {

@@ -8,6 +8,7 @@ mod exported_files;
 mod outlook;
 mod preconditions;
 mod properties;
+mod proxies;
 mod reports;
 mod scheduling;
 mod sharing;

@@ -6,15 +6,19 @@ use axum::response::Response;
 
 use crate::{
     codec::{DavPath, ExpandedProperty, Multistatus, PropertyResult, PropertyValue},
-    server::{DavContext, error::DavError, multistatus, resource::LoadedResource, viewer::Viewer},
+    server::{
+        DavContext, error::DavError, multistatus, proxies::is_proxy_property,
+        resource::LoadedResource, viewer::Viewer,
+    },
 };
 
 /// The resources that a report refers to, by href. Missing resources have no entry.
 type Resources = HashMap<String, LoadedResource>;
 
+/// The maximum number of references that one report follows. Nested lists multiply.
+const MAX_REFERENCES: usize = 5_000;
+
 impl DavContext {
-    /// Handles `expand-property`. No property refers to more than one existing resource, so the
-    /// limit on the properties of the request also limits the number of resources.
     pub(super) async fn expand_property(
         self: &Arc<Self>,
         viewer: &Viewer,
@@ -22,6 +26,11 @@ impl DavContext {
         requested: &[ExpandedProperty],
         is_minimal: bool,
     ) -> Result<Response, DavError> {
+        let mut viewer = viewer.clone();
+        if requested.iter().any(|one| is_proxy_property(one.name.parts())) {
+            self.load_proxy_for(&mut viewer).await?;
+        }
+        let viewer = &viewer;
         let href = path.to_string();
         let resources = self.load_referenced(viewer, &href, requested).await?;
         let results =
@@ -39,7 +48,12 @@ impl DavContext {
         requested: &[ExpandedProperty],
     ) -> Result<Resources, DavError> {
         let (mut resources, mut pending) = (Resources::new(), vec![(href.to_owned(), requested)]);
+        let mut references = 0;
         while let Some((href, requested)) = pending.pop() {
+            references += 1;
+            if references > MAX_REFERENCES {
+                return Err(DavError::ResponseTooLarge);
+            }
             let Ok(path) = DavPath::parse(&href) else { continue };
             let loaded = match resources.remove(&href) {
                 Some(loaded) => loaded,
