@@ -6,8 +6,10 @@ mod content;
 mod dav;
 mod ews;
 mod imap;
+mod imip;
 mod jmap;
 mod lines;
+mod outlook;
 
 use std::{cell::RefCell, collections::BTreeMap, fmt::Display, rc::Rc};
 
@@ -60,6 +62,9 @@ pub(crate) fn connect(protocol: Protocol, wire: Wire) -> Result<Box<dyn Client>>
         Protocol::ActiveSync => Box::new(activesync::Phone::connect(wire)?),
         Protocol::Ews => Box::new(ews::Ews::connect(wire)?),
         Protocol::Api => Box::new(api::Api::connect(wire)?),
+        Protocol::Outlook => Box::new(outlook::Outlook::connect(wire, false)?),
+        Protocol::OutlookMailFirst => Box::new(outlook::Outlook::connect(wire, true)?),
+        Protocol::ActiveSync14 => Box::new(activesync::Phone14::connect(wire)?),
     })
 }
 

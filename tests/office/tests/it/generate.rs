@@ -52,13 +52,20 @@ impl Scope {
         Self { actors: ACTORS.into(), addresses: ADDRESSES.into(), actions: combinations() }
     }
 
+    /// Excludes the clients that mail their own scheduling messages.
+    pub(crate) fn server_scheduling() -> Self {
+        let mut scope = Self::all();
+        scope.actions.retain(|(_, protocol)| !Protocol::OWN_MAIL.contains(protocol));
+        scope
+    }
+
     /// Excludes the administrator, all changes of accounts and rights, and the list, whose moderation
     /// needs the directory's quorum.
     pub(crate) fn own_work() -> Self {
         use Verb::*;
         let mail = [Send, Reply, File, Delete, Draft, Revise, Filter, Forward];
         let calendar = [Invite, Edit, Answer, Rsvp, Cancel, AddCalendar, RemoveCalendar];
-        let mut scope = Self::all();
+        let mut scope = Self::server_scheduling();
         scope.actors.retain(|actor| *actor != Admin);
         scope.addresses.retain(|address| *address != List);
         scope.actions.retain(|(verb, _)| mail.contains(verb) || calendar.contains(verb));
@@ -70,7 +77,8 @@ pub(crate) fn script(seed: u64, length: usize, scope: Scope) -> Vec<Step> {
     let Scope { actors, addresses, actions } = scope;
     let random = ChaCha8Rng::seed_from_u64(seed);
     let model = Model::after_setup();
-    let mut generator = Generator { random, actors, addresses, model, steps: Vec::new() };
+    let editors = actions.iter().filter(|one| one.0 == Verb::Edit).map(|one| one.1).collect();
+    let mut generator = Generator { random, actors, addresses, editors, model, steps: Vec::new() };
     // Drawing without replacement covers all combinations in far fewer steps.
     let mut deck = Vec::new();
     while generator.steps.len() < length {
@@ -87,6 +95,7 @@ struct Generator {
     random: ChaCha8Rng,
     actors: Vec<Role>,
     addresses: Vec<Role>,
+    editors: Vec<Protocol>,
     model: Model,
     steps: Vec<Step>,
 }
@@ -100,7 +109,7 @@ impl Generator {
         }
         let last = self.steps.last().unwrap().clone();
         if matches!(verb, Verb::Answer | Verb::Rsvp | Verb::Edit) && self.one_in(2) {
-            let protocol = self.pick(Verb::Edit.protocols());
+            let protocol = self.pick(&self.editors.clone());
             self.add_where(Verb::Edit, protocol, &|step, outcome| {
                 outcome == Outcome::Accepted && crate::run::misses(step, &last)
             });

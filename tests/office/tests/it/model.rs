@@ -90,6 +90,7 @@ impl Model {
             (Protocol::Jmap, Action::File { at, to, .. }) => at.mailbox == to.mailbox,
             (Protocol::Imap, Action::Share { at, .. }) => at.kind() == Kind::Mail,
             (Protocol::Dav, Action::Share { at, .. }) => at.kind() == Kind::Calendar,
+            _ if Protocol::OWN_MAIL.contains(&protocol) => self.can_mail(actor, protocol, action),
             _ => true,
         })
     }
@@ -125,7 +126,8 @@ impl Model {
                 applies(self.delegates.remove(&(actor, who)).is_some())
             }
             Action::Invite { id, at, ref to, hour, private } => {
-                self.invite(actor, at, Meeting::new(id, at, to, hour, private))
+                self.invite(actor, at, Meeting::new(id, at, to, hour, private))?;
+                applies(protocol != Protocol::OutlookMailFirst || self.keeps_early_reply(id))
             }
             Action::Edit { id, at, field, value, .. } => self.edit(actor, id, at, field, value),
             Action::Answer { id, at, response } => self.answer(actor, id, at, response),

@@ -38,12 +38,22 @@ words! {
         Owner, Delegate, Member1, Member2, Shared, Room, Group, List, Alias, GroupAlias, Outsider,
         Admin
     }
-    Protocol { Smtp, Imap, Pop3, Jmap, Dav, ActiveSync, Ews, Sieve, Api }
+    /// `Outlook` stores a change before it mails the message, and `OutlookMailFirst` afterwards.
+    Protocol {
+        Smtp, Imap, Pop3, Jmap, Dav, ActiveSync, Ews, Sieve, Api, Outlook, OutlookMailFirst,
+        ActiveSync14
+    }
     /// `Projects` is a second calendar, which users add and remove.
     Folder { Inbox, Archive, Drafts, Sent, Calendar, Projects }
     Access { None, Read, Write }
     Response { Pending, Accepted, Tentative, Declined }
     Field { Hour, Title, Location, Reminder }
+}
+
+impl Protocol {
+    /// The clients that mail their own scheduling messages.
+    pub(crate) const OWN_MAIL: &[Self] =
+        &[Self::Outlook, Self::OutlookMailFirst, Self::ActiveSync14];
 }
 
 impl Role {
@@ -172,14 +182,18 @@ actions! {
     /// Adds a delegate, or changes whether the delegate may see private items.
     Appoint { who: Role, private: bool } by Ews Api;
     Dismiss { who: Role } by Ews Api;
-    Invite { id: u32, at: Place, to: Vec<Role>, hour: u32, private: bool } by Jmap Dav ActiveSync Ews;
+    Invite { id: u32, at: Place, to: Vec<Role>, hour: u32, private: bool }
+        by Jmap Dav ActiveSync Ews Outlook OutlookMailFirst ActiveSync14;
     /// With `stale`, the client has not seen the previous step, if that changed another field.
-    Edit { id: u32, at: Place, field: Field, value: u32, stale: bool } by Jmap Dav ActiveSync Ews;
-    Answer { id: u32, at: Place, response: Response } by Jmap Dav ActiveSync Ews;
+    Edit { id: u32, at: Place, field: Field, value: u32, stale: bool }
+        by Jmap Dav ActiveSync Ews Outlook OutlookMailFirst ActiveSync14;
+    Answer { id: u32, at: Place, response: Response }
+        by Jmap Dav ActiveSync Ews Outlook OutlookMailFirst ActiveSync14;
     /// Answers the invitation in an inbox.
     Rsvp { id: u32, at: Place, response: Response } by ActiveSync Ews;
     /// Deletes a copy of a meeting, which cancels or declines it.
-    Cancel { id: u32, at: Place } by Jmap Dav ActiveSync Ews;
+    Cancel { id: u32, at: Place }
+        by Jmap Dav ActiveSync Ews Outlook OutlookMailFirst ActiveSync14;
     /// Subscribes to the calendar of the room.
     Subscribe { to: Role } by Api;
     AddCalendar { at: Place } by Jmap Dav ActiveSync Ews Api;

@@ -10,7 +10,7 @@ use crate::{
     generate::{self, Scope},
     model::{Model, Outcome},
     run::{Finding, Link, run},
-    script::{self, Step},
+    script::{self, Protocol, Step, Word},
     shrink::shrink,
 };
 
@@ -24,8 +24,16 @@ fn number(variable: &str) -> Option<u64> {
     env::var(variable).ok().map(|text| text.parse().expect(variable))
 }
 
-fn seeded(seed: u64) -> (String, Vec<Step>) {
-    (format!("seed {seed}"), generate::script(seed, STEPS, Scope::all()))
+fn seeded(seed: u64, scope: Scope) -> (String, Vec<Step>) {
+    (format!("seed {seed}"), generate::script(seed, STEPS, scope))
+}
+
+fn fixed(seed: u64) -> (String, Vec<Step>) {
+    seeded(seed, Scope::server_scheduling())
+}
+
+fn own_mail(client: Protocol) -> (String, Vec<Step>) {
+    (client.word(), script::parse(&include_str!("own_mail.txt").replace("CLIENT", &client.word())))
 }
 
 /// Runs all scripts, and then shrinks and reports the shortest finding of each kind.
@@ -54,12 +62,17 @@ fn run_all(scripts: &mut dyn Iterator<Item = (String, Vec<Step>)>, link: Link) {
 
 #[test]
 fn first_fixed_seed() {
-    run_all(&mut [seeded(FIXED_SEEDS[0])].into_iter(), Link::Up);
+    run_all(&mut [fixed(FIXED_SEEDS[0])].into_iter(), Link::Up);
 }
 
 #[test]
 fn second_fixed_seed() {
-    run_all(&mut [seeded(FIXED_SEEDS[1])].into_iter(), Link::Up);
+    run_all(&mut [fixed(FIXED_SEEDS[1])].into_iter(), Link::Up);
+}
+
+#[test]
+fn clients_that_mail_their_own_scheduling_messages() {
+    run_all(&mut Protocol::OWN_MAIL.iter().copied().map(own_mail), Link::Up);
 }
 
 #[test]
@@ -76,7 +89,8 @@ fn users_work_at_a_branch_that_is_cut_off() {
 #[test]
 fn fixed_seeds_perform_each_action_by_each_protocol() {
     let mut missing = generate::combinations();
-    for (_, steps) in FIXED_SEEDS.map(seeded) {
+    let own_mail = Protocol::OWN_MAIL.iter().copied().map(own_mail);
+    for (_, steps) in FIXED_SEEDS.map(fixed).into_iter().chain(own_mail) {
         assert_eq!(script::parse(&script::print(&steps)), steps);
         let mut model = Model::after_setup();
         for step in steps.iter().filter(|step| model.apply(step) == Outcome::Accepted) {
@@ -107,5 +121,5 @@ fn new_seeds() {
     let end =
         Instant::now() + Duration::from_secs(60 * number("POSTHOUSE_SIM_MINUTES").unwrap_or(0));
     let seeds = (first..).take_while(|seed| *seed == first || Instant::now() < end);
-    run_all(&mut seeds.map(seeded), Link::Up);
+    run_all(&mut seeds.map(|seed| seeded(seed, Scope::all())), Link::Up);
 }

@@ -1,5 +1,7 @@
 //! A phone with ActiveSync 16.1, which knows only what its incremental synchronisation has sent.
 
+mod version_14;
+
 use std::collections::BTreeMap;
 
 use posthouse_activesync::wbxml::{
@@ -10,6 +12,7 @@ use posthouse_activesync::wbxml::{
     },
 };
 
+pub(super) use self::version_14::Phone14;
 use super::{
     Client, Result, Wire,
     content::{self, SEARCH_WORD, compact_time},
@@ -44,6 +47,7 @@ impl Synced {
 
 pub(super) struct Phone {
     wire: Wire,
+    version: &'static str,
     policy_key: String,
     hierarchy_key: String,
     hierarchy: BTreeMap<String, Element>,
@@ -84,8 +88,13 @@ fn fields(id: u32, field: Field, value: u32) -> Vec<Element> {
 
 impl Phone {
     pub(super) fn connect(wire: Wire) -> Result<Self> {
+        Self::with_version(wire, "16.1")
+    }
+
+    fn with_version(wire: Wire, version: &'static str) -> Result<Self> {
         let mut phone = Self {
             wire,
+            version,
             policy_key: "0".into(),
             hierarchy_key: "0".into(),
             hierarchy: BTreeMap::new(),
@@ -107,13 +116,14 @@ impl Phone {
     fn send(&self, request: Element) -> Result<Element> {
         self.wire.server.trace(">", &format!("{request:?}"));
         let line = format!(
-            "POST /Microsoft-Server-ActiveSync?Cmd={}&User={}&DeviceId=phone&DeviceType=iPhone",
+            "POST /Microsoft-Server-ActiveSync?Cmd={}&User={}&DeviceId=phone{}&DeviceType=iPhone",
             format!("{:?}", request.tag).rsplit(':').next().unwrap(),
-            self.wire.login()
+            self.wire.login(),
+            self.version.replace('.', ""),
         );
         let headers = [
             ("content-type", "application/vnd.ms-sync.wbxml"),
-            ("ms-asprotocolversion", "16.1"),
+            ("ms-asprotocolversion", self.version),
             ("x-ms-policykey", &self.policy_key),
         ];
         let body = self.wire.exchange(&line, &headers, wbxml::encode(&request))?.into_body();
@@ -247,7 +257,7 @@ impl Phone {
         Event {
             topic: Topic::find(text(item, calendar::Subject)),
             hour: content::hour(text(item, calendar::StartTime)),
-            location: text(item, base::DisplayName).parse().ok(),
+            location: text(item, base::DisplayName).parse().ok().or(item.parse(calendar::Location)),
             reminder: item.parse(calendar::Reminder),
             is_private: item.parse(calendar::Sensitivity) == Some(PRIVATE),
             organizer: self.wire.role(text(item, calendar::OrganizerEmail)),

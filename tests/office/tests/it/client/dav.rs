@@ -16,15 +16,16 @@ use crate::{
 const NAMESPACES: &str =
     "xmlns='DAV:' xmlns:C='urn:ietf:params:xml:ns:caldav' xmlns:S='http://calendarserver.org/ns/'";
 
-#[derive(Clone)]
-struct Object {
+#[derive(Clone, Default)]
+pub(super) struct Object {
+    pub(super) etag: String,
     schedule_tag: String,
     /// The unfolded lines of the VEVENT, without its BEGIN and END.
     lines: Vec<String>,
 }
 
 impl Object {
-    fn get(&self, name: &str) -> &str {
+    pub(super) fn get(&self, name: &str) -> &str {
         self.lines.iter().find(|line| line.starts_with(name)).map_or("", |line| value(line))
     }
 
@@ -82,11 +83,11 @@ fn value(line: &str) -> &str {
 }
 
 pub(super) struct Dav {
-    wire: Wire,
+    pub(super) wire: Wire,
     home: String,
     /// The sync token of each collection, by path.
     tokens: BTreeMap<String, String>,
-    objects: BTreeMap<String, Object>,
+    pub(super) objects: BTreeMap<String, Object>,
 }
 
 impl Dav {
@@ -107,7 +108,7 @@ impl Dav {
         self.objects.retain(|href, _| !token.is_empty() || !href.starts_with(path));
         let request = format!(
             "<sync-token>{token}</sync-token><sync-level>1</sync-level>\
-             <prop><C:schedule-tag/><C:calendar-data/></prop>"
+             <prop><getetag/><C:schedule-tag/><C:calendar-data/></prop>"
         );
         let report = match self.xml(&format!("REPORT {path}"), "sync-collection", &request) {
             Err(Refusal(why)) if why.contains("valid-sync-token") && !token.is_empty() => {
@@ -121,7 +122,11 @@ impl Dav {
             let lines = lines.take_while(|line| *line != "END:VEVENT").map(Into::into).collect();
             self.objects.insert(
                 text(one, "href"),
-                Object { schedule_tag: text(one, "schedule-tag"), lines },
+                Object {
+                    etag: text(one, "getetag"),
+                    schedule_tag: text(one, "schedule-tag"),
+                    lines,
+                },
             );
         }
         self.objects.retain(|_, object| !object.lines.is_empty());
@@ -169,8 +174,7 @@ impl Dav {
     fn meeting(&self, id: u32, organizer: Role, to: &[Role]) -> Object {
         let attendee =
             |who: &Role| format!("ATTENDEE;RSVP=TRUE:mailto:{}", self.wire.address(*who));
-        let mut object =
-            Object { schedule_tag: String::new(), lines: to.iter().map(attendee).collect() };
+        let mut object = Object { lines: to.iter().map(attendee).collect(), ..Object::default() };
         object.set("UID", &format!("meeting-{id}"));
         object.set("DTSTAMP", "20260101T000000Z");
         object.set("ORGANIZER", &format!("mailto:{}", self.wire.address(organizer)));

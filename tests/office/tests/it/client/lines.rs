@@ -65,18 +65,22 @@ impl Smtp {
         }
         Ok(lines)
     }
+
+    pub(super) fn send(wire: &Wire, from: Role, to: &[Role], message: &str) -> Result {
+        let mut lines = Self::open(wire)?;
+        lines.command(&format!("MAIL FROM:<{}>", wire.address(from)))?;
+        for who in to {
+            lines.command(&format!("RCPT TO:<{}>", wire.address(*who)))?;
+        }
+        lines.command("DATA")?;
+        lines.command(&format!("{message}.")).map(drop)
+    }
 }
 
 impl Client for Smtp {
     fn perform(&mut self, action: &Action) -> Result {
         let Action::Send { from, to, .. } = action else { unreachable!() };
-        let mut lines = Self::open(&self.0)?;
-        lines.command(&format!("MAIL FROM:<{}>", self.0.address(*from)))?;
-        for who in to {
-            lines.command(&format!("RCPT TO:<{}>", self.0.address(*who)))?;
-        }
-        lines.command("DATA")?;
-        lines.command(&format!("{}.", self.0.message(action))).map(drop)
+        Self::send(&self.0, *from, to, &self.0.message(action))
     }
 }
 

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     facts::{Event, Item, Topic},
-    script::{Access, Field, Folder, Place, Protocol, Response, Role},
+    script::{Access, Action, Field, Folder, Place, Protocol, Response, Role},
 };
 
 #[derive(Clone)]
@@ -83,6 +83,32 @@ impl Model {
         self.meetings.insert(id, meeting);
         self.request(id);
         Ok(())
+    }
+
+    /// Returns whether the model covers an action of a client that mails its own messages. The
+    /// server reconciles these only with the sender's own calendars.
+    pub(super) fn can_mail(&self, actor: Role, by: Protocol, action: &Action) -> bool {
+        let (id, at) = match *action {
+            // Outlook deletes a meeting that its user declines.
+            Action::Answer { response: Response::Declined, .. } if by != Protocol::ActiveSync14 => {
+                return false;
+            }
+            Action::Invite { id, at, .. }
+            | Action::Edit { id, at, .. }
+            | Action::Answer { id, at, .. }
+            | Action::Cancel { id, at } => (id, at),
+            _ => return false,
+        };
+        // The clients of this test know no address of a removed user.
+        at.mailbox == actor && self.meetings.get(&id).is_none_or(|one| !one.has_removed_attendee)
+    }
+
+    /// Returns whether all copies agree although a room has replied before the meeting was stored.
+    /// The server then recovers only an acceptance, and only for the organiser's copy.
+    pub(super) fn keeps_early_reply(&self, id: u32) -> bool {
+        let meeting = &self.meetings[&id];
+        let attendees = &meeting.event.attendees;
+        !attendees.contains_key(&Role::Room) || (attendees.len() == 1 && meeting.has_room())
     }
 
     /// Delivers one scheduling message to its recipients and their delegates.
