@@ -1,9 +1,9 @@
 //! Helpers with which contacts, tasks and notes merge a client's values into stored objects.
 
 use posthouse_groupware::{InvalidObjectError, fold_lines, js::PropertyError};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
-use crate::appointment::Sensitivity;
+use crate::{appointment::Sensitivity, message::Importance};
 
 /// The reason why a contact, a task or a note cannot be read or changed. It contains no user's text.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -76,6 +76,34 @@ pub(crate) fn set_sensitivity(record: &mut Value, new: Option<Sensitivity>) {
             Sensitivity::Private => "private",
         });
     }
+}
+
+pub(crate) fn importance(record: &Value) -> Importance {
+    match record["priority"].as_u64() {
+        Some(1..=4) => Importance::High,
+        Some(6..=9) => Importance::Low,
+        _ => Importance::Normal,
+    }
+}
+
+pub(crate) fn set_importance(record: &mut Value, new: Option<Importance>) {
+    if let Some(new) = new.filter(|new| *new != importance(record)) {
+        record["priority"] = match new {
+            Importance::High => json!(1),
+            Importance::Normal => Value::Null,
+            Importance::Low => json!(9),
+        };
+    }
+}
+
+/// Returns an iCalendar object or a vCard that differs from its earlier versions only in a mark.
+/// Clients then read the item again, including what is stored beside the object.
+pub fn with_change_mark(content: &[u8], mark: u64) -> Vec<u8> {
+    const NAME: &str = "X-POSTHOUSE-PROPERTIES-CHANGED";
+    let begin = content.trim_ascii_start().get(.."BEGIN:VCARD".len());
+    let is_card = begin.is_some_and(|begin| begin.eq_ignore_ascii_case(b"BEGIN:VCARD"));
+    let component = if is_card { "VCARD" } else { "VCALENDAR" };
+    replace_lines(content, component, Some(NAME), &[format!("{NAME}:{mark}")])
 }
 
 /// Replaces the first property called `name` in the first `component` with `new` content lines, or

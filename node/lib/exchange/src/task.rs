@@ -17,8 +17,8 @@ pub use self::{progress::TaskStatus, regeneration::Regeneration};
 use crate::{
     appointment::Sensitivity,
     merge::{
-        MergeError, categories, replace_lines, sensitivity, set_categories, set_sensitivity,
-        set_text, text,
+        MergeError, categories, importance, replace_lines, sensitivity, set_categories,
+        set_importance, set_sensitivity, set_text, text,
     },
     message::Importance,
     recurrence::{DAY, Recurrence},
@@ -137,14 +137,6 @@ impl<'z> Record<'z> {
         Recurrence::from_rule(&self.json["recurrenceRule"], self.anchor()?)
     }
 
-    fn importance(&self) -> Importance {
-        match self.json["priority"].as_u64() {
-            Some(1..=4) => Importance::High,
-            Some(6..=9) => Importance::Low,
-            _ => Importance::Normal,
-        }
-    }
-
     fn is_complete(&self) -> bool {
         self.json["progress"] == "completed"
     }
@@ -247,7 +239,7 @@ impl Task {
             subject: text(&record.json["title"]).to_owned(),
             notes: text(&record.json["description"]).to_owned(),
             categories: categories(&record.json),
-            importance: record.importance(),
+            importance: importance(&record.json),
             sensitivity: sensitivity(&record.json),
             start: record.time("start"),
             due: record.time("due"),
@@ -308,13 +300,7 @@ impl TaskPatch {
         set_text(&mut record.json, "title", self.subject.as_deref());
         set_text(&mut record.json, "description", self.notes.as_deref());
         self.categories.iter().for_each(|all| set_categories(&mut record.json, all));
-        if let Some(importance) = self.importance.filter(|new| *new != record.importance()) {
-            record.json["priority"] = match importance {
-                Importance::High => json!(1),
-                Importance::Normal => Value::Null,
-                Importance::Low => json!(9),
-            };
-        }
+        set_importance(&mut record.json, self.importance);
         set_sensitivity(&mut record.json, self.sensitivity);
         record.set_progress(self);
     }

@@ -19,6 +19,14 @@ pub struct MessageState {
 impl MessageState {
     /// The keyword of a message that has been forwarded.
     pub const FORWARDED: &str = "$Forwarded";
+    /// The keyword of a message whose follow-up is complete.
+    pub const COMPLETED: &str = "$Completed";
+
+    /// A client that knows only the flag begins a new follow-up by setting it.
+    pub fn is_completed(&self) -> bool {
+        let is_mark = |keyword: &String| keyword.eq_ignore_ascii_case(Self::COMPLETED);
+        !self.is_flagged && self.keywords.iter().any(is_mark)
+    }
 
     pub fn is_forwarded(&self) -> bool {
         self.keywords.iter().any(|keyword| keyword.eq_ignore_ascii_case(Self::FORWARDED))
@@ -34,6 +42,7 @@ impl MessageState {
 pub struct StatePatch {
     pub is_read: Option<bool>,
     pub is_flagged: Option<bool>,
+    pub is_completed: Option<bool>,
     pub categories: Option<Vec<String>>,
 }
 
@@ -51,6 +60,9 @@ impl StatePatch {
         let state = |value: bool| MessageState {
             is_read: self.is_read == Some(value),
             is_flagged: self.is_flagged == Some(value),
+            keywords: Vec::from_iter(
+                (self.is_completed == Some(value)).then(|| MessageState::COMPLETED.to_owned()),
+            ),
             ..MessageState::default()
         };
         let (mut set, mut clear) = (state(true), state(false));
@@ -64,7 +76,7 @@ impl StatePatch {
                 clear.keywords.push(keyword.clone());
             }
         }
-        set.keywords = missing.into_iter().map(|name| keyword_of(name)).collect();
+        set.keywords.extend(missing.into_iter().map(|name| keyword_of(name)));
         StateChange { set, clear }
     }
 }

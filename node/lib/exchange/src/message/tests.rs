@@ -102,7 +102,7 @@ fn a_category_change_leaves_other_keywords_alone() {
     let keywords = ["$Forwarded", "NonJunk", "Red_Category", "old"].map(String::from);
     let categories = Some(vec!["red category".into(), "Büro".into()]);
     let change =
-        StatePatch { is_read: Some(false), is_flagged: None, categories }.change(&keywords);
+        StatePatch { is_read: Some(false), categories, ..StatePatch::default() }.change(&keywords);
     let state = |is_read, keyword: &str| MessageState {
         is_read,
         keywords: vec![keyword.into()],
