@@ -124,6 +124,8 @@ fn build_messages(
         .filter(|line| line.has_parameter(FORCE_SEND, "REQUEST"))
         .filter_map(calendar_user::email_address)
         .collect();
+    let notified = old.map(|old| super::notified_attendees(old.calendar));
+    let notified: HashSet<String> = notified.into_iter().flatten().collect();
     let all: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     let mut groups: BTreeMap<_, Vec<String>> = BTreeMap::new();
     for attendee in all {
@@ -139,8 +141,10 @@ fn build_messages(
             updates.retain(AttendeeUpdate::is_cancellation);
             updates.push(AttendeeUpdate::RequestAll(is.items.clone()));
         }
+        // A client may save a meeting first, and force its invitations later.
+        let is_first = is_forced && !to.iter().any(|attendee| notified.contains(attendee));
         for update in updates {
-            let is_update = !was.items.is_empty();
+            let is_update = !was.items.is_empty() && !is_first;
             let message = build_message(old, new, update, &to, owner);
             messages.extend(message.map(|message| ItipMessage { is_update, ..message }));
             let size = messages.iter().map(|message| message.object.len()).sum::<usize>();
