@@ -1,15 +1,25 @@
-//! Extended properties: the common ones are derived from the item model, and all others are stored.
+//! Extended properties: those in the MAPI table are the fields of their item, and all others are
+//! stored.
 
+mod announce;
 mod cleanup;
 mod derived;
+mod implied;
+mod kept;
+mod path;
 mod uri;
 
 use std::{borrow::Cow, collections::BTreeMap};
 
+pub(crate) use announce::announce;
 pub use cleanup::{remove_orphaned_properties, run_property_cleanup};
 pub(crate) use derived::{IMPORTANCES, SENSITIVITIES, Source};
-use posthouse_directory::{Change, Document, DocumentSpace, ShareAccess};
-use posthouse_store::FolderId;
+pub(crate) use implied::{Implied, NO_TIME};
+pub(crate) use kept::resumed_reminder;
+pub(crate) use path::ValuePath;
+use posthouse_directory::{AccountId, Change, Document, DocumentSpace, ShareAccess};
+use posthouse_exchange::mapi::ItemClass;
+use posthouse_store::{BodyHash, FolderId, ObjectKind};
 use serde::{Deserialize, Serialize};
 pub(crate) use uri::{ExtendedUri, parse_number};
 
@@ -17,12 +27,12 @@ use crate::{
     client_data::{self, Key, Pool, stored_size},
     edit::Edit,
     error::{Error, Result},
-    fields,
+    folders::Placeholder,
     ids::FolderRef,
     lookup::{Folder, Item},
     session::Session,
     shape::Shape,
-    xml::{Element, Xml},
+    xml::Xml,
 };
 
 const MAX_BYTES: usize = 32 << 10;
@@ -35,6 +45,8 @@ const HIDDEN: &str = "0x10F4 Boolean";
 
 /// The values of properties by the keys of their [`ExtendedUri`].
 type Values = BTreeMap<String, Vec<String>>;
+/// The keys of properties with their new values. A property without values is removed.
+type Changes = Vec<(String, Vec<String>)>;
 
 /// The stored properties of one item or folder.
 #[derive(Serialize, Deserialize)]
@@ -125,6 +137,17 @@ impl Subject<'_> {
     }
 }
 
+pub(crate) fn class_of(item: &Item) -> ItemClass {
+    let Item::Object(one) = item else { return ItemClass::Message };
+    match one.object.row.facts.kind {
+        ObjectKind::Event => ItemClass::Appointment,
+        ObjectKind::Contact => ItemClass::Contact,
+        ObjectKind::Group => ItemClass::DistributionList,
+        ObjectKind::Task => ItemClass::Task,
+        _ => ItemClass::Note,
+    }
+}
+
 /// Adds the fields from which the requested extended properties are derived.
 pub(crate) fn with_sources(shape: &Shape) -> Cow<'_, Shape> {
     let mut sources = Cow::Borrowed(shape);
@@ -142,34 +165,75 @@ pub(crate) async fn render(
     fields: &Xml,
     shape: &Shape,
 ) -> Result<Vec<Xml>> {
-    let stored = match shape.extended.iter().any(|uri| Source::of(subject, uri).is_none()) {
+    let stored = match shape.extended.iter().any(|uri| may_be_stored(subject, uri)) {
         true => subject.stored(session).await?,
         false => Values::new(),
     };
+    Ok(properties(subject, &stored, fields, shape))
+}
+
+/// Like [`render`], and first adds the fields that the item model cannot hold. `sources` is the
+/// result of [`with_sources`].
+pub(crate) async fn complete(
+    session: &Session,
+    item: &Item,
+    fields: &mut Xml,
+    sources: &Shape,
+) -> Result<Vec<Xml>> {
+    let subject = Subject::Item(item);
+    let needs_stored = kept::is_wanted(item, fields, sources)
+        || sources.extended.iter().any(|uri| may_be_stored(subject, uri));
+    let stored = if needs_stored { subject.stored(session).await? } else { Values::new() };
+    kept::restore(item, &stored, fields, sources);
+    Ok(properties(subject, &stored, fields, sources))
+}
+
+/// An object may have a value that was stored before its property entered the table.
+fn may_be_stored(subject: Subject<'_>, uri: &ExtendedUri) -> bool {
+    match subject {
+        Subject::Folder(_) => Source::of(subject, uri).is_none(),
+        Subject::Item(Item::Message(_)) => is_stored(ItemClass::Message, uri),
+        Subject::Item(Item::Object(_)) => true,
+    }
+}
+
+fn is_stored(class: ItemClass, uri: &ExtendedUri) -> bool {
+    uri.field(class).is_none_or(|field| kept::is_unmapped(class, field))
+}
+
+fn properties(subject: Subject<'_>, stored: &Values, fields: &Xml, shape: &Shape) -> Vec<Xml> {
     let property = |uri: &ExtendedUri| {
-        if let Some(source) = Source::of(subject, uri) {
-            return uri.property(&source.values(subject, fields));
-        }
-        match stored.get(&uri.key) {
+        let source = Source::of(subject, uri);
+        let derived = source.and_then(|source| uri.property(&source.values(subject, fields)));
+        derived.or_else(|| match stored.get(&uri.key) {
+            Some(_) if stored.contains_key(&kept::base_key(&uri.key)) => None,
             Some(values) => uri.property(values),
-            None if uri.key == HIDDEN => uri.property(&[false.to_string()]),
+            None if uri.key == HIDDEN => uri.property(&[is_hidden(subject).to_string()]),
             None => None,
-        }
+        })
     };
-    Ok(shape.extended.iter().filter_map(property).collect())
+    shape.extended.iter().filter_map(property).collect()
+}
+
+fn is_hidden(subject: Subject<'_>) -> bool {
+    matches!(subject, Subject::Folder(one) if Placeholder::of(one.reference().key).is_some())
 }
 
 /// Checks the values of an edit, so that it is refused before any part of it takes effect.
 pub(crate) fn validate(edit: &Edit<'_>) -> Result<()> {
     let mut values = Values::new();
-    edit.extended.iter().try_for_each(|change| apply(&mut values, change))?;
+    apply(&mut values, changes(edit, |_| true)?);
     check_size(&values)
 }
 
 /// Refuses an edit whose properties could not be stored. They are written after their item, so a
 /// later failure would leave a new item or a new version of a draft whose id the client never learns.
-pub(crate) async fn check_quorum(session: &Session, edit: &Edit<'_>) -> Result<()> {
-    if edit.extended.iter().any(|(uri, _)| Source::of_message(uri).is_none()) {
+pub(crate) async fn check_quorum(
+    session: &Session,
+    class: ItemClass,
+    edit: &Edit<'_>,
+) -> Result<()> {
+    if edit.extended.iter().any(|(uri, _)| is_stored(class, uri)) {
         session.documents(session.account().id).catch_up().await?;
     }
     Ok(())
@@ -179,27 +243,76 @@ fn check_size(values: &Values) -> Result<()> {
     (stored_size(values) <= MAX_BYTES).then_some(()).ok_or(TOO_LARGE)
 }
 
-fn apply(all: &mut Values, (uri, property): &(ExtendedUri, Option<&Element>)) -> Result<()> {
-    match property.map(|property| uri.values(property)).transpose()? {
-        Some(values) if !values.is_empty() => all.insert(uri.key.clone(), values),
-        _ => all.remove(&uri.key),
-    };
-    Ok(())
+/// Returns the changes of those extended properties that `is_included` accepts.
+fn changes(edit: &Edit<'_>, is_included: impl Fn(&ExtendedUri) -> bool) -> Result<Changes> {
+    let included = edit.extended.iter().filter(|(uri, _)| is_included(uri));
+    let changes = included.map(|(uri, property)| {
+        let values = property.map(|property| uri.values(property)).transpose()?;
+        Ok((uri.key.clone(), values.unwrap_or_default()))
+    });
+    changes.collect()
 }
 
-/// Stores the extended properties of an edit that are not derived from fields. `previous` is the
-/// subject before the edit, move or copy, whose properties it keeps.
+fn apply(all: &mut Values, changes: Changes) {
+    for (key, values) in changes {
+        match values.is_empty() {
+            true => all.remove(&key),
+            false => all.insert(key, values),
+        };
+    }
+}
+
+/// Returns what an edit that has been applied to the subject changes in its stored properties.
+async fn stored_changes(
+    session: &Session,
+    subject: Subject<'_>,
+    edit: &Edit<'_>,
+) -> Result<Changes> {
+    let mut all = changes(edit, |uri| Source::of(subject, uri).is_none())?;
+    if let Subject::Item(item) = subject {
+        let uris = edit.extended.iter().map(|(uri, _)| uri);
+        let superseded = uris
+            .filter(|uri| matches!(item, Item::Object(_)) && uri.field(class_of(item)).is_some());
+        all.extend(superseded.map(|uri| (uri.key.clone(), Vec::new())));
+        all.extend(kept::changes(session, item, edit).await?);
+    }
+    Ok(all)
+}
+
+/// Stores the properties of a sent message for its copy. `draft` is the item that has been sent.
+pub(crate) async fn store_for_copy(
+    session: &Session,
+    (owner, copy): (AccountId, BodyHash),
+    draft: Option<&Item>,
+    edit: &Edit<'_>,
+) -> Result<()> {
+    let mut values = match draft {
+        Some(draft) => Subject::Item(draft).stored(session).await?,
+        None => Values::new(),
+    };
+    apply(&mut values, changes(edit, |uri| is_stored(ItemClass::Message, uri))?);
+    if values.is_empty() {
+        return Ok(());
+    }
+    check_size(&values)?;
+    let key = Key::new(owner, Pool::ItemProperties, &ItemName::Message(copy.0));
+    let properties = Properties { written: session.service.env.clock.now().0, values };
+    client_data::write(session, owner, key.put(session, &properties).await?).await
+}
+
+/// Stores the values of an edit that the item model does not hold, and returns whether any has
+/// changed. `previous` is the subject before the edit, move or copy, whose properties it keeps.
 pub(crate) async fn store(
     session: &Session,
     previous: Option<Subject<'_>>,
     subject: Subject<'_>,
     edit: &Edit<'_>,
-) -> Result<()> {
+) -> Result<bool> {
     let (key, series) = subject.keys();
     let previous = previous.filter(|previous| previous.keys().0.bytes != key.bytes);
-    let edits: Vec<_> = edit.extended.iter().filter(|(uri, _)| is_stored(subject, uri)).collect();
+    let edits = stored_changes(session, subject, edit).await?;
     if edits.is_empty() && previous.is_none() {
-        return Ok(());
+        return Ok(false);
     }
     if !edits.is_empty() {
         subject.check_writable()?;
@@ -207,7 +320,7 @@ pub(crate) async fn store(
     // Another node may have just written the properties. Most items have none to carry over, so this
     // node's replica is enough to decide that while a directory that holds them has no quorum.
     let caught_up = session.documents(key.owner).catch_up().await;
-    if !edits.is_empty() {
+    if edits.iter().any(|(_, values)| !values.is_empty()) {
         caught_up?;
     }
     let old = subject.all_values(session).await?;
@@ -215,9 +328,9 @@ pub(crate) async fn store(
     if let Some(previous) = previous {
         values.extend(previous.stored(session).await?);
     }
-    edits.into_iter().try_for_each(|change| apply(&mut values, change))?;
+    apply(&mut values, edits);
     if values == old {
-        return Ok(());
+        return Ok(false);
     }
     subject.check_writable().and(check_size(&values))?;
     let written = session.service.env.clock.now().0;
@@ -234,15 +347,5 @@ pub(crate) async fn store(
     {
         changes.push(Change::remove::<Properties>(old.keys().0.bytes));
     }
-    client_data::write(session, key.owner, changes).await
-}
-
-/// Returns whether a written property is stored. Only `messages` applies derived ones, so those of
-/// other subjects are counted.
-fn is_stored(subject: Subject<'_>, uri: &ExtendedUri) -> bool {
-    let is_derived = Source::of(subject, uri).is_some();
-    if is_derived && !matches!(subject, Subject::Item(Item::Message(_))) {
-        fields::count_unsupported(&uri.key);
-    }
-    !is_derived
+    client_data::write(session, key.owner, changes).await.map(|()| true)
 }

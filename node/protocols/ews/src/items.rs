@@ -8,6 +8,7 @@ use std::panic::AssertUnwindSafe;
 use futures_util::{FutureExt, StreamExt, stream};
 use posthouse_calendar::{NewContent, PutRequest};
 use posthouse_directory::ShareAccess;
+use posthouse_exchange::mapi::ItemClass;
 use posthouse_items::{Class, ObjectFolder};
 use posthouse_store::{Object, ObjectKind};
 pub(crate) use transfer::{copy_item, delete_item, move_item};
@@ -16,7 +17,7 @@ use crate::{
     attachments, calendar,
     edit::Edit,
     error::{Error, Result},
-    extended::{self, Subject},
+    extended::{self, Implied, Subject},
     fields,
     lookup::{self, Folder, Item, ObjectItem},
     messages, objects,
@@ -32,6 +33,7 @@ const MAX_CONCURRENT_BYTES: u32 = 32 << 20;
 
 pub(crate) async fn get_item(session: &Session, request: &Element) -> Result<Xml> {
     let shape = Shape::parse(request.child_named("ItemShape"));
+    let shape = shape.with_implied_body().for_version(session.version());
     let ids = batch(request.list("ItemIds"))?;
     let mut responses = Responses::new("GetItem");
     let found = lookup::items(session, &ids).await.unwrap_or_else(|error| {
@@ -89,20 +91,23 @@ pub(crate) async fn try_render<T>(
 /// Returns the element of an item with the properties of a shape.
 pub(crate) async fn render(session: &Session, item: &Item, shape: &Shape) -> Result<Xml> {
     let sources = extended::with_sources(shape);
-    let mut element = match item {
-        Item::Message(message) => messages::render(session, message, &sources).await?,
-        Item::Object(event) if is_event(event) => {
-            calendar::render(session, event, &sources).await?
-        }
-        Item::Object(object) => objects::render(session, object, &sources).await?,
-    };
+    let mut element = render_fields(session, item, &sources).await?;
     element.children.push(item.id("ItemId"));
     if sources.wants_any(&["ParentFolderId", "EffectiveRights"]) {
         let folder = item.folder();
         element.children.extend([folder.id("ParentFolderId"), item_rights(&folder)]);
     }
-    let extended = extended::render(session, Subject::Item(item), &element, shape).await?;
+    let extended = extended::complete(session, item, &mut element, &sources).await?;
     Ok(messages::without_repeated_recipients(fields::arrange(element.with_all(extended), shape)))
+}
+
+/// Returns at least those properties of a shape that the item model has, in any order.
+pub(crate) async fn render_fields(session: &Session, item: &Item, shape: &Shape) -> Result<Xml> {
+    match item {
+        Item::Message(message) => messages::render(session, message, shape).await,
+        Item::Object(event) if is_event(event) => calendar::render(session, event, shape).await,
+        Item::Object(object) => objects::render(session, object, shape).await,
+    }
 }
 
 pub(crate) fn is_event(item: &ObjectItem) -> bool {
@@ -147,7 +152,6 @@ async fn create(session: &Session, request: &Element, item: &Element) -> Result<
         None => None,
     };
     let edit = Edit::of_new(item)?;
-    extended::check_quorum(session, &edit).await?;
     let is_note = matches!(&folder, Some(Folder::Objects(one)) if one.class() == Class::Notes)
         || edit.text("ItemClass").is_some_and(|class| class.starts_with("IPM.StickyNote"));
     let class = match item.local_name() {
@@ -157,6 +161,17 @@ async fn create(session: &Session, request: &Element, item: &Element) -> Result<
         "Item" | "Message" if is_note => Class::Notes,
         _ => Class::Email,
     };
+    let item_class = match class {
+        Class::Calendar => ItemClass::Appointment,
+        Class::Contacts if item.local_name() == "Contact" => ItemClass::Contact,
+        Class::Contacts => ItemClass::DistributionList,
+        Class::Tasks => ItemClass::Task,
+        Class::Notes => ItemClass::Note,
+        Class::Email => ItemClass::Message,
+    };
+    let implied = Implied::of(item_class, &edit)?;
+    let edit = implied.add_to(item_class, edit)?;
+    extended::check_quorum(session, item_class, &edit).await?;
     let created = match (class, item.local_name()) {
         (_, "AcceptItem" | "TentativelyAcceptItem" | "DeclineItem")
         | (_, "CancelCalendarItem" | "RemoveItem") => {
@@ -227,20 +242,30 @@ async fn update(session: &Session, request: &Element, change: &Element) -> Resul
     if matches!(item, Item::Message(_)) {
         conflicts::check_message(request, id, &item)?;
     }
-    extended::check_quorum(session, &edit).await?;
-    let updated = match &item {
+    let class = extended::class_of(&item);
+    let implied = Implied::of(class, &edit)?;
+    let edit = implied.add_to(class, edit)?;
+    let reminder = Box::pin(extended::resumed_reminder(session, &item, &edit)).await?;
+    let edit = reminder.add_to(class, edit)?;
+    extended::check_quorum(session, class, &edit).await?;
+    let mut updated = match &item {
         Item::Message(message) => messages::update(session, request, message, &edit).await?,
         Item::Object(object) => {
             let edit = &edit;
             let merge = move |current: ObjectItem| async move {
-                let content = conflicts::edited_object(session, request, id, current, edit).await?;
+                let content =
+                    conflicts::edited_object(session, request, id, current.clone(), edit).await?;
+                let content = calendar::with_unsent_mark(session, &current, edit, content).await?;
                 calendar::attachments::with_pending_update(session, content).await
             };
             Some(Item::Object(update_object(session, object, merge).await?))
         }
     };
-    if let Some(updated) = &updated {
-        extended::store(session, Some(Subject::Item(&item)), Subject::Item(updated), &edit).await?;
+    if let Some(new) = &updated
+        && extended::store(session, Some(Subject::Item(&item)), Subject::Item(new), &edit).await?
+        && new.change_key().0 == item.change_key().0
+    {
+        updated = Some(Box::pin(extended::announce(session, new.clone())).await?);
     }
     let conflicts = m("ConflictResults").with(t("Count").text(0));
     Ok(vec![written(session, updated.as_ref()).await?, conflicts])

@@ -7,7 +7,7 @@ mod group;
 mod note;
 mod task;
 
-pub(crate) use contact::contact_fields;
+pub(crate) use contact::{contact_fields, contact_path};
 pub(crate) use group::members;
 use posthouse_calendar::{NewContent, are_cheap};
 use posthouse_exchange::contact::{Contact, ContactPatch};

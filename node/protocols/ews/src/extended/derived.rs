@@ -1,17 +1,26 @@
-//! The MAPI properties whose values follow from the item model (MS-OXPROPS). They are never stored.
+//! The elements that hold the values of MAPI properties, and the conversion between the two.
 
 use jiff::{Timestamp, tz::TimeZone};
-use posthouse_exchange::{meeting::global_object_id, message::MessageState};
-use posthouse_items::{Class, mail::state_of};
+use posthouse_exchange::{
+    contact,
+    mapi::{ItemClass, ItemField},
+    meeting::global_object_id,
+    message::MessageState,
+};
+use posthouse_items::mail::state_of;
 
-use self::Source::{Computed, Field, Index, State};
-use super::{ExtendedUri, Subject};
+use self::Source::{Computed, Contact, Field, Index, Percent, State};
+use super::{ExtendedUri, Subject, ValuePath, class_of};
 use crate::{
+    error::{Error, Result},
     ids::VirtualFolder,
     lookup::{Folder, Item},
-    xml::{Xml, parse_time, t},
+    objects,
+    xml::{Xml, format_time, parse_time, t},
 };
 
+/// The start of the year 2000, from which a folder's changes are counted as seconds.
+const FIRST_CHANGE: i64 = 946_684_800;
 pub(crate) const IMPORTANCES: &[&str] = &["Low", "Normal", "High"];
 pub(crate) const SENSITIVITIES: &[&str] = &["Normal", "Personal", "Private", "Confidential"];
 const BUSY_STATES: &[&str] = &["Free", "Tentative", "Busy", "OOF", "WorkingElsewhere"];
@@ -26,16 +35,17 @@ pub(crate) enum Source {
     Field(&'static str),
     /// The position of a field's text in a list.
     Index(&'static str, &'static [&'static str]),
+    /// A percentage, of which the property is the fraction.
+    Percent(&'static str),
+    Contact(contact::Field),
     /// A function of the flags of a message, other than its read state and its categories.
     State(fn(&MessageState) -> Option<u16>),
     /// A function of the subject and of the named fields.
     Computed(&'static str, fn(Subject<'_>, &Xml) -> Option<String>),
 }
 
-/// The key of an [`ExtendedUri`] with its source.
-type Table = &'static [(&'static str, Source)];
-
-const FOLDER: Table = &[
+/// The properties of folders, by the key of their [`ExtendedUri`].
+const FOLDER: &[(&str, Source)] = &[
     ("0x0E08 Integer", Computed("", |one, _| Some(size(one)?.min(0x7fff_ffff).to_string()))),
     ("0x0E08 Long", Computed("", |one, _| Some(size(one)?.to_string()))),
     ("0x3001 String", Field("DisplayName")),
@@ -45,102 +55,118 @@ const FOLDER: Table = &[
     ("0x360A Boolean", Computed("ChildFolderCount", has_subfolders)),
     ("0x3613 String", Field("FolderClass")),
     ("0x6638 Integer", Field("ChildFolderCount")),
+    ("0x670A SystemTime", Computed("", last_change)),
+    ("0x670B Integer", Computed("", deletions)),
+    ("0x6751 Integer", Computed("", next_article_number)),
 ];
-const ITEM: Table = &[
-    ("0x0017 Integer", Index("Importance", IMPORTANCES)),
-    ("0x001A String", Field("ItemClass")),
-    ("0x0036 Integer", Index("Sensitivity", SENSITIVITIES)),
-    ("0x0037 String", Field("Subject")),
-    ("0x0039 SystemTime", Field("DateTimeSent")),
-    ("0x0E06 SystemTime", Field("DateTimeReceived")),
-    ("0x0E07 Integer", Computed("IsRead IsDraft HasAttachments IsFromMe", message_flags)),
-    ("0x0E08 Integer", Field("Size")),
-    ("0x0E08 Long", Field("Size")),
-    ("0x0E1B Boolean", Field("HasAttachments")),
-    ("0x3007 SystemTime", Field("DateTimeCreated")),
-    ("0x3008 SystemTime", Field("LastModifiedTime")),
-    ("PublicStrings 'Keywords' StringArray", Field("Categories")),
-];
-const MAIL: Table = &[
-    ("0x0023 Boolean", Field("IsDeliveryReceiptRequested")),
-    ("0x0029 Boolean", Field("IsReadReceiptRequested")),
-    ("0x0042 String", Field("From/Mailbox/Name")),
-    ("0x0065 String", Field("From/Mailbox/EmailAddress")),
-    ("0x0070 String", Field("ConversationTopic")),
-    ("0x0071 Binary", Field("ConversationIndex")),
-    ("0x007D String", Computed("InternetMessageHeaders", transport_headers)),
-    ("0x0C1A String", Field("Sender/Mailbox/Name From/Mailbox/Name")),
-    ("0x0C1F String", Field("Sender/Mailbox/EmailAddress From/Mailbox/EmailAddress")),
-    ("0x0E02 String", Field("DisplayBcc")),
-    ("0x0E03 String", Field("DisplayCc")),
-    ("0x0E04 String", Field("DisplayTo")),
-    ("0x0E1D String", Field("ConversationTopic")),
-    ("0x0E69 Boolean", Field("IsRead")),
-    ("0x1000 String", Field("TextBody")),
-    ("0x1035 String", Field("InternetMessageId")),
-    ("0x1039 String", Field("References")),
-    ("0x1042 String", Field("InReplyTo")),
-    // The icon index, the last verb and the flag status.
-    ("0x1080 Integer", State(|state| by_last_verb(state, 0x105, 0x106))),
-    ("0x1081 Integer", State(|state| by_last_verb(state, 102, 104))),
-    ("0x1090 Integer", State(|state| state.is_flagged.then_some(2))),
-    ("0x5D01 String", Field("Sender/Mailbox/EmailAddress From/Mailbox/EmailAddress")),
-    ("0x5D02 String", Field("From/Mailbox/EmailAddress")),
-];
-/// The properties of events and of meeting messages.
-const MEETING: Table = &[
-    ("0x0060 SystemTime", Field("Start")),
-    ("0x0061 SystemTime", Field("End")),
-    ("Appointment 0x8201 Integer", Field("AppointmentSequenceNumber")),
-    ("Appointment 0x8205 Integer", Index("LegacyFreeBusyStatus", BUSY_STATES)),
-    ("Appointment 0x8208 String", Field("Location")),
-    ("Appointment 0x820D SystemTime", Field("Start")),
-    ("Appointment 0x820E SystemTime", Field("End")),
-    ("Appointment 0x8215 Boolean", Field("IsAllDayEvent")),
-    ("Appointment 0x8217 Integer", Field("AppointmentState")),
-    ("Appointment 0x8218 Integer", Index("MyResponseType", RESPONSES)),
-    // The GlobalObjectId and its clean form.
-    ("Meeting 0x0003 Binary", Computed("UID RecurrenceId", |_, fields| object_id(fields, true))),
-    ("Meeting 0x0023 Binary", Computed("UID", |_, fields| object_id(fields, false))),
-];
-const REMINDER: Table = &[
-    ("Common 0x8501 Integer", Field("ReminderMinutesBeforeStart")),
-    ("Common 0x8502 SystemTime", Field("ReminderDueBy")),
-    ("Common 0x8503 Boolean", Field("ReminderIsSet")),
-];
-const CONTACT: Table = &[
-    ("0x3001 String", Field("DisplayName")),
-    ("0x3A06 String", Field("GivenName")),
-    ("0x3A11 String", Field("Surname")),
-    ("0x3A16 String", Field("CompanyName")),
-];
-const TASK: Table = &[
-    ("Task 0x8101 Integer", Index("Status", TASK_STATES)),
-    ("Task 0x8104 SystemTime", Field("StartDate")),
-    ("Task 0x8105 SystemTime", Field("DueDate")),
-    ("Task 0x811C Boolean", Field("IsComplete")),
-];
-
-fn find(tables: &[Table], uri: &ExtendedUri) -> Option<Source> {
-    tables.iter().copied().flatten().find(|(key, _)| *key == uri.key).map(|(_, source)| *source)
-}
-
 impl Source {
     pub(super) fn of(subject: Subject<'_>, uri: &ExtendedUri) -> Option<Self> {
         match subject {
-            Subject::Folder(_) => find(&[FOLDER], uri),
-            Subject::Item(Item::Message(_)) => Self::of_message(uri),
-            Subject::Item(Item::Object(one)) => match one.folder.class() {
-                Class::Calendar => find(&[ITEM, MEETING, REMINDER], uri),
-                Class::Contacts => find(&[ITEM, CONTACT], uri),
-                Class::Tasks => find(&[ITEM, TASK, REMINDER], uri),
-                Class::Notes | Class::Email => find(&[ITEM], uri),
-            },
+            Subject::Folder(_) => Self::of_folder(uri),
+            Subject::Item(item) => uri.field(class_of(item)).map(Self::of_field),
         }
     }
 
+    fn of_folder(uri: &ExtendedUri) -> Option<Self> {
+        FOLDER.iter().find(|(key, _)| *key == uri.key).map(|(_, source)| *source)
+    }
+
     pub(crate) fn of_message(uri: &ExtendedUri) -> Option<Self> {
-        find(&[ITEM, MAIL, MEETING], uri)
+        uri.field(ItemClass::Message).map(Self::of_field)
+    }
+
+    pub(super) fn of_field(field: ItemField) -> Self {
+        use ItemField as F;
+        match field {
+            F::MessageClass => Field("ItemClass"),
+            F::Subject => Field("Subject"),
+            F::Body => Field("TextBody"),
+            F::Categories => Field("Categories"),
+            F::Importance => Index("Importance", IMPORTANCES),
+            F::Sensitivity => Index("Sensitivity", SENSITIVITIES),
+            F::IsPrivate => Computed("Sensitivity", is_private),
+            F::MessageFlags => Computed("IsRead IsDraft HasAttachments IsFromMe", message_flags),
+            F::Size => Field("Size"),
+            F::HasAttachments => Field("HasAttachments"),
+            F::Sent => Field("DateTimeSent"),
+            F::Received => Field("DateTimeReceived"),
+            F::Created => Field("DateTimeCreated"),
+            F::Modified => Field("LastModifiedTime"),
+            F::ArticleNumber => Computed("", article_number),
+            F::IsReminderSet => Field("ReminderIsSet"),
+            F::ReminderMinutes => Field("ReminderMinutesBeforeStart"),
+            F::ReminderTime => Field("ReminderDueBy"),
+            F::ReminderSignalTime => Field("ReminderNextTime"),
+            F::AuthorName => Field("From/Mailbox/Name"),
+            F::AuthorAddress => Field("From/Mailbox/EmailAddress"),
+            F::SenderName => Field("Sender/Mailbox/Name From/Mailbox/Name"),
+            F::SenderAddress => Field("Sender/Mailbox/EmailAddress From/Mailbox/EmailAddress"),
+            F::DisplayTo => Field("DisplayTo"),
+            F::DisplayCc => Field("DisplayCc"),
+            F::DisplayBcc => Field("DisplayBcc"),
+            F::ConversationTopic => Field("ConversationTopic"),
+            F::ConversationIndex => Field("ConversationIndex"),
+            F::TransportHeaders => Computed("InternetMessageHeaders", transport_headers),
+            F::MessageId => Field("InternetMessageId"),
+            F::InReplyTo => Field("InReplyTo"),
+            F::References => Field("References"),
+            F::IsDeliveryReceiptRequested => Field("IsDeliveryReceiptRequested"),
+            F::IsReadReceiptRequested => Field("IsReadReceiptRequested"),
+            F::IsRead => Field("IsRead"),
+            F::IconIndex => State(|state| by_last_verb(state, 0x105, 0x106)),
+            F::LastVerb => State(|state| by_last_verb(state, 102, 104)),
+            F::FlagStatus => State(flag_status),
+            F::FlagStartDate => Field("Flag/StartDate"),
+            F::FlagDueDate => Field("Flag/DueDate"),
+            F::FlagCompleteDate => Field("Flag/CompleteDate"),
+            F::Start => Field("Start"),
+            F::End => Field("End"),
+            F::IsAllDay => Field("IsAllDayEvent"),
+            F::IsRecurring => Computed("IsRecurring CalendarItemType", is_recurring),
+            F::Location => Field("Location"),
+            F::BusyStatus => Index("LegacyFreeBusyStatus", BUSY_STATES),
+            F::Sequence => Field("AppointmentSequenceNumber"),
+            F::AppointmentState => Field("AppointmentState"),
+            F::Response => Index("MyResponseType", RESPONSES),
+            F::GlobalObjectId => Computed("UID RecurrenceId", |_, fields| object_id(fields, true)),
+            F::CleanGlobalObjectId => Computed("UID", |_, fields| object_id(fields, false)),
+            F::IsOnlineMeeting => Field("IsOnlineMeeting"),
+            F::ConferenceType => Field("ConferenceType"),
+            F::MeetingWorkspaceUrl => Field("MeetingWorkspaceUrl"),
+            F::NetShowUrl => Field("NetShowUrl"),
+            F::Contact(field) => Contact(field),
+            F::EmailAddressType(0) => Computed("EmailAddresses", address_type::<0>),
+            F::EmailAddressType(1) => Computed("EmailAddresses", address_type::<1>),
+            F::EmailAddressType(_) => Computed("EmailAddresses", address_type::<2>),
+            F::Birthday => Field("Birthday"),
+            F::Anniversary => Field("WeddingAnniversary"),
+            F::TaskStatus => Index("Status", TASK_STATES),
+            F::PercentComplete => Percent("PercentComplete"),
+            F::IsComplete => Field("IsComplete"),
+            F::StartDate => Field("StartDate"),
+            F::DueDate => Field("DueDate"),
+            F::CompleteDate => Field("CompleteDate"),
+            F::ActualWork => Field("ActualWork"),
+            F::TotalWork => Field("TotalWork"),
+            F::Owner => Field("Owner"),
+            F::Companies => Field("Companies"),
+            F::Contacts => Field("Contacts"),
+            F::Mileage => Field("Mileage"),
+            F::BillingInformation => Field("BillingInformation"),
+        }
+    }
+
+    /// Returns the place of the value, unless it is only a detail of a field or follows from others.
+    pub(super) fn path(self) -> Option<ValuePath> {
+        match self {
+            Field(path) | Index(path, _) | Percent(path) => match path.split_once('/') {
+                None => Some(ValuePath::of(path)),
+                Some((_, rest)) if rest.contains('/') => None,
+                Some((name, part)) => Some(ValuePath { name, key: None, part: Some(part) }),
+            },
+            Contact(field) => objects::contact_path(field),
+            State(_) | Computed(..) => None,
+        }
     }
 
     pub(super) fn values(self, subject: Subject<'_>, fields: &Xml) -> Vec<String> {
@@ -150,9 +176,9 @@ impl Source {
                 let texts = paths.split(' ').find_map(at).map(Xml::texts).unwrap_or_default();
                 return texts.into_iter().filter(|text| !text.is_empty()).map(Into::into).collect();
             }
-            (Index(name, all), _) => {
-                let index = all.iter().position(|one| Some(*one) == text(fields, name));
-                index.map(|index| index.to_string())
+            (Index(..) | Percent(_) | Contact(_), _) => {
+                let texts = self.path().map(|path| path.read(fields));
+                return self.to_property(texts.unwrap_or_default());
             }
             (State(value), Subject::Item(Item::Message(one))) => {
                 value(&state_of(&one.item.flags)).map(|value| value.to_string())
@@ -162,16 +188,46 @@ impl Source {
         };
         value.into_iter().collect()
     }
+
+    /// Converts the texts of a field to the values of its property.
+    pub(super) fn to_property(self, texts: Vec<String>) -> Vec<String> {
+        let convert = |text: String| match self {
+            Index(_, all) => Some(all.iter().position(|one| *one == text)?.to_string()),
+            Percent(_) => Some((text.parse::<f64>().ok()? / 100.0).to_string()),
+            _ => Some(text),
+        };
+        texts.into_iter().filter_map(convert).collect()
+    }
+
+    /// Converts the values of a property to the texts of its field.
+    pub(super) fn to_field(self, values: Vec<String>) -> Result<Vec<String>> {
+        let convert = |value: String| match self {
+            Index(_, all) => Some((*all.get(value.parse::<usize>().ok()?)?).to_owned()),
+            Percent(_) => Some((value.parse::<f64>().ok()? * 100.0).round().to_string()),
+            _ => Some(value),
+        };
+        values.into_iter().map(convert).collect::<Option<_>>().ok_or_else(|| {
+            let name = self.path().map_or("", |path| path.name);
+            let text = format!("An extended property has a value that {name} cannot have.");
+            Error::new("ErrorInvalidExtendedPropertyValue", text)
+        })
+    }
+
+    /// Returns the names of the fields from which the value is derived.
+    fn field_names(self) -> Vec<&'static str> {
+        match self {
+            Field(paths) | Computed(paths, _) => {
+                paths.split_whitespace().filter_map(|path| path.split('/').next()).collect()
+            }
+            _ => Vec::from_iter(self.path().map(|path| path.name)),
+        }
+    }
 }
 
 /// Returns the fields from which a property is derived, for any kind of subject.
 pub(super) fn fields_for(uri: &ExtendedUri) -> impl Iterator<Item = &'static str> {
-    let tables = [FOLDER, ITEM, MAIL, MEETING, REMINDER, CONTACT, TASK].into_iter();
-    let paths = tables.filter_map(|table| match find(&[table], uri)? {
-        Field(paths) | Index(paths, _) | Computed(paths, _) => Some(paths),
-        State(_) => None,
-    });
-    paths.flat_map(str::split_whitespace).filter_map(|path| path.split('/').next())
+    let of_items = uri.fields().iter().map(|(_, field)| Source::of_field(*field));
+    of_items.chain(Source::of_folder(uri)).flat_map(Source::field_names)
 }
 
 fn text<'a>(fields: &'a Xml, name: &str) -> Option<&'a str> {
@@ -185,6 +241,65 @@ fn size(subject: Subject<'_>) -> Option<u64> {
         Subject::Folder(Folder::Virtual(..)) => Some(0),
         Subject::Item(_) => None,
     }
+}
+
+/// Returns PidTagLocalCommitTimeMax. The store keeps no such time, and clients only compare it with
+/// an earlier one, so it counts the changes.
+fn last_change(subject: Subject<'_>, _: &Xml) -> Option<String> {
+    let modseq = match subject {
+        Subject::Folder(Folder::Mail(one)) => one.folder.highest_modseq,
+        Subject::Folder(Folder::Objects(one)) => one.view.folder.modseq,
+        _ => 0,
+    };
+    Some(format_time(FIRST_CHANGE.saturating_add_unsigned(modseq)))
+}
+
+/// Returns PidTagDeletedCountTotal. In a folder of objects, it also rises with any other change.
+fn deletions(subject: Subject<'_>, _: &Xml) -> Option<String> {
+    Some(integer(match subject {
+        Subject::Folder(Folder::Mail(one)) => {
+            one.folder.uid_next.saturating_sub(1).saturating_sub(one.folder.exists).into()
+        }
+        Subject::Folder(Folder::Objects(one)) => one.view.folder.modseq,
+        _ => 0,
+    }))
+}
+
+fn next_article_number(subject: Subject<'_>, _: &Xml) -> Option<String> {
+    let Subject::Folder(Folder::Mail(one)) = subject else { return None };
+    Some(integer(one.folder.uid_next.into()))
+}
+
+fn article_number(subject: Subject<'_>, _: &Xml) -> Option<String> {
+    match subject {
+        Subject::Item(Item::Message(one)) => Some(integer(one.item.uid.into())),
+        Subject::Item(Item::Object(one)) => Some(integer(one.object.row.uid.into())),
+        Subject::Folder(_) => None,
+    }
+}
+
+/// Formats a counter as a signed number of 32 bits.
+fn integer(counter: u64) -> String {
+    (counter & 0x7fff_ffff).to_string()
+}
+
+fn is_private(_: Subject<'_>, fields: &Xml) -> Option<String> {
+    Some((text(fields, "Sensitivity")? != "Normal").to_string())
+}
+
+/// Unlike the field, PidLidRecurring is also true for the master of a series.
+fn is_recurring(_: Subject<'_>, fields: &Xml) -> Option<String> {
+    let is_master = text(fields, "CalendarItemType") == Some("RecurringMaster");
+    Some((text(fields, "IsRecurring")? == "true" || is_master).to_string())
+}
+
+fn address_type<const N: usize>(_: Subject<'_>, fields: &Xml) -> Option<String> {
+    let address = objects::contact_path(contact::Field::Email(N))?.read(fields);
+    (!address.is_empty()).then(|| "SMTP".to_owned())
+}
+
+fn flag_status(state: &MessageState) -> Option<u16> {
+    state.is_flagged.then_some(2).or(state.is_completed().then_some(1))
 }
 
 fn folder_type(subject: Subject<'_>, _: &Xml) -> Option<String> {

@@ -1,5 +1,8 @@
 //! The names and types of MAPI properties.
 
+use std::{collections::HashMap, sync::LazyLock};
+
+use posthouse_exchange::mapi::{ItemClass, ItemField, PropertyName, PropertyType};
 use uuid::Uuid;
 
 use crate::{
@@ -24,6 +27,17 @@ const SETS: [(&str, u128); 10] = [
     ("Task", 0x00062003_0000_0000_c000_000000000046),
     ("UnifiedMessaging", 0x4442858e_a9e3_4e80_b900_317a210cc15b),
 ];
+
+/// The fields that each key names.
+static FIELDS: LazyLock<HashMap<String, Vec<(ItemClass, ItemField)>>> = LazyLock::new(|| {
+    let mut all = HashMap::<_, Vec<_>>::new();
+    for class in ItemClass::ALL {
+        for (name, kind, field) in class.properties() {
+            all.entry(key_of(name, kind)).or_default().push((class, field));
+        }
+    }
+    all
+});
 
 /// Identifies a MAPI property.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,9 +83,13 @@ impl ExtendedUri {
         self.tag
     }
 
-    /// Returns whether the property holds the categories.
-    pub(crate) fn is_keywords(&self) -> bool {
-        self.key == "PublicStrings 'Keywords' StringArray"
+    /// Returns the fields that the property names in the classes that have it.
+    pub(super) fn fields(&self) -> &'static [(ItemClass, ItemField)] {
+        FIELDS.get(&self.key).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    pub(crate) fn field(&self, class: ItemClass) -> Option<ItemField> {
+        self.fields().iter().find(|(own, _)| *own == class).map(|(_, field)| *field)
     }
 
     /// Returns the `ExtendedProperty` element, unless there is no value.
@@ -91,6 +109,30 @@ impl ExtendedUri {
             let text = format!("An extended property has no valid {} value.", self.value_type);
             Error::new("ErrorInvalidExtendedPropertyValue", text)
         })
+    }
+}
+
+/// Returns the [key](ExtendedUri::key) of a property.
+pub(super) fn key_of(name: PropertyName, kind: PropertyType) -> String {
+    let array = if kind == PropertyType::MultipleString { "Array" } else { "" };
+    let kind = type_name(kind);
+    match name {
+        PropertyName::Tag(tag) => format!("{tag:#06X} {kind}{array}"),
+        PropertyName::Id(set, id) => format!("{set:?} {id:#06X} {kind}{array}"),
+        PropertyName::Named(set, name) => format!("{set:?} '{name}' {kind}{array}"),
+    }
+}
+
+/// Returns the name of the type of one value.
+pub(super) fn type_name(kind: PropertyType) -> &'static str {
+    match kind {
+        PropertyType::Binary => "Binary",
+        PropertyType::Boolean => "Boolean",
+        PropertyType::Floating64 => "Double",
+        PropertyType::Integer32 => "Integer",
+        PropertyType::Integer64 => "Long",
+        PropertyType::MultipleString | PropertyType::String => "String",
+        PropertyType::Time => "SystemTime",
     }
 }
 
@@ -131,7 +173,7 @@ pub(crate) fn parse_number(text: &str) -> Option<i64> {
 }
 
 /// Returns a value in a form that clients with strict parsers accept, or `None` if it is not valid.
-fn canonical(value_type: &str, value: &Element) -> Option<String> {
+pub(super) fn canonical(value_type: &str, value: &Element) -> Option<String> {
     let text = value.text();
     Some(match value_type {
         "String" => text.into_owned(),

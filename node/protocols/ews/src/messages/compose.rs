@@ -5,14 +5,16 @@ mod attachment;
 use std::collections::BTreeSet;
 
 pub(crate) use attachment::parse_attachment;
+use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use posthouse_exchange::message::{BodyFormat, DraftPatch, Importance, Mailbox, Message};
 use posthouse_items::send::origin;
-use posthouse_mime::{Header, format_date, html::plain::to_html};
+use posthouse_mime::{Header, compose::format_text, format_date, html::plain::to_html};
 
 use crate::{
     edit::Edit,
     error::{Error, Result},
+    extended::NO_TIME,
     session::Session,
     xml::{Element, ElementExt},
 };
@@ -20,24 +22,15 @@ use crate::{
 /// The header fields in which a draft keeps its options for sending, as in Exchange (MS-OXCMAIL).
 pub(super) const DEFERRED_DELIVERY: &str = "Deferred-Delivery";
 pub(super) const RETURN_RECEIPT_TO: &str = "Return-Receipt-To";
-/// MAPI writes a time in the year 4501 for "none". This is the start of the year 4500.
-const NO_TIME: i64 = 79_839_129_600;
 
 /// The properties that say what a message is, and that only a draft can change.
 const ESSENTIAL: &str = "MimeContent Subject Body NewBodyContent Attachments From ToRecipients \
     CcRecipients BccRecipients ReplyTo";
 /// The other header properties. Clients also write them to received messages, which ignore them.
 const OPTIONAL: &str = "Importance Sensitivity InternetMessageId InReplyTo References \
-    IsReadReceiptRequested IsDeliveryReceiptRequested";
-/// The MAPI tags that stand for one of the properties.
-const TAGS: [(u16, &str); 6] = [
-    (0x000F, "DeferredSendTime"),
-    (0x0037, "Subject"),
-    (0x1035, "InternetMessageId"),
-    (0x1039, "References"),
-    (0x1042, "InReplyTo"),
-    (0x3FEF, "DeferredSendTime"),
-];
+    IsReadReceiptRequested IsDeliveryReceiptRequested ConversationIndex ConversationTopic";
+/// PidTagDeferredDeliveryTime and PidTagDeferredSendTime, which have no field.
+const DEFERRAL_TAGS: [u16; 2] = [0x000F, 0x3FEF];
 
 struct Change {
     name: &'static str,
@@ -60,9 +53,9 @@ impl ContentEdit {
 
     fn for_user(user: String, edit: &Edit<'_>) -> Self {
         let tagged = edit.extended.iter().filter_map(|(uri, property)| {
-            let (_, name) = TAGS.into_iter().find(|(tag, _)| uri.tag() == Some(*tag))?;
+            uri.tag().filter(|tag| DEFERRAL_TAGS.contains(tag))?;
             let value = property.and_then(|property| property.child_named("Value")).cloned();
-            Some(Change { name, value, appends: false })
+            Some(Change { name: "DeferredSendTime", value, appends: false })
         });
         let named = edit.fields.iter().filter_map(|change| {
             let name = Self::properties().find(|name| *name == change.name)?;
@@ -224,6 +217,11 @@ impl Change {
             "InternetMessageId" => ("Message-ID", ids()),
             "InReplyTo" => ("In-Reply-To", ids()),
             "References" => ("References", ids()),
+            "ConversationIndex" => {
+                let index = value.map(Element::base64_value).transpose()?.unwrap_or_default();
+                ("Thread-Index", STANDARD.encode(index))
+            }
+            "ConversationTopic" => ("Thread-Topic", format_text(&text)),
             "IsReadReceiptRequested" => ("Disposition-Notification-To", receipt()?),
             "IsDeliveryReceiptRequested" => (RETURN_RECEIPT_TO, receipt()?),
             "Sensitivity" => match text.trim() {

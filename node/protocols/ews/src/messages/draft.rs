@@ -12,7 +12,7 @@ use posthouse_items::{
     send::{Attempt, SendOptions, SentCopy},
 };
 use posthouse_mime::Date;
-use posthouse_store::SubmissionError;
+use posthouse_store::{BodyHash, Flags, SubmissionError};
 
 use super::compose::{ContentEdit, DEFERRED_DELIVERY, RETURN_RECEIPT_TO, header_field};
 use crate::{
@@ -73,8 +73,8 @@ pub(super) async fn send_stored(
     session: &Session,
     message: &MessageItem,
     changes: ContentEdit,
-    copy: SentCopy<'_>,
-) -> Result<()> {
+    copy: (SentCopy<'_>, Flags),
+) -> Result<BodyHash> {
     let MessageItem { folder, item, .. } = message;
     folder.check_writable()?;
     if !mail::is_draft(folder, item) {
@@ -84,21 +84,22 @@ pub(super) async fn send_stored(
     let operation = session.operation_id(&[identity.as_bytes()]);
     let content = changes.build(session, mail::read(session, folder, item).await?).await?;
     let content = draft::compose(session, content, DraftPatch::default(), operation).await?;
-    send(session, &identity, content, copy).await?;
+    let hash = send(session, &identity, content, copy).await?;
     match draft::remove(session, folder, item.uid, session.new_operation()).await {
-        // A concurrent attempt has removed the draft.
-        Err(ItemError::NoSuchItem) => Ok(()),
-        other => Ok(other?),
+        // A concurrent attempt may have removed the draft.
+        Ok(()) | Err(ItemError::NoSuchItem) => Ok(hash),
+        Err(error) => Err(error.into()),
     }
 }
 
 /// Sends a message unless the request is a repetition. `identity` is the id of its draft, or empty.
+/// Returns the hash of the copy.
 pub(super) async fn send(
     session: &Session,
     identity: &str,
     message: Bytes,
-    copy: SentCopy<'_>,
-) -> Result<()> {
+    (copy, flags): (SentCopy<'_>, Flags),
+) -> Result<BodyHash> {
     let read =
         |bytes: &[u8]| [DEFERRED_DELIVERY, RETURN_RECEIPT_TO].map(|f| header_field(bytes, f));
     let [deferral, receipt] = mail::compute(session, &message, read).await?;
@@ -112,7 +113,8 @@ pub(super) async fn send(
     let options = SendOptions { hold_until, notifies_success: receipt.is_some() };
     let context = format!("{identity} {}", release.0);
     let attempt = Attempt::begin(session, identity.as_bytes(), &context, &message).await?;
-    Ok(attempt.with_options(options).send(session, message, copy).await?)
+    let attempt = attempt.with_options(options).with_copy_flags(flags);
+    Ok(attempt.send_and_identify(session, message, copy).await?)
 }
 
 /// Converts seconds since the Unix epoch.

@@ -4,25 +4,33 @@ mod reply;
 mod state;
 
 use bytes::Bytes;
+use posthouse_cluster::Timestamp;
+use posthouse_exchange::mapi::ItemClass;
 use posthouse_items::{MailFolder, mail, send::SentCopy};
-use posthouse_store::{FlagChange, Flags, Message, NewItem, UidSet};
+use posthouse_mime::Date;
+use posthouse_store::{BodyHash, FlagChange, Flags, Message, NewItem, UidSet};
 
 use self::{reply::Reply, state::StateEdit};
-use super::{compose::ContentEdit, draft};
+use super::{
+    compose::{ContentEdit, header_field},
+    draft,
+};
 use crate::{
     edit::Edit,
     error::{Error, Result},
-    extended::{self, Subject},
+    extended::{self, Implied, Subject},
     ids::VirtualFolder,
-    items::transfer::{self, Action},
+    items::{
+        render_fields,
+        transfer::{self, Action},
+    },
     lookup::{self, Folder, Item, MessageItem},
     response::{Responses, batch},
     session::Session,
+    shape::Shape,
     xml::{Element, ElementExt, Xml, parse_bool},
 };
 
-/// PidTagMessageDeliveryTime.
-const DELIVERY_TIME: u16 = 0x0E06;
 const NOT_CREATABLE: Error = Error::of(
     "ErrorInvalidItemForOperationCreateItem",
     "The server cannot create this kind of item.",
@@ -41,6 +49,10 @@ pub(crate) async fn create(
         return suppress_read_receipt(session, item).await.map(|()| None);
     }
     let nested = with_nested_message(item)?;
+    let implied = nested.as_ref().map(|edit| Implied::of(ItemClass::Message, edit)).transpose()?;
+    let nested = nested.zip(implied.as_ref());
+    let nested =
+        nested.map(|(edit, implied)| implied.add_to(ItemClass::Message, edit)).transpose()?;
     let edit = nested.as_ref().unwrap_or(edit);
     let reply = Reply::parse(session, item).await?;
     // A post is stored as a message that is complete without being sent.
@@ -56,22 +68,27 @@ pub(crate) async fn create(
         (disposition(request, folder)?, !is_post && state.is_draft != Some(false));
     let is_mime = content.has("MimeContent");
     if is_mime && !is_draft && copy.is_none() {
-        // Evolution expresses its flag as importance, which must not rewrite an uploaded message.
-        content.ignore("Importance");
+        // These must not rewrite an uploaded message. Evolution expresses its flag as importance.
+        for name in ["Importance", "ConversationIndex", "ConversationTopic"] {
+            content.ignore(name);
+        }
     }
     let message = match &reply {
         Some(reply) => reply.build(session, content).await?,
         None => content.build(session, Bytes::new()).await?,
     };
     if let Some(copy) = copy {
-        draft::send(session, "", message, copy).await?;
+        let hash =
+            draft::send(session, "", message, (copy, state.patched(Flags::default()))).await?;
+        keep_properties(session, copy, hash, None, edit).await;
         if let Some(reply) = reply {
             reply.mark_sent(session).await;
         }
         return Ok(None);
     }
     let message = if is_mime { message } else { draft::complete(session, message).await? };
-    let saved = save(session, folder, message, state.initial_flags(is_draft), edit).await?;
+    let received = received(session, edit, (is_mime && !is_draft).then_some(&message)).await?;
+    let saved = save(session, folder, message, state.initial_flags(is_draft), received).await?;
     if let Some(saved) = saved.as_ref().filter(|_| nested.is_some()) {
         extended::store(session, None, Subject::Item(saved), edit).await?;
     }
@@ -87,13 +104,55 @@ fn with_nested_message(item: &Element) -> Result<Option<Edit<'_>>> {
     Ok(Some(edit))
 }
 
+/// Returns the time of receipt of a new message. One that is `uploaded` from another account keeps
+/// the time of its last hop, or else its date.
+async fn received(
+    session: &Session,
+    edit: &Edit<'_>,
+    uploaded: Option<&Bytes>,
+) -> Result<Timestamp> {
+    if let Some(time) = edit.value("DateTimeReceived") {
+        return Ok(draft::timestamp(time.time_value()?));
+    }
+    let now = session.service.env.clock.now();
+    let Some(message) = uploaded else { return Ok(now) };
+    let read = |bytes: &[u8]| {
+        let hop = header_field(bytes, "Received");
+        let hop = hop.and_then(|text| Date::parse(text.rsplit_once(';')?.1.trim()));
+        hop.or_else(|| Date::parse(&header_field(bytes, "Date")?)).map(Date::seconds)
+    };
+    let stated = mail::compute(session, message, read).await?;
+    Ok(stated.map_or(now, |seconds| draft::timestamp(seconds).min(now)))
+}
+
+/// Gives the copy of a sent message its extended properties. A failure is not reported, because the
+/// user would send the message again.
+async fn keep_properties(
+    session: &Session,
+    copy: SentCopy<'_>,
+    hash: BodyHash,
+    draft: Option<&MessageItem>,
+    edit: &Edit<'_>,
+) {
+    let owner = match copy {
+        SentCopy::None => return,
+        SentCopy::Sent => session.account().id,
+        SentCopy::Folder(folder) => folder.view.owner.id,
+    };
+    let draft = draft.cloned().map(Item::Message);
+    let stored = extended::store_for_copy(session, (owner, hash), draft.as_ref(), edit);
+    if let Err(error) = Box::pin(stored).await {
+        tracing::warn!(error.code, "the copy of a sent message lacks its extended properties");
+    }
+}
+
 /// Returns `None` if the stored message is private, and therefore hidden from the user.
 async fn save(
     session: &Session,
     folder: Option<&Folder>,
     message: Bytes,
     flags: Flags,
-    edit: &Edit<'_>,
+    received: Timestamp,
 ) -> Result<Option<Item>> {
     draft::check_size(session, &message)?;
     let folder = match folder {
@@ -104,11 +163,6 @@ async fn save(
         Some(folder) => folder,
     };
     let folder = mail_folder(folder)?.clone();
-    let delivered = edit.extended.iter().rfind(|(uri, _)| uri.tag() == Some(DELIVERY_TIME));
-    let received = match delivered.and_then(|(_, property)| (*property)?.child_named("Value")) {
-        Some(time) => draft::timestamp(time.time_value()?),
-        None => session.service.env.clock.now(),
-    };
     let messages = vec![NewItem { message: Message(message), flags, received }];
     let uid = mail::append(session, &folder, messages, session.new_operation()).await?;
     let item = folder.items(session, UidSet::from_uids([uid])).await?.pop();
@@ -134,7 +188,10 @@ pub(crate) async fn update(
     let (content, state) = (ContentEdit::new(session, edit), StateEdit::parse(edit)?);
     let folder = saved_item_folder(session, request).await?;
     if let Some(copy) = disposition(request, folder.as_ref())? {
-        return draft::send_stored(session, message, content, copy).await.map(|()| None);
+        let flags = state.patched(message.item.flags.clone());
+        let hash = draft::send_stored(session, message, content, (copy, flags)).await?;
+        keep_properties(session, copy, hash, Some(message), edit).await;
+        return Ok(None);
     }
     let mut message = message.clone();
     if mail::is_draft(&message.folder, &message.item) && !content.is_empty() {
@@ -143,13 +200,27 @@ pub(crate) async fn update(
         let edited = content.build(session, stored).await?;
         let edited = if is_mime { edited } else { draft::complete(session, edited).await? };
         message = draft::replace(session, &message, edited).await?;
-    } else if content.is_essential() {
-        let text = "Only the content of a draft can be changed.";
+    } else if content.is_essential() || changes_sensitivity(session, &message, edit).await? {
+        let text = "Only the content and the sensitivity of a draft can be changed.";
         return Err(Error::of("ErrorInvalidPropertySet", text));
     }
     state.apply(session, &message).await?;
     message.item = message.folder.item_by_id(session, message.id).await?;
     Ok(Some(Item::Message(message)))
+}
+
+/// The header decides whether a delegate sees a message, so no other value may be shown.
+async fn changes_sensitivity(
+    session: &Session,
+    message: &MessageItem,
+    edit: &Edit<'_>,
+) -> Result<bool> {
+    let Some(new) = edit.text("Sensitivity") else { return Ok(false) };
+    let (item, mut shape) = (Item::Message(message.clone()), Shape::default());
+    shape.add_field("Sensitivity");
+    let fields = Box::pin(render_fields(session, &item, &shape)).await?;
+    let new = if new.is_empty() { "Normal" } else { new.trim() };
+    Ok(fields.child("Sensitivity").is_some_and(|old| old.text != new))
 }
 
 fn count_unsupported(edit: &Edit<'_>) {
@@ -201,7 +272,10 @@ pub(crate) async fn send_item(session: &Session, request: &Element) -> Result<Xm
             let folder = saved_item_folder(session, request).await?;
             let copy = if saves_copy { sent_copy(folder.as_ref())? } else { SentCopy::None };
             let unchanged = ContentEdit::new(session, &Edit::default());
-            draft::send_stored(session, &message, unchanged, copy).await.map(|()| Vec::new())
+            let flags = message.item.flags.clone();
+            let hash = draft::send_stored(session, &message, unchanged, (copy, flags)).await?;
+            keep_properties(session, copy, hash, Some(&message), &Edit::default()).await;
+            Ok(Vec::new())
         };
         responses.add(send).await;
     }

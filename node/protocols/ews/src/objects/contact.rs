@@ -17,6 +17,7 @@ use crate::{
     attachments,
     edit::{Edit, FieldChange},
     error::{Error, Result},
+    extended::ValuePath,
     ids::ItemRef,
     lookup::ObjectItem,
     messages::mime_content,
@@ -28,7 +29,7 @@ use crate::{
 type Table<T = Field> = &'static [(&'static str, T)];
 
 const TEXTS: Table = &[
-    ("FileAs", Field::FileAs),
+    ("FileAs", Field::FilingName),
     ("GivenName", Field::FirstName),
     ("Initials", Field::Initials),
     ("MiddleName", Field::MiddleName),
@@ -111,8 +112,32 @@ const ADDRESS_PARTS: Table<AddressPart> = &[
 #[rustfmt::skip]
 const OTHER_FIELDS: &[&str] = &[
     "DisplayName", "CompleteName", "EmailAddresses", "ImAddresses", "PhoneNumbers",
-    "PhysicalAddresses", "Birthday", "WeddingAnniversary", "Children", "Photo",
+    "PhysicalAddresses", "Birthday", "WeddingAnniversary", "Children", "Photo", "Companies",
+    "Mileage", "Importance",
 ];
+
+/// Returns the place of a field in a `Contact` element.
+pub(crate) fn contact_path(field: Field) -> Option<ValuePath> {
+    fn name_of<T: PartialEq>(table: Table<T>, value: T) -> Option<&'static str> {
+        table.iter().find(|(_, own)| *own == value).map(|(name, _)| *name)
+    }
+    let entry = |&(name, keys): &(&'static str, Table)| {
+        Some(ValuePath { key: Some(name_of(keys, field)?), ..ValuePath::of(name) })
+    };
+    match field {
+        Field::FileAs => Some(ValuePath::of("DisplayName")),
+        Field::Children => Some(ValuePath::of("Children")),
+        Field::Title => Some(ValuePath { part: Some("Title"), ..ValuePath::of("CompleteName") }),
+        Field::Address(kind, part) => Some(ValuePath {
+            name: "PhysicalAddresses",
+            key: name_of(ADDRESSES, kind),
+            part: name_of(ADDRESS_PARTS, part),
+        }),
+        _ => {
+            name_of(TEXTS, field).map(ValuePath::of).or_else(|| DICTIONARIES.iter().find_map(entry))
+        }
+    }
+}
 
 /// Returns the `Contact` element without the properties of an item, in any order.
 pub(crate) fn contact_fields(contact: &Contact) -> Xml {
@@ -120,7 +145,10 @@ pub(crate) fn contact_fields(contact: &Contact) -> Xml {
 }
 
 fn fields(contact: &Contact, zone: &ClientZone) -> Vec<Xml> {
-    let text = |name: &'static str, field| t(name).non_empty(contact.get(field));
+    let text = |name: &'static str, field| match field {
+        Field::FilingName => t(name).non_empty(contact.file_as()),
+        _ => t(name).non_empty(contact.get(field)),
+    };
     let texts = |table: Table| table.iter().filter_map(move |(name, field)| text(name, *field));
     let entry = |(key, field): &(&str, Field)| Some(text("Entry", *field)?.attribute("Key", key));
     let address = |&(key, kind): &(&str, AddressKind)| {
@@ -238,9 +266,10 @@ pub(super) fn parse(context: &Context, edit: &Edit<'_>) -> Result<Change> {
 
 fn parse_texts(edit: &Edit<'_>) -> Result<BTreeMap<Field, String>> {
     // `CompleteName` is the only place for the title. Its other parts yield to their own properties.
-    let complete = edit.value("CompleteName");
-    let parts =
-        COMPLETE_NAME.iter().filter_map(|(name, field)| Some((*field, complete?.text_of(name)?)));
+    let complete = edit.fields.iter().filter(|change| change.name == "CompleteName");
+    let parts = complete.filter_map(|change| change.value).flat_map(|complete| {
+        COMPLETE_NAME.iter().filter_map(|(name, field)| Some((*field, complete.text_of(name)?)))
+    });
     let texts = TEXTS.iter().filter_map(|(name, field)| Some((*field, edit.text(name)?)));
     let mut fields: BTreeMap<_, _> = parts.chain(texts).collect();
     fields.extend(parse_strings(edit, "Children").map(|all| (Field::Children, all.join("\n"))));

@@ -3,13 +3,15 @@
 //! Most clients send their local midnight in UTC without naming their time zone, and they show a
 //! time either in that zone or in UTC.
 
+use std::ops::Range;
+
 use jiff::civil::{Date, DateTime};
 use posthouse_exchange::recurrence::{DAY, date_of, midnight};
 use posthouse_groupware::TimeZones;
 
 use crate::{
     error::Result,
-    xml::{Element, ElementExt},
+    xml::{Element, ElementExt, format_time},
 };
 
 /// The time of day in UTC that Exchange gives to birthdays. It has the same date in all zones from
@@ -17,6 +19,9 @@ use crate::{
 const NEUTRAL_TIME: i64 = DAY / 2 - 60;
 /// The offset of every time zone is a multiple of this.
 const QUARTER_HOUR: i64 = 15 * 60;
+
+/// The times of day at which a task is more likely due than a day begins in another zone.
+const WORKING_HOURS: Range<i64> = 8 * 3600..18 * 3600;
 
 /// The time zone of the header's `TimeZoneContext`, or else that of the folder.
 #[derive(Default)]
@@ -38,12 +43,16 @@ impl ClientZone {
         last_minute.min(midnight(date) + NEUTRAL_TIME)
     }
 
-    /// Returns the start of a day if the client has stated its zone, as Exchange does for tasks.
-    pub(super) fn task_time(&self, date: Date) -> i64 {
-        match self.is_stated {
-            true => self.zones.default_zone().to_utc(midnight(date)),
-            false => self.neutral_time(date),
+    /// Returns the start of a day if the client has stated its zone, as Exchange does for tasks. It
+    /// has the zone's offset, because some clients take the date as it is written.
+    pub(super) fn task_time(&self, date: Date) -> String {
+        if !self.is_stated {
+            return format_time(self.neutral_time(date));
         }
+        let offset = (midnight(date) - self.zones.default_zone().to_utc(midnight(date))) / 60;
+        let sign = if offset < 0 { '-' } else { '+' };
+        let offset = format!("{sign}{:02}:{:02}", offset.abs() / 60, offset.abs() % 60);
+        format_time(midnight(date)).replace('Z', if offset == "+00:00" { "Z" } else { &offset })
     }
 
     /// Reads a time. One without an offset is in the stated zone, or else in UTC.
@@ -55,6 +64,16 @@ impl ClientZone {
 
     /// Returns the date that a client means by a time.
     pub(super) fn parse_date(&self, element: &Element) -> Result<Date> {
+        self.parse_day(element, 0..0)
+    }
+
+    /// Like [`Self::parse_date`], for a task, which may be due at a time of day.
+    pub(super) fn parse_task_date(&self, element: &Element) -> Result<Date> {
+        self.parse_day(element, WORKING_HOURS)
+    }
+
+    /// A time within `own_hours` of the client's zone has its date in that zone.
+    fn parse_day(&self, element: &Element, own_hours: Range<i64>) -> Result<Date> {
         let is_neutral =
             element.time_value().is_ok_and(|time| time.rem_euclid(DAY) == NEUTRAL_TIME);
         // A time in local notation shows its date. The parser refuses one that ends with `Z`.
@@ -64,9 +83,10 @@ impl ClientZone {
         }
         let time = element.time_value()?;
         let local = self.zones.default_zone().to_local(time);
+        let is_own = self.is_stated || own_hours.contains(&local.rem_euclid(DAY));
         Ok(date_of(if is_neutral || time.rem_euclid(DAY) == 0 {
             time
-        } else if self.is_stated || local % (DAY / 2) == 0 || time % QUARTER_HOUR != 0 {
+        } else if is_own || local % (DAY / 2) == 0 || time % QUARTER_HOUR != 0 {
             local
         } else {
             // This is taken for midnight in an unknown zone, which in the east is the evening before.

@@ -25,7 +25,8 @@ use crate::{
 #[rustfmt::skip]
 const FIELDS: &[&str] = &[
     "Importance", "ReminderIsSet", "ReminderDueBy", "StartDate", "DueDate", "Recurrence", "Status",
-    "PercentComplete", "IsComplete", "CompleteDate",
+    "PercentComplete", "IsComplete", "CompleteDate", "ReminderNextTime", "ActualWork", "TotalWork",
+    "Owner", "Companies", "Contacts", "Mileage", "BillingInformation",
 ];
 const IMPORTANCES: [(&str, Importance); 3] =
     [("Normal", Importance::Normal), ("Low", Importance::Low), ("High", Importance::High)];
@@ -61,7 +62,7 @@ pub(super) fn render(
         has_attachments: false,
     };
     let date = |name: &'static str, time: Option<TaskTime>| {
-        Some(t(name).time(context.client.task_time(date_of(time?.local))))
+        Some(t(name).text(context.client.task_time(date_of(time?.local))))
     };
     let completed = task.completed.unwrap_or_else(|| common::modified(&item.object));
     let recurrence = render_recurrence(&task);
@@ -77,6 +78,7 @@ pub(super) fn render(
         enumerated("Importance", &IMPORTANCES, task.importance),
         enumerated("Status", &STATUSES, task.status),
         task.reminder.map(|time| t("ReminderDueBy").time(time)),
+        task.reminder.map(|time| t("ReminderNextTime").time(time)),
         task.is_complete.then(|| t("CompleteDate").time(completed)),
         date("StartDate", task.start),
         date("DueDate", task.due),
@@ -153,7 +155,7 @@ pub(super) fn parse(context: &Context, folder: &ObjectFolder, edit: &Edit<'_>) -
     edit.count_unsupported(&[common::FIELDS, FIELDS].concat());
     let time = |name| changed(edit, name, |value| context.client.parse_time(value));
     let date = |name| {
-        changed(edit, name, |value| Ok(task_time(context, context.client.parse_date(value)?)))
+        changed(edit, name, |value| Ok(task_time(context, context.client.parse_task_date(value)?)))
     };
     let flag = |name| {
         changed(edit, name, Element::bool_value).map(|flag| flag.map(Option::unwrap_or_default))

@@ -158,7 +158,7 @@ async fn note_keeps_its_formatting_and_privacy() {
     anna.ok(&update(&id, &more)).await;
     let read = anna.get_item(&id, "<t:FieldURI FieldURI='item:TextBody'/>").await;
     let values = ["Sensitivity", "Body", "TextBody"].map(|name| read.get(name));
-    assert_eq!(values, ["Confidential", "<b>Müsli</b><br>&lt;Tea&gt;", "Müsli\n<Tea>"]);
+    assert_eq!(values, ["Personal", "<b>Müsli</b><br>&lt;Tea&gt;", "Müsli\n<Tea>"]);
     let shape = "<t:BodyType>Text</t:BodyType><t:MaximumBodySize>2</t:MaximumBodySize>";
     let short = anna.ok(&retrieval(&id, shape)).await;
     assert_eq!(

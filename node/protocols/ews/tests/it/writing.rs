@@ -1,5 +1,6 @@
 //! Tests saving, changing and sending messages, and their attachments.
 
+mod content;
 pub mod drafts;
 mod recipients;
 mod transfer;
@@ -260,7 +261,12 @@ async fn state_changes_by_field_and_by_tag() {
         (set("IsRead", "true") + &routine, Flags::SEEN, ""),
         // Thunderbird puts FlagStatus into the namespace of messages.
         (set("Flag", "<FlagStatus>Flagged</FlagStatus>"), Flags::SEEN | Flags::FLAGGED, ""),
-        (set_tag("0x1090", "Integer", "1") + &set_tag("0x0E69", "Boolean", "false"), 0, ""),
+        (
+            set_tag("0x1090", "Integer", "1") + &set_tag("0x0E69", "Boolean", "false"),
+            0,
+            "$Completed",
+        ),
+        (set_tag("0x1090", "Integer", "0"), 0, ""),
         (set_tag("0x1081", "Integer", "103"), Flags::ANSWERED, ""),
         (set_tag("0x1080", "Integer", "262"), Flags::ANSWERED, "$Forwarded"),
         (

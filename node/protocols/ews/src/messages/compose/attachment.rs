@@ -1,11 +1,12 @@
 //! Reads the attachments that a client adds.
 
-use posthouse_exchange::message::NewAttachment;
+use posthouse_exchange::{mapi::ItemClass, message::NewAttachment};
 
 use super::ContentEdit;
 use crate::{
     edit::Edit,
     error::{Error, Result},
+    extended::Implied,
     xml::{Element, ElementExt, parse_bool},
 };
 
@@ -49,7 +50,10 @@ fn attached_item(attachment: &Element) -> Result<(String, Vec<u8>)> {
         "CalendarItem" | "Task" => "text/calendar",
         "Contact" => "text/vcard",
         _ => {
-            let content = ContentEdit::for_user(String::new(), &Edit::of_new(item)?);
+            let edit = Edit::of_new(item)?;
+            let implied = Implied::of(ItemClass::Message, &edit)?;
+            let edit = implied.add_to(ItemClass::Message, edit)?;
+            let content = ContentEdit::for_user(String::new(), &edit);
             let message = content.is_essential().then(|| content.apply(&[]));
             return Ok(("message/rfc822".to_owned(), message.ok_or(UNSUPPORTED)??));
         }

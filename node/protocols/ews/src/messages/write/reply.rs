@@ -11,15 +11,20 @@ use posthouse_items::mail;
 use posthouse_store::FolderUse;
 
 use crate::{
+    calendar,
     error::{Error, Result},
+    items::is_event,
     lookup::{self, Item, MessageItem},
     messages::compose::{ContentEdit, blocking},
     session::Session,
     xml::{Element, ElementExt},
 };
 
+const INVALID_REFERENCE: Error =
+    Error::of("ErrorInvalidReferenceItem", "This action does not apply to an item of this class.");
+
 pub(super) struct Reply {
-    original: MessageItem,
+    original: Item,
     kind: ResponseKind,
     is_to_all: bool,
 }
@@ -28,10 +33,7 @@ pub(super) struct Reply {
 pub(super) async fn referenced(session: &Session, item: &Element) -> Result<MessageItem> {
     match lookup::item(session, item.required("ReferenceItemId")?).await? {
         Item::Message(message) => Ok(message),
-        Item::Object(_) => Err(Error::of(
-            "ErrorInvalidReferenceItem",
-            "Only a message can be answered or forwarded in this way.",
-        )),
+        Item::Object(_) => Err(INVALID_REFERENCE),
     }
 }
 
@@ -44,15 +46,23 @@ impl Reply {
             "ForwardItem" => (ResponseKind::Forward, false),
             _ => return Ok(None),
         };
-        Ok(Some(Self { original: referenced(session, item).await?, kind, is_to_all }))
+        let original = lookup::item(session, item.required("ReferenceItemId")?).await?;
+        Ok(Some(Self { original, kind, is_to_all }))
     }
 
     /// `NewBodyContent` precedes the quoted original. `Body` and `MimeContent` are complete.
     pub(super) async fn build(&self, session: &Session, content: ContentEdit) -> Result<Bytes> {
-        let bytes = mail::read(session, &self.original.folder, &self.original.item).await?;
+        let (bytes, is_in_sent) = match &self.original {
+            Item::Message(MessageItem { folder, item, .. }) => {
+                (mail::read(session, folder, item).await?, folder.folder.purpose == FolderUse::Sent)
+            }
+            Item::Object(event) if is_event(event) => {
+                (calendar::as_message(session, event).await?.into(), false)
+            }
+            Item::Object(_) => return Err(INVALID_REFERENCE),
+        };
         let directory = session.service.directory.clone();
         let user = session.account().id;
-        let is_in_sent = self.original.folder.folder.purpose == FolderUse::Sent;
         let (kind, is_to_all) = (self.kind, self.is_to_all);
         let build = move || {
             let original = Message::parse(&bytes);
@@ -82,8 +92,9 @@ impl Reply {
 
     /// Flags the original. A failure is not reported, because the user would send the reply again.
     pub(super) async fn mark_sent(&self, session: &Session) {
-        let MessageItem { folder, item, .. } = &self.original;
-        let _ = mail::mark_responded(session, folder, item.uid, self.kind).await;
+        if let Item::Message(MessageItem { folder, item, .. }) = &self.original {
+            let _ = mail::mark_responded(session, folder, item.uid, self.kind).await;
+        }
     }
 }
 

@@ -1,12 +1,15 @@
 //! The read state, follow-up flag, categories and last verb, by field name and by MAPI tag.
 
-use posthouse_exchange::message::{MessageState, ResponseKind, StatePatch};
+use posthouse_exchange::{
+    mapi::{ItemClass, ItemField},
+    message::{MessageState, ResponseKind, StatePatch},
+};
 use posthouse_items::mail;
 use posthouse_store::{FlagChange, Flags};
 
 use crate::{
     edit::Edit,
-    error::Result,
+    error::{Error, Result},
     lookup::MessageItem,
     messages::compose::NOT_APPENDABLE,
     session::Session,
@@ -15,19 +18,15 @@ use crate::{
 
 pub(super) const PROPERTIES: [&str; 3] = ["IsRead", "Flag", "Categories"];
 
-// The tags and values of MS-OXPROPS.
-const MESSAGE_FLAGS: u16 = 0x0E07;
+// The values of MS-OXPROPS.
 const MESSAGE_READ: i64 = 0x1;
 const MESSAGE_UNSENT: i64 = 0x8;
-const READ: u16 = 0x0E69;
-const FLAG_STATUS: u16 = 0x1090;
+const COMPLETED: i64 = 1;
 const FLAGGED: i64 = 2;
-const ICON_INDEX: u16 = 0x1080;
 const ICON_READ: i64 = 0x100;
 const ICON_UNREAD: i64 = 0x101;
 const ICON_REPLIED: i64 = 0x105;
 const ICON_FORWARDED: i64 = 0x106;
-const LAST_VERB: u16 = 0x1081;
 const VERB_NONE: i64 = 0;
 const VERB_REPLY: i64 = 102;
 const VERB_REPLY_ALL: i64 = 103;
@@ -55,11 +54,8 @@ impl StateEdit {
                 .collect()
         };
         for (uri, property) in &edit.extended {
-            let child = |name| property.and_then(|property| property.child_named(name));
-            if uri.is_keywords() {
-                state.patch.categories = Some(strings(child("Values")));
-            } else if let Some(tag) = uri.tag() {
-                state.set_tag(tag, child("Value"))?;
+            if let Some(field) = uri.field(ItemClass::Message) {
+                state.set_property(field, property.and_then(|one| one.child_named("Value")))?;
             }
         }
         for change in &edit.fields {
@@ -67,34 +63,46 @@ impl StateEdit {
             match change.name.as_str() {
                 name if change.appends && PROPERTIES.contains(&name) => return Err(NOT_APPENDABLE),
                 "IsRead" => patch.is_read = Some(value.map_or(Ok(false), Element::bool_value)?),
-                "Flag" => {
+                "Flag" if change.part.is_none() => {
                     let status = value.and_then(|flag| flag.text_of("FlagStatus"));
                     patch.is_flagged = Some(status.as_deref() == Some("Flagged"));
+                    patch.is_completed = Some(status.as_deref() == Some("Complete"));
                 }
                 "Categories" => patch.categories = Some(strings(value)),
                 _ => {}
             }
         }
+        let keywords = state.patch.change(&[]).set.keywords;
+        if keywords.iter().any(|keyword| keyword.len() > Flags::MAX_KEYWORD_BYTES) {
+            return Err(Error::of(
+                "ErrorInvalidPropertySet",
+                "The name of a category is too long.",
+            ));
+        }
         Ok(state)
     }
 
-    fn set_tag(&mut self, tag: u16, value: Option<&Element>) -> Result<()> {
+    /// Applies the properties that have no field of the same form.
+    fn set_property(&mut self, field: ItemField, value: Option<&Element>) -> Result<()> {
+        use ItemField::{FlagStatus, IconIndex, LastVerb, MessageFlags};
         let number = || value.map_or(Ok(0), Element::value::<i64>);
-        match tag {
-            MESSAGE_FLAGS => {
-                self.patch.is_read.get_or_insert(number()? & MESSAGE_READ != 0);
+        match field {
+            MessageFlags => {
+                self.patch.is_read = Some(number()? & MESSAGE_READ != 0);
                 self.is_draft = Some(number()? & MESSAGE_UNSENT != 0);
             }
-            READ => self.patch.is_read = Some(value.map_or(Ok(false), Element::bool_value)?),
-            FLAG_STATUS => self.patch.is_flagged = Some(number()? == FLAGGED),
-            ICON_INDEX | LAST_VERB => match (tag, number()?) {
-                (ICON_INDEX, ICON_REPLIED) | (LAST_VERB, VERB_REPLY | VERB_REPLY_ALL) => {
+            FlagStatus => {
+                self.patch.is_flagged = Some(number()? == FLAGGED);
+                self.patch.is_completed = Some(number()? == COMPLETED);
+            }
+            IconIndex | LastVerb => match (field, number()?) {
+                (IconIndex, ICON_REPLIED) | (LastVerb, VERB_REPLY | VERB_REPLY_ALL) => {
                     self.response = Some(ResponseKind::Reply);
                 }
-                (ICON_INDEX, ICON_FORWARDED) | (LAST_VERB, VERB_FORWARD) => {
+                (IconIndex, ICON_FORWARDED) | (LastVerb, VERB_FORWARD) => {
                     self.response = Some(ResponseKind::Forward);
                 }
-                (ICON_INDEX, ICON_READ | ICON_UNREAD) | (LAST_VERB, VERB_NONE) => {
+                (IconIndex, ICON_READ | ICON_UNREAD) | (LastVerb, VERB_NONE) => {
                     self.clears_response = true;
                 }
                 _ => {}
@@ -109,6 +117,11 @@ impl StateEdit {
         let is = |kind| self.response == Some(kind);
         let mut flags = response_flags(is(ResponseKind::Reply), is(ResponseKind::Forward));
         flags.system |= Flags::SEEN | if is_draft { Flags::DRAFT } else { 0 };
+        mail::patched_flags(&self.patch, flags)
+    }
+
+    /// Returns the flags of a draft after these changes.
+    pub(super) fn patched(&self, flags: Flags) -> Flags {
         mail::patched_flags(&self.patch, flags)
     }
 

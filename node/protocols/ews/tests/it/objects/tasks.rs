@@ -18,8 +18,8 @@ async fn dates_keep_their_day_in_every_time_zone() {
         ("", "07T00:00:00+13:00", neutral, neutral),
         ("", "08T00:59:00+13:00", neutral, neutral),
         ("", "07T23:00:00", neutral, neutral),
-        ("Tonga Standard Time", "06T11:00:00Z", "06T11:00:00Z", "07T10:59:00Z"),
-        ("Pacific Standard Time", "08T03:00:00Z", "07T07:00:00Z", neutral),
+        ("Tonga Standard Time", "06T11:00:00Z", "07T00:00:00+13:00", "07T10:59:00Z"),
+        ("Pacific Standard Time", "08T03:00:00Z", "07T00:00:00-07:00", neutral),
     ] {
         for (id, class, name, line, expected) in [
             (&task, Class::Tasks, "DueDate", "DUE;VALUE=DATE:20270607", due),
@@ -33,6 +33,13 @@ async fn dates_keep_their_day_in_every_time_zone() {
             assert_eq!(read.get(name), format!("2027-06-{expected}"));
         }
     }
+}
+
+#[tokio::test]
+async fn task_that_is_due_in_the_afternoon_keeps_its_day() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    create(anna, "<t:Task><t:DueDate>2027-06-07T14:00:00Z</t:DueDate></t:Task>").await;
+    assert!(stored(anna, Class::Tasks).await.contains("DUE;VALUE=DATE:20270607"));
 }
 
 #[tokio::test]
