@@ -2,6 +2,7 @@
 
 pub(crate) mod attachments;
 mod meetings;
+mod original;
 mod parse;
 pub(crate) mod recurrence;
 mod render;
@@ -10,6 +11,7 @@ mod times;
 mod write;
 
 pub(crate) use meetings::{describe_meeting, respond};
+pub(crate) use original::as_message;
 use posthouse_calendar::{CalendarService, are_cheap};
 use posthouse_exchange::appointment::{AppointmentError, Event};
 use posthouse_groupware::{Calendar, filter::TimeRange};
@@ -17,8 +19,9 @@ use posthouse_items::{ObjectFolder, objects::OwnerContext};
 use posthouse_store::{Object, ObjectSelector};
 pub(crate) use render::render;
 pub(crate) use time_zones::{Zone, get_server_time_zones};
-pub(crate) use write::{create, delete, update};
+pub(crate) use write::{create, delete, update, with_unsent_mark};
 
+use self::time_zones::ViewerZone;
 use crate::{
     error::{Error, Result},
     lookup::ObjectItem,
@@ -86,7 +89,8 @@ pub(crate) async fn view(
     (from, to): (i64, i64),
     limit: usize,
 ) -> Result<Vec<ObjectItem>> {
-    let (context, zone) = (OwnerContext::new(session, folder), Zone::of_viewer(session, folder));
+    let context = OwnerContext::new(session, folder);
+    let viewer = ViewerZone::new(session, folder);
     let keep_first = move |all: &mut Vec<ViewEntry>| {
         all.sort_by_key(|(start, ..)| *start);
         all.truncate(limit);
@@ -98,10 +102,12 @@ pub(crate) async fn view(
     };
     let visit = move |_: &CalendarService, all: &mut Vec<ViewEntry>, object: Object| {
         let content = object.content.as_deref().unwrap_or_default();
-        let found = parsed(content, &context, |event| Ok(event.within(wider).collect::<Vec<_>>()));
+        let found = parsed(content, &context, |event| {
+            let zone = viewer.for_event(event);
+            Ok(Vec::from_iter(event.within(wider).map(|(times, at)| (zone.instants(times), at))))
+        });
         // A damaged event must not hide the others.
-        for (times, occurrence) in found.unwrap_or_default() {
-            let (start, end) = zone.instants(times);
+        for ((start, end), occurrence) in found.unwrap_or_default() {
             if start < to && (end > from || start >= from) {
                 all.push((start, object.clone(), occurrence));
             }

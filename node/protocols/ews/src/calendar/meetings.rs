@@ -18,11 +18,11 @@ use super::{
     Zone,
     parse::{NOT_ORGANIZER, body_text},
     render::{BUSY_STATUSES, REPLIES, RESPONSES, Writer, name_of},
-    write::remove,
+    write::{add_reason, remove},
 };
 use crate::{
     error::{Error, Result},
-    fields, items,
+    items,
     lookup::{self, Item, MessageItem, ObjectItem},
     messages,
     session::Session,
@@ -262,7 +262,7 @@ pub(crate) async fn respond(
         Item::Message(one) => (Meeting::Invitation(&one.folder, one.item.uid), None),
         Item::Object(one) => (Meeting::Event(&one.folder, one.object.row.id), one.occurrence),
     };
-    let comment = comment(session, action).await?;
+    let comment = comment(session, action.child_named("Body")).await?;
     let answer =
         Answer { response, occurrence: occurrence.map(Occurrence::at), sends_reply, comment };
     let (folder, id) = meetings::respond(session, meeting, &answer).await?;
@@ -273,9 +273,9 @@ pub(crate) async fn respond(
     Ok(id_of(&Item::Object(ObjectItem { folder, object, occurrence })))
 }
 
-/// Returns the user's note in a response.
-async fn comment(session: &Session, action: &Element) -> Result<Option<String>> {
-    let Some(body) = action.child_named("Body").cloned() else { return Ok(None) };
+/// Returns the user's note in a response or a cancellation.
+async fn comment(session: &Session, body: Option<&Element>) -> Result<Option<String>> {
+    let Some(body) = body.cloned() else { return Ok(None) };
     let read = move |_: &CalendarService| {
         let text: String = body_text(&body, "").trim().chars().take(MAX_COMMENT_CHARS).collect();
         Ok((!text.is_empty()).then_some(text))
@@ -302,10 +302,12 @@ async fn cancel(session: &Session, action: &Element, target: &Item, sends: bool)
         let text = "A cancellation cannot be saved as a draft.";
         return Err(Error::of("ErrorInvalidOperation", text));
     }
-    if action.child_named("NewBodyContent").is_some() {
-        fields::count_unsupported("NewBodyContent");
+    match comment(session, action.child_named("NewBodyContent").or(action.child_named("Body")))
+        .await?
+    {
+        Some(reason) => remove(session, &add_reason(session, item, &reason).await?, true).await,
+        None => remove(session, item, true).await,
     }
-    remove(session, item, true).await
 }
 
 /// Removes an attendee's copy of a meeting, which the client may name by its cancellation.

@@ -16,7 +16,10 @@ use posthouse_groupware::MAX_ATTENDEES;
 
 use super::{
     Zone, recurrence,
-    render::{ATTENDEE_LISTS, BUSY_STATUSES, DEFAULT_REMINDER, SENSITIVITIES},
+    render::{
+        ATTENDEE_LISTS, BUSY_STATUSES, DEFAULT_REMINDER, IMPORTANCES, SENSITIVITIES,
+        reminder_minutes,
+    },
     times::RequestZones,
 };
 use crate::{
@@ -32,7 +35,8 @@ pub(super) const STORED: &[&str] = &[
     "ReminderMinutesBeforeStart", "UID", "Start", "End", "IsAllDayEvent", "LegacyFreeBusyStatus",
     "Location", "EnhancedLocation", "IsResponseRequested", "Organizer", "RequiredAttendees",
     "OptionalAttendees", "Resources", "Recurrence", "MeetingTimeZone", "StartTimeZone",
-    "EndTimeZone", "Attachments",
+    "EndTimeZone", "Attachments", "Importance", "ReminderNextTime", "IsOnlineMeeting",
+    "ConferenceType", "MeetingWorkspaceUrl", "NetShowUrl",
 ];
 pub(super) const NOT_ORGANIZER: Error = Error::of(
     "ErrorCalendarIsNotOrganizer",
@@ -110,6 +114,8 @@ fn details(edit: &Edit<'_>, times: Times, old: Option<&Appointment>) -> Result<D
     let statuses = [BUSY_STATUSES.as_slice(), &[(BusyStatus::Free, "WorkingElsewhere")]].concat();
     let files = edit.value("Attachments").into_iter().flat_map(Element::children);
     let added = files.map(parse_attachment).collect::<Result<_>>()?;
+    let reminders = reminders(edit, old)?;
+    let is = |name, value| edit.text(name).map(|text| text.trim() == value);
     Ok(DetailsPatch {
         times: Some(times),
         subject: edit.text("Subject"),
@@ -119,8 +125,13 @@ fn details(edit: &Edit<'_>, times: Times, old: Option<&Appointment>) -> Result<D
         categories,
         sensitivity: edit.text("Sensitivity").map(|name| value_of(&sensitivities, &name)),
         busy_status: edit.text("LegacyFreeBusyStatus").map(|name| value_of(&statuses, &name)),
-        reminder: reminder(edit, old)?,
+        is_personal: is("Sensitivity", "Personal"),
+        is_working_elsewhere: is("LegacyFreeBusyStatus", "WorkingElsewhere"),
+        reminder: reminders.reminder,
+        late_reminder: reminders.late_reminder,
+        importance: edit.text("Importance").map(|name| value_of(&IMPORTANCES, &name)),
         attendees: attendees(edit, old)?,
+        ..DetailsPatch::default()
     })
 }
 
@@ -143,13 +154,22 @@ fn body(edit: &Edit<'_>, stored: &str) -> Option<String> {
     Some(if change.appends { format!("{stored}{text}") } else { text })
 }
 
-fn reminder(edit: &Edit<'_>, old: Option<&Appointment>) -> Result<Option<Option<u32>>> {
+/// Returns a patch with only the reminders. A late one is hidden behind one before the start.
+fn reminders(edit: &Edit<'_>, old: Option<&Appointment>) -> Result<DetailsPatch> {
     let sent = edit.value("ReminderMinutesBeforeStart").map(Element::value::<i32>).transpose()?;
-    let stored = old.and_then(|old| old.details.reminder);
-    let minutes = sent.map(|minutes| minutes.max(0).unsigned_abs()).or(stored);
-    let is_set = flag(edit, "ReminderIsSet")?;
-    let is_set = is_set.or(sent.map(|_| old.is_none() || stored.is_some()));
-    Ok(is_set.map(|is_set| is_set.then_some(minutes.unwrap_or(DEFAULT_REMINDER))))
+    let stored = old.and_then(|old| reminder_minutes(&old.details));
+    let is_set = flag(edit, "ReminderIsSet")?.or(sent.map(|_| old.is_none() || stored.is_some()));
+    let new = is_set.map(|is_set| is_set.then_some(sent.or(stored).unwrap_or(DEFAULT_REMINDER)));
+    let (reminder, late_reminder) = match new.filter(|new| *new != stored) {
+        None => (None, None),
+        Some(None) => (Some(None), Some(None)),
+        Some(Some(minutes @ ..0)) => (Some(None), Some(Some(minutes.unsigned_abs()))),
+        Some(Some(minutes)) => {
+            let was_late = stored.is_some_and(i32::is_negative);
+            (Some(Some(minutes.unsigned_abs())), was_late.then_some(None))
+        }
+    };
+    Ok(DetailsPatch { reminder, late_reminder, ..DetailsPatch::default() })
 }
 
 /// Reads an element that contains a `Mailbox`.

@@ -33,7 +33,7 @@ fn number_of(names: &[&str], name: &str) -> Option<i8> {
     (1..).zip(names).find(|(_, own)| own.eq_ignore_ascii_case(name)).map(|(number, _)| number)
 }
 
-pub(super) fn weekday(element: &'static str, day: Weekday) -> Xml {
+pub(crate) fn weekday(element: &'static str, day: Weekday) -> Xml {
     numbered(element, &DAYS, day.to_sunday_one_offset())
 }
 

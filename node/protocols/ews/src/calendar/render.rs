@@ -4,14 +4,15 @@ use jiff::SignedDuration;
 use posthouse_calendar::modified;
 use posthouse_exchange::{
     appointment::{
-        Appointment, AttendeeKind, BusyStatus, Event, Person, Response, Role, Sensitivity, Times,
+        Appointment, AttendeeKind, BusyStatus, Details, Event, Person, Response, Role, Sensitivity,
+        Times,
     },
-    message::BodyFormat,
+    message::{BodyFormat, Importance},
     note::text_to_html,
     recurrence::{RecurrenceEnd, date_of},
 };
 
-use super::{Zone, attachments, recurrence, time_zones};
+use super::{ViewerZone, Zone, attachments, recurrence, time_zones};
 use crate::{
     error::{Error, Result},
     ids::{ChangeKey, ItemRef, Opaque},
@@ -23,7 +24,7 @@ use crate::{
 };
 
 /// The minutes of a reminder for which the client states none.
-pub(super) const DEFAULT_REMINDER: u32 = 15;
+pub(super) const DEFAULT_REMINDER: i32 = 15;
 pub(super) const ATTENDEE_LISTS: [(AttendeeKind, &str); 3] = [
     (AttendeeKind::Required, "RequiredAttendees"),
     (AttendeeKind::Optional, "OptionalAttendees"),
@@ -40,6 +41,8 @@ pub(super) const SENSITIVITIES: [(Sensitivity, &str); 3] = [
     (Sensitivity::Private, "Private"),
     (Sensitivity::Confidential, "Confidential"),
 ];
+pub(super) const IMPORTANCES: [(Importance, &str); 3] =
+    [(Importance::Low, "Low"), (Importance::Normal, "Normal"), (Importance::High, "High")];
 pub(super) const RESPONSES: [(Response, &str); 4] = [
     (Response::NotResponded, "NoResponseReceived"),
     (Response::Tentative, "Tentative"),
@@ -62,8 +65,16 @@ pub(crate) async fn render(session: &Session, item: &ObjectItem, shape: &Shape) 
     if shape.wants_only(|name| name == "ItemId") && item.occurrence.is_none() {
         return Ok(t("CalendarItem"));
     }
-    let (zone, shape) = (Zone::of_viewer(session, &item.folder), shape.clone());
-    super::read(session, item, move |item, event| element(item, event, &zone, &shape)).await
+    let (viewer, shape) = (ViewerZone::new(session, &item.folder), shape.clone());
+    let write =
+        move |item: &_, event: &Event<'_>| element(item, event, &viewer.for_event(event), &shape);
+    super::read(session, item, write).await
+}
+
+/// Returns the minutes before the start, which are negative for a reminder after it.
+pub(super) fn reminder_minutes(details: &Details) -> Option<i32> {
+    let signed = |minutes: u32| i32::try_from(minutes).unwrap_or(i32::MAX);
+    details.reminder.map(signed).or(details.late_reminder.map(|minutes| -signed(minutes)))
 }
 
 fn element(item: &ObjectItem, event: &Event<'_>, zone: &Zone, shape: &Shape) -> Result<Xml> {
@@ -109,8 +120,16 @@ impl Writer<'_> {
             let listed = details.attendees.iter().filter(|one| one.kind == Some(kind));
             listed.map(|one| display_name(&one.person)).collect::<Vec<_>>().join("; ")
         };
+        let is_writable = item.folder.check_writable().is_ok();
+        let messages = match role {
+            _ if !is_writable => &[][..],
+            Role::Personal => &["ForwardItem"],
+            _ => &["ReplyToItem", "ReplyAllToItem", "ForwardItem"],
+        };
+        let (start, _) = self.zone.instants(details.times);
+        let reminder = reminder_minutes(details);
         let actions = match role {
-            _ if item.folder.check_writable().is_err() => &[][..],
+            _ if !is_writable => &[][..],
             Role::Personal => &[],
             Role::Organizer => &["CancelCalendarItem"],
             Role::Attendee if details.is_cancelled => &["RemoveItem"],
@@ -119,12 +138,15 @@ impl Writer<'_> {
         let mut all = vec![
             t("ItemClass").text("IPM.Appointment"),
             t("Subject").text(&details.subject),
-            t("Sensitivity").text(name_of(&SENSITIVITIES, details.sensitivity)),
+            t("Sensitivity").text(match details.sensitivity {
+                Sensitivity::Private if details.is_personal => "Personal",
+                sensitivity => name_of(&SENSITIVITIES, sensitivity),
+            }),
             t("Size").text(item.object.size),
-            t("Importance").text("Normal"),
-            t("ReminderDueBy").time(self.zone.instants(details.times).0),
-            t("ReminderIsSet").text(details.reminder.is_some()),
-            t("ReminderMinutesBeforeStart").text(details.reminder.unwrap_or(DEFAULT_REMINDER)),
+            t("Importance").text(name_of(&IMPORTANCES, details.importance)),
+            t("ReminderDueBy").time(start),
+            t("ReminderIsSet").text(reminder.is_some()),
+            t("ReminderMinutesBeforeStart").text(reminder.unwrap_or(DEFAULT_REMINDER)),
             t("DisplayTo").text(names(AttendeeKind::Required)),
             t("DisplayCc").text(names(AttendeeKind::Optional)),
             t("LastModifiedTime").time(changed),
@@ -138,23 +160,36 @@ impl Writer<'_> {
                 .map(|name| t(name).time(created)),
         );
         all.extend(["IsDraft", "IsAssociated"].map(|name| t(name).text(false)));
+        all.extend(
+            reminder.map(|minutes| t("ReminderNextTime").time(start - i64::from(minutes) * 60)),
+        );
         all.push(t("HasAttachments").text(!details.attachments.is_empty()));
         let files = details.attachments.iter().map(|file| attachments::describe(item, file));
         all.extend(t("Attachments").list(files));
-        let bodies = [("Body", shape.body_format), ("TextBody", None)].into_iter();
-        let bodies = bodies.filter(|(name, _)| shape.wants(name));
-        all.extend(bodies.map(|(name, format)| match format {
-            Some(BodyFormat::Html) => {
-                shape.body(name, BodyFormat::Html, text_to_html(&details.body))
-            }
-            _ => shape.body(name, BodyFormat::Text, details.body.clone()),
-        }));
+        let bodies = [("Body", shape.body_format), ("TextBody", Some(BodyFormat::Text))];
+        let bodies = bodies.into_iter().filter(|(name, _)| shape.wants(name));
+        all.extend(bodies.map(|(name, format)| self.body(name, format, shape)));
         all.extend(
             t("Categories").list(details.categories.iter().map(|one| t("String").text(one))),
         );
-        all.extend(t("ResponseObjects").list(actions.iter().map(|name| t(*name))));
+        all.extend(t("ResponseObjects").list(actions.iter().chain(messages).map(|name| t(*name))));
         all.extend(online_meeting_url.as_ref().map(|url| t("JoinOnlineMeetingUrl").text(url)));
         all
+    }
+
+    fn body(&self, name: &'static str, format: Option<BodyFormat>, shape: &Shape) -> Xml {
+        let text = &self.appointment.details.body;
+        let html = match format {
+            Some(BodyFormat::Text) => None,
+            Some(BodyFormat::Html) => {
+                Some(self.event.html(self.occurrence).unwrap_or_else(|| text_to_html(text)))
+            }
+            None => self.event.html(self.occurrence),
+        };
+        match html {
+            Some(html) => shape.body(name, BodyFormat::Html, html),
+            None => shape.body(name, BodyFormat::Text, text.clone()),
+        }
     }
 
     pub(super) fn times(&self) -> Vec<Xml> {
@@ -197,7 +232,10 @@ impl Writer<'_> {
         };
         let mut all = vec![
             t("UID").text(&self.appointment.uid),
-            t("LegacyFreeBusyStatus").text(name_of(&BUSY_STATUSES, details.busy_status)),
+            t("LegacyFreeBusyStatus").text(match details.busy_status {
+                BusyStatus::Free if details.is_working_elsewhere => "WorkingElsewhere",
+                status => name_of(&BUSY_STATUSES, status),
+            }),
             t("IsMeeting").text(*role != Role::Personal),
             t("IsOrganizer").text(*role != Role::Attendee),
             t("IsCancelled").text(details.is_cancelled),

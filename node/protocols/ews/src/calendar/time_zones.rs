@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use jiff::{SignedDuration, Span, SpanRelativeTo, civil::Time};
 use posthouse_calendar::CalendarService;
 use posthouse_exchange::{
-    appointment::Times,
+    appointment::{Event, Times},
     recurrence::{DAY, LAST_WEEK, MonthDay, Pattern, Weekdays},
     time_zone::{DaylightSaving, TimeZoneRule, YearlyTransition, windows_zones},
 };
@@ -53,12 +53,6 @@ impl Zone {
         definition.map(|one| Self::parse(one, &session.service.calendar.zones)).transpose()
     }
 
-    /// Returns the zone in which the all-day events of a calendar begin for the client.
-    pub(super) fn of_viewer(session: &Session, folder: &ObjectFolder) -> Self {
-        let own = || Self::Known(session.service.calendar.time_zones(&folder.view));
-        Self::of_header(session).ok().flatten().unwrap_or_else(own)
-    }
-
     pub(crate) fn to_utc(&self, local: i64) -> i64 {
         match self {
             Self::Known(zones) => zones.default_zone().to_utc(local),
@@ -88,6 +82,26 @@ impl Zone {
             Self::Known(zones) => TimeZoneRule::from_zone(zones.default_zone(), zones, from),
             Self::Custom(rule) => rule.clone(),
         }
+    }
+}
+
+/// The zones in which all-day events begin for a client.
+#[derive(Clone)]
+pub(super) struct ViewerZone {
+    header: Option<Zone>,
+    calendar: Zone,
+}
+
+impl ViewerZone {
+    pub(super) fn new(session: &Session, folder: &ObjectFolder) -> Self {
+        let calendar = Zone::Known(session.service.calendar.time_zones(&folder.view));
+        Self { header: Zone::of_header(session).ok().flatten(), calendar }
+    }
+
+    /// A client that states no zone gets an event in the zone in which it was written.
+    pub(super) fn for_event(&self, event: &Event<'_>) -> Zone {
+        let own = || event.day_zone().map(Zone::Known);
+        self.header.clone().or_else(own).unwrap_or_else(|| self.calendar.clone())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use jiff::{Timestamp, civil::DateTime};
 use posthouse_exchange::{
-    appointment::Times,
+    appointment::{Event, Times},
     recurrence::{DAY, date_of, midnight},
 };
 use posthouse_items::objects::OwnerContext;
@@ -19,6 +19,7 @@ const HOUR: i64 = 3600;
 const DEFAULT_LENGTH: i64 = 30 * 60;
 
 /// The zones of a request.
+#[derive(Clone)]
 pub(super) struct RequestZones {
     /// The zone that the client gives the item.
     pub(super) start: Option<Zone>,
@@ -73,6 +74,20 @@ impl RequestZones {
         };
         let end = edit.value("EndTimeZone").map(parse).transpose()?;
         Ok(Self { start, end, header, calendar: Zone::Known(context.zones.clone()) })
+    }
+
+    /// Returns the zones for a change of an event, whose days may be in a zone of their own.
+    pub(super) fn for_event(&self, event: &Event<'_>) -> Self {
+        let calendar = event.day_zone().map_or_else(|| self.calendar.clone(), Zone::Known);
+        Self { calendar, ..self.clone() }
+    }
+
+    /// Returns the IANA name of the item's zone, if a client without a `TimeZoneContext` would
+    /// otherwise read an all-day item at other times than it has written.
+    pub(super) fn new_day_zone(&self, times: Times) -> Option<String> {
+        let Some(zone @ Zone::Known(zones)) = &self.start else { return None };
+        let differs = zone.instants(times) != self.calendar.instants(times);
+        (differs && self.header.is_none()).then(|| zones.default_zone().display_name())
     }
 
     /// Returns the item's zone, or else that of the header.

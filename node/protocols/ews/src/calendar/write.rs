@@ -1,22 +1,28 @@
 //! Creates, changes and deletes calendar items.
 
-use posthouse_calendar::{CalendarService, NewContent, NotifyScope};
+use posthouse_calendar::{CalendarService, NewContent, NotifyScope, SchedulingAgent};
 use posthouse_exchange::{
-    appointment::{AppointmentError, Event, ExceptionPatch, Role},
+    appointment::{
+        AppointmentError, Event, ExceptionPatch, Role, with_cancellation_reason, with_day_zone,
+        with_html,
+    },
     meeting::{unwrap_uid, with_forced_invitations},
 };
-use posthouse_groupware::{Calendar, attachment::calendar_with_files};
+use posthouse_groupware::{Calendar, attachment::calendar_with_files, itip};
 use posthouse_items::{ObjectFolder, objects::OwnerContext};
 
 use super::{Zone, parse, parsed, recurrence, times::RequestZones};
 use crate::{
     edit::{Edit, FieldChange},
     error::{Error, Result},
-    items::{create_object, update_object},
+    items::{create_object, is_event, update_object},
     lookup::ObjectItem,
     session::Session,
     xml::{Element, ElementExt},
 };
+
+/// The properties that concern only the calendar's owner, so that the attendees need no update.
+const PERSONAL: &[&str] = &["Categories", "LegacyFreeBusyStatus"];
 
 /// Returns whether an attribute of the request asks for meeting messages.
 ///
@@ -26,11 +32,12 @@ fn sends(request: &Element, attribute: &str) -> bool {
     request.attribute_named(attribute).is_some_and(|value| value != "SendToNone")
 }
 
-/// Returns the IANA zone that Evolution states in an extended property.
-fn evolution_zone(session: &Session, edit: &Edit<'_>) -> Option<Zone> {
+/// Returns the IANA zone that Evolution or Apple Calendar states in an extended property.
+fn exact_zone(session: &Session, edit: &Edit<'_>) -> Option<Zone> {
     let is_zone = |property: &&Element| {
         let uri = property.child_named("ExtendedFieldURI");
-        uri.and_then(|uri| uri.attribute_named("PropertyName")) == Some("EvolutionEWSStartTimeZone")
+        let name = uri.and_then(|uri| uri.attribute_named("PropertyName"));
+        matches!(name, Some("EvolutionEWSStartTimeZone" | "CalendarTimeZone"))
     };
     let name =
         edit.extended.iter().filter_map(|(_, value)| *value).find(is_zone)?.text_of("Value")?;
@@ -45,7 +52,7 @@ async fn convert(
     work: impl FnOnce(&Edit<'_>, &RequestZones, OwnerContext) -> Result<Vec<u8>> + Send + 'static,
 ) -> Result<Vec<u8>> {
     edit.count_unsupported(parse::STORED);
-    let (header, exact) = (Zone::of_header(session)?, evolution_zone(session, edit));
+    let (header, exact) = (Zone::of_header(session)?, exact_zone(session, edit));
     let copy = |one: &FieldChange<'_>| (one.name.clone(), one.value.cloned(), one.appends);
     let fields: Vec<_> = edit.fields.iter().map(copy).collect();
     let (mut context, owner) = (OwnerContext::new(session, folder), folder.view.owner);
@@ -79,12 +86,11 @@ pub(crate) async fn create(
     let uid = edit.text("UID").map(|uid| unwrap_uid(uid.trim())).filter(|uid| !uid.is_empty());
     let uid = uid.unwrap_or_else(|| uuid::Uuid::from_u128(session.new_operation()).to_string());
     let work = move |edit: &Edit<'_>, zones: &RequestZones, context: OwnerContext| {
-        let Some(mime) = edit.value("MimeContent") else {
-            return Ok(parse::patch(edit, zones, None, context.now)?.create(&uid, context.model())?);
+        let content = match edit.value("MimeContent") {
+            Some(mime) => patched(&icalendar(mime.base64_value()?)?, edit, zones, &context)?,
+            None => parse::patch(edit, zones, None, context.now)?.create(&uid, context.model())?,
         };
-        let content = icalendar(mime.base64_value()?)?;
-        let old = parsed(&content, &context, |event| Ok(event.appointment()))?;
-        Ok(parse::patch(edit, zones, Some(&old), context.now)?.apply(&content, context.model())?)
+        with_unmapped(content, None, edit, zones, &context)
     };
     let content = convert(session, (folder, None), edit, work).await?;
     create_object(session, folder, content, sends(request, "SendMeetingInvitations")).await
@@ -106,17 +112,16 @@ pub(crate) async fn update(
     item: &ObjectItem,
     edit: &Edit<'_>,
 ) -> Result<NewContent> {
-    if edit.field("MimeContent").is_some() {
-        let text = "The MimeContent of a calendar item cannot be changed.";
-        return Err(Error::of("ErrorInvalidPropertySet", text));
-    }
     let sends = sends(request, "SendMeetingInvitationsOrCancellations");
     let (content, occurrence) = (item.object.content.clone().unwrap_or_default(), item.occurrence);
     let work = move |edit: &Edit<'_>, zones: &RequestZones, context: OwnerContext| {
         parsed(&content, &context, |event| {
+            let zones = &zones.for_event(event);
+            let replacement = replacement(edit, event, occurrence)?;
             let Some(original_start) = occurrence else {
-                let patch = parse::patch(edit, zones, Some(&event.appointment()), context.now)?;
-                let changed = patch.apply(&content, context.model())?;
+                let base = replacement.as_deref().unwrap_or(&content);
+                let changed = patched(base, edit, zones, &context)?;
+                let changed = with_unmapped(changed, None, edit, zones, &context)?;
                 // Clients save a meeting first, and send it later by an update.
                 let is_first = sends && event.is_unsent();
                 return Ok(if is_first { with_forced_invitations(&changed) } else { changed });
@@ -126,11 +131,110 @@ pub(crate) async fn update(
             }
             let old = event.occurrence(original_start).ok_or(Error::NO_SUCH_ITEM)?.appointment;
             let details = Some(parse::patch(edit, zones, Some(&old), context.now)?.details);
-            apply_exception(event, &content, ExceptionPatch { original_start, details }, &context)
+            let patch = ExceptionPatch { original_start, details };
+            let changed = apply_exception(event, &content, patch, &context)?;
+            with_unmapped(changed, occurrence, edit, zones, &context)
         })
     };
     let content = convert(session, (&item.folder, Some(item)), edit, work).await?;
     Ok(NewContent::new(content, sends))
+}
+
+/// Returns the iCalendar object with which an edit replaces an event.
+fn replacement(
+    edit: &Edit<'_>,
+    event: &Event<'_>,
+    occurrence: Option<i64>,
+) -> Result<Option<Vec<u8>>> {
+    let Some(change) = edit.field("MimeContent") else { return Ok(None) };
+    // The client has only the approximation of the series.
+    if event.appointment().is_approximated {
+        return Err(AppointmentError::ReadOnlyRecurrence.into());
+    }
+    let mime = change.value.filter(|_| occurrence.is_none()).ok_or(Error::of(
+        "ErrorInvalidPropertySet",
+        "MimeContent can replace only a single calendar item or a whole series.",
+    ))?;
+    icalendar(mime.base64_value()?).map(Some)
+}
+
+fn patched(
+    content: &[u8],
+    edit: &Edit<'_>,
+    zones: &RequestZones,
+    context: &OwnerContext,
+) -> Result<Vec<u8>> {
+    let old = parsed(content, context, |event| Ok(event.appointment()))?;
+    Ok(parse::patch(edit, zones, Some(&old), context.now)?.apply(content, context.model())?)
+}
+
+/// Adds the formatted body and the zone of an all-day item, which a patch does not have.
+fn with_unmapped(
+    mut content: Vec<u8>,
+    occurrence: Option<i64>,
+    edit: &Edit<'_>,
+    zones: &RequestZones,
+    context: &OwnerContext,
+) -> Result<Vec<u8>> {
+    let body = edit.field("Body").filter(|body| !body.appends).and_then(|body| body.value);
+    if let Some(html) = body.filter(|body| body.attribute_named("BodyType") == Some("HTML")) {
+        content = with_html(&content, occurrence, &html.text(), context.model())?;
+    }
+    if occurrence.is_none() && zones.start.is_some() {
+        let times = parsed(&content, context, |event| Ok(event.appointment().details.times))?;
+        if let Some(zone) = zones.new_day_zone(times) {
+            content = with_day_zone(&content, &zone, context.model())?;
+        }
+    }
+    Ok(content)
+}
+
+/// Marks a meeting that an edit changes without messages. Clients save a change first, and send it
+/// by a second update that changes nothing.
+pub(crate) async fn with_unsent_mark(
+    session: &Session,
+    old: &ObjectItem,
+    edit: &Edit<'_>,
+    update: NewContent,
+) -> Result<NewContent> {
+    let is_personal = |change: &FieldChange<'_>| {
+        change.name.starts_with("Reminder") || PERSONAL.contains(&change.name.as_str())
+    };
+    if !is_event(old)
+        || update.agent != SchedulingAgent::Nobody
+        || old.object.content.as_ref() == Some(&update.text)
+        || edit.fields.iter().all(is_personal)
+    {
+        return Ok(update);
+    }
+    let text = update.text.clone();
+    let mark = move |_: &_, event: &Event<'_>| {
+        if event.role() != Role::Organizer || event.is_unsent() {
+            return Ok(text);
+        }
+        let meeting = Calendar::parse(&text).map_err(AppointmentError::from)?;
+        Ok(itip::with_unsent_change(&meeting, true).into())
+    };
+    Ok(NewContent { text: super::read(session, old, mark).await?, ..update })
+}
+
+/// Stores the reason that the cancellation of a meeting or of an occurrence is to carry.
+pub(super) async fn add_reason(
+    session: &Session,
+    item: &ObjectItem,
+    reason: &str,
+) -> Result<ObjectItem> {
+    let merge = |ObjectItem { folder, object, occurrence }| {
+        let (context, reason) = (OwnerContext::new(session, &folder), reason.to_owned());
+        let work = move |service: &CalendarService| {
+            let context = context.for_object(service, folder.view.owner, &object);
+            let content = object.content.unwrap_or_default();
+            let text = with_cancellation_reason(&content, occurrence, &reason, context.model())?;
+            Ok::<_, Error>(NewContent::new(text, false))
+        };
+        session.service.calendar.compute(false, work)
+    };
+    Box::pin(update_object(session, item, merge)).await
 }
 
 pub(super) fn apply_exception(

@@ -2,6 +2,7 @@
 
 mod attachments;
 mod conflicts;
+mod content;
 mod meetings;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -113,7 +114,8 @@ async fn created_item_is_read_back_as_the_users_own() {
     let item = anna.get_item(&id, "<t:FieldURI FieldURI='item:TextBody'/>").await;
     #[rustfmt::skip]
     assert_fields(&item, &[
-        ("Subject", "a; b\nEND:VEVENT"), ("Sensitivity", "Private"), ("Body", "1 < 2"),
+        ("Subject", "a; b\nEND:VEVENT"), ("Sensitivity", "Personal"), ("TextBody", "1 < 2"),
+        ("Body", "<p>1 &lt; 2</p>"),
         ("String", "Red"), ("ReminderIsSet", "true"), ("ReminderMinutesBeforeStart", "10"),
         ("Start", "2097-03-25T08:00:00Z"), ("Duration", "PT1H"), ("LegacyFreeBusyStatus", "OOF"),
         ("Location", "Hall"), ("CalendarItemType", "Single"), ("TimeZone", "W. Europe Standard Time"),
@@ -123,7 +125,7 @@ async fn created_item_is_read_back_as_the_users_own() {
     ]);
     let shape = "<GetItem><ItemShape><t:BodyType>HTML</t:BodyType><t:MaximumBodySize>6\
                  </t:MaximumBodySize></ItemShape>";
-    assert_eq!(anna.ok(&get(&id).replace("<GetItem>", shape)).await.get("Body"), "1 &lt;");
+    assert_eq!(anna.ok(&get(&id).replace("<GetItem>", shape)).await.get("Body"), "<p>1 &");
 }
 
 #[tokio::test]

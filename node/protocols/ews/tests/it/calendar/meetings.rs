@@ -5,11 +5,11 @@ use posthouse_groupware::calendar_text;
 
 use super::*;
 
-const ALL: &str = "SendMeetingInvitationsOrCancellations='SendToAllAndSaveCopy'";
+pub(super) const ALL: &str = "SendMeetingInvitationsOrCancellations='SendToAllAndSaveCopy'";
 const INVITED: &str = "ORGANIZER;CN=Olga:mailto:olga@example.org\nDTSTAMP:20200101T000000Z\n\
     ATTENDEE;RSVP=TRUE:mailto:anna@example.test\n";
 
-fn attendees(list: &str, name: &str) -> String {
+pub(super) fn attendees(list: &str, name: &str) -> String {
     format!(
         "<t:{list}><t:Attendee><t:Mailbox><t:EmailAddress>{name}@example.org</t:EmailAddress>\
          </t:Mailbox></t:Attendee></t:{list}>"
@@ -17,7 +17,7 @@ fn attendees(list: &str, name: &str) -> String {
 }
 
 /// Returns the recipients and the unfolded iTIP message of each mail that has been sent.
-async fn sent(server: &TestServer) -> Vec<String> {
+pub(super) async fn sent(server: &TestServer) -> Vec<String> {
     let itip = |mail: &str| calendar_text(mail.as_bytes()).unwrap().replace("\r\n ", "");
     server
         .spool()
