@@ -29,6 +29,8 @@ pub(crate) const IMAPS_PORT: u16 = 993;
 pub(crate) const SUBMISSIONS_PORT: u16 = 465;
 /// The maximum size of an Autodiscover request.
 const MAX_REQUEST_BYTES: usize = 16 << 10;
+/// Clients differ in how they capitalise each segment of the path.
+const SPELLINGS: [&str; 3] = ["autodiscover", "Autodiscover", "AutoDiscover"];
 const XML: [(header::HeaderName, &str); 1] =
     [(header::CONTENT_TYPE, "application/xml; charset=utf-8")];
 
@@ -42,18 +44,13 @@ pub fn autodiscover_router(
 ) -> Router {
     let settings: SettingsSource = Arc::new(settings);
     let mut router = Router::new()
-        .route("/autodiscover/autodiscover.json", get(autodiscover_v2))
-        .route("/autodiscover/autodiscover.json/v1.0/{address}", get(autodiscover_v2))
         .route("/mail/config-v1.1.xml", get(autoconfig::client_config))
         .route("/.well-known/autoconfig/mail/config-v1.1.xml", get(autoconfig::client_config));
-    // Clients differ in how they capitalise the path.
-    for path in [
-        "/autodiscover/autodiscover",
-        "/Autodiscover/Autodiscover",
-        "/AutoDiscover/AutoDiscover",
-        "/autodiscover/Autodiscover",
-    ] {
+    for path in SPELLINGS.iter().flat_map(|first| SPELLINGS.map(|last| format!("/{first}/{last}")))
+    {
         router = router
+            .route(&format!("{path}.json"), get(autodiscover_v2))
+            .route(&format!("{path}.json/v1.0/{{address}}"), get(autodiscover_v2))
             .route(&format!("{path}.xml"), any(autodiscover))
             .route(&format!("{path}.svc"), post(ews::get_user_settings));
     }
@@ -103,6 +100,10 @@ async fn autodiscover(
     // Microsoft's EWS libraries use SOAP Autodiscover only if they find this header here.
     let soap = ews_url.is_some().then_some([("x-soap-enabled", "True")]);
     let (user, protocols) = match ews_url.filter(|_| ews::is_wanted(&headers)) {
+        // A client that does not name itself may know only one of the two.
+        Some(url) if !headers.contains_key(header::USER_AGENT) => {
+            (ews::user(&address), mail_protocols(&address, &host) + &ews::protocols(&url))
+        }
         Some(url) => (ews::user(&address), ews::protocols(&url)),
         None => (String::new(), mail_protocols(&address, &host)),
     };
@@ -239,7 +240,12 @@ mod tests {
         let request = |agent: &str| {
             Request::post("/autodiscover/autodiscover.xml").header("user-agent", agent)
         };
-        for agent in ["macOS/15.1 AppleExchangeWebServices/836", "eM Client/10", "Evolution/3.46"] {
+        for agent in [
+            "macOS/15.1 AppleExchangeWebServices/836",
+            "Mac OS X/10.13.6 (17G65); ExchangeWebServices/7.3 (300)",
+            "eM Client/10",
+            "Evolution/3.46",
+        ] {
             let text = respond(None, Some(EWS), request(agent), body).await;
             let root = Element::parse(text.strip_prefix("200 OK ").unwrap().as_bytes()).unwrap();
             let account = root.child_named("Response").unwrap().child_named("Account").unwrap();
@@ -260,7 +266,10 @@ mod tests {
             let text = respond(None, url, request, body).await;
             assert!(text.contains("<Type>IMAP</Type>") && !text.contains("EXCH"), "{text}");
         }
-        let request = Request::get("/autodiscover/autodiscover.json?Protocol=Ews");
+        let anonymous = Request::post("/Autodiscover/autodiscover.xml");
+        let text = respond(None, Some(EWS), anonymous, body).await;
+        assert!(text.contains("<Type>IMAP</Type>") && text.contains("<EwsUrl>"), "{text}");
+        let request = Request::get("/Autodiscover/Autodiscover.json?Protocol=Ews");
         let expected = json!({ "Protocol": "EWS", "Url": EWS });
         assert_eq!(respond(None, Some(EWS), request, "").await, format!("200 OK {expected}"));
     }

@@ -25,8 +25,9 @@ pub enum LogFormat {
 
 /// The default log filter. Categories are tracing targets, and libraries log only warnings and
 /// errors. openraft is disabled because it reports every failed heartbeat to a stopped node;
-/// Posthouse logs the relevant events itself.
-const DEFAULT_FILTER: &str = "warn,config=info,mail=info,security=info,warning=info,operation=info,error=info,spam=info,openraft=off";
+/// Posthouse logs the relevant events itself. rustls would warn about each client that names an IP
+/// address in SNI.
+const DEFAULT_FILTER: &str = "warn,config=info,mail=info,security=info,warning=info,operation=info,error=info,spam=info,openraft=off,rustls::msgs::handshake=error";
 
 /// The libraries that log complete protocol messages, including passwords. They are disabled
 /// regardless of the filter. Their failures are returned as errors, which the callers log.

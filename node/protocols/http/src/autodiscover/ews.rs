@@ -16,7 +16,7 @@ use super::SettingsSource;
 /// Parts of the `User-Agent` of clients that work best with EWS. Thunderbird is not among them,
 /// because it would prefer EWS to IMAP.
 const AGENTS: [&str; 6] = [
-    "AppleExchangeWebServices",
+    "ExchangeWebServices",
     "MacOutlook",
     "eM Client",
     "eMClient",
@@ -37,7 +37,8 @@ const MAX_SETTINGS: usize = 128;
 /// MAPI over HTTP, would take the response for a promise of MAPI.
 pub(super) fn is_wanted(headers: &HeaderMap) -> bool {
     let agent = headers.get(header::USER_AGENT).and_then(|agent| agent.to_str().ok());
-    agent.is_some_and(|agent| AGENTS.iter().any(|known| agent.contains(known)))
+    // eM Client has been seen without the field.
+    agent.is_none_or(|agent| AGENTS.iter().any(|known| agent.contains(known)))
         && !headers.contains_key("x-mapihttpcapability")
 }
 
