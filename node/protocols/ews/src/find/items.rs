@@ -3,7 +3,11 @@
 
 use std::{cmp::Ordering, collections::HashMap, sync::Arc, time::Duration};
 
-use posthouse_items::{Class, MailFolder, ObjectFolder, search::keywords};
+use posthouse_exchange::time_zone::TimeZoneRule;
+use posthouse_items::{
+    Class, MailFolder, ObjectFolder,
+    search::keywords::{self, QueryError},
+};
 use posthouse_store::{EmailFilter, ObjectId, ObjectSelector, Uid, UidSet};
 
 use super::{
@@ -13,7 +17,7 @@ use super::{
     restriction::Restriction,
 };
 use crate::{
-    calendar,
+    calendar::{self, Zone},
     error::{Error, Result},
     items,
     lookup::{self, Folder, Item, MessageItem, ObjectItem},
@@ -57,8 +61,6 @@ struct Criteria {
     order: Vec<Order>,
     /// The condition for the item at which the page starts.
     seek: Option<Restriction>,
-    /// The query string, for the folders that have no full-text index.
-    words: Option<Restriction>,
 }
 
 /// An examined item that matches.
@@ -69,16 +71,15 @@ struct Match {
 }
 
 impl Criteria {
-    fn shape(&self, is_mail: bool) -> Shape {
+    /// `words` is the query string, for a folder that has no full-text index.
+    fn shape(&self, words: Option<&Restriction>) -> Shape {
         let mut shape = self.query.shape();
-        let words = self.words.as_ref().filter(|_| !is_mail);
         self.seek.iter().chain(words).for_each(|restriction| restriction.add_to(&mut shape));
         self.order.iter().for_each(|order| shape.add(order.property.path.clone()));
         shape
     }
 
-    fn evaluate(&self, entry: Entry, element: &Xml) -> Option<Match> {
-        let words = self.words.as_ref().filter(|_| !matches!(entry, Entry::Message(_)));
+    fn evaluate(&self, entry: Entry, element: &Xml, words: Option<&Restriction>) -> Option<Match> {
         let is_match = self.query.matches(element) && words.is_none_or(|one| one.matches(element));
         is_match.then(|| Match {
             entry,
@@ -110,7 +111,7 @@ struct Search<'a> {
     session: &'a Session,
     criteria: Arc<Criteria>,
     shape: Shape,
-    query_string: Option<EmailFilter>,
+    query_string: Option<String>,
     /// The range of a calendar view.
     range: Option<(i64, i64)>,
     /// Folders have neither associated nor soft-deleted items.
@@ -129,20 +130,33 @@ impl<'a> Search<'a> {
         }
         let seek = request.list("SeekToConditionPageItemView").next();
         let seek = seek.map(Restriction::parse).transpose()?;
-        let text = request.text_of("QueryString").filter(|text| !text.is_empty());
-        let query_string = text.map(|text| keywords::parse(&text)).transpose();
-        let query_string = query_string.map_err(mail::query_string_error)?;
-        let words = query_string.as_ref().map(Restriction::of_query_string);
+        let shape = Shape::parse(request.child_named("ItemShape")).for_listing();
         Ok(Self {
             session,
             is_restricted: !matches!(&query.restriction, Restriction::And(all) if all.is_empty()),
-            criteria: Arc::new(Criteria { query, order, seek, words }),
-            shape: Shape::parse(request.child_named("ItemShape")).for_listing(),
-            query_string,
+            criteria: Arc::new(Criteria { query, order, seek }),
+            shape: shape.for_version(session.version()),
+            query_string: request.text_of("QueryString").filter(|text| !text.is_empty()),
             range: request.child_named("CalendarView").map(calendar_range).transpose()?,
             is_shallow: request.attribute_named("Traversal").is_none_or(|how| how == "Shallow"),
             examined: 0,
             deadline: session.service.env.clock.monotonic() + TIME_LIMIT,
+        })
+    }
+
+    /// Translates the query string for a folder of a class.
+    fn filter(&self, class: Class) -> Result<Option<EmailFilter>> {
+        let Some(text) = &self.query_string else { return Ok(None) };
+        let zone = Zone::of_header(self.session)?.unwrap_or(Zone::Custom(TimeZoneRule::utc()));
+        let local_now = zone.to_local(self.session.now());
+        let context = keywords::Context { class, local_now, to_utc: &|time| zone.to_utc(time) };
+        keywords::parse(text, context).map(Some).map_err(|error| {
+            let code = match error {
+                QueryError::TooLong => "ErrorQueryFilterTooLong",
+                QueryError::UnsupportedKeyword(_) => "ErrorUnsupportedPathForQuery",
+                QueryError::UnsupportedValue(_) => "ErrorInvalidValueForProperty",
+            };
+            Error::new(code, format!("The query string is refused: {error}."))
         })
     }
 
@@ -170,10 +184,10 @@ impl<'a> Search<'a> {
     }
 
     async fn messages(&mut self, folder: &Folder, one: &MailFolder) -> Result<(Vec<Entry>, Xml)> {
-        let (session, Criteria { query, order, seek, .. }) = (self.session, &*self.criteria);
+        let (session, Criteria { query, order, seek }) = (self.session, &*self.criteria);
         let is_in_order = mail::can_sort(order) && seek.is_none();
         let entries = |uids: Vec<Uid>| uids.into_iter().map(Entry::Message).collect::<Vec<_>>();
-        let (uids, is_exact) = match &self.query_string {
+        let (uids, is_exact) = match &self.filter(Class::Email)? {
             None => mail::search(session, one, &query.restriction, order).await?,
             Some(filter) => {
                 let hits = |range| mail::search_text(session, one, (filter, order), range);
@@ -188,7 +202,7 @@ impl<'a> Search<'a> {
         };
         match is_exact && is_in_order {
             true => Ok(query.page(entries(uids))),
-            false => self.examine(folder, entries(uids)).await,
+            false => self.examine(folder, entries(uids), None).await,
         }
     }
 
@@ -206,9 +220,11 @@ impl<'a> Search<'a> {
                 all.into_iter().map(|object| Entry::Object(object.row.id)).collect()
             }
         };
-        let Criteria { query, order, seek, words } = &*self.criteria;
+        let words =
+            self.filter(one.class())?.as_ref().map(Restriction::of_query_string).transpose()?;
+        let Criteria { query, order, seek } = &*self.criteria;
         match self.is_restricted || !order.is_empty() || seek.is_some() || words.is_some() {
-            true => self.examine(folder, entries).await,
+            true => self.examine(folder, entries, words.map(Arc::new)).await,
             false => Ok(query.page(entries)),
         }
     }
@@ -218,11 +234,16 @@ impl<'a> Search<'a> {
     }
 
     /// Tests and sorts the candidates by their rendered elements, and returns the page.
-    async fn examine(&mut self, folder: &Folder, entries: Vec<Entry>) -> Result<(Vec<Entry>, Xml)> {
+    async fn examine(
+        &mut self,
+        folder: &Folder,
+        entries: Vec<Entry>,
+        words: Option<Arc<Restriction>>,
+    ) -> Result<(Vec<Entry>, Xml)> {
         self.check_count(entries.len())?;
         self.examined += entries.len();
         let (env, is_mail) = (&self.session.service.env, matches!(folder, Folder::Mail(_)));
-        let (shape, mut matches) = (self.criteria.shape(is_mail), Vec::new());
+        let (shape, mut matches) = (self.criteria.shape(words.as_deref()), Vec::new());
         for chunk in entries.chunks(CHUNK) {
             for (entry, item) in load(self.session, folder, chunk).await? {
                 if env.clock.monotonic() > self.deadline {
@@ -230,7 +251,9 @@ impl<'a> Search<'a> {
                 }
                 let Some(element) = self.render(&item, &shape).await? else { continue };
                 let criteria = self.criteria.clone();
-                let evaluated = env.blocking(move || criteria.evaluate(entry, &element)).await;
+                let words = words.clone();
+                let evaluate = move || criteria.evaluate(entry, &element, words.as_deref());
+                let evaluated = env.blocking(evaluate).await;
                 matches.extend(evaluated.map_err(|_| Error::BUSY)?);
             }
         }

@@ -3,8 +3,9 @@
 use std::cmp::Ordering::{self, Equal, Greater, Less};
 
 use posthouse_directory::name::search_form;
+use posthouse_exchange::message::MessageState;
 use posthouse_mime::fold_case;
-use posthouse_store::{EmailFilter, TextField};
+use posthouse_store::{EmailFilter, Keyword, TextField};
 
 use super::property::{Kind, Property, Value};
 use crate::{
@@ -27,6 +28,10 @@ const TOO_LONG: Error = Error::of(
 );
 const UNKNOWN_PROPERTY: Error =
     Error::of("ErrorUnsupportedPathForQuery", "The restriction names an unknown property.");
+const ONLY_FOR_MAIL: Error = Error::of(
+    "ErrorUnsupportedPathForQuery",
+    "The keywords `isread`, `isflagged` and `importance` apply only to mail.",
+);
 const WRONG_TYPE: Error = Error::of(
     "ErrorInvalidValueForProperty",
     "The restriction compares a property with a value of another type.",
@@ -216,18 +221,45 @@ impl Restriction {
     }
 
     /// Translates a query string for the folders that have no full-text index.
-    pub(super) fn of_query_string(filter: &EmailFilter) -> Self {
-        let all = |filters: &[EmailFilter]| filters.iter().map(Self::of_query_string).collect();
-        let (fields, text): (&[&str], _) = match filter {
-            EmailFilter::And(filters) => return Self::And(all(filters)),
-            EmailFilter::Or(filters) => return Self::Or(all(filters)),
-            EmailFilter::Not(filters) => return Self::Or(all(filters)).negated(),
-            EmailFilter::FullText(TextField::Text, text) => (SEARCHED, text),
-            EmailFilter::FullText(TextField::Subject, text) => (&["Subject"], text),
-            EmailFilter::FullText(TextField::Body, text) => (&["Body"], text),
-            EmailFilter::FullText(TextField::From, text) => (&["Organizer"], text),
-            EmailFilter::FullText(TextField::To, text) => (&["RequiredAttendees"], text),
-            _ => return Self::Or(Vec::new()),
+    pub(super) fn of_query_string(filter: &EmailFilter) -> Result<Self> {
+        let all = |filters: &[EmailFilter]| -> Result<Vec<_>> {
+            filters.iter().map(Self::of_query_string).collect()
+        };
+        let is = |name, relation: Relation, value| {
+            Self::Any(Property::field(name), Test::Compare(relation, value))
+        };
+        let number = |value: u64| Value::Integer(value.cast_signed());
+        Ok(match filter {
+            EmailFilter::And(filters) => Self::And(all(filters)?),
+            EmailFilter::Or(filters) => Self::Or(all(filters)?),
+            EmailFilter::Not(filters) => Self::Or(all(filters)?).negated(),
+            EmailFilter::FullText(field, text) => Self::of_words(*field, text),
+            EmailFilter::Before(time) => is("DateTimeReceived", &[Less], number(time.seconds())),
+            EmailFilter::After(time) => {
+                is("DateTimeReceived", &[Greater, Equal], number(time.seconds()))
+            }
+            EmailFilter::MaxSize(size) => is("Size", &[Less], number(*size)),
+            EmailFilter::MinSize(size) => is("Size", &[Greater, Equal], number(*size)),
+            EmailFilter::HasAttachment => is("HasAttachments", &[Equal], number(1)),
+            EmailFilter::HasKeyword(Keyword::Word(keyword)) => {
+                let state =
+                    MessageState { keywords: vec![keyword.clone()], ..MessageState::default() };
+                is("Categories", &[Equal], Value::Text(fold_case(&state.categories().concat())))
+            }
+            _ => return Err(ONLY_FOR_MAIL),
+        })
+    }
+
+    fn of_words(field: TextField, text: &str) -> Self {
+        let fields: &[&str] = match field {
+            TextField::Text => SEARCHED,
+            TextField::Subject => &["Subject"],
+            TextField::Body => &["Body"],
+            TextField::From => &["Organizer"],
+            TextField::To => &["RequiredAttendees"],
+            TextField::Cc => &["OptionalAttendees"],
+            TextField::Bcc => &["Resources"],
+            TextField::FileName => &["Attachments"],
         };
         let in_any_field = |word: &str| {
             let test = || Pattern::test(word, Mode::PrefixOnWords, Folding::CaseAndAccents);

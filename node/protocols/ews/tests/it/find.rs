@@ -1,5 +1,7 @@
 //! Tests FindItem.
 
+mod query_strings;
+
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Share, ShareAccess};
 use posthouse_items::Class;
