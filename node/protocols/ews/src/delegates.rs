@@ -11,7 +11,7 @@ use posthouse_mailbox::{AccessError, AccessUpdate};
 
 use crate::{
     error::{Error, Result},
-    folders::{Shares, resolve_user, shares_by_id, user_id},
+    folders::{AUTHOR, Shares, resolve_user, shares_by_id, user_id},
     ids::FolderKey,
     lookup,
     response::{batch, message},
@@ -153,7 +153,7 @@ struct Mailbox<'a> {
 impl<'a> Mailbox<'a> {
     async fn open(session: &'a Session, request: &Element) -> Result<Self> {
         let (directory, owner) = (&session.service.directory, session.account().id);
-        let address = request.required("Mailbox")?.text_of("EmailAddress").unwrap_or_default();
+        let address = lookup::mailbox_address(request).ok_or_else(|| request.invalid())?;
         if session.account_named(&address) != Some(owner) {
             return Err(Error::DENIED);
         }
@@ -238,6 +238,8 @@ impl<'a> Mailbox<'a> {
                 None | Some("Custom") => current,
                 Some("Editor") => Some(Write),
                 // An Author may change only their own items, which a share cannot express.
+                // A change that takes access away is not refused.
+                Some("Author") if current <= Some(Read) => return Err(AUTHOR),
                 Some("Author" | "Reviewer") => Some(Read),
                 Some("None") => None,
                 Some(_) => return Err(user.invalid()),

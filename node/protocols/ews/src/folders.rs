@@ -1,6 +1,7 @@
 //! The operations on folders. This file has GetFolder and FindFolder.
 
 mod permissions;
+mod placeholder;
 mod render;
 mod transfer;
 mod tree;
@@ -8,7 +9,8 @@ mod write;
 
 use std::collections::HashMap;
 
-pub(crate) use permissions::{Shares, resolve_user, shares_by_id, user_id};
+pub(crate) use permissions::{AUTHOR, Shares, resolve_user, shares_by_id, user_id};
+pub(crate) use placeholder::{PLACEHOLDERS, Placeholder};
 pub(crate) use render::describe;
 use tokio::task::coop::consume_budget;
 pub(crate) use transfer::{copy_folder, delete_folder, empty_folder, move_folder};
@@ -34,7 +36,7 @@ pub(crate) async fn get_folder(session: &Session, request: &Element) -> Result<X
             // The lookup may have created the folder since its tree was read.
             let tree = match trees.remove(&id.owner) {
                 Some(tree) if tree.node(id.key).is_ok() => tree,
-                _ => Tree::read(session, id.owner).await?,
+                _ => Tree::read(session, id.owner).await?.listed_for(&shape),
             };
             let folder = render::render(session, tree.node(id.key)?, &shape).await?;
             trees.insert(id.owner, tree);
@@ -51,6 +53,7 @@ pub(crate) async fn find_folder(session: &Session, request: &Element) -> Result<
     for id in batch(request.list("ParentFolderIds"))? {
         let find = async {
             let (tree, key) = Tree::containing(session, id).await?;
+            let tree = tree.listed_for(&shape);
             let candidates = match request.attribute_named("Traversal") {
                 Some("Deep") => tree.descendants(key),
                 // The recoverable items contain no folders.

@@ -56,6 +56,10 @@ pub(crate) enum VirtualFolder {
     /// The parent of the top-level folders of a mailbox, or of the public folders.
     MessageRoot,
     Outbox,
+    Journal,
+    ConversationHistory,
+    RecipientCache,
+    QuickContacts,
 }
 
 impl Opaque for FolderRef {

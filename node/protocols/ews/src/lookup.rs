@@ -4,5 +4,8 @@
 mod folder;
 mod item;
 
-pub(crate) use folder::{Folder, distinguished, folder, folder_by_ref, special_folders};
+pub(crate) use folder::{
+    Folder, distinguished, folder, folder_by_ref, mailbox_address, parent_of, special_folders,
+    special_use,
+};
 pub(crate) use item::{Item, MessageItem, ObjectItem, item, item_by_ref, items};

@@ -12,7 +12,7 @@ use posthouse_store::CallError;
 
 use crate::{
     error::{Error, Result},
-    response,
+    lookup, response,
     session::Session,
     xml::{Element, ElementExt, Xml, m, t},
 };
@@ -41,7 +41,7 @@ pub(crate) async fn set_user_oof_settings(session: &Session, request: &Element) 
 
 /// Returns the account that the request names, if the user has full access to its mail.
 fn owner(session: &Session, request: &Element) -> Result<AccountId> {
-    let address = request.required("Mailbox")?.text_of("Address").unwrap_or_default();
+    let address = lookup::mailbox_address(request).ok_or_else(|| request.invalid())?;
     let view = session.account_named(&address).and_then(|owner| session.mailbox(owner));
     let view = view.filter(|view| view.has_full_access() && view.owner.user().is_some());
     view.map(|view| view.owner.id).ok_or(Error::DENIED)

@@ -46,11 +46,14 @@ pub(crate) fn wrap(operation: &str, messages: impl IntoIterator<Item = Xml>) -> 
     m(format!("{operation}Response")).with(m("ResponseMessages").with_all(messages))
 }
 
-/// Returns a response message of an operation. The schema requires some lists even after an error.
+/// Returns a response message of an operation. Clients expect some lists even after an error.
 fn message_of(operation: &str, result: Result<Vec<Xml>>) -> Xml {
     let required = match operation {
         _ if result.is_ok() => None,
         "GetItem" | "CreateItem" | "UpdateItem" | "MoveItem" | "CopyItem" => Some(m("Items")),
+        "GetFolder" | "CreateFolder" | "UpdateFolder" | "MoveFolder" | "CopyFolder" => {
+            Some(m("Folders"))
+        }
         "GetAttachment" | "CreateAttachment" => Some(m("Attachments")),
         _ => None,
     };

@@ -1,9 +1,12 @@
 //! Creates, renames, moves, empties and deletes folders, in own and shared mailboxes. For mail
 //! folders, a parent of `None` is the top level of the mailbox or of the public folders.
 
-use posthouse_calendar::{FolderActor, NewFolder, NotifyScope, property};
+use posthouse_calendar::{
+    FolderActor, NewFolder, NotifyScope,
+    property::{self, PropertyName},
+};
 use posthouse_mailbox::{MailboxView, NewFolder as NewMailFolder, ancestors};
-use posthouse_store::{Folder, FolderId, FolderUse, PUBLIC_FOLDERS};
+use posthouse_store::{Folder, FolderId, FolderUse, PUBLIC_FOLDERS, Property};
 
 use crate::{Class, ItemError, ItemSession, MailFolder, ObjectFolder, Result, mail};
 
@@ -15,6 +18,11 @@ pub const DEFAULT_FOLDERS: [(FolderUse, &str); 4] = [
     (FolderUse::Sent, "Sent"),
     (FolderUse::Notes, "Notes"),
 ];
+/// The folders that are created again only when a client asks for them.
+const ON_DEMAND_FOLDERS: [(FolderUse, &str); 2] =
+    [(FolderUse::Junk, "Junk"), (FolderUse::Archive, "Archive")];
+/// Marks an object folder that a client has placed beside the default folder of its class.
+const TOP_LEVEL: PropertyName = ("urn:posthouse:exchange", "top-level");
 
 /// Returns the special use of a folder. If no folder has a use that clients expect, the folder with
 /// its usual name stands in, because no other folder can be created under that name.
@@ -24,6 +32,7 @@ pub fn use_of(one: &MailFolder, all: &[MailFolder]) -> FolderUse {
     };
     match DEFAULT_FOLDERS
         .iter()
+        .chain(&ON_DEMAND_FOLDERS)
         .find(|(purpose, name)| one.folder.name == *name && is_vacant(*purpose))
     {
         Some((purpose, _)) if one.folder.purpose == FolderUse::None => *purpose,
@@ -31,9 +40,9 @@ pub fn use_of(one: &MailFolder, all: &[MailFolder]) -> FolderUse {
     }
 }
 
-/// Creates one of the [`DEFAULT_FOLDERS`] in the user's own mailbox.
+/// Creates one of the [`DEFAULT_FOLDERS`], Junk or Archive in the user's own mailbox.
 pub async fn create_default(session: &ItemSession, purpose: FolderUse) -> Result<()> {
-    let row = DEFAULT_FOLDERS.into_iter().find(|(one, _)| *one == purpose);
+    let row = DEFAULT_FOLDERS.into_iter().chain(ON_DEMAND_FOLDERS).find(|(one, _)| *one == purpose);
     let (_, name) = row.ok_or(ItemError::NoSuchFolder)?;
     if !purpose.is_mail() {
         return create_default_objects(session, purpose, name).await;
@@ -164,6 +173,26 @@ pub async fn create_objects(
     let actor = FolderActor::user(session.account());
     let new = NewFolder::new(purpose, vec![property::display_name(name)]);
     Ok(session.service.calendar.add_folder(&actor, view.owner.id, new).await?.id)
+}
+
+/// Returns the folder below which Exchange clients expect an object folder: the default one of its
+/// class, if the user sees that. The store itself does not nest object folders.
+pub fn parent_of<'a>(one: &ObjectFolder, all: &'a [ObjectFolder]) -> Option<&'a ObjectFolder> {
+    if one.view.is_default || property::text(&one.view.folder, TOP_LEVEL).is_some() {
+        return None;
+    }
+    all.iter().find(|other| other.view.is_default && other.class() == one.class())
+}
+
+/// Places an object folder at the top level, or else below the default folder of its class.
+pub async fn place_objects(
+    session: &ItemSession,
+    folder: &ObjectFolder,
+    is_top_level: bool,
+) -> Result<()> {
+    let value = is_top_level.then(|| property::to_xml(TOP_LEVEL, "true"));
+    let properties = vec![Property { viewer: None, name: property::key(TOP_LEVEL), value }];
+    Ok(session.service.calendar.update_folder(&folder.view, properties).await?)
 }
 
 /// Renames an object folder. Without full access to it, the name is only for this user.

@@ -23,6 +23,10 @@ use crate::{
 const INVALID: &str = "ErrorInvalidPermissionSettings";
 const WRITE_ONLY: Error =
     Error::of(INVALID, "A user who can create items must also be able to read.");
+pub(crate) const AUTHOR: Error = Error::of(
+    INVALID,
+    "A user can be allowed to change all items or none. Choose Editor or Reviewer.",
+);
 const ANONYMOUS: Error = Error::of(INVALID, "Anonymous users cannot be given access.");
 const DUPLICATE: Error = Error::of("ErrorDuplicateUserIdsSpecified", "A user is listed twice.");
 pub(super) const NOT_SHAREABLE: Error = Error::of(
@@ -150,6 +154,15 @@ fn permission(user: Xml, access: Option<ShareAccess>, is_calendar: bool) -> Xml 
     ])
 }
 
+/// Returns whether an entry lets its user create items, but not change those of others.
+fn is_author(entry: &Element, access: ShareAccess) -> bool {
+    let is_named = entry.children().any(|child| {
+        child.local_name().ends_with("PermissionLevel") && child.text().trim().ends_with("Author")
+    });
+    let may_create = entry.text_of("CanCreateItems").as_deref().and_then(parse_bool) == Some(true);
+    access == Read && (is_named || may_create)
+}
+
 fn requested_access(entry: &Element) -> Result<Option<ShareAccess>> {
     let level = entry.children().find(|child| child.local_name().ends_with("PermissionLevel"));
     let Some(level) = level else { return custom_access(entry) };
@@ -196,8 +209,8 @@ pub(super) fn parse(
     }
     let domain = domain_of(&session.service.directory, owner);
     let default = take_default(&mut existing, domain);
-    let (resolve, mut requested) =
-        (resolve_user(session, existing.into_keys().collect()), Shares::new());
+    let resolve = resolve_user(session, existing.keys().copied().collect());
+    let mut requested = Shares::new();
     for entry in entries {
         let user = entry.required("UserId")?;
         let is_applicable = |access: &_| *access != Busy || class == Class::Calendar;
@@ -212,6 +225,11 @@ pub(super) fn parse(
             Some("Anonymous") => return Err(ANONYMOUS),
             _ => resolve(user).map_err(|text| Error::new("ErrorInvalidUserInfo", text))?,
         };
+        // A change that takes access away is never refused.
+        let current = existing.get(&grantee).or(default.get(&grantee));
+        if is_author(entry, access) && current <= Some(&Read) {
+            return Err(AUTHOR);
+        }
         // The owner always has all rights.
         if grantee != owner && requested.insert(grantee, access).is_some() {
             return Err(DUPLICATE);

@@ -3,7 +3,7 @@
 use posthouse_directory::ShareAccess;
 use posthouse_items::Class;
 
-use super::{permissions, tree::Node};
+use super::{Placeholder, permissions, tree::Node};
 use crate::{
     error::Result,
     extended::{self, Subject},
@@ -27,7 +27,10 @@ pub(super) fn names_of(class: Class) -> (&'static str, &'static str) {
 }
 
 pub(super) fn class_of(folder: &Folder) -> Class {
-    if let Folder::Objects(one) = folder { one.class() } else { Class::Email }
+    match folder {
+        Folder::Objects(one) => one.class(),
+        _ => Placeholder::of(folder.reference().key).map_or(Class::Email, |one| one.class),
+    }
 }
 
 /// Returns the element of a folder with the properties of a shape.
@@ -59,6 +62,7 @@ pub(crate) async fn describe(session: &Session, node: &Node, shape: &Shape) -> R
     let has_unread_count = !matches!(class, Class::Calendar | Class::Contacts);
     let wants_permissions = extended::with_sources(shape).wants("PermissionSet");
     let (name, folder_class) = names_of(class);
+    let folder_class = Placeholder::of(node.key()).map_or(folder_class, |one| one.folder_class);
     let element = t(name)
         .with(folder.id("FolderId"))
         .with_all(parent)

@@ -33,8 +33,11 @@ const OTHER_MAILBOX: Error = Error::of(
     "ErrorCrossMailboxMoveCopy",
     "A folder cannot be moved to another mailbox. Copy it, and then delete the original.",
 );
-const ONLY_MAIL: Error =
-    Error::of("ErrorMoveCopyFailed", "Only mail folders can be moved or copied.");
+const ONLY_MAIL: Error = Error::of("ErrorMoveCopyFailed", "Only mail folders can be copied.");
+const INVALID_PLACE: Error = Error::of(
+    "ErrorMoveCopyFailed",
+    "This folder must be at the top level, or in the default folder of its class.",
+);
 const CANNOT_EMPTY: Error = Error::of("ErrorCannotEmptyFolder", "This folder cannot be emptied.");
 
 /// `HardDelete` and `SoftDelete` both move the content to the recoverable items.
@@ -126,8 +129,10 @@ async fn empty(session: &Session, request: &Element, id: &Element) -> Result<()>
     let folder = match &tree.node(key)?.folder {
         Folder::Mail(folder) => folder,
         Folder::Objects(folder) => return empty_objects(session, folder).await,
-        Folder::Virtual(_, VirtualFolder::Outbox) => return Ok(()),
-        Folder::Virtual(..) => return Err(CANNOT_EMPTY),
+        Folder::Virtual(_, VirtualFolder::Root | VirtualFolder::MessageRoot) => {
+            return Err(CANNOT_EMPTY);
+        }
+        Folder::Virtual(..) => return Ok(()),
     };
     folder.check_writable()?;
     let to_trash = moves_to_trash(request);
@@ -176,16 +181,44 @@ async fn move_one(session: &Session, request: &Element, id: &Element) -> Result<
     let (tree, key) = Tree::containing(session, id).await?;
     let (node, to) = (tree.node(key)?, destination(session, request).await?);
     let (source, target) = (node.folder.reference(), to.reference());
+    if node.distinguished.is_some() {
+        return Err(MOVE_DISTINGUISHED);
+    }
+    if source.owner != target.owner {
+        return Err(OTHER_MAILBOX);
+    }
+    // The lookup may have created the destination since the tree was read.
+    let current = Tree::read(session, target.owner).await?;
+    let to = current.node(target.key)?;
     match &node.folder {
-        _ if node.distinguished.is_some() => return Err(MOVE_DISTINGUISHED),
-        _ if source.owner != target.owner => return Err(OTHER_MAILBOX),
         _ if node.parent == Some(target.key) => {}
         Folder::Mail(folder) => {
-            folders::move_mail(session, folder, mail_parent(&to)?.1, base_name(folder)).await?;
+            folders::move_mail(session, folder, mail_parent(&to.folder)?.1, base_name(folder))
+                .await?;
         }
-        _ => return Err(ONLY_MAIL),
+        // Trash holds only mail folders. The client needs an id even so.
+        Folder::Objects(folder) if to.distinguished == Some("deleteditems") => {
+            check_deletable([node])?;
+            folders::delete_objects(session, folder).await?;
+            session.forget_folders();
+            return Ok(written(&node.folder));
+        }
+        Folder::Objects(folder) => move_objects(session, folder, to).await?,
+        Folder::Virtual(..) => return Err(MOVE_DISTINGUISHED),
     }
     Ok(written(&reread(session, source).await?))
+}
+
+async fn move_objects(session: &Session, folder: &ObjectFolder, to: &Node) -> Result<()> {
+    let is_top_level = match &to.folder {
+        _ if folder.view.access.is_some() => return Err(Error::DENIED),
+        Folder::Virtual(_, VirtualFolder::MessageRoot) => true,
+        Folder::Objects(parent) if parent.view.is_default && parent.class() == folder.class() => {
+            false
+        }
+        _ => return Err(INVALID_PLACE),
+    };
+    Ok(folders::place_objects(session, folder, is_top_level).await?)
 }
 
 pub(crate) async fn copy_folder(session: &Session, request: &Element) -> Result<Xml> {

@@ -3,15 +3,17 @@
 use std::collections::HashMap;
 
 use posthouse_directory::AccountId;
-use posthouse_items::MailFolder;
+use posthouse_items::{Class, MailFolder};
 use posthouse_mailbox::{MailboxView, ancestors};
 use posthouse_store::{FolderUse, PUBLIC_FOLDERS};
 
+use super::placeholder::{PLACEHOLDERS, knows_hidden_folders};
 use crate::{
     error::{Error, Result},
     ids::{FolderKey, VirtualFolder},
     lookup::{self, Folder},
     session::Session,
+    shape::Shape,
     xml::Element,
 };
 
@@ -48,7 +50,8 @@ impl Tree {
         let mut all = virtual_nodes(&view, &mail);
         all.extend(mail_nodes(&view, &mail));
         for one in objects.iter() {
-            all.push(Node::new(Folder::Objects(one.clone()), one.name(), Some(MESSAGE_ROOT)));
+            let parent = lookup::parent_of(&view, one, &objects);
+            all.push(Node::new(Folder::Objects(one.clone()), one.name(), Some(parent)));
         }
         // The Outbox of another mailbox can be looked up, but is not listed.
         let outbox = FolderKey::Virtual(VirtualFolder::Outbox);
@@ -58,10 +61,35 @@ impl Tree {
         for (parent, child) in links {
             nodes.entry(parent).and_modify(|parent| parent.children.push(child));
         }
+        let mut contacts = MESSAGE_ROOT;
         for (name, key) in lookup::special_folders(session, &view).await? {
             nodes.entry(key).and_modify(|node| node.distinguished = Some(name));
+            if name == "contacts" {
+                contacts = key;
+            }
+        }
+        for one in &PLACEHOLDERS {
+            let parent = if one.class == Class::Contacts { contacts } else { MESSAGE_ROOT };
+            let folder = Folder::Virtual(view.clone(), one.folder);
+            let node = Node::new(folder, &free_name(one.name, &mail), Some(parent));
+            nodes.insert(node.key(), Node { distinguished: Some(one.distinguished), ..node });
         }
         Ok(Self(nodes))
+    }
+
+    /// Lists the placeholders of the user's own mailbox, if the client asks which folders are
+    /// hidden. Any other client would display them.
+    pub(crate) fn listed_for(mut self, shape: &Shape) -> Self {
+        for one in PLACEHOLDERS.iter().filter(|_| knows_hidden_folders(shape)) {
+            let key = FolderKey::Virtual(one.folder);
+            if let Some(Node { folder: Folder::Virtual(view, _), parent: Some(parent), .. }) =
+                self.0.get(&key)
+                && view.is_own()
+            {
+                self.0.entry(*parent).and_modify(|parent| parent.children.push(key));
+            }
+        }
+        self
     }
 
     /// Looks up a folder, and returns the tree of its mailbox and its key in that tree.
@@ -90,6 +118,13 @@ impl Tree {
     }
 }
 
+/// Returns the name of a virtual folder. A migrated mailbox can have a real folder with the usual
+/// one, and clients store mail folders by their names.
+fn free_name(name: &str, mail: &[MailFolder]) -> String {
+    let is_taken = mail.iter().any(|one| one.folder.name.eq_ignore_ascii_case(name));
+    if is_taken { format!("{name} (Exchange)") } else { name.to_owned() }
+}
+
 fn virtual_nodes(view: &MailboxView, mail: &[MailFolder]) -> Vec<Node> {
     let node = |which, distinguished, name, parent| Node {
         distinguished: Some(distinguished),
@@ -99,13 +134,11 @@ fn virtual_nodes(view: &MailboxView, mail: &[MailFolder]) -> Vec<Node> {
         true => ("publicfoldersroot", "Public Folders"),
         false => ("msgfolderroot", "Top of Information Store"),
     };
-    // A migrated mailbox can have a real Outbox, and clients store mail folders by their names.
-    let is_taken = mail.iter().any(|one| one.folder.name.eq_ignore_ascii_case("Outbox"));
-    let outbox_name = if is_taken { "Outbox (Exchange)" } else { "Outbox" };
+    let outbox_name = free_name("Outbox", mail);
     vec![
         node(VirtualFolder::Root, "root", "Root", None),
         node(VirtualFolder::MessageRoot, top, top_name, Some(ROOT)),
-        node(VirtualFolder::Outbox, "outbox", outbox_name, Some(MESSAGE_ROOT)),
+        node(VirtualFolder::Outbox, "outbox", &outbox_name, Some(MESSAGE_ROOT)),
     ]
 }
 

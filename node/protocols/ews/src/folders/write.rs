@@ -23,6 +23,7 @@ use crate::{
 };
 
 const STORED: &[&str] = &["DisplayName", "FolderClass", "PermissionSet"];
+const NOT_STORED: &[&str] = &["PolicyTag", "ArchiveTag"];
 const INVALID_NAME: Error = Error::of(
     "ErrorFolderSave",
     "A folder name must have 1 to 256 characters, and no slash if it is for mail.",
@@ -53,7 +54,8 @@ pub(super) async fn create_mail(session: &Session, parent: &Folder, name: &str) 
     reread(session, FolderRef { owner: view.owner.id, key }).await
 }
 
-/// Creates an object folder at the top level of the parent's mailbox, because they do not nest.
+/// Creates an object folder at the top level if that is the parent, and otherwise below the default
+/// folder of its class.
 async fn create_objects(
     session: &Session,
     parent: &Folder,
@@ -68,7 +70,24 @@ async fn create_objects(
         return Err(posthouse_items::ItemError::FolderExists.into());
     }
     let key = FolderKey::Objects(folders::create_objects(session, &view, purpose, name).await?);
+    let created = reread(session, FolderRef { owner, key }).await?;
+    let (Folder::Objects(folder), Folder::Virtual(..)) = (&created, parent) else {
+        return Ok(created);
+    };
+    folders::place_objects(session, folder, true).await?;
     reread(session, FolderRef { owner, key }).await
+}
+
+/// Refuses the properties that a client can set in Exchange, and that would have no effect.
+fn check_supported(edit: &Edit<'_>) -> Result<()> {
+    edit.count_unsupported(STORED);
+    match NOT_STORED.iter().find(|name| edit.value(name).is_some()) {
+        Some(name) => {
+            let text = format!("The server does not support {name}.");
+            Err(Error::new("ErrorInvalidPropertySet", text))
+        }
+        None => Ok(()),
+    }
 }
 
 /// Returns the use of a new folder, from its `FolderClass` or else from the name of its element.
@@ -95,7 +114,7 @@ pub(crate) async fn create_folder(session: &Session, request: &Element) -> Resul
 
 async fn create(session: &Session, parent: &Element, element: &Element) -> Result<Vec<Xml>> {
     let (parent, edit) = (lookup::folder(session, parent).await?, Edit::of_new(element)?);
-    edit.count_unsupported(STORED);
+    check_supported(&edit)?;
     let text = |name| edit.text(name).unwrap_or_default();
     let purpose = requested_use(element.local_name(), text("FolderClass").trim())?;
     let (name, class) = (text("DisplayName"), Class::of(purpose));
@@ -127,7 +146,7 @@ async fn update(session: &Session, change: &Element) -> Result<Vec<Xml>> {
     let id = change.children().find(|child| child.local_name().ends_with("FolderId"));
     let (tree, key) = Tree::containing(session, id.ok_or_else(|| change.invalid())?).await?;
     let (node, edit) = (tree.node(key)?, Edit::of_updates(change)?);
-    edit.count_unsupported(STORED);
+    check_supported(&edit)?;
     let old = &node.folder;
     if let Some(class) = edit.text("FolderClass")
         && Class::of(requested_use("", class.trim())?) != class_of(old)

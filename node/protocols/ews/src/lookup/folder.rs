@@ -6,6 +6,7 @@ use posthouse_store::FolderUse;
 
 use crate::{
     error::{Error, Result},
+    folders::PLACEHOLDERS,
     ids::{ChangeKey, FolderKey, FolderRef, Opaque, VirtualFolder},
     session::Session,
     xml::{Element, ElementExt, Xml, t},
@@ -72,12 +73,32 @@ pub(crate) async fn folder(session: &Session, id: &Element) -> Result<Folder> {
         let view = public.min_by_key(|view| view.owner.domain != session.account().domain);
         return Ok(Folder::Virtual(view.ok_or(Error::NO_SUCH_FOLDER)?, VirtualFolder::MessageRoot));
     }
-    let address = id.child_named("Mailbox").and_then(|mailbox| mailbox.text_of("EmailAddress"));
-    let view = match address.filter(|address| !address.is_empty()) {
+    let view = match mailbox_address(id) {
         None => Some(session.own_mailbox()),
         Some(address) => session.account_named(&address).and_then(|owner| session.mailbox(owner)),
     };
     distinguished(session, view.ok_or(Error::NO_SUCH_FOLDER)?, name).await
+}
+
+/// Returns the address in the child `Mailbox`. The schema has two types for that, and clients
+/// confuse them.
+pub(crate) fn mailbox_address(parent: &Element) -> Option<String> {
+    let mailbox = parent.child_named("Mailbox")?;
+    let address = mailbox.text_of("EmailAddress").or_else(|| mailbox.text_of("Address"));
+    address.filter(|address| !address.is_empty())
+}
+
+/// Returns the special use for which a distinguished name stands.
+pub(crate) fn special_use(name: &str) -> Option<FolderUse> {
+    SPECIAL_USES.iter().find(|(known, _)| *known == name).map(|(_, purpose)| *purpose)
+}
+
+/// Returns the parent of an object folder. Public folders have no default ones.
+pub(crate) fn parent_of(view: &MailboxView, one: &ObjectFolder, all: &[ObjectFolder]) -> FolderKey {
+    match folders::parent_of(one, all).filter(|_| !view.owner.is_public()) {
+        Some(parent) => FolderKey::Objects(parent.view.folder.id),
+        None => FolderKey::Virtual(VirtualFolder::MessageRoot),
+    }
 }
 
 pub(crate) async fn folder_by_ref(session: &Session, id: FolderRef) -> Result<Folder> {
@@ -103,11 +124,14 @@ pub(crate) async fn distinguished(
     view: MailboxView,
     name: &str,
 ) -> Result<Folder> {
+    if let Some(placeholder) = PLACEHOLDERS.iter().find(|one| one.distinguished == name) {
+        return Ok(Folder::Virtual(view, placeholder.folder));
+    }
     let purpose = match name {
         "root" => return Ok(Folder::Virtual(view, VirtualFolder::Root)),
         "msgfolderroot" => return Ok(Folder::Virtual(view, VirtualFolder::MessageRoot)),
         "outbox" => return Ok(Folder::Virtual(view, VirtualFolder::Outbox)),
-        _ => SPECIAL_USES.iter().find(|(known, _)| *known == name).ok_or(Error::NO_SUCH_FOLDER)?.1,
+        _ => special_use(name).ok_or(Error::NO_SUCH_FOLDER)?,
     };
     if let Some(folder) = with_use(session, &view, purpose).await? {
         return Ok(folder);

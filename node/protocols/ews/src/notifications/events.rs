@@ -124,7 +124,8 @@ impl Filter {
         });
         let objects = objects.iter().map(|one| {
             let (validity, modseq) = (one.view.folder.validity, one.view.folder.modseq);
-            let (parent, name) = (root(owner), one.name().to_owned());
+            let parent = FolderRef { owner, key: lookup::parent_of(&view, one, &objects) };
+            let name = one.name().to_owned();
             (Folder::Objects(one.clone()), Position { parent, name, validity, modseq, uid_next: 0 })
         });
         let is_watched = |(folder, position): &(Folder, Position)| {
@@ -204,7 +205,7 @@ impl<'a> Round<'a> {
                 }
                 MODIFIED
             }
-            Some(known) if known.name != current.name => MODIFIED,
+            Some(known) if known.name != current.name || known.parent != current.parent => MODIFIED,
             Some(_) => return Ok(()),
         };
         let unread = match folder {

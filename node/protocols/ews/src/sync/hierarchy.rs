@@ -8,7 +8,7 @@ use tokio::task::coop::consume_budget;
 use crate::{
     error::{Error, Result},
     fields,
-    folders::{self, Tree},
+    folders::{self, Placeholder, Tree},
     ids::{FolderKey, FolderRef, Opaque, VirtualFolder, kind},
     lookup, response,
     session::Session,
@@ -57,7 +57,9 @@ pub(crate) async fn sync_folder_hierarchy(session: &Session, request: &Element) 
             FolderRef { owner: session.account().id, key }
         }
     };
-    let (known, tree) = (known_folders(request, root)?, Tree::read(session, root.owner).await?);
+    let known = known_folders(request, root)?;
+    let is_first = request.text_of("SyncState").is_none_or(|text| text.is_empty());
+    let tree = Tree::read(session, root.owner).await?.listed_for(&shape);
     let mut unseen: HashMap<_, _> = known.iter().copied().collect();
     let (mut state, mut changes) = (State { root, folders: Vec::new() }, Vec::new());
     for node in tree.descendants(root.key) {
@@ -65,6 +67,11 @@ pub(crate) async fn sync_folder_hierarchy(session: &Session, request: &Element) 
         // The digest also covers properties outside the shape, because Thunderbird requests only
         // ids and then fetches the folders that have changed.
         let folder = folders::describe(session, node, &shape).await?;
+        // A placeholder never changes, and an older node could not read a state that lists it.
+        if Placeholder::of(node.key()).is_some() {
+            changes.extend(is_first.then(|| t("Create").with(fields::arrange(folder, &shape))));
+            continue;
+        }
         let digest = digest(&folder);
         state.folders.push((node.key(), digest));
         let change = match unseen.remove(&node.key()) {

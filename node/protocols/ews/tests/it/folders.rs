@@ -1,5 +1,7 @@
 //! Tests the operations on folders, their permissions and delegates.
 
+mod set_up;
+
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountState, Change, Share,
     ShareAccess::{self, Busy, Own, Read, Write},
@@ -376,9 +378,9 @@ async fn permissions_become_shares_that_grant_no_more() {
         ("Owner", Own, "Owner"),
         ("PublishingEditor", Write, "Editor"),
         ("Author", Read, "Reviewer"),
-        ("FreeBusyTimeAndSubjectAndLocation", Busy, "FreeBusyTimeOnly"),
-        (without_delete, Read, "Reviewer"),
         (&with_delete, Write, "Editor"),
+        (without_delete, Read, "Reviewer"),
+        ("FreeBusyTimeAndSubjectAndLocation", Busy, "FreeBusyTimeOnly"),
     ] {
         anna.ok(&set(calendar, &[("Default", "None"), ("Anonymous", "None"), (ben, level)])).await;
         assert_eq!(shares(&server), [(server.ben.id, access)]);
@@ -388,6 +390,8 @@ async fn permissions_become_shares_that_grant_no_more() {
     let top = &named("msgfolderroot");
     for (request, code) in [
         (set(calendar, &[(ben, "Contributor")]), "ErrorInvalidPermissionSettings"),
+        (set(calendar, &[(ben, "Author")]), "ErrorInvalidPermissionSettings"),
+        (set(calendar, &[(ben, without_delete)]), "ErrorInvalidPermissionSettings"),
         (set(calendar, &[("Anonymous", "Reviewer")]), "ErrorInvalidPermissionSettings"),
         (set(top, &[(ben, "Reviewer")]), "ErrorInvalidPermissionSettings"),
         (set(calendar, &[("nobody@example.test", "Reviewer")]), "ErrorInvalidUserInfo"),
@@ -415,7 +419,7 @@ fn delegate(verb: &str, address: &str, calendar: &str, more: &str) -> String {
     let user = format!(
         "<UserIds>{id}</UserIds><DelegateUsers><t:DelegateUser>{id}<t:DelegatePermissions>\
          <t:CalendarFolderPermissionLevel>{calendar}</t:CalendarFolderPermissionLevel>\
-         <t:TasksFolderPermissionLevel>Author</t:TasksFolderPermissionLevel>\
+         <t:TasksFolderPermissionLevel>Reviewer</t:TasksFolderPermissionLevel>\
          </t:DelegatePermissions>{more}</t:DelegateUser></DelegateUsers>"
     );
     delegation(verb, &user)
@@ -448,6 +452,7 @@ async fn delegates_are_added_changed_and_removed_with_their_shares() {
         (delegate("Update", ben, "Editor", private), "NoError"),
         (delegate("Update", ben, "None", no_copies), "ErrorInvalidDelegatePermission"),
         (delegate("Update", ben, "Reviewer", no_copies), "NoError"),
+        (delegate("Update", ben, "Author", ""), "ErrorInvalidPermissionSettings"),
     ] {
         assert_eq!(anna.call(&request).await.codes(), ["NoError", code], "{request}");
     }

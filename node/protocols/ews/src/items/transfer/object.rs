@@ -24,7 +24,9 @@ pub(super) async fn apply(
     let new = match action {
         Action::Delete { .. } => return delete(session, request, item).await,
         Action::Move(Folder::Mail(to)) if is_trash(session, to).await? => {
-            return delete(session, request, item).await;
+            delete(session, request, item).await?;
+            // The EWS Managed API returns null without an id, so the former one takes its place.
+            item.clone()
         }
         Action::Junk { .. } => {
             return Err(Error::of(
