@@ -9,7 +9,7 @@ use posthouse_items::{ItemSession, MailFolder, ObjectFolder};
 use posthouse_mailbox::MailboxView;
 use uuid::Uuid;
 
-use crate::{Ews, error::Result, xml::Element};
+use crate::{Ews, error::Result, version::Version, xml::Element};
 
 type FolderCache<T> = Mutex<HashMap<AccountId, Arc<[T]>>>;
 
@@ -36,6 +36,10 @@ impl Session {
             ItemSession { service: server.items.clone(), identity, client, salt: Uuid::nil() };
         let (mail_folders, object_folders) = Default::default();
         Self { server, items, header: None, mail_folders, object_folders }
+    }
+
+    pub(crate) fn version(&self) -> Version {
+        Version::of_header(self.header.as_ref())
     }
 
     /// Returns the id for a write that the client cannot repeat, because EWS has no request ids.

@@ -7,6 +7,7 @@ use posthouse_exchange::message::BodyFormat;
 use crate::{
     extended::ExtendedUri,
     fields,
+    version::Version,
     xml::{Element, ElementExt, Xml, parse_bool, t},
 };
 
@@ -97,6 +98,30 @@ impl Shape {
             }
         }
         shape
+    }
+
+    /// Returns a shape with only the properties that an element names one by one.
+    pub(crate) fn named_in(element: Option<&Element>) -> Self {
+        let paths = element.into_iter().flat_map(|element| element.list("AdditionalProperties"));
+        let mut shape = Self::default();
+        paths.take(MAX_PROPERTIES).filter_map(PropertyPath::parse).for_each(|one| shape.add(one));
+        shape
+    }
+
+    /// Adds the body if the client states its format. Apple Notes does not also name it.
+    pub(crate) fn with_implied_body(mut self) -> Self {
+        if self.body_format.is_some() && !self.wants("MimeContent") {
+            self.add_field("Body");
+        }
+        self
+    }
+
+    /// Exchange 2007 has `MeetingTimeZone` in the place of `StartTimeZone`.
+    pub(crate) fn for_version(mut self, version: Version) -> Self {
+        if version == Version::Exchange2007 && self.base != BaseShape::IdOnly {
+            self.add_field("MeetingTimeZone");
+        }
+        self
     }
 
     pub(crate) fn all() -> Self {

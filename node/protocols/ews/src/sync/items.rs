@@ -6,6 +6,7 @@ use std::{collections::HashMap, num::NonZeroUsize};
 
 use futures_util::{StreamExt, stream};
 use plan::{Change, Plan, Position};
+use posthouse_items::Class;
 use posthouse_store::ObjectKind;
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +43,7 @@ type Ignored = HashMap<ItemRef, Option<ChangeKey>>;
 /// `SyncScope` has no effect, because no folder has associated items.
 pub(crate) async fn sync_folder_items(session: &Session, request: &Element) -> Result<Xml> {
     let shape = Shape::parse(request.child_named("ItemShape")).for_listing();
+    let shape = shape.for_version(session.version());
     let limit = match request.child_named("MaxChangesReturned") {
         Some(limit) => limit.value::<NonZeroUsize>()?.get().min(MAX_CHANGES),
         None => MAX_CHANGES,
@@ -52,6 +54,8 @@ pub(crate) async fn sync_folder_items(session: &Session, request: &Element) -> R
     let ignored: Ignored = ignored.collect();
     let id = request.list("SyncFolderId").next().ok_or_else(|| request.invalid())?;
     let folder = lookup::folder(session, id).await?;
+    let has_notes = matches!(&folder, Folder::Objects(one) if one.class() == Class::Notes);
+    let shape = if has_notes { shape.with_implied_body() } else { shape };
     let mut state = read_state(request, &folder)?;
     let plan = plan::plan(session, &folder, state.position, limit).await?;
     let page = render_page(session, plan, &shape, &ignored).await?;
