@@ -1,6 +1,7 @@
 //! GetUserAvailability: the free/busy times of users, rooms and groups.
 
 mod client_zone;
+pub(crate) mod working_hours;
 
 use posthouse_calendar::MAX_FREE_BUSY_RANGE;
 use posthouse_directory::{AccountEntry, AccountId, AccountKindView};
@@ -34,7 +35,6 @@ const NO_CALENDAR: Error = Error::of(
     "ErrorMailRecipientNotFound",
     "The address does not belong to a user, a resource or a group in the address list.",
 );
-/// Suggestions are ranked by the working hours of the attendees, which the server does not know.
 const NO_SUGGESTIONS: Error = Error::of(
     "ErrorMeetingSuggestionGenerationFailed",
     "The server does not suggest meeting times.",
@@ -157,7 +157,11 @@ impl<'a> Lookup<'a> {
         let name = VIEWS.iter().find(|view| view.1 == (listing, merged.is_some()));
         let name = name.map(|view| t("FreeBusyViewType").text(view.0));
         let events = t("CalendarEventArray").list(events.iter().map(|one| self.render(one)));
-        Ok([name, merged, events].into_iter().flatten().collect())
+        let hours = match entry.view().kind {
+            AccountKindView::Group(_) => None,
+            _ => working_hours::of_account(self.session, entry.id()).await?,
+        };
+        Ok([name, merged, events, hours].into_iter().flatten().collect())
     }
 
     fn calendar_owners(&mut self, entry: &AccountEntry) -> Result<Vec<AccountId>> {

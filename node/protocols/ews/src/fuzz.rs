@@ -2,10 +2,14 @@
 
 use std::fmt::Debug;
 
+use posthouse_items::search::keywords;
+
 use crate::{
+    availability::working_hours,
     edit::Edit,
     find::Query,
     ids::{AttachmentRef, ChangeKey, FolderRef, ItemRef, Opaque},
+    inbox_rules::conditions,
     notifications::{SubscriptionId, Watermark},
     shape::{PropertyPath, Shape},
     soap,
@@ -13,7 +17,7 @@ use crate::{
 };
 
 /// Requests that reach each parser. They have no namespaces, which the parsers ignore.
-pub const FUZZ_SEEDS: [&str; 3] = [
+pub const FUZZ_SEEDS: [&str; 5] = [
     "<Envelope><Body><FindItem><ItemShape><BaseShape>IdOnly</BaseShape><AdditionalProperties>\
      <FieldURI FieldURI='item:Subject'/><ExtendedFieldURI PropertyTag='0x1081' \
      PropertyType='Integer'/></AdditionalProperties></ItemShape><IndexedPageItemView \
@@ -33,6 +37,16 @@ pub const FUZZ_SEEDS: [&str; 3] = [
      <ExtendedFieldURI PropertySetId='00062008-0000-0000-c000-000000000046' PropertyId='34051' \
      PropertyType='StringArray'/><Values><Value>b</Value></Values></ExtendedProperty></Message>\
      </CreateItem></Body></Envelope>",
+    "<Envelope><Body><Rule Query='subject:(a OR b) size:1..2mb received>=3/1/2026'><Conditions>\
+     <ContainsSenderStrings><String>a</String></ContainsSenderStrings><WithinSizeRange>\
+     <MinimumSize>9</MinimumSize></WithinSizeRange></Conditions><Exceptions><ContainsBodyStrings>\
+     <String>b</String></ContainsBodyStrings></Exceptions></Rule></Body></Envelope>",
+    "<Envelope><Body><Root xmlns='WorkingHours.xsd'><WorkHoursVersion1><TimeZone><Bias>0</Bias>\
+     <Standard><ChangeDate><Time>03:00:00</Time><Date>00/10/05</Date><DayOfWeek>0</DayOfWeek>\
+     </ChangeDate></Standard><DaylightSavings><Bias>-60</Bias><ChangeDate><Time>02:00:00</Time>\
+     <Date>00/03/05</Date><DayOfWeek>0</DayOfWeek></ChangeDate></DaylightSavings></TimeZone>\
+     <TimeSlot><Start>08:00:00</Start><End>17:00:00</End></TimeSlot><WorkDays>Monday</WorkDays>\
+     </WorkHoursVersion1></Root></Body></Envelope>",
 ];
 
 /// Parses an envelope, and passes each of its elements to every parser that needs no session.
@@ -47,8 +61,11 @@ fn parse_element(element: &Element) {
     let _ = (Shape::parse(Some(element)), PropertyPath::parse(element), Query::parse(element));
     let _ = (Edit::of_new(element), Edit::of_updates(element));
     let _ = (element.time_value(), element.base64_value());
+    let _ = working_hours::translate(element);
+    let _ = conditions::parse(element).map(|rule| conditions::render(&rule));
     let text = element.text();
     for value in element.attributes.iter().map(|(_, value)| value.as_str()).chain([&*text]) {
+        let _ = keywords::parse(value, keywords::Context::for_mail(0));
         check_opaque::<FolderRef>(value);
         check_opaque::<ItemRef>(value);
         check_opaque::<ChangeKey>(value);
@@ -94,6 +111,17 @@ mod tests {
                 parts[at] = value;
             }
             fuzz(parts.join("'").as_bytes());
+        }
+
+        #[test]
+        fn requests_with_another_text_are_parsed_without_a_panic(
+            seed in prop::sample::select(&FUZZ_SEEDS[3..]),
+            (index, text) in (any::<Index>(), "[-/:0-9é ]{0,12}"),
+        ) {
+            let ends: Vec<_> = seed.match_indices("</").map(|(at, _)| at).collect();
+            let (before, after) = seed.split_at(*index.get(&ends));
+            let before = before.trim_end_matches(|ch| ch != '>');
+            fuzz([before, &text, after].concat().as_bytes());
         }
 
         #[test]

@@ -20,6 +20,7 @@ mod find;
 mod folders;
 mod fuzz;
 mod ids;
+mod inbox_rules;
 mod items;
 mod lookup;
 mod messages;
@@ -36,6 +37,7 @@ mod soap;
 mod sync;
 mod trace;
 mod user_configuration;
+mod version;
 mod xml;
 
 use std::sync::Arc;

@@ -5,7 +5,8 @@ use axum::body::Body;
 use crate::{
     attachments, availability, calendar, delegates,
     error::Error,
-    find, folders, items, messages, notifications, out_of_office, people, response, services,
+    find, folders, inbox_rules, items, messages, notifications, out_of_office, people, response,
+    services,
     session::Session,
     sync, user_configuration,
     xml::{Element, ElementExt, Xml},
@@ -27,7 +28,10 @@ pub(crate) async fn execute(session: &Session, request: &Element) -> Reply {
             count("GetStreamingEvents");
             notifications::get_streaming_events(session, request).map(Reply::Stream)
         }
-        _ => dispatch(session, request).await.map(Reply::Document),
+        _ => dispatch(session, request).await.map(|mut response| {
+            session.version().restrict(&mut response, request);
+            Reply::Document(response)
+        }),
     };
     result.unwrap_or_else(|error| Reply::Document(response::single(name, Err(error))))
 }
@@ -104,6 +108,8 @@ operations! {
     "GetRooms" => people::get_rooms,
     "GetUserOofSettingsRequest" => out_of_office::get_user_oof_settings,
     "SetUserOofSettingsRequest" => out_of_office::set_user_oof_settings,
+    "GetInboxRules" => inbox_rules::get_inbox_rules,
+    "UpdateInboxRules" => inbox_rules::update_inbox_rules,
     "GetUserAvailabilityRequest" => availability::get_user_availability,
     "GetServerTimeZones" => calendar::get_server_time_zones,
     "GetDelegate" => delegates::get_delegate,
@@ -119,6 +125,5 @@ operations! {
     "GetAppMarketplaceUrl" => services::get_app_marketplace_url,
     "GetServiceConfiguration" => services::get_service_configuration,
     "GetMailTips" => services::get_mail_tips,
-    "GetInboxRules" => services::get_inbox_rules,
     "GetPasswordExpirationDate" => services::get_password_expiration_date,
 }

@@ -23,12 +23,6 @@ pub(crate) async fn get_app_marketplace_url(_: &Session, _: &Element) -> Result<
     Ok(message("GetAppMarketplaceUrlResponse", Ok(vec![m("AppMarketplaceUrl")])))
 }
 
-/// Reports no rules. The user's mail rules are Sieve scripts, which EWS does not show.
-pub(crate) async fn get_inbox_rules(session: &Session, request: &Element) -> Result<Xml> {
-    let content = vec![m("OutlookRuleBlobExists").text(false)];
-    Ok(message("GetInboxRulesResponse", check_own_mailbox(session, request).map(|()| content)))
-}
-
 pub(crate) async fn get_password_expiration_date(
     session: &Session,
     request: &Element,
@@ -42,7 +36,7 @@ pub(crate) async fn get_password_expiration_date(
     Ok(message("GetPasswordExpirationDateResponse", allowed.map(|()| Vec::new())).with(date))
 }
 
-fn check_own_mailbox(session: &Session, request: &Element) -> Result<()> {
+pub(crate) fn check_own_mailbox(session: &Session, request: &Element) -> Result<()> {
     let address = request.text_of("MailboxSmtpAddress").filter(|address| !address.is_empty());
     let Some(address) = address else { return Ok(()) };
     session

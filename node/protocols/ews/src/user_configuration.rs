@@ -1,5 +1,6 @@
 //! User configuration objects (MS-OXWSUSRCFG): named settings that clients store on a folder.
 
+use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_directory::{Change, Document, DocumentSpace, ShareAccess};
 use posthouse_store::FolderId;
 use serde::{Deserialize, Serialize};
@@ -108,6 +109,17 @@ impl UserConfiguration {
     }
 }
 
+fn key_of(folder: FolderRef, name: &str) -> Key {
+    let hash = blake3::hash(name.to_lowercase().as_bytes());
+    Key::new(folder.owner, Pool::Configurations, &(folder.key, hash.as_bytes()))
+}
+
+/// Returns the XML data of an object, which is empty if there is none. It checks no rights.
+pub(crate) async fn xml_data(session: &Session, folder: FolderRef, name: &str) -> Result<Vec<u8>> {
+    let stored: Option<UserConfiguration> = key_of(folder, name).get(session).await?;
+    Ok(stored.and_then(|stored| STANDARD.decode(stored.xml).ok()).unwrap_or_default())
+}
+
 /// The object that a request names.
 struct Target {
     folder: Folder,
@@ -123,11 +135,9 @@ impl Target {
         let (name, id) = name.zip(element.children().next()).ok_or_else(|| element.invalid())?;
         let folder = lookup::folder(session, id).await?;
         client_data::check_access(&folder, needed)?;
-        let FolderRef { owner, key } = folder.reference();
-        let hash = blake3::hash(name.to_lowercase().as_bytes());
-        let key = Key::new(owner, Pool::Configurations, &(key, hash.as_bytes()));
+        let key = key_of(folder.reference(), name);
         // Another node may have just written the object.
-        session.documents(owner).catch_up().await?;
+        session.documents(key.owner).catch_up().await?;
         Ok(Self { folder, name: name.to_owned(), stored: key.get(session).await?, key })
     }
 

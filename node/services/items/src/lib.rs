@@ -10,6 +10,7 @@
 pub mod availability;
 mod error;
 pub mod folders;
+pub mod inbox_rules;
 mod item_folder;
 pub mod mail;
 pub mod mail_sync;

@@ -58,7 +58,7 @@ fn parse_rule(zone: &Element) -> Option<TimeZoneRule> {
     Some(TimeZoneRule { name: String::new(), bias: bias + standard_bias, daylight })
 }
 
-fn bias(parent: Option<&Element>) -> Option<i32> {
+pub(super) fn bias(parent: Option<&Element>) -> Option<i32> {
     let Some(text) = parent.and_then(|parent| parent.text_of("Bias")) else { return Some(0) };
     text.parse().ok().filter(|minutes| (-24 * 60..=24 * 60).contains(minutes))
 }

@@ -1,5 +1,6 @@
 //! Tests free/busy times and out-of-office settings.
 
+use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_calendar::PutRequest;
 use posthouse_directory::{Account, ResourceKind, Share, ShareAccess};
 use posthouse_filter::rules::{OutOfOffice, out_of_office, set_out_of_office};
@@ -295,5 +296,53 @@ async fn settings_of_another_mailbox_need_full_access() {
         assert_eq!(get_settings(&server.ben).await.codes(), [code]);
         assert_eq!(set_settings(&server.ben, &settings("Enabled", "All", "a", "a")).await, code);
         assert_eq!(out_of_office(&server.scripts(server.anna.id).await).enabled, code == "NoError");
+    }
+}
+
+#[tokio::test]
+async fn working_hours_that_a_client_has_stored_are_published_with_the_free_busy_times() {
+    let TestServer { anna, ben, .. } = &TestServer::new().await;
+    let half = |name, bias, time, date| {
+        format!(
+            "<{name}><Bias>{bias}</Bias><ChangeDate><Time>{time}</Time><Date>{date}</Date>\
+             <DayOfWeek>0</DayOfWeek></ChangeDate></{name}>"
+        )
+    };
+    let document = format!(
+        "\u{feff}<?xml version='1.0'?><Root xmlns='WorkingHours.xsd'><WorkHoursVersion1><TimeZone>\
+         <Bias>-60</Bias>{}{}</TimeZone><TimeSlot><Start>07:30:00</Start><End>16:00:00</End>\
+         </TimeSlot><WorkDays>Monday Thursday</WorkDays></WorkHoursVersion1></Root>",
+        half("Standard", 0, "03:00:00", "00/10/05"),
+        half("DaylightSavings", -60, "02:00:00", "0000/03/05"),
+    );
+    let store = async |verb: &str, document: &str| {
+        let request = format!(
+            "<{verb}UserConfiguration><UserConfiguration><t:UserConfigurationName Name='WorkHours'>\
+             <t:DistinguishedFolderId Id='calendar'/></t:UserConfigurationName><t:XmlData>{}\
+             </t:XmlData></UserConfiguration></{verb}UserConfiguration>",
+            STANDARD.encode(document)
+        );
+        anna.ok(&request).await;
+        ben.ok(&availability("", &["anna", "ben"], MORNING, "FreeBusy")).await
+    };
+    let response = store("Create", &document).await;
+    let views = response.all("FreeBusyView");
+    assert!(views[1].all("WorkingHours").is_empty());
+    for (name, expected) in [
+        ("Bias", &["-60", "0", "-60"][..]),
+        ("Time", &["03:00:00", "02:00:00"]),
+        ("DayOrder", &["5", "5"]),
+        ("Month", &["10", "3"]),
+        ("DayOfWeek", &["Sunday", "Sunday", "Monday Thursday"]),
+        ("StartTimeInMinutes", &["450"]),
+        ("EndTimeInMinutes", &["960"]),
+    ] {
+        assert_eq!(views[0].find("WorkingHours").texts(name), expected, "{name}");
+    }
+    // A client could not read the free/busy times beside an invalid value.
+    for invalid in
+        [document.replace("Monday", "Montag"), document.replace("16:00", "26:00"), "<".into()]
+    {
+        assert!(store("Update", &invalid).await.all("WorkingHours").is_empty());
     }
 }

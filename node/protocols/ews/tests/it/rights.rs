@@ -117,6 +117,7 @@ const ROWS: &[(Access, &str, &str)] = &[
     (Write, "", "<GetUserOofSettingsRequest><t:Mailbox><t:Address>anna@example.test</t:Address></t:Mailbox></GetUserOofSettingsRequest>"),
     (Write, "", "<SetUserOofSettingsRequest><t:Mailbox><t:Address>anna@example.test</t:Address></t:Mailbox><t:UserOofSettings><t:OofState>Enabled</t:OofState><t:InternalReply><t:Message>Away</t:Message></t:InternalReply></t:UserOofSettings></SetUserOofSettingsRequest>"),
     (Write, "", "<GetInboxRules><MailboxSmtpAddress>anna@example.test</MailboxSmtpAddress></GetInboxRules>"),
+    (Write, "", "<UpdateInboxRules><MailboxSmtpAddress>anna@example.test</MailboxSmtpAddress><Operations><t:CreateRuleOperation><t:Rule><t:DisplayName>r</t:DisplayName><t:Priority>1</t:Priority><t:Actions><t:MarkAsRead>true</t:MarkAsRead></t:Actions></t:Rule></t:CreateRuleOperation></Operations></UpdateInboxRules>"),
     (Write, "", "<GetPasswordExpirationDate><MailboxSmtpAddress>anna@example.test</MailboxSmtpAddress></GetPasswordExpirationDate>"),
     (Write, "", "<GetDelegate>ANNA</GetDelegate>"),
     (Write, "", "<UpdateDelegate>ANNA<DelegateUsers><t:DelegateUser>BEN</t:DelegateUser></DelegateUsers></UpdateDelegate>"),
