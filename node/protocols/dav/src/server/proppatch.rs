@@ -93,6 +93,9 @@ impl DavContext {
             DavPath::Collection(home, slug) => {
                 Some(self.find_collection(&request.viewer, *home, slug).await?)
             }
+            path if path.owner().is_some_and(|owner| owner != request.viewer.id()) => {
+                return Err(DavError::Status(403));
+            }
             // Changes to these resources are reported as successful but are not stored, because
             // macOS sets arbitrary properties on them and stops if that fails.
             DavPath::Home(_) | DavPath::Principal(_) | DavPath::Inbox(_) | DavPath::Outbox(_) => {

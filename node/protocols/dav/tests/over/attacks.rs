@@ -46,19 +46,18 @@ async fn access_rights_are_enforced_for_every_method_and_path() {
     ];
     let traversal = |segment: &str| ben.path(&format!("{segment}/{}/calendar/a.ics", anna.id.0));
     let forbidden = [
-        anna.path(""),
-        anna.path("inbox/"),
-        anna.path("outbox/"),
         anna.card_path("company/"),
-        annas_calendar.clone(),
-        format!("{annas_calendar}a.ics"),
         mount.replace(&ben.id.0.to_string(), &anna.id.0.to_string()),
         mount.replace("/cal/", "/card/"),
         traversal(".."),
         traversal("%2e%2e"),
         format!("{mount}..%2Fcalendar%2Fa.ics%00"),
     ];
-    let open = [mount.clone(), format!("{mount}a.ics")];
+    // A user who may read the default calendar is a proxy, and also finds it in its owner's home.
+    let containers = [anna.path(""), anna.path("inbox/"), anna.path("outbox/")];
+    let calendars = [mount.clone(), annas_calendar.clone()];
+    let events = calendars.clone().map(|calendar| format!("{calendar}a.ics"));
+    let open = [&containers[..], &calendars, &events].concat();
     // Captures everything that Anna can observe of her own data.
     let state = async || {
         let listed = anna.propfind(&anna.path(""), "1", "<displayname/>").await.text;
@@ -80,10 +79,18 @@ async fn access_rights_are_enforced_for_every_method_and_path() {
             let response = ben.send(method, path, &headers, body).await;
             let after = state().await;
             let case = format!("{right:?} {method} {path}: {response:?}");
-            let needed = match (*method, *path == mount) {
+            let needed = match (*method, calendars.contains(path)) {
                 _ if !is_open => None,
-                ("GET" | "HEAD" | "PROPFIND" | "REPORT" | "PROPPATCH" | "DELETE", true) => {
+                ("PROPFIND", _) if containers.contains(path) => Some(ShareAccess::Read),
+                ("REPORT", _) if path.ends_with("/inbox/") => Some(ShareAccess::Read),
+                _ if containers.contains(path) => None,
+                ("GET" | "HEAD" | "PROPFIND" | "REPORT" | "PROPPATCH" | "DELETE", true)
+                    if *path == mount =>
+                {
                     Some(ShareAccess::Busy)
+                }
+                ("GET" | "HEAD" | "PROPFIND" | "REPORT" | "PROPPATCH", true) => {
+                    Some(ShareAccess::Read)
                 }
                 ("POST", true) => Some(ShareAccess::Own),
                 ("GET" | "HEAD" | "PROPFIND" | "COPY", false) => Some(ShareAccess::Read),
