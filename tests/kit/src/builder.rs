@@ -10,7 +10,7 @@ use posthouse_cluster::{
     sim::SimRandom,
 };
 use posthouse_directory::{Directory, DirectoryOptions, DomainId, User, new_id};
-use posthouse_store::{Store, StoreLocator, StoreOptions, Stores};
+use posthouse_store::{DeletedItemRetention, Store, StoreLocator, StoreOptions, Stores};
 use tempfile::TempDir;
 use tokio_util::task::TaskTracker;
 
@@ -26,6 +26,7 @@ pub struct NodeBuilder {
     users: &'static [&'static str],
     domain_aliases: &'static [&'static str],
     has_fixed_clock: bool,
+    retention: DeletedItemRetention,
     network: Option<Arc<dyn Network>>,
     locator: Option<Arc<dyn StoreLocator>>,
 }
@@ -44,6 +45,11 @@ impl NodeBuilder {
     /// Stops the wall clock, so that everything happens in the same millisecond.
     pub fn fixed_clock(self) -> Self {
         Self { has_fixed_clock: true, ..self }
+    }
+
+    /// Keeps deleted items recoverable for this number of days.
+    pub fn recovery_days(self, days: u32) -> Self {
+        Self { retention: DeletedItemRetention { days, on_hold: false }, ..self }
     }
 
     /// Connects the node to the stores of other nodes. `locator` assigns mailboxes to stores.
@@ -124,7 +130,9 @@ impl Machine {
         let folder = path.join("store");
         let options = StoreOptions { group: STORE, folder, bootstrap: true, readers: 2 };
         let store = Store::open(raft, options).await.unwrap();
-        let Some(locator) = self.config.locator.clone() else { return Stores::single(store) };
+        let Some(locator) = self.config.locator.clone() else {
+            return Stores::single_with_retention(store, self.config.retention);
+        };
         let stores = Stores::new(self.env.clone(), self.network(), locator);
         stores.add(store);
         stores

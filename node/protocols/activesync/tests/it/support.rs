@@ -38,7 +38,7 @@ pub struct Server {
 
 impl Server {
     pub async fn start() -> Self {
-        let node = TestNode::builder().users(&["anna", "ben"]).start().await;
+        let node = TestNode::builder().users(&["anna", "ben"]).recovery_days(30).start().await;
         let services = node.start_services().await;
         let devices = DeviceService::start(
             node.raft(),
