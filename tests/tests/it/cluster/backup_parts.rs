@@ -69,7 +69,7 @@ fn json_on_any_node(cluster: &TestCluster, args: &[&str]) -> Value {
 }
 
 /// Returns whether the node's process has exited without being reaped.
-fn is_zombie(cluster: &TestCluster, node: usize) -> bool {
+pub(super) fn is_zombie(cluster: &TestCluster, node: usize) -> bool {
     fs::read_to_string(format!("/proc/{}/stat", cluster.node(node).pid())).unwrap().contains(") Z ")
 }
 

@@ -12,9 +12,9 @@ use posthouse_tests::{
 };
 use serde_json::json;
 
-use super::user_data::client::Client;
+use super::{activesync::connect_to, backup_parts::is_zombie, user_data::client::Client};
 
-const DOMAIN: &str = "example.test";
+pub(super) const DOMAIN: &str = "example.test";
 /// The last level at which the directory holds the documents of mailboxes.
 const OLD_LEVEL: &str = "max_level = 47\n";
 
@@ -23,8 +23,8 @@ fn update(user: &Client<'_>, kind: &str, id: &str, changes: serde_json::Value) -
 }
 
 /// Changes the signature, a preference, the automatic reply and the blocked senders.
-fn change_settings(user: &Client<'_>, mark: &str) -> Result<()> {
-    let identity = user.identity("anna")?["id"].take();
+pub(super) fn change_settings(user: &Client<'_>, mark: &str) -> Result<()> {
+    let identity = user.identity(user.name)?["id"].take();
     update(user, "Identity", identity.as_str().unwrap(), json!({ "textSignature": mark }))?;
     update(user, "Preferences", "singleton", json!({ "mark": mark }))?;
     update(user, "VacationResponse", "singleton", json!({ "isEnabled": true, "textBody": mark }))?;
@@ -32,7 +32,7 @@ fn change_settings(user: &Client<'_>, mark: &str) -> Result<()> {
     user.http("PUT", "/api/v1/session/senders", "application/json", &senders).map(drop)
 }
 
-fn check_settings(user: &Client<'_>, mark: &str) -> Result<()> {
+pub(super) fn check_settings(user: &Client<'_>, mark: &str) -> Result<()> {
     for kind in ["Identity", "Preferences", "VacationResponse"] {
         let records = json!(user.records(kind)?).to_string();
         ensure!(records.contains(mark), "{kind}: {records}");
@@ -51,8 +51,8 @@ fn deliver(node: &TestNode, from: &str, id: &str) -> Result<()> {
     Ok(())
 }
 
-fn synchronised_phone(node: &TestNode) -> Result<Phone> {
-    let mut phone = Phone::set_up(node, "anna", "phone")?;
+pub(super) fn synchronised_phone(node: &TestNode, user: &str) -> Result<Phone> {
+    let mut phone = Phone::set_up(node, user, "phone")?;
     for id in [INBOX, CALENDAR, CONTACTS].map(|kind| phone.id(kind)) {
         phone.sync(&id)?;
     }
@@ -60,17 +60,23 @@ fn synchronised_phone(node: &TestNode) -> Result<Phone> {
 }
 
 /// Makes the phone add a contact, and learn of a new event and a new folder, with its present keys.
-fn use_phone(node: &TestNode, phone: &mut Phone, mark: &str) -> Result<()> {
+pub(super) fn use_phone(node: &TestNode, phone: &mut Phone, mark: &str) -> Result<()> {
+    let user = phone.connection.user.replace("@example.test", "");
     let [calendar, book] = [CALENDAR, CONTACTS].map(|kind| phone.id(kind));
     let events = phone.sync(&calendar)?.items.len();
     let lines = format!("DTSTART:20990301T090000Z\r\nSUMMARY:{mark}");
-    DavClient::new(node, Vec::new(), "anna")?.put(mark, &event(mark, &lines))?;
+    DavClient::new(node, Vec::new(), &user)?.put(mark, &event(mark, &lines))?;
     ensure!(phone.sync(&calendar)?.items.len() == events + 1, "the event is missing");
     phone.add(&book, [contacts::FirstName.text(mark)])?;
     ensure!(phone.sync(&book)?.values(contacts::FirstName).contains(&mark));
-    Client::new(node, "anna", DOMAIN)?.imap(&[&format!("CREATE {mark}")])?;
+    Client::new(node, &user, DOMAIN)?.imap(&[&format!("CREATE {mark}")])?;
     ensure!(phone.folder_sync()? == 1, "the phone did not receive exactly the new folder");
     Ok(())
+}
+
+pub(super) fn wait_for_migration(cluster: &TestCluster) -> Result<()> {
+    let has_migrated = |number| cluster.node(number).log().contains("moved settings and client");
+    wait(TIMEOUT, || (1..=3).any(has_migrated).then_some(()).context("nothing has moved"))
 }
 
 #[test]
@@ -79,7 +85,7 @@ fn user_works_on_a_node_that_is_cut_off() -> Result<()> {
     let branch = cluster.node(2);
     cluster.move_mailbox("anna", 2)?;
     let anna = Client::new(branch, "anna", DOMAIN)?;
-    let mut phone = synchronised_phone(branch)?;
+    let mut phone = synchronised_phone(branch, "anna")?;
     anna.imap(&[
         "APPEND Archive (\\Deleted) {17+}\r\nSubject: Gone\r\n\r\n",
         "SELECT Archive",
@@ -116,28 +122,36 @@ fn user_works_on_a_node_that_is_cut_off() -> Result<()> {
 }
 
 #[test]
-fn update_migrates_settings_and_phones_keep_their_sync_keys() -> Result<()> {
+fn update_migrates_settings_despite_a_crash_and_phones_keep_their_sync_keys() -> Result<()> {
     let options = ClusterOptions { extra_node_toml: OLD_LEVEL.into(), ..ClusterOptions::nodes(3) };
     let mut cluster = TestCluster::with(options)?;
     change_settings(&Client::new(cluster.node(1), "anna", DOMAIN)?, "old")?;
-    let mut phone = synchronised_phone(cluster.node(1))?;
+    let mut phone = synchronised_phone(cluster.node(1), "anna")?;
     for number in [3, 2, 1] {
         use_phone(cluster.node(1), &mut phone, &format!("before{number}"))?;
         cluster.stop(number)?;
         let path = cluster.node(number).data().join("node.toml");
         fs::write(&path, fs::read_to_string(&path)?.replace(OLD_LEVEL, ""))?;
+        // The node that migrates crashes when both the store and the directory have a document.
+        let fail_point = ("POSTHOUSE_FAIL_POINT".to_owned(), "documents-adopted".to_owned());
+        cluster.node_mut(number).options_mut().environment = vec![fail_point];
         cluster.restart(number)?;
-        cluster.wait_until_healthy()?;
+        if number != 1 {
+            cluster.wait_until_healthy()?;
+        }
     }
-    super::activesync::connect_to(&mut phone, &cluster, 1)?;
+    let has_crashed = || (1..=3).any(|number| is_zombie(&cluster, number));
+    wait(TIMEOUT, || has_crashed().then_some(()).context("the migration has not begun"))?;
+    for number in 1..=3 {
+        cluster.kill(number)?;
+        cluster.node_mut(number).options_mut().environment.clear();
+    }
+    (1..=3).try_for_each(|number| cluster.restart(number))?;
+    cluster.wait_until_healthy()?;
+
+    connect_to(&mut phone, &cluster, 1)?;
     use_phone(cluster.node(1), &mut phone, "during")?;
-    wait(TIMEOUT, || {
-        ensure!(
-            (1..=3).any(|number| cluster.node(number).log().contains("moved settings and client")),
-            "nothing has moved"
-        );
-        Ok(())
-    })?;
+    wait_for_migration(&cluster)?;
     use_phone(cluster.node(1), &mut phone, "after")?;
     check_settings(&Client::new(cluster.node(2), "anna", DOMAIN)?, "old")
 }

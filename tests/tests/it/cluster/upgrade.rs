@@ -18,6 +18,14 @@ use posthouse_tests::{
     wire::{Imap, Smtp},
 };
 
+use super::{
+    activesync::connect_to,
+    mailbox_documents::{
+        DOMAIN, change_settings, check_settings, synchronised_phone, use_phone, wait_for_migration,
+    },
+    user_data::client::Client,
+};
+
 /// The data directory of a level 1 node (the last release without clustering) that was killed while
 /// it ran. Anna has 20 messages in INBOX, five of them seen, and one in Work. Some of the data is
 /// only in the log.
@@ -176,17 +184,32 @@ fn rolling_update_raises_level_after_the_last_node() -> Result<()> {
     Ok(())
 }
 
-/// The workloads whose features all releases from level 12 have.
-const OLD_WORKLOADS: &str = "archive,jmap,recoverable,backup";
+/// The workloads whose features format 4 has.
+const OLD_WORKLOADS: &str = "archive,jmap,ews,recoverable,backup";
 
 #[test]
-#[ignore = "needs the program of an earlier release in POSTHOUSE_OLD_BINARY"]
+#[ignore = "needs the program of format 4 or later in POSTHOUSE_OLD_BINARY"]
 fn rolling_update_from_an_earlier_release_under_load_loses_nothing() -> Result<()> {
     let old =
         std::env::var_os("POSTHOUSE_OLD_BINARY").context("POSTHOUSE_OLD_BINARY is not set")?;
-    let options = ClusterOptions { binary: Some(old.into()), ..ClusterOptions::nodes(3) };
+    let options = ClusterOptions {
+        binary: Some(old.into()),
+        extra_answers: format!("[[users]]\nname = 'dora'\npassword = '{PASSWORD}'\n"),
+        ..ClusterOptions::nodes(3)
+    };
     let mut cluster = TestCluster::with(options)?;
-    update_under_load(&mut cluster).with_context(|| cluster.logs())
+    update_with_idle_phone(&mut cluster).with_context(|| cluster.logs())
+}
+
+/// Updates the cluster while Dora is away. Her settings and her phone's sync keys must survive.
+fn update_with_idle_phone(cluster: &mut TestCluster) -> Result<()> {
+    change_settings(&Client::new(cluster.node(1), "dora", DOMAIN)?, "old")?;
+    let mut phone = synchronised_phone(cluster.node(1), "dora")?;
+    use_phone(cluster.node(1), &mut phone, "before")?;
+    update_under_load(cluster)?;
+    connect_to(&mut phone, cluster, 2)?;
+    use_phone(cluster.node(2), &mut phone, "after")?;
+    check_settings(&Client::new(cluster.node(3), "dora", DOMAIN)?, "old")
 }
 
 fn update_under_load(cluster: &mut TestCluster) -> Result<()> {
@@ -194,9 +217,12 @@ fn update_under_load(cluster: &mut TestCluster) -> Result<()> {
     let options = LoadOptions { organizers: 1, workloads, ..LoadOptions::default() };
     let mut load = Load::start(cluster, options.clone())?;
     let workloads = load.take_workloads();
+    // This phone fails if the server rejects one of its sync keys.
+    let phone = load.start_phone(cluster, 1, false)?;
     let old_level = level(cluster)?;
     for number in [3, 2, 1] {
         load.wait_for(1000, TIMEOUT * 3)?;
+        load.wait_for_phone(&phone, 20)?;
         cluster.stop(number)?;
         load.refresh(cluster);
         load.wait_for(200, TIMEOUT)?;
@@ -206,12 +232,17 @@ fn update_under_load(cluster: &mut TestCluster) -> Result<()> {
         cluster.wait_until_healthy()?;
     }
     wait(TIMEOUT, || (level(cluster)? >= LEVEL.into()).then_some(()).context("the old level"))?;
+    wait_for_migration(cluster)?;
     load.wait_for(1000, TIMEOUT * 3)?;
+    load.wait_for_phone(&phone, 20)?;
+    let phone_actions = load.phone_actions();
     let history = load.finish();
+    phone.check(cluster).context("the phone differs from the server")?;
     let (last, damaged) = read_final_views(cluster, 1, &options.mailboxes)?;
     let mut report = check_history(&history, &last, &damaged);
     check_meetings(&history, &read_final_meetings(cluster, 1, &options)?, &mut report);
     workloads.check(cluster, 1, &history, &mut report)?;
+    report.workloads.insert("ActiveSync: actions".to_owned(), phone_actions);
     println!("Level {old_level} to {LEVEL}: {report:#?}");
     ensure!(report.violations.is_empty(), "{:#?}", report.violations);
     let mut counts = report.workloads.values().chain([&report.acknowledged, &report.meetings]);

@@ -23,7 +23,7 @@ pub(crate) struct ClientOptions {
 
 pub(crate) struct Client<'a> {
     pub(super) node: &'a TestNode,
-    pub(super) name: &'a str,
+    pub(crate) name: &'a str,
     pub(super) domain: &'a str,
     options: ClientOptions,
     password: &'a str,
