@@ -311,8 +311,9 @@ pub fn read_final_views(
     for mailbox in mailboxes {
         let mut imap = NodeEndpoint::for_node(cluster, number)?.imap(mailbox, timeout)?;
         let seen = view(&mut imap, 1)?;
+        let bodies = mailbox::fetch_bodies(&mut imap)?;
         for (uid, id) in &seen.messages {
-            let text = mailbox::fetch_body(&mut imap, *uid)?;
+            let text = bodies.get(uid).map_or("", String::as_str);
             if text.trim_end() != body(id).trim_end() {
                 damaged.push(format!("{id} ({} bytes)", text.len()));
             }

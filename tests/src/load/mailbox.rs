@@ -1,5 +1,7 @@
 //! The IMAP operations of the load clients.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Context, Result, ensure};
 
 use crate::{
@@ -40,18 +42,19 @@ pub fn view(imap: &mut Imap, from: u32) -> Result<MailboxView> {
     Ok(view)
 }
 
-/// Fetches the body of a message.
-pub(super) fn fetch_body(imap: &mut Imap, uid: u32) -> Result<String> {
-    let lines = imap.command(&format!("UID FETCH {uid} (BODY.PEEK[TEXT])"))?;
-    let line = lines.iter().find(|line| line.contains(" FETCH ("));
-    let Some(line) = line.filter(|_| lines.last().is_some_and(|last| last.starts_with("t OK")))
-    else {
-        // The caller counts the message as damaged.
-        return Ok(lines.concat());
-    };
-    let (head, rest) = line.split_once('}').context("no literal")?;
-    let length: usize = head.rsplit('{').next().unwrap_or("").parse()?;
-    Ok(rest.get(..length).context("a short literal")?.to_owned())
+/// Fetches the bodies of all messages by UID. One command is used, because each command takes a
+/// round trip to a store in another site. A body that cannot be read is missing from the result.
+pub(super) fn fetch_bodies(imap: &mut Imap) -> Result<BTreeMap<u32, String>> {
+    let mut bodies = BTreeMap::new();
+    for line in imap.command("UID FETCH 1:* (UID BODY.PEEK[TEXT])")? {
+        let Some((head, rest)) = line.split_once('}').filter(|_| line.contains(" FETCH (")) else {
+            continue;
+        };
+        let uid = number(&[head.to_owned()], "UID").with_context(|| head.to_owned())?;
+        let length: usize = head.rsplit('{').next().unwrap_or("").parse()?;
+        bodies.insert(uid, rest.get(..length).context("a short literal")?.to_owned());
+    }
+    Ok(bodies)
 }
 
 /// Appends a message to INBOX. An error means that the outcome is unknown.
