@@ -28,7 +28,13 @@ pub fn try_login(
     mechanism: &str,
     make: &dyn Fn(&TlsChannel) -> Result<Box<dyn SaslClient>>,
 ) -> Result<Result<(), String>> {
-    Ok(login(node, service, tls, mechanism, make)?.map(drop))
+    let mut outcome = login(node, service, tls, mechanism, make)?;
+    // Only the response to QUIT shows that the maildrop is unlocked for the next login.
+    if let (Service::Pop3, Ok(channel)) = (service, &mut outcome) {
+        channel.send(b"QUIT\r\n")?;
+        channel.line()?;
+    }
+    Ok(outcome.map(drop))
 }
 
 /// Works like [`try_login`], but returns the open connection.
