@@ -1,5 +1,7 @@
 //! Tests the content of events that iCalendar has no plain property for, and its way to others.
 
+use posthouse_exchange::message::{BodyFormat, Message};
+
 use super::{
     meetings::{ALL, attendees, sent},
     *,
@@ -42,12 +44,12 @@ async fn all_day_item_returns_in_its_own_zone_with_a_reminder_on_its_day() {
         ("Start", "2097-02-10T05:00:00Z"), ("TimeZone", "Eastern Standard Time"),
         ("ReminderMinutesBeforeStart", "-540"), ("ReminderNextTime", "2097-02-10T14:00:00Z"),
     ]);
-    assert_contains(&stored(anna).await, &["DTSTART;VALUE=DATE:20970210", "TRIGGER:PT540M"]);
+    assert_contains(&stored(anna).await, &["DTSTART;VALUE=DATE:20970210", "TRIGGER:PT9H"]);
     let in_tokyo = anna.post(in_zone("Tokyo Standard Time", &get(&id))).await.1;
     assert_eq!(in_tokyo.get("Start"), "2097-02-09T15:00:00Z");
     anna.ok(&update("", &id, &[&minutes(60)])).await;
     let content = stored(anna).await;
-    assert!(content.contains("-PT60M") && !content.contains("540"), "{content}");
+    assert!(content.contains("TRIGGER:-PT1H") && !content.contains("PT9H"), "{content}");
 }
 
 #[tokio::test]
@@ -77,16 +79,18 @@ async fn cancellation_carries_only_its_own_reason() {
     let server = TestServer::new().await;
     let anna = &server.anna;
     let fields = format!("{HOUR}{}{WEEKLY}", attendees("RequiredAttendees", "rita"));
-    let id = anna.ok(&create(INVITE, &fields)).await.id("ItemId");
+    let created = anna.ok(&create(INVITE, &fields)).await;
+    let id = format!("<t:ItemId Id='{}'/>", created.find("ItemId").attribute("Id").unwrap());
     let second = anna.get_item(&nth(&id, 2), "").await.id("ItemId");
-    for (target, reason) in [(&second, "Holiday"), (&id, "Done")] {
+    for (target, reason, scope) in [(&second, "Holiday", "RECURRENCE-ID"), (&id, "Done", "RRULE")] {
         assert!(!stored(anna).await.contains("COMMENT"));
         let body = format!("<t:NewBodyContent BodyType='Text'>{reason}</t:NewBodyContent>");
         anna.ok(&act("SendAndSaveCopy", "CancelCalendarItem", target, &body)).await;
         let itip = sent(&server).await.pop().unwrap();
-        assert_contains(&itip, &["METHOD:CANCEL", &format!("COMMENT:{reason}")]);
+        assert_contains(&itip, &["METHOD:CANCEL", scope, &format!("COMMENT:{reason}")]);
         let (_, mail) = server.spool().await.pop().unwrap();
-        assert_contains(&mail, &[&format!("Comment: {reason}")]);
+        let text = Message::parse(mail.as_bytes()).body(BodyFormat::Text);
+        assert_contains(&text, &[&format!("Comment: {reason}")]);
     }
     assert_eq!(sent(&server).await.len(), 3);
 }
