@@ -32,17 +32,19 @@ const CALENDAR_ITEM: &str = "UID RecurrenceId DateTimeStamp Start End OriginalSt
     IsResponseRequested CalendarItemType MyResponseType Organizer RequiredAttendees \
     OptionalAttendees Resources Duration TimeZone AppointmentReplyTime AppointmentSequenceNumber \
     AppointmentState Recurrence FirstOccurrence LastOccurrence ModifiedOccurrences \
-    DeletedOccurrences MeetingTimeZone StartTimeZone EndTimeZone AllowNewTimeProposal \
+    DeletedOccurrences MeetingTimeZone StartTimeZone EndTimeZone ConferenceType \
+    AllowNewTimeProposal IsOnlineMeeting MeetingWorkspaceUrl NetShowUrl \
     EnhancedLocation StartWallClock EndWallClock StartTimeZoneId EndTimeZoneId \
     IntendedFreeBusyStatus JoinOnlineMeetingUrl IsOrganizer";
 const CONTACT: &str = "FileAs DisplayName GivenName Initials MiddleName Nickname CompleteName \
     CompanyName EmailAddresses PhysicalAddresses PhoneNumbers AssistantName Birthday \
-    BusinessHomePage Children ContactSource Department Generation ImAddresses JobTitle Manager \
-    OfficeLocation Profession SpouseName Surname WeddingAnniversary HasPicture PhoneticFirstName \
-    PhoneticLastName Alias Notes Photo ObjectId IsPrivate SourceId";
+    BusinessHomePage Children Companies ContactSource Department Generation ImAddresses JobTitle \
+    Manager Mileage OfficeLocation Profession SpouseName Surname WeddingAnniversary HasPicture \
+    PhoneticFirstName PhoneticLastName Alias Notes Photo ObjectId IsPrivate SourceId";
 const DISTRIBUTION_LIST: &str = "DisplayName FileAs ContactSource Members";
-const TASK: &str = "ActualWork AssignedTime ChangeCount CompleteDate Contacts DueDate IsComplete \
-    IsRecurring Owner PercentComplete Recurrence StartDate Status TotalWork";
+const TASK: &str = "ActualWork AssignedTime BillingInformation ChangeCount Companies CompleteDate \
+    Contacts DueDate IsComplete IsRecurring Mileage Owner PercentComplete Recurrence StartDate \
+    Status TotalWork";
 const FOLDER: &str = "FolderId ParentFolderId FolderClass DisplayName TotalCount ChildFolderCount \
     ExtendedProperty EffectiveRights DistinguishedFolderId PermissionSet UnreadCount";
 
@@ -85,6 +87,11 @@ static POSITIONS: LazyLock<HashMap<&str, Positions>> = LazyLock::new(|| {
     };
     TYPES.iter().map(|(element, lists)| (*element, positions(lists))).collect()
 });
+
+/// Returns whether an element is an item or a folder.
+pub(crate) fn is_type(element: &str) -> bool {
+    POSITIONS.contains_key(element)
+}
 
 pub(crate) fn is_supported(name: &str) -> bool {
     POSITIONS.values().any(|positions| positions.contains_key(name))

@@ -92,9 +92,7 @@ impl Superset {
         }
         Some(match (field_of(property)?, test) {
             ("IsRead", _) => Self::exact(by_flag(Flags::SEEN, passes("true"), passes("false"))),
-            ("Flag", Test::Compare(..)) => {
-                Self::exact(by_flag(Flags::FLAGGED, passes("Flagged"), passes("NotFlagged")))
-            }
+            ("Flag", Test::Compare(..)) => Self::exact(by_follow_up(passes)),
             // The store ignores the case of keywords.
             ("Categories", Test::Contains(Pattern { folding: Folding::None, .. })) => return None,
             ("Categories", _) => Self::exact(by_category(keywords?, passes)?),
@@ -160,23 +158,39 @@ fn by_flag(flag: u8, if_set: bool, if_clear: bool) -> Query {
     }
 }
 
-/// Returns the query for those combinations of flagged, answered and forwarded that pass a test.
+fn by_follow_up(passes: impl Fn(&str) -> bool) -> Query {
+    let flagged = || Query::System(Flags::FLAGGED);
+    let completed = || Query::Keyword(MessageState::COMPLETED.to_owned());
+    let states = [
+        ("Flagged", flagged()),
+        ("Complete", Query::And(vec![not(flagged()), completed()])),
+        ("NotFlagged", Query::And(vec![not(flagged()), not(completed())])),
+    ];
+    Query::Or(states.into_iter().filter(|(name, _)| passes(name)).map(|(_, one)| one).collect())
+}
+
+/// Returns the query for those combinations of flagged, answered, forwarded and completed that pass
+/// a test.
 fn by_state(passes: impl Fn(&MessageState) -> bool) -> Query {
     let forwarded = || MessageState::FORWARDED.to_owned();
+    let completed = || MessageState::COMPLETED.to_owned();
     let combination = |bits: u8| {
-        let [is_flagged, is_answered, is_forwarded] = [1, 2, 4].map(|bit| bits & bit != 0);
-        let keywords = is_forwarded.then(forwarded).into_iter().collect();
+        let [is_flagged, is_answered, is_forwarded, is_completed] =
+            [1, 2, 4, 8].map(|bit| bits & bit != 0);
+        let keywords = [is_forwarded.then(forwarded), is_completed.then(completed)];
+        let keywords = keywords.into_iter().flatten().collect();
         let criteria = [
             (is_flagged, Query::System(Flags::FLAGGED)),
             (is_answered, Query::System(Flags::ANSWERED)),
             (is_forwarded, Query::Keyword(forwarded())),
+            (is_completed, Query::Keyword(completed())),
         ];
         let criteria = criteria.map(|(is_set, query)| if is_set { query } else { not(query) });
         let state = MessageState { is_read: false, is_flagged, is_answered, keywords };
         passes(&state).then(|| Query::And(criteria.into()))
     };
     // A message in none of these states has no value, so the first combination is not needed.
-    Query::Or((1..8).filter_map(combination).collect())
+    Query::Or((1..16).filter_map(combination).collect())
 }
 
 fn by_category(keywords: &[String], passes: impl Fn(&str) -> bool) -> Option<Query> {
@@ -292,7 +306,7 @@ pub(super) async fn search_text(
     }
 }
 
-pub(super) fn query_string_error(error: ItemError) -> Error {
+fn query_string_error(error: ItemError) -> Error {
     match error {
         ItemError::Conversion(_) => {
             Error::of("ErrorQueryFilterTooLong", "The query string has too many terms.")

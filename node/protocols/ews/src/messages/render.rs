@@ -1,12 +1,13 @@
 //! Renders a stored message. The message is read and parsed only if the shape requires that.
 
 use bytes::Bytes;
+use posthouse_exchange::message::MessageState;
 use posthouse_groupware::calendar_text;
 use posthouse_items::{
     ItemError,
     mail::{self, compute, is_draft, state_of},
 };
-use posthouse_mime::may_have_calendar;
+use posthouse_mime::{BodyPart, may_have_calendar};
 use posthouse_store::FolderUse;
 
 use super::{Source, mailbox, mime_content};
@@ -56,7 +57,10 @@ pub(crate) async fn render(session: &Session, message: &MessageItem, shape: &Sha
             .with_all(state(message))
             .with_all(received_by(session, message, shape).into_iter().flatten()),
     };
-    if shape.wants_only(|name| WITHOUT_CONTENT.contains(&name)) {
+    // The element of a meeting message has another name, whatever the shape.
+    if shape.wants_only(|name| WITHOUT_CONTENT.contains(&name))
+        && !has_calendar_part(session, message).await?
+    {
         return Ok(element);
     }
     let bytes = read(session, message).await?;
@@ -71,6 +75,16 @@ pub(crate) async fn render(session: &Session, message: &MessageItem, shape: &Sha
         element.children.push(compute(session, &bytes, mime_content).await?);
     }
     Ok(element)
+}
+
+/// Consults the stored structure, so that other messages need not be read.
+async fn has_calendar_part(session: &Session, message: &MessageItem) -> Result<bool> {
+    fn is_in(part: &BodyPart) -> bool {
+        matches!((&*part.kind, &*part.subtype), ("text", "calendar") | ("application", "ics"))
+            || part.children.iter().any(is_in)
+    }
+    let found = mail::with_structure(session, &message.folder, &[message.item.uid]).await?;
+    Ok(found.iter().any(|(_, structure)| is_in(&structure.root)))
 }
 
 /// Returns the bytes of a message, or a substitute if they are damaged.
@@ -101,7 +115,6 @@ fn state(MessageItem { folder, item, .. }: &MessageItem) -> impl Iterator<Item =
         ("IsResend", false),
         ("IsAssociated", false),
     ];
-    let status = if state.is_flagged { "Flagged" } else { "NotFlagged" };
     let icon = match state.is_answered {
         true => Some("MailReplied"),
         false => state.is_forwarded().then_some("MailForwarded"),
@@ -112,13 +125,21 @@ fn state(MessageItem { folder, item, .. }: &MessageItem) -> impl Iterator<Item =
     };
     let others = [
         Some(t("Size").text(item.size)),
-        Some(t("Flag").with(t("FlagStatus").text(status))),
+        Some(t("Flag").with(t("FlagStatus").text(flag_status(&state)))),
         t("Categories").list(state.categories().iter().map(|name| t("String").text(name))),
         icon.map(|icon| t("IconIndex").text(icon)),
         t("ResponseObjects").list(responses.iter().map(|name| t(*name))),
     ];
     let flags = flags.map(|(name, value)| t(name).text(value));
     times.into_iter().chain(flags).chain(others.into_iter().flatten())
+}
+
+fn flag_status(state: &MessageState) -> &'static str {
+    match state.is_flagged {
+        true => "Flagged",
+        false if state.is_completed() => "Complete",
+        false => "NotFlagged",
+    }
 }
 
 /// Names the mailbox's owner as the recipient, because the store does not keep the envelope.

@@ -4,8 +4,12 @@
 mod availability;
 mod calendar;
 mod client_data;
+mod client_requests;
 mod find;
 mod folders;
+mod inbox_rules;
+mod item_requests;
+mod mapi;
 mod moved_meetings;
 mod notifications;
 mod objects;
@@ -15,4 +19,5 @@ mod requests;
 mod rights;
 mod services;
 mod support;
+mod versions;
 mod writing;
