@@ -2,9 +2,9 @@
 //! calendar (MS-OXOCFG §2.2.5.2.1).
 
 use jiff::civil::{Time, Weekday};
+use posthouse_calendar::{CalendarError, CollectionView};
 use posthouse_directory::AccountId;
-use posthouse_items::ItemError;
-use posthouse_store::FolderUse;
+use posthouse_store::{FolderUse, MailboxId, Refusal};
 
 use super::client_zone::bias;
 use crate::{
@@ -19,9 +19,15 @@ use crate::{
 /// Returns the `WorkingHours` of an account that has stored valid ones. Like its free/busy times,
 /// they need no access to the calendar.
 pub(super) async fn of_account(session: &Session, owner: AccountId) -> Result<Option<Xml>> {
-    let all = session.service.calendar.own_views(owner).await.map_err(ItemError::from)?;
-    let calendar =
-        all.iter().find(|one| one.is_default && one.folder.purpose == FolderUse::Calendar);
+    let all = match session.service.calendar.folders(MailboxId(owner.0), None).await {
+        // The account has never received mail or a booking.
+        Err(CalendarError::Refused(Refusal::NoSuchMailbox(_))) => return Ok(None),
+        found => found?,
+    };
+    let calendar = all
+        .iter()
+        .map(|folder| CollectionView::for_owner(owner, folder, &all))
+        .find(|one| one.is_default && one.folder.purpose == FolderUse::Calendar);
     let Some(calendar) = calendar else { return Ok(None) };
     let folder = FolderRef { owner, key: FolderKey::Objects(calendar.folder.id) };
     let data = user_configuration::xml_data(session, folder, "WorkHours").await?;

@@ -27,7 +27,7 @@ async fn unknown_operation_gets_an_error_with_the_status_200() {
     let names: Vec<_> = message.children().map(|child| child.name.parts().1).collect();
     assert_eq!(names, ["MessageText", "ResponseCode", "DescriptiveLinkKey"]);
     assert_eq!(response.codes(), ["ErrorInvalidOperation"]);
-    let response = server.anna.call("<GetReminders/>").await;
+    let response = server.anna.call("<RefreshSharingFolder/>").await;
     assert_eq!(response.attribute("ResponseClass"), Some("Error"));
 }
 
