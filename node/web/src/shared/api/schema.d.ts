@@ -2986,6 +2986,27 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/outlook/package": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a ZIP archive for Group Policy, with a PowerShell logon script, its settings and the
+         *     profile file. The script sets up mail, the address book and free/busy times in classic Outlook,
+         *     and calendars, contacts and tasks in the add-in CalDav Synchronizer.
+         */
+        get: operations["outlook_package"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/outlook/profile-file": {
         parameters: {
             query?: never;
@@ -22147,11 +22168,52 @@ export interface operations {
             };
         };
     };
+    outlook_package: {
+        parameters: {
+            query?: {
+                /** @description The name of the domain. The default is the primary domain. */
+                domain?: string;
+                /**
+                 * @description Whether Outlook signs in to IMAP and SMTP with NTLM, which must be enabled in
+                 *     `auth.ntlm.networks`. The default is false.
+                 */
+                ntlm?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/octet-stream": number[];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     outlook_profile_file: {
         parameters: {
             query?: {
                 /** @description The name of the domain. The default is the primary domain. */
                 domain?: string;
+                /**
+                 * @description Whether Outlook signs in to IMAP and SMTP with NTLM, which must be enabled in
+                 *     `auth.ntlm.networks`. The default is false.
+                 */
+                ntlm?: boolean;
             };
             header?: never;
             path?: never;
