@@ -21,7 +21,7 @@ fn as_user<T>(address: &str, work: impl FnOnce(Context<'_>) -> T) -> T {
 #[test]
 fn an_outlook_uid_is_its_own_global_object_id() {
     let id = global_object_id(OUTLOOK_UID, Some(date(2027, 3, 2)));
-    assert_eq!((id.len(), &id[INSTANCE_DATE]), (OUTLOOK_UID.len() / 2, &[7, 235, 3, 2][..]));
+    assert_eq!((id.len(), &id[16..20]), (OUTLOOK_UID.len() / 2, &[7, 235, 3, 2][..]));
     assert_eq!(uid_of(&id).as_deref(), Some(OUTLOOK_UID));
     assert_eq!(unwrap_uid(OUTLOOK_UID), OUTLOOK_UID);
 }
