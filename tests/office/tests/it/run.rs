@@ -11,7 +11,7 @@ use crate::{
     client::{self, Client, Ids, Refusal, Wire},
     facts::{Event, Fact, Item, Topic, differences},
     model::{Model, Outcome, SETUP},
-    script::{self, Action, Folder, Kind, Place, Protocol, Role, Step, Verb, Word},
+    script::{self, Action, Folder, Kind, Place, Protocol, Response, Role, Step, Verb, Word},
     server::Server,
 };
 
@@ -245,6 +245,9 @@ impl Office {
         if protocol == Protocol::Pop3 {
             expected = expected.into_iter().filter_map(|fact| in_maildrop(user, fact)).collect();
         }
+        if protocol == Protocol::ActiveSync {
+            expected.iter_mut().for_each(silence_if_declined);
+        }
         expected.retain(|fact| places.contains(&fact.0));
         self.server.take_responses();
         let mut found =
@@ -281,6 +284,15 @@ fn in_maildrop(user: Role, Fact(at, item): Fact) -> Option<Fact> {
         _ => return None,
     };
     (at == user.at(Folder::Inbox)).then_some(Fact(at, item))
+}
+
+/// A phone is not reminded of a meeting that the calendar's owner has declined.
+fn silence_if_declined(Fact(at, item): &mut Fact) {
+    if let Item::Event(event) = item
+        && event.attendees.get(&at.mailbox) == Some(&Response::Declined)
+    {
+        event.reminder = None;
+    }
 }
 
 /// Checks the room without the model. A booking whose organiser was removed does not count.
