@@ -11,12 +11,14 @@ use super::property::{Kind, Property, Value};
 use crate::{
     error::{Error, Result},
     extended::parse_number,
-    shape::Shape,
+    shape::{PropertyPath, Shape},
     xml::{Element, ElementExt, Xml},
 };
 
 const MAX_OPERATORS: usize = 250;
 const MAX_CONSTANT_BYTES: usize = 1024;
+/// PidTagUrlCompName, the file name of an item.
+const URL_NAME_TAG: u16 = 0x10F3;
 /// The fields in which a query string searches events, contacts, tasks and notes.
 const SEARCHED: &[&str] =
     &["Subject", "Body", "Location", "DisplayName", "CompanyName", "EmailAddresses"];
@@ -195,11 +197,26 @@ impl Restriction {
     fn comparison(left: Property, relation: Relation, element: &Element) -> Result<Self> {
         let right = element.list("FieldURIOrConstant").next().ok_or(INVALID)?;
         if right.local_name() == "Constant" {
-            let value = left.kind.value(constant(right)?).ok_or(WRONG_TYPE)?;
-            return Ok(Self::Any(left, Test::Compare(relation, value)));
+            let text = constant(right)?;
+            let value = left.kind.value(text).ok_or(WRONG_TYPE)?;
+            let by_id = Self::named_by_id(&left, text).filter(|_| relation == [Equal]);
+            let by_value = Self::Any(left, Test::Compare(relation, value));
+            return Ok(match by_id {
+                Some(by_id) => Self::Or(vec![by_value, by_id]),
+                None => by_value,
+            });
         }
         let right = Property::parse(right).ok_or(UNKNOWN_PROPERTY)?;
         (left.kind == right.kind).then_some(Self::Between(left, relation, right)).ok_or(WRONG_TYPE)
+    }
+
+    /// DavMail names an item `ID.EML`, with the id in base64url. Unless the id is as long as those
+    /// of Exchange, it later searches for that file name.
+    fn named_by_id(property: &Property, name: &str) -> Option<Self> {
+        let PropertyPath::Extended(uri) = &property.path else { return None };
+        let id = name.strip_suffix(".EML").filter(|_| uri.tag() == Some(URL_NAME_TAG))?;
+        let id = Value::Text(id.replace('-', "+").replace('_', "/"));
+        Some(Self::Any(Property::field("ItemId"), Test::Compare(&[Equal], id)))
     }
 
     fn negated(self) -> Self {

@@ -293,3 +293,31 @@ async fn properties_that_clients_list_by_have_values() {
         assert!(before[0] < after[0] && before[1] != after[1], "{before:?} {after:?}");
     }
 }
+
+#[tokio::test]
+async fn item_is_found_by_its_stored_file_name_and_by_that_of_its_id() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let file_name = "0x10F3 String";
+    for (folder, item) in [("calendar", EVENT), ("contacts", CONTACT), ("tasks", TASK)] {
+        create(anna, item).await;
+        let element = create(anna, item).await;
+        anna.ok(&update(&element, &set(file_name, "stored.EML"))).await;
+        let id = element.split('\'').nth(1).unwrap();
+        let by_id = format!("{}.EML", id.replace('+', "-").replace('/', "_"));
+        for (name, expected) in [(&*by_id, vec![id]), ("stored.EML", vec![id]), ("x.EML", vec![])] {
+            let request = format!(
+                "<FindItem Traversal='Shallow'><ItemShape><t:BaseShape>IdOnly</t:BaseShape>\
+                 </ItemShape><Restriction><t:IsEqualTo>{}<t:FieldURIOrConstant>\
+                 <t:Constant Value='{name}'/></t:FieldURIOrConstant></t:IsEqualTo></Restriction>\
+                 <ParentFolderIds><t:DistinguishedFolderId Id='{folder}'/></ParentFolderIds>\
+                 </FindItem>",
+                uri(file_name)
+            );
+            let response = anna.ok(&request).await;
+            let items = response.find("Items").children();
+            let found: Vec<_> =
+                items.map(|one| one.find("ItemId").attribute("Id").unwrap()).collect();
+            assert_eq!(found, expected, "{folder} {name}");
+        }
+    }
+}
