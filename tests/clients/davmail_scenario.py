@@ -286,8 +286,9 @@ class Groupware(unittest.TestCase):
         self.check_event(lines, lines)
 
     def test_series(self) -> None:
-        lines = ["DTSTART:20400305T090000Z", "DTEND:20400305T100000Z", "RRULE:FREQ=WEEKLY;COUNT=5", "EXDATE:20400312T090000Z"]
-        self.check_event(lines, ["RRULE:FREQ=WEEKLY.*COUNT=5.*", "EXDATE.*:20400312T090000Z?"])
+        """The series ends at a date, because DavMail drops a COUNT when it changes an event."""
+        lines = ["DTSTART:20400305T090000Z", "DTEND:20400305T100000Z", "RRULE:FREQ=WEEKLY;UNTIL=20400319T090000Z", "EXDATE:20400312T090000Z"]
+        self.check_event(lines, ["RRULE:FREQ=WEEKLY.*UNTIL=20400319T.*", "EXDATE.*:20400312T090000Z?"])
 
     def test_contact(self) -> None:
         def write(uid: str, title: str) -> str:
