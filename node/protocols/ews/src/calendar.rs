@@ -1,5 +1,6 @@
 //! Calendar items and meeting messages.
 
+mod all_day;
 pub(crate) mod attachments;
 mod meetings;
 mod original;

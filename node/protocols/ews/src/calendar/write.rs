@@ -100,7 +100,9 @@ pub(crate) async fn create(
 fn icalendar(bytes: Vec<u8>) -> Result<Vec<u8>> {
     let content = calendar_with_files(&bytes).map_or(bytes, String::into_bytes);
     match Calendar::parse(&content) {
-        Ok(_) => Ok(content),
+        Ok(calendar) => {
+            Ok(super::all_day::with_dates(&calendar).unwrap_or_else(|| content.clone()))
+        }
         Err(error) => Err(Error::new("ErrorMimeContentInvalid", error.to_string())),
     }
 }
