@@ -176,13 +176,14 @@ fn ews_hierarchy(server: &Server, state: &str) -> Result<Element> {
 fn ews_folder_changes(server: &Server, artefact: Artefact, state: &str) -> Result<usize> {
     let response = ews_hierarchy(server, state)?;
     let changes = find(&response, "Changes")?;
-    // A restore gives every folder a new change key.
-    let ignored = if artefact == Artefact::DataDirectory {
-        0
-    } else {
-        changes.children_named("Update").count()
+    // A restore gives every folder a new change key. Format 4 listed all calendars and address books
+    // at the top level, so further ones get a new parent, and the default ones children.
+    let is_expected = |update: &&Element| {
+        let has_moved =
+            |folder: &Element| matches!(folder.name.parts().1, "CalendarFolder" | "ContactsFolder");
+        artefact != Artefact::DataDirectory || update.children().all(has_moved)
     };
-    Ok(changes.children().count() - ignored)
+    Ok(changes.children().count() - changes.children_named("Update").filter(is_expected).count())
 }
 
 fn ews_items(server: &Server, folder: &str, state: &str) -> Result<Element> {

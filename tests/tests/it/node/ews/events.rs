@@ -79,6 +79,15 @@ fn with(fields: &Fields, values: &[(&str, &str)]) -> Fields {
     fields.clone().into_iter().chain(values).collect()
 }
 
+/// Returns `fields` with another reminder. `hour` is the one that precedes the event.
+fn with_reminder(fields: &Fields, minutes: u32, hour: &str) -> Fields {
+    let time = format!("{hour}:{}:00Z", 60 - minutes);
+    with(
+        fields,
+        &[("ReminderMinutesBeforeStart", &minutes.to_string()), ("ReminderNextTime", &time)],
+    )
+}
+
 #[track_caller]
 fn assert_fields(actual: &Fields, expected: &Fields) {
     let names = actual.keys().chain(expected.keys());
@@ -202,10 +211,13 @@ fn a_recurring_meeting_passes_through_caldav_and_activesync_without_loss() -> Re
     ];
     for (version, reminder) in [("14.1", 20), ("16.1", 30)] {
         change_by_phone(&node, version, &on_phone, reminder)?;
-        let changes = [("Subject", "Crew"), ("ReminderMinutesBeforeStart", &reminder.to_string())];
-        assert_fields(&fields_of(&client, &master)?, &with(&created, &changes));
+        let expected = with_reminder(&created, reminder, "2097-03-18T07");
+        assert_fields(&fields_of(&client, &master)?, &with(&expected, &[("Subject", "Crew")]));
         // In ActiveSync, an exception inherits each field that it does not state.
-        assert_fields(&fields_of(&client, &exception)?, &with(&moved, &changes[1..]));
+        assert_fields(
+            &fields_of(&client, &exception)?,
+            &with_reminder(&moved, reminder, "2097-03-31T11"),
+        );
     }
     change_by_ews(&client, &master)
 }
@@ -227,8 +239,8 @@ fn an_all_day_event_passes_through_caldav_and_activesync_without_loss() -> Resul
     ];
     for (version, reminder) in [("14.1", 20), ("16.1", 30)] {
         change_by_phone(&node, version, &on_phone, reminder)?;
-        let changes = [("Subject", "Crew"), ("ReminderMinutesBeforeStart", &reminder.to_string())];
-        assert_fields(&fields_of(&client, &id)?, &with(&created, &changes));
+        let expected = with_reminder(&created, reminder, "2097-03-30T22");
+        assert_fields(&fields_of(&client, &id)?, &with(&expected, &[("Subject", "Crew")]));
     }
     change_by_ews(&client, &id)?;
     assert_contains(&read_by_caldav(&client)?.1, &dates);
