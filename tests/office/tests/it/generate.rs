@@ -115,9 +115,9 @@ impl Generator {
             });
         } else if self.one_in(5) {
             // Most items are hidden from most users, so an unbiased choice would rarely test a reader.
-            if !self.add_where(verb, protocol, &|_, outcome| outcome == Outcome::Refused)
-                || self.one_in(2)
-            {
+            let is_refused =
+                |_: &Step, outcome| matches!(outcome, Outcome::Refused | Outcome::Reported);
+            if !self.add_where(verb, protocol, &is_refused) || self.one_in(2) {
                 self.add_where(verb, protocol, &|_, outcome| outcome == Outcome::NoEffect);
             }
         }

@@ -6,7 +6,7 @@ mod meetings;
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::{
-    Outcome::{Accepted, Inapplicable, NoEffect, Refused},
+    Outcome::{Accepted, Inapplicable, NoEffect, Refused, Reported},
     mail::{Message, Rule},
     meetings::Meeting,
 };
@@ -22,6 +22,8 @@ pub(crate) const SETUP: &str = include_str!("setup.txt");
 pub(crate) enum Outcome {
     Accepted,
     Refused,
+    /// A message is sent, and its sender gets a report about the recipients that are refused.
+    Reported,
     /// The item is hidden from the actor. A protocol may report success, as for a deleted item.
     NoEffect,
     /// The step makes no sense in this state, and is skipped.
@@ -67,12 +69,14 @@ impl Model {
 
     pub(crate) fn apply(&mut self, step: &Step) -> Outcome {
         let mut next = self.clone();
+        let reduced = next.report_refusals(step);
+        let step = reduced.as_ref().unwrap_or(step);
         match next.check_client(step).and_then(|()| next.perform(step)) {
             Err(outcome) => outcome,
             Ok(()) if self.disabled.contains(&step.actor) => Refused,
             Ok(()) => {
                 *self = next;
-                Accepted
+                if reduced.is_some() { Reported } else { Accepted }
             }
         }
     }

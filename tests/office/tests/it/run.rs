@@ -175,7 +175,7 @@ impl Office {
         let Step { actor, protocol, ref action } = *step;
         let result = self.client(actor, protocol).and_then(|client| client.perform(action));
         match (self.model.apply(step), result) {
-            (Outcome::Accepted, Err(Refusal(why))) => {
+            (Outcome::Accepted | Outcome::Reported, Err(Refusal(why))) => {
                 self.note(&step.to_string(), format!("refused: {why}"))
             }
             (Outcome::Refused, Ok(())) => self.note(&step.to_string(), "not refused".into()),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::{Inapplicable, Model, Result, allowed, applies};
 use crate::{
     facts::{Fact, Item, Topic},
-    script::{Folder, Place, Role},
+    script::{Action, Folder, Place, Protocol, Role, Step},
 };
 
 #[derive(Clone, Copy, PartialEq)]
@@ -61,6 +61,11 @@ impl Message {
     }
 }
 
+/// The model does not decide whose membership counts for mail in another's name.
+fn checks_sender(recipient: Role) -> bool {
+    matches!(recipient, Role::Group | Role::GroupAlias | Role::List)
+}
+
 impl Model {
     pub(super) fn store(&mut self, at: Place, message: Message) {
         self.messages.push(Message { at, ..message });
@@ -68,6 +73,31 @@ impl Model {
 
     fn members_of(&self, of: Role) -> Vec<Role> {
         Role::PEOPLE.iter().copied().filter(|who| self.is_member(*who, of)).collect()
+    }
+
+    /// ActiveSync cannot name a refused recipient, so the server returns the message by mail. Returns
+    /// the step with the other recipients, or `None` if it has no such recipient.
+    pub(super) fn report_refusals(&mut self, step: &Step) -> Option<Step> {
+        let Action::Send { id, from, ref to, private } = step.action else { return None };
+        let others = Vec::from_iter(
+            to.iter().copied().filter(|to| !self.exists(*to) || !self.refuses(step.actor, *to)),
+        );
+        let is_decided = from == step.actor || !to.iter().any(|to| checks_sender(*to));
+        if step.protocol != Protocol::ActiveSync || others.len() == to.len() || !is_decided {
+            return None;
+        }
+        let returned = Message { content: Content::Returned, ..Message::ordinary(id, private) };
+        self.store(step.actor.at(Folder::Inbox), returned);
+        Some(Step { action: Action::Send { id, from, to: others, private }, ..step.clone() })
+    }
+
+    fn refuses(&self, sender: Role, recipient: Role) -> bool {
+        match recipient {
+            Role::Group | Role::GroupAlias => !self.is_member(sender, Role::Group),
+            Role::Alias => self.members_of(recipient).is_empty(),
+            Role::Room | Role::Outsider => sender == Role::Outsider,
+            _ => false,
+        }
     }
 
     pub(super) fn send(
@@ -78,9 +108,7 @@ impl Model {
         message: Message,
     ) -> Result {
         applies(self.exists(from) && to.iter().all(|who| self.exists(*who)))?;
-        // The model does not decide whose membership counts for mail in another's name.
-        let checks_sender = |who: &Role| matches!(who, Role::Group | Role::GroupAlias | Role::List);
-        applies(from == actor || actor.is_person() && !to.iter().any(checks_sender))?;
+        applies(from == actor || actor.is_person() && !to.iter().any(|to| checks_sender(*to)))?;
         let author = if from == Role::Alias { self.members_of(from).pop() } else { Some(from) };
         let author = author.filter(|author| self.acts_for(actor, *author)).ok_or(super::Refused)?;
         // The clients save no copy, but the server saves one for the user in whose name they send.
@@ -89,17 +117,11 @@ impl Model {
         }
         let mut mailboxes = BTreeSet::new();
         for &recipient in to {
+            allowed(!self.refuses(actor, recipient))?;
             match recipient {
                 Role::List => self.post(actor, message),
-                Role::Group | Role::GroupAlias => {
-                    allowed(self.is_member(actor, Role::Group))?;
-                    mailboxes.extend(self.members_of(Role::Group));
-                }
-                Role::Alias => {
-                    allowed(!self.members_of(recipient).is_empty())?;
-                    mailboxes.extend(self.members_of(recipient));
-                }
-                Role::Room | Role::Outsider if actor == Role::Outsider => allowed(false)?,
+                Role::Group | Role::GroupAlias => mailboxes.extend(self.members_of(Role::Group)),
+                Role::Alias => mailboxes.extend(self.members_of(recipient)),
                 Role::Room => self.bounce(author, message),
                 _ => mailboxes.extend([recipient]),
             }
