@@ -164,7 +164,8 @@ pub(super) async fn credentials(session: &CliSession, command: CredentialCommand
         CredentialCommand::SignOut { user } => {
             let id = session.id("users", &user).await?;
             let response = session.post(&format!("users/{id}/sign-out"), &json!({})).await?;
-            let notice = super::users::pending_notice(response.clone());
+            let sites = super::users::unreachable_sites(session).await;
+            let notice = super::users::pending_notice(response.clone(), &sites);
             let text = format!("{user} was signed out of all sessions.{notice}");
             session.print_success(&text, &response)
         }

@@ -239,10 +239,11 @@ async fn set_state(
     state: &NewState,
     message: &str,
 ) -> Result<()> {
+    let sites = unreachable_sites(session).await;
     let update = async |name: &str| {
         let id = session.id("users", name).await?;
         let response = session.put(&format!("users/{id}/state"), state).await?;
-        let text = format!("{name} {message}.{}", pending_notice(response));
+        let text = format!("{name} {message}.{}", pending_notice(response, &sites));
         if !state.enabled
             && let Some(forwards) = leavers::describe_forwards(session, id).await
         {
@@ -253,12 +254,23 @@ async fn set_state(
     session.for_each_name(names, update).await
 }
 
-/// Returns the sentence to append if the response is a [`PendingAccessChange`], or an empty string.
-pub(super) fn pending_notice(response: Value) -> String {
+/// Returns the sites that the node cannot reach. A change of access must not fail because the status
+/// cannot be read.
+pub(super) async fn unreachable_sites(session: &CliSession) -> Vec<String> {
+    session.cluster_status().await.map(|status| status.unreachable_sites.names).unwrap_or_default()
+}
+
+/// Returns the sentence that names where a change of access does not apply yet, or an empty string.
+/// Without a quorum, the response is a [`PendingAccessChange`].
+pub(super) fn pending_notice(response: Value, unreachable_sites: &[String]) -> String {
     match serde_json::from_value::<PendingAccessChange>(response) {
         Ok(PendingAccessChange { unreachable }) if !unreachable.is_empty() => format!(
             " The change does not apply on {} until the quorum returns.",
             sanitized(&unreachable.join(", "))
+        ),
+        _ if !unreachable_sites.is_empty() => format!(
+            " The change does not apply in site {} until the link returns.",
+            sanitized(&unreachable_sites.join(", "))
         ),
         _ => String::new(),
     }

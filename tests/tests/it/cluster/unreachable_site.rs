@@ -89,6 +89,10 @@ fn unreachable_site_is_one_finding_on_either_side() -> Result<()> {
             ensure!(!text.contains(claim), "{text}");
         }
     }
+    for command in [["user", "disable", "bob"], ["auth", "sign-out", "chen"]] {
+        let text = String::from_utf8(cluster.node(1).command(command)?.stdout)?;
+        ensure!(text.contains("does not apply in site hamburg"), "{command:?}: {text}");
+    }
     cluster.heal()?;
     SIDES.iter().try_for_each(|side| wait_for_problems(cluster.node(side.node), &[]))
 }
