@@ -1,4 +1,4 @@
-//! Restores what the add-in cannot map. It builds an event or a task anew at every save, and takes
+//! Restores what the add-in cannot map. It rebuilds an event or a task at every save, and takes
 //! only the UID from the stored version.
 
 use std::collections::BTreeMap;
