@@ -278,10 +278,11 @@ impl Authenticator {
 
     /// Ends all sessions of an account, for the web UI and every protocol, on all nodes.
     pub async fn sign_out(&self, actor: Actor, account: AccountId) -> Result<(), ChangeError> {
-        match self.inner.next_epoch_change(account) {
-            Some(change) => self.inner.directory.change(actor, change).await,
-            None => Ok(()),
-        }
+        let Some(change) = self.inner.next_epoch_change(account) else { return Ok(()) };
+        let audit_entry = (self.inner.directory.account(account))
+            .map(|account| Change::Audit(format!("signed out {} everywhere", account.name)));
+        let changes = [change].into_iter().chain(audit_entry).collect();
+        self.inner.directory.change(actor, Change::All(changes)).await
     }
 
     /// Ends a web session.

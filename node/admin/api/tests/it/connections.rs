@@ -43,6 +43,8 @@ async fn disconnect_ends_only_the_chosen_web_session() {
     assert_eq!(list(&mut admin, &query).await.len(), 1);
     admin.send("POST", &format!("/api/v1/users/{}/sign-out", anna.0), None).await;
     assert!(list(&mut admin, &query).await.is_empty(), "revoked sessions are not listed");
+    let audit = admin.get("/api/v1/audit").await.text();
+    assert!(audit.contains("signed out anna everywhere"), "{audit}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
