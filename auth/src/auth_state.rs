@@ -84,13 +84,15 @@ pub(crate) struct LoginFailure {
     /// The account that the login was for, if known.
     pub(crate) account: Option<Arc<Account>>,
     pub(crate) explanation: Box<Explanation>,
+    /// The wrong password is the same as in the account's previous failure, so it is no new guess.
+    pub(crate) is_repetition: bool,
 }
 
 impl LoginFailure {
     /// Creates a failure that is explained by its error alone.
     pub(crate) fn new(reason: AuthError, name: &str, account: Option<Arc<Account>>) -> Self {
         let explanation = Box::new(explain::reason(&reason));
-        Self { reason, name: name.to_owned(), account, explanation }
+        Self { reason, name: name.to_owned(), account, explanation, is_repetition: false }
     }
 }
 
@@ -284,7 +286,7 @@ impl AuthState {
         mechanism: Mechanism,
         origin: &LoginOrigin,
     ) -> AuthError {
-        let LoginFailure { reason, name, account, explanation } = failure;
+        let LoginFailure { reason, name, account, explanation, is_repetition } = failure;
         // The user or the password may be newer than this node's configuration.
         let reason =
             if self.directory.is_stale() { AuthError::stale_configuration() } else { reason };
@@ -301,6 +303,7 @@ impl AuthState {
                 _ => LockoutSubject::Account(account.id),
             };
             if let Some(account) = &account
+                && !is_repetition
                 && self.lockout.record_failure(subject(account), now)
             {
                 tracing::warn!(target: "security", name = %escaped(&account.name), "account locked out");

@@ -135,6 +135,8 @@ struct LockoutState {
     networks: FailureCounters<IpAddr>,
     /// Locks that are not replicated yet, with their expiry times.
     pending: HashMap<LockoutSubject, Timestamp>,
+    /// The keyed hash of each account's last wrong password, from [`Lockout::is_repetition`].
+    last_wrong: HashMap<AccountId, [u8; 32]>,
 }
 
 /// Counts failures and tracks which subjects are locked out.
@@ -209,6 +211,11 @@ impl Lockout {
         drop(state);
         let _ = self.queue.try_send((subject, until));
         true
+    }
+
+    /// Returns whether the previous call for an account had the same hash of a wrong password.
+    pub(crate) fn is_repetition(&self, account: AccountId, hash: [u8; 32]) -> bool {
+        self.state.lock().last_wrong.insert(account, hash) == Some(hash)
     }
 
     /// Resets the account's failure count after a successful login.

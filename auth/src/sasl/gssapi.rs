@@ -261,6 +261,7 @@ impl KerberosExchange {
             name: std::mem::take(&mut self.principal),
             account: self.account.take(),
             explanation: Box::new(explanation),
+            is_repetition: false,
         };
         self.inner.record_failure(failure, self.mechanism, &self.origin)
     }

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use crate::{
-    AuthError, CredentialId, Identity, LoginOrigin, Mechanism, NtlmError,
+    AuthError, CredentialId, Identity, LoginOrigin, Mechanism, NtlmError, Service,
     auth_state::{AuthState, LoginFailure},
     credentials,
     error::escaped,
@@ -65,7 +65,8 @@ pub(crate) async fn check_with_code(
                 inner.record_success(&identity, &attempt.origin);
                 Ok(identity)
             }
-            Err(failure) => {
+            Err(mut failure) => {
+                failure.is_repetition = is_repetition(&inner, &failure, &attempt);
                 let account = failure.account.clone();
                 let reason = inner.record_failure(failure, attempt.mechanism, &attempt.origin);
                 if let (AuthError::WrongPassword, Some(account)) = (&reason, account) {
@@ -85,6 +86,17 @@ pub(crate) async fn check_with_code(
         }
     });
     task.await.unwrap_or(Err(AuthError::Busy))
+}
+
+/// Returns whether a DAV client has repeated a wrong password. Such a client sends its saved one for
+/// each folder at every poll, which would lock the account minutes after a password change.
+fn is_repetition(inner: &AuthState, failure: &LoginFailure, attempt: &PasswordAttempt) -> bool {
+    let (Some(account), Ok(password)) = (&failure.account, &attempt.password) else { return false };
+    if attempt.origin.service != Service::Dav || failure.reason != AuthError::WrongPassword {
+        return false;
+    }
+    let parts = [account.id.0.as_bytes().as_slice(), password.as_sent().as_bytes()];
+    inner.lockout.is_repetition(account.id, inner.ctx.keyed_hash("repeated password", &parts))
 }
 
 /// Reclassifies a wrong-password failure if the account requires a smart card. The check runs in

@@ -159,6 +159,28 @@ async fn lockout_applies_on_all_nodes_until_unlocked() {
 }
 
 #[tokio::test]
+async fn dav_client_with_an_old_password_locks_only_its_address() {
+    let (fake, auth, _folder) = with_ada().await;
+    fake.set(key::LOCKOUT_ACCOUNT, 3);
+    fake.set(key::LOCKOUT_ADDRESS, 12);
+    let dav = origin(Service::Dav, true);
+    for (passwords, locked) in
+        [(&["old"; 6][..], ""), (&["a", "b", "c"], "this account"), (&["old"; 3], "this address")]
+    {
+        for password in passwords {
+            assert!(auth.verify_password("ada", password, &dav).await.is_err());
+        }
+        match login(&auth, "ada", "correct horse").await {
+            Ok(_) => assert_eq!(locked, ""),
+            Err(error) => {
+                assert!(!locked.is_empty() && error.to_string().contains(locked), "{error}")
+            }
+        }
+        auth.unlock("ada").await;
+    }
+}
+
+#[tokio::test]
 async fn successful_login_resets_failure_count() {
     let (fake, auth, _folder) = with_ada().await;
     fake.set(key::LOCKOUT_ACCOUNT, 3);
