@@ -403,6 +403,7 @@ fn remote_quorum_warning(status: &ClusterStatus, store: &ClusterStore) -> Option
             "the home of store {id} is in site {home}, but most of its voters are in other \
              sites: if the link to them fails, its mailboxes can neither be read nor receive \
              mail. To prevent this, add a second and a third node in {home}, or run `posthouse \
+             cluster set-branch {home} independent`, or for this store alone `posthouse \
              store set-replicas {id} 2`: the store then keeps running in {home} alone, with one \
              replica in another site that you can promote if node {} is lost",
             store.home
@@ -518,7 +519,8 @@ mod tests {
             };
             let text = remote_quorum_warning(&status, &store);
             assert_eq!(text.is_some(), warned, "{sites:?} {home} {voters:?}: {text:?}");
-            assert!(text.is_none_or(|text| text.contains("set-replicas 7 2")));
+            let remedies = ["set-replicas 7 2", "cluster set-branch"];
+            assert!(text.is_none_or(|text| remedies.iter().all(|one| text.contains(one))));
         }
     }
 }
