@@ -263,7 +263,10 @@ impl FullTextIndexes {
         outcome.map_err(|failure| match failure {
             IndexError::Store(error) => error,
             IndexError::Index(error) => {
-                MachineError::Storage(format!("search index: {error}")).into()
+                // The text of an I/O error does not say which operation has failed.
+                let code = error.sqlite_error().map(|one| format!(" (code {})", one.extended_code));
+                let code = code.unwrap_or_default();
+                MachineError::Storage(format!("search index: {error}{code}")).into()
             }
         })
     }
