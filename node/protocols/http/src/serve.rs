@@ -38,6 +38,7 @@ use crate::{
     http2::{normalise, reset_if_required},
     idle_timeout::TimeoutStream,
     resolve_deferred,
+    unread_body::keep_connection,
 };
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -179,10 +180,11 @@ impl Connection {
         let peer = Peer::from_connection(endpoints, tls, self.permit.clone());
         let stream = TimeoutStream::new(stream, peer.long_polls.clone());
         let service = self.router.clone().map_request(move |request: Request<Incoming>| {
-            let mut request = request.map(Body::new);
-            if request.version() == Version::HTTP_2 {
-                request = normalise(request);
-            }
+            let request = request.map(Body::new);
+            let mut request = match request.version() {
+                Version::HTTP_2 => normalise(request),
+                _ => keep_connection(request),
+            };
             let client = forwarded_client(endpoints, request.headers(), &*is_reverse_proxy);
             let peer = client.map_or_else(|| peer.clone(), |client| peer.forwarded_for(client));
             request.extensions_mut().insert(peer);
@@ -311,6 +313,23 @@ mod tests {
         let (ours, theirs) = tokio::io::duplex(1 << 16);
         tokio::spawn(async move { connection.serve_http(ours, None, &ANY_VERSION).await });
         TokioIo::new(theirs)
+    }
+
+    #[tokio::test]
+    async fn connection_outlasts_a_response_that_precedes_the_body() {
+        use tokio::io::AsyncReadExt;
+        let router = Router::new().route("/", post(async || StatusCode::UNAUTHORIZED));
+        let mut stream = connect(router, false).into_inner();
+        for _ in 0..2 {
+            let head = b"POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n";
+            stream.write_all(head).await.unwrap();
+            let mut response = Vec::new();
+            while !response.ends_with(b"\r\n\r\n") {
+                response.push(stream.read_u8().await.unwrap());
+            }
+            assert!(response.starts_with(b"HTTP/1.1 401"));
+            stream.write_all(b"body").await.unwrap();
+        }
     }
 
     async fn send(version: Version, is_proxied: bool, body: &'static str) -> Waiting {
