@@ -244,6 +244,19 @@ Test-Case 'the directory that the add-in has chosen is used' {
     Assert-Equal (Test-Path "$env:APPDATA/CalDavSynchronizer/d/o.xml") $true
 }
 
+Test-Case 'files that the add-in has saved are read although they declare another encoding' {
+    $null = Invoke-Logon
+    $names = (Get-Entries).Name
+    foreach ($file in (Get-OptionsPath), "$env:LOCALAPPDATA/CalDavSynchronizer/profiles.xml") {
+        $root = ([xml] [IO.File]::ReadAllText($file)).DocumentElement.OuterXml
+        $text = '<?xml version="1.0" encoding="utf-16"?>' + $root.Replace('>ServerWins<', '>OutlookWins<')
+        [IO.File]::WriteAllText($file, $text)
+    }
+    $null = Invoke-Logon
+    Assert-Equal (Get-Entries).Name $names
+    Assert-Equal (Get-Entry $OddName).ConflictResolution 'ServerWins'
+}
+
 $failures = [ordered] @{
     '401' = { [pscredential]::new('anna@example.test', (ConvertTo-SecureString 'wrong' -AsPlainText)) }
     'no account for bob@example.test' = { [pscredential]::new('bob@example.test', $Anna.Password) }

@@ -177,9 +177,12 @@ function Get-Collections([object] $User) {
         Where-Object { $_.Path -cne "$($User.ContactHome)company/" }
 }
 
+# The add-in declares UTF-16 in files that it writes as UTF-8, so the declaration is ignored and removed.
 function Read-Document([string] $File, [string] $RootName) {
     $document = [xml]::new()
-    if (Test-Path -LiteralPath $File) { $document.Load($File) } else { $document.LoadXml("<$RootName/>") }
+    $text = if (Test-Path -LiteralPath $File) { [IO.File]::ReadAllText($File) } else { "<$RootName/>" }
+    $document.LoadXml($text)
+    if ($document.FirstChild -is [xml.XmlDeclaration]) { $null = $document.RemoveChild($document.FirstChild) }
     $document
 }
 
