@@ -197,6 +197,7 @@ async fn rules_view(
     let mut rules = rules.unwrap_or_default();
     let away_html = rules.away.html.take().unwrap_or_default();
     let [away_starts_at, away_ends_at] = rules.away.formatted_period();
+    rules.away.outside_html = None;
     rules.away.starts_at = None;
     rules.away.ends_at = None;
     Ok(Json(UserRulesView { rules, by_hand, text, away_html, away_starts_at, away_ends_at }))

@@ -24,9 +24,9 @@ pub enum OutOfOfficeError {
 }
 
 impl OutOfOffice {
-    /// Fails with a message for the user if the HTML version is too large.
+    /// Fails with a message for the user if an HTML version is too large.
     pub fn check_html_size(&self) -> Result<(), String> {
-        match self.html.as_ref().is_some_and(|html| html.len() > MAX_HTML_SIZE) {
+        match self.html.iter().chain(&self.outside_html).any(|html| html.len() > MAX_HTML_SIZE) {
             true => Err(format!(
                 "the formatted out-of-office reply exceeds the limit of {MAX_HTML_SIZE} bytes"
             )),
@@ -34,19 +34,26 @@ impl OutOfOffice {
         }
     }
 
-    /// Makes the text and the HTML version agree in a reply that replaces `stored`. A missing text
-    /// is derived from the HTML. A client that does not know the HTML version omits it or returns
-    /// it unchanged, so in these cases it is kept only if the text is unchanged too.
+    /// Makes each text and its HTML version agree in a reply that replaces `stored`. A missing
+    /// internal text is derived from its HTML.
     pub fn reconcile_html(&mut self, stored: &Self) {
         match &self.html {
             Some(html) if self.text.trim().is_empty() => {
                 self.text = to_text(html).replace("\r\n", "\n");
             }
-            Some(_) if self.html != stored.html => {}
-            _ if self.text == stored.text => self.html.clone_from(&stored.html),
-            _ => self.html = None,
+            _ => reconcile(&mut self.html, &stored.html, self.text == stored.text),
         }
-        self.html = self.html.take().filter(|html| !html.trim().is_empty());
+        reconcile(&mut self.outside_html, &stored.outside_html, self.outside == stored.outside);
+        self.html.take_if(|html| html.trim().is_empty());
+        self.outside_html.take_if(|html| html.trim().is_empty() || self.outside.trim().is_empty());
+    }
+}
+
+/// A client that does not know an HTML version omits it or returns it unchanged, so in these cases
+/// it is kept only if its text is unchanged too.
+fn reconcile(html: &mut Option<String>, stored: &Option<String>, is_same_text: bool) {
+    if html.is_none() || html == stored {
+        *html = stored.clone().filter(|_| is_same_text);
     }
 }
 

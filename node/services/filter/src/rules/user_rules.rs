@@ -85,6 +85,11 @@ pub struct OutOfOffice {
     pub html: Option<String>,
     /// The reply to external senders. If empty, they receive `text`.
     pub outside: String,
+    /// The HTML version of `outside`, which only Exchange clients edit. If it is omitted, the stored
+    /// version is kept as long as `outside` is unchanged.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(ignore)]
+    pub outside_html: Option<String>,
     /// Whether only internal senders receive a reply.
     pub colleagues_only: bool,
 }
@@ -247,17 +252,17 @@ impl OutOfOffice {
                 format!(":subject {} ", quote_string(&subject.replace(char::is_control, " ")))
             }
         };
-        let reply = |text: &str| format!("vacation :days 1 {subject}{};", quote_string(text));
-        let inside = match &self.html {
+        let reply = |text: &str, html: &Option<String>| match html {
             Some(html) => {
-                let entity = quote_string(&alternative_entity(&self.text, html));
+                let entity = quote_string(&alternative_entity(text, html));
                 format!("vacation :days 1 {subject}:mime {entity};")
             }
-            None => reply(&self.text),
+            None => format!("vacation :days 1 {subject}{};", quote_string(text)),
         };
+        let inside = reply(&self.text, &self.html);
         let outside = match self.outside.trim().is_empty() {
             true => inside.clone(),
-            false => reply(&self.outside),
+            false => reply(&self.outside, &self.outside_html),
         };
         let outside = match self.colleagues_only {
             true => String::new(),

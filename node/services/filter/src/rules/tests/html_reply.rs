@@ -51,3 +51,31 @@ fn html_version_never_outlives_its_text() {
         assert_eq!(requested, expected);
     }
 }
+
+#[test]
+fn external_html_is_sent_and_is_kept_until_its_text_changes() {
+    let external = |text: &str, html: Option<&str>| OutOfOffice {
+        outside: text.into(),
+        outside_html: html.map(Into::into),
+        ..away("In hospital", None)
+    };
+    let stored = external("Closed", Some("<b>Closed</b>"));
+    for (text, html, expected) in [
+        ("Closed", None, Some("<b>Closed</b>")),
+        ("Closed", Some(""), None),
+        ("Open", None, None),
+        ("Open", Some("<b>Closed</b>"), None),
+        ("Open", Some("<i>Open</i>"), Some("<i>Open</i>")),
+        ("", Some("<i>Open</i>"), None),
+    ] {
+        let mut new = external(text, html);
+        new.reconcile_html(&stored);
+        assert_eq!(new.outside_html.as_deref(), expected, "{text} {html:?}");
+    }
+    let script = UserRules { away: stored, ..UserRules::default() }.to_script().unwrap();
+    let input = SieveInput { is_internal: false, ..mail(MESSAGE) };
+    let result = SieveScript::compile(&script).unwrap().run(&input, &TestHost(vec![])).unwrap();
+    let Some(SieveAction::Vacation { message, .. }) = result.actions.first() else { panic!() };
+    let message = String::from_utf8_lossy(message);
+    assert!(message.contains("<b>Closed</b>") && !message.contains("hospital"), "{message}");
+}
