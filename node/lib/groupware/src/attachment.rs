@@ -34,6 +34,10 @@ use crate::{
 pub(crate) const DIGEST_LEN: usize = 32;
 /// Marks an override that lacks the files of its series only because of the size limit.
 pub(crate) const FILES_OMITTED: &str = "X-POSTHOUSE-FILES-OMITTED";
+/// The parameter with the Content-ID by which a formatted description refers to a file.
+pub(crate) const CONTENT_ID: &str = "X-POSTHOUSE-CONTENT-ID";
+/// The parameter that marks a file which is displayed within the description.
+pub(crate) const IS_DISPLAYED: &str = "X-POSTHOUSE-DISPLAYED";
 /// The parameters for the file name: that of RFC 8607, Outlook's and Apple's.
 const NAME_PARAMETERS: [&str; 3] = ["FILENAME", "X-FILENAME", "X-APPLE-FILENAME"];
 
@@ -61,6 +65,9 @@ pub struct AttachedFile {
     pub name: String,
     pub media_type: String,
     pub content: Vec<u8>,
+    pub content_id: Option<String>,
+    /// Whether the file is displayed within the description.
+    pub is_displayed: bool,
 }
 
 /// Returns the file whose [`digest`] begins with `prefix`, from any component of an object.
@@ -71,6 +78,8 @@ pub fn find(calendar: &Calendar<'_>, prefix: &str) -> Option<AttachedFile> {
         name: file_name(line).unwrap_or_default().into_owned(),
         media_type: line.parameter("FMTTYPE").unwrap_or_default().into_owned(),
         content: decode(&line.value())?,
+        content_id: line.parameter(CONTENT_ID).map(Cow::into_owned),
+        is_displayed: line.has_parameter(IS_DISPLAYED, "TRUE"),
     })
 }
 

@@ -21,7 +21,8 @@ mod times;
 
 pub use alert_triggers::AlertTrigger;
 pub use attachments::{
-    MAX_ATTACHMENT_BYTES, attachment_content, embed_attachment, split_attachment_id,
+    LINK_IS_DISPLAYED, MAX_ATTACHMENT_BYTES, attachment_content, embed_attachment,
+    split_attachment_id,
 };
 pub use card::{card_to_json, new_card, update_card};
 pub use entry::{CalendarEntry, EntryInstance, InstanceUpdate, new_entry};

@@ -1,9 +1,9 @@
-//! The files of an appointment. Its description is plain text, so an inline image is a file too.
+//! The files of an appointment, including the images of its formatted description.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_groupware::{
     attachment::{digest, find},
-    js::{MAX_ATTACHMENT_BYTES, embed_attachment},
+    js::{LINK_IS_DISPLAYED, MAX_ATTACHMENT_BYTES, embed_attachment},
 };
 use serde_json::{Value, json};
 
@@ -21,12 +21,16 @@ pub struct EventAttachment {
     pub name: String,
     pub media_type: String,
     pub size: usize,
+    pub content_id: Option<String>,
+    /// Whether the file is displayed within the description.
+    pub is_inline: bool,
 }
 
 impl EventAttachment {
     fn new(key: u64, name: &str, media_type: &str, size: usize) -> Self {
         let name = if name.is_empty() { "attachment" } else { name };
-        Self { key, name: name.to_owned(), media_type: stated_or_guessed(media_type, name), size }
+        let media_type = stated_or_guessed(media_type, name);
+        Self { key, name: name.to_owned(), media_type, size, content_id: None, is_inline: false }
     }
 
     /// Returns the key that a file has once it is attached.
@@ -52,7 +56,11 @@ pub(super) fn read(record: &Value) -> Vec<EventAttachment> {
     let files = links.filter_map(|(id, link)| {
         let size = usize::try_from(link["size"].as_u64()?).ok()?;
         let name = text(&link["title"]);
-        Some(EventAttachment::new(parse_key(id)?, name, text(&link["contentType"]), size))
+        Some(EventAttachment {
+            content_id: link["cid"].as_str().map(Into::into),
+            is_inline: link[LINK_IS_DISPLAYED] == true,
+            ..EventAttachment::new(parse_key(id)?, name, text(&link["contentType"]), size)
+        })
     });
     files.collect()
 }
@@ -61,8 +69,12 @@ impl Event<'_> {
     /// Returns a file of the series or of one of its occurrences, with its content.
     pub fn attachment(&self, key: u64) -> Option<(EventAttachment, Vec<u8>)> {
         let file = find(self.calendar, &format!("{key:0KEY_DIGITS$x}"))?;
-        let size = file.content.len();
-        Some((EventAttachment::new(key, &file.name, &file.media_type, size), file.content))
+        let description = EventAttachment {
+            content_id: file.content_id,
+            is_inline: file.is_displayed,
+            ..EventAttachment::new(key, &file.name, &file.media_type, file.content.len())
+        };
+        Some((description, file.content))
     }
 }
 
@@ -101,6 +113,12 @@ fn new_link(new: &NewAttachment) -> Value {
     let lacks_extension = media_type == "message/rfc822" && !new.name.ends_with(".eml");
     let name = format!("{}{}", new.name, if lacks_extension { ".eml" } else { "" });
     let mut link = json!({ "title": name, "contentType": media_type });
+    if let Some(id) = &new.content_id {
+        link["cid"] = id.as_str().into();
+    }
+    if new.is_inline {
+        link[LINK_IS_DISPLAYED] = true.into();
+    }
     embed_attachment(&mut link, &new.content);
     link
 }

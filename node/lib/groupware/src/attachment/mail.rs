@@ -13,7 +13,7 @@ use posthouse_mime::{
     compose::{MimeWriter, TransferEncoding, single_line},
 };
 
-use super::{decode, digest, file_name, inline_line, is_inline};
+use super::{CONTENT_ID, IS_DISPLAYED, decode, digest, file_name, inline_line, is_inline};
 use crate::{
     calendar::{Calendar, MAX_SIZE},
     calendar_part::calendar_text,
@@ -28,7 +28,7 @@ const MAX_LABEL_BYTES: usize = 255;
 /// The part of [`MAX_SIZE`] that files leave free for replies and reminders.
 pub(super) const RESERVED_BYTES: usize = 256 << 10;
 /// An upper bound for the parameters that a property takes from a part.
-const MAX_PARAMETER_BYTES: usize = 12 * MAX_LABEL_BYTES;
+const MAX_PARAMETER_BYTES: usize = 15 * MAX_LABEL_BYTES;
 
 fn lines_mut<'t, 'c>(
     tree: &'t mut IcalCst<'c>,
@@ -131,22 +131,44 @@ pub fn embed_parts(text: &[u8], message: &[u8]) -> Option<Vec<u8>> {
     let mut remaining = MAX_SIZE.saturating_sub(text.len() + RESERVED_BYTES);
     let mut changed = calendar.editable();
     let mut is_changed = false;
+    let displayed = displayed_ids(&calendar);
     for line in lines_mut(&mut changed.tree) {
         let Some(file) = content_id(Property(line)).and_then(|id| files.get(&id)) else { continue };
         // Folding adds three bytes to every 74.
         let size = file.base64.len() * 77 / 74 + MAX_PARAMETER_BYTES;
         let Some(left) = remaining.checked_sub(size) else { continue };
         remaining = left;
-        *line = embedded(Property(line), file);
+        *line = embedded(Property(line), file, &displayed);
         is_changed = true;
     }
     is_changed.then(|| changed.to_bytes())
 }
 
-fn embedded(reference: Property<'_>, file: &File) -> IcalLine<'static> {
+/// Returns the Content-IDs to which the formatted descriptions refer, by their normalised form.
+fn displayed_ids(calendar: &Calendar<'_>) -> HashMap<String, String> {
+    let mut ids = HashMap::new();
+    for html in calendar.items().filter_map(|item| item.text("X-ALT-DESC")) {
+        let links = html.split(['"', '\'']).filter_map(|value| value.strip_prefix("cid:"));
+        ids.extend(links.map(|id| (normalise_id(id), label(id))));
+    }
+    ids
+}
+
+fn embedded(
+    reference: Property<'_>,
+    file: &File,
+    displayed: &HashMap<String, String>,
+) -> IcalLine<'static> {
     let name = label(file_name(reference).as_deref().unwrap_or(&file.name));
     let media_type = label(reference.parameter("FMTTYPE").as_deref().unwrap_or(&file.media_type));
-    inline_line(&name, &media_type, &file.base64)
+    let mut line = inline_line(&name, &media_type, &file.base64);
+    // Posthouse states the id in a parameter, and other servers use that of the part.
+    let of_part = content_id(reference).and_then(|id| displayed.get(&id).cloned());
+    let is_displayed = of_part.is_some() || reference.has_parameter(IS_DISPLAYED, "TRUE");
+    let id = reference.parameter(CONTENT_ID).map(|id| label(&id)).or(of_part);
+    set_parameter(&mut line, CONTENT_ID, &id.unwrap_or_default());
+    set_parameter(&mut line, IS_DISPLAYED, if is_displayed { "TRUE" } else { "" });
+    line
 }
 
 /// Returns the calendar part of a message in the form in which it is stored.

@@ -17,15 +17,19 @@ use super::{
     convert::{entries, set_non_empty, text},
 };
 use crate::{
-    attachment::{DIGEST_LEN, digest, file_name, find, inline_line, is_inline},
+    attachment::{
+        CONTENT_ID, DIGEST_LEN, IS_DISPLAYED, digest, file_name, find, inline_line, is_inline,
+    },
     calendar::Calendar,
-    content_line::{Component, Property},
+    content_line::{Component, Property, set_parameter},
 };
 
 /// The total size of files that fits into an object after Base64 encoding and line folding.
 pub const MAX_ATTACHMENT_BYTES: usize = 14 << 20;
 /// The member of a link that holds the content of a new attachment.
 const CONTENT: &str = "base64";
+/// The member of a link whose file is displayed within the description (RFC 8984 §3.3).
+pub const LINK_IS_DISPLAYED: &str = "posthouse.invalid:isDisplayed";
 
 /// Splits the blob id of an attachment into the id of its calendar object and its digest. Returns
 /// `None` for any other blob id.
@@ -55,6 +59,10 @@ pub(super) fn read(item: Component<'_>, object_id: &str, record: &mut Value) {
             json!({ "@type": "Link", "rel": "enclosure", "blobId": blob_id, "size": size });
         set_non_empty(&mut link, "title", file_name(line));
         set_non_empty(&mut link, "contentType", line.parameter("FMTTYPE"));
+        set_non_empty(&mut link, "cid", line.parameter(CONTENT_ID));
+        if line.has_parameter(IS_DISPLAYED, "TRUE") {
+            link[LINK_IS_DISPLAYED] = true.into();
+        }
         record["links"][key] = link;
     }
 }
@@ -100,5 +108,12 @@ fn new_line(link: &Value) -> ValueResult<IcalLine<'static>> {
     let is_base64 = |byte: u8| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte);
     let content = link[CONTENT].as_str().filter(|content| content.bytes().all(is_base64));
     let content = content.ok_or("refers to an attachment that does not exist")?;
-    Ok(inline_line(text(&link["title"])?, text(&link["contentType"])?, content))
+    let mut line = inline_line(text(&link["title"])?, text(&link["contentType"])?, content);
+    set_parameter(&mut line, CONTENT_ID, text(&link["cid"])?);
+    set_parameter(
+        &mut line,
+        IS_DISPLAYED,
+        if link[LINK_IS_DISPLAYED] == true { "TRUE" } else { "" },
+    );
+    Ok(line)
 }
