@@ -4,10 +4,13 @@
 //! message whose SEQUENCE is too low (RFC 5546 §2.1.5). The client may store its change before or
 //! after it sends the message.
 
+mod exceptions;
+
 use super::{
     CalendarOwner, ParticipationStatus,
     meeting::{Meeting, MeetingItem},
     object::{FORCE_SEND, component_at, components_mut, participant_lines},
+    personal::keep_stricter_class,
     receive::dtstamp,
     state, with_partstat,
 };
@@ -47,17 +50,27 @@ pub fn correct(
         return None;
     }
     let stored = if let SendersCopy::Stored(stored) = copy { Some(stored) } else { None };
+    let organised = stored.filter(|stored| owner.has_address(super::organizer(stored).as_ref()));
+    let unchanged = message.editable().to_bytes();
+    let completed = (organised.filter(|_| has_method(message, "REQUEST")))
+        .and_then(|stored| exceptions::complete(message, stored, owner));
+    let completed = completed.as_deref().and_then(|text| Calendar::parse(text).ok());
+    let message = completed.as_ref().unwrap_or(message);
     let meeting = Meeting::resolve(message, stored, owner.zones);
     let known = stored.map(|stored| Meeting::resolve(stored, Some(message), owner.zones));
     let sent_uid = message.uid()?;
     let uid = unwrap_uid(&sent_uid);
     let last_stamp = stored.and_then(state::last_sent).max(owner.previous_stamp).map(format_utc);
     let mut changed = message.editable();
-    let unchanged = changed.to_bytes();
     for item in &meeting.items {
         let part = component_at(&mut changed.tree, item.index)?;
         if uid != sent_uid {
             part.set_property("UID", &escape_text(&uid));
+        }
+        // Android calls every meeting public.
+        let governing = known.as_ref().and_then(|known| known.governing(item.recurrence_id));
+        if let Some(governing) = governing.filter(|_| organised.is_some()) {
+            keep_stricter_class(part, governing.part);
         }
         let minimum = match copy {
             SendersCopy::Removed(sequence) => has_method(message, "CANCEL").then_some(sequence),

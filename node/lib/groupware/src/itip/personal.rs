@@ -42,7 +42,7 @@ fn strictness(part: Component<'_>) -> u8 {
     }
 }
 
-fn keep_stricter_class(part: &mut IcalCst<'_>, before: Component<'_>) {
+pub(super) fn keep_stricter_class(part: &mut IcalCst<'_>, before: Component<'_>) {
     if strictness(before) > strictness(Component(part)) {
         part.remove_property("CLASS");
         part.set_property("CLASS", before.text("CLASS").unwrap_or_default().trim());
