@@ -20,6 +20,7 @@ mod refresh;
 mod reply;
 mod state;
 mod status;
+pub mod withdrawn;
 
 #[cfg(test)]
 mod tests;

@@ -6,9 +6,11 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
-use posthouse_directory::{Account, AccountId, AccountKind, DeliveryTarget, Directory};
+use posthouse_directory::{
+    Account, AccountId, AccountKind, DeliveryTarget, Directory, ShareAccess,
+};
 use posthouse_groupware::{Calendar, itip, sharing};
-use posthouse_store::{FolderUse, ObjectSelector};
+use posthouse_store::{FolderUse, Object, ObjectSelector};
 
 use crate::{CalendarError, CalendarService, CollectionView, is_cheap_data};
 
@@ -145,6 +147,28 @@ impl CalendarService {
             let views = self.delegated_views(delegate, owner).await?;
             if self.has_meeting(views, &parties.uid).await? {
                 return Ok(Some(owner));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the meeting of an iTIP message that `sender` mails. If `author` is the address of a
+    /// user whose delegate the sender is, the meeting may be in a calendar of that user.
+    pub(crate) async fn find_mailed_event(
+        &self,
+        sender: &Arc<Account>,
+        author: Option<&str>,
+        uid: &str,
+    ) -> Result<Option<(CollectionView, Object)>, CalendarError> {
+        let holder = author.and_then(|address| self.directory.address_owner(address));
+        let owner = holder.filter(|one| self.directory.delegators_of(sender.id).contains(&one.id));
+        let Some(owner) = owner else { return self.find_own_event(sender, uid).await };
+        for view in self.delegated_views(sender, owner.id).await? {
+            if view.folder.purpose == FolderUse::Calendar
+                && view.allows(ShareAccess::Write)
+                && let Some(object) = self.object_with_uid(&view, uid).await?
+            {
+                return Ok((!view.is_redacted(&object)).then_some((view, object)));
             }
         }
         Ok(None)

@@ -32,6 +32,8 @@ type Record = fn(&Calendar<'_>, &Calendar<'_>, CalendarOwner<'_>) -> Option<Vec<
 struct MailedObject {
     text: Bytes,
     uid: String,
+    /// The address on whose behalf the message is sent.
+    author: Option<String>,
     is_cancellation: bool,
 }
 
@@ -42,7 +44,7 @@ impl MailedObject {
         message.root().property("METHOD")?;
         let uid = unwrap_uid(&message.uid()?);
         let is_cancellation = message.root().has_value("METHOD", "CANCEL");
-        Some(Self { text: text.clone(), uid, is_cancellation })
+        Some(Self { text: text.clone(), uid, author: itip::author(&message), is_cancellation })
     }
 }
 
@@ -55,7 +57,8 @@ impl CalendarService {
         email: Bytes,
     ) -> Result<Option<Vec<u8>>, CalendarError> {
         let Some(mailed) = self.mailed_object(email.clone()).await? else { return Ok(None) };
-        let found = self.find_own_event(sender, &mailed.uid).await?;
+        let found = self.find_mailed_event(sender, mailed.author.as_deref(), &mailed.uid).await?;
+        let account = found.as_ref().map_or(sender.id, |(view, _)| view.owner);
         let removal = self.state.removals.find(sender.id, &mailed.uid);
         let mut removed = removal.map(|one| one.sequence);
         if found.is_none() && mailed.is_cancellation {
@@ -65,7 +68,6 @@ impl CalendarService {
             found.as_ref().map_or_else(|| self.zones.clone(), |(view, _)| self.time_zones(view));
         let object = found.map(|(_, object)| object);
         let previous_stamp = object.as_ref().map(modified).max(removal.map(|one| one.stamp));
-        let account = sender.id;
         let correct = move |service: &Self| {
             let message = Calendar::parse(&mailed.text).ok()?;
             let stored =
@@ -118,10 +120,9 @@ impl CalendarService {
         record: Record,
     ) -> Result<(), CalendarError> {
         let Some(mailed) = self.mailed_object(email).await? else { return Ok(()) };
-        let Some((view, object)) = self.find_own_event(sender, &mailed.uid).await? else {
-            return Ok(());
-        };
-        let account = sender.id;
+        let found = self.find_mailed_event(sender, mailed.author.as_deref(), &mailed.uid).await?;
+        let Some((view, object)) = found else { return Ok(()) };
+        let account = view.owner;
         let edit = |current: Object| {
             let text = mailed.text.clone();
             let zones = self.time_zones(&view);

@@ -109,7 +109,7 @@ impl CalendarService {
         Ok((stored.as_ref().map_or(uid, |object| object.row.facts.ident.clone()), stored))
     }
 
-    async fn object_with_uid(
+    pub(crate) async fn object_with_uid(
         &self,
         view: &CollectionView,
         uid: &str,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use posthouse_directory::{Account, AccountKind, DeliveryTarget};
 use posthouse_groupware::{
     Calendar,
-    itip::{self, CalendarOwner, ItipMessage, SchedulingResult},
+    itip::{self, CalendarOwner, ItipMessage, SchedulingResult, withdrawn},
 };
 use posthouse_store::{Object, ObjectMetadata, ObjectSelector, Refusal};
 
@@ -70,6 +70,12 @@ impl CalendarService {
             itip::with_schedule_status(old, changed, &scheduled.messages, |to| self.is_unknown(to))
         };
         scheduled.replacement = reported.or(scheduled.replacement).or_else(|| raised.clone());
+        if let Some(old) = old.filter(|_| send_messages) {
+            scheduled.messages.extend(withdrawn::cancellations(old, Some(new), owner)?);
+            let changed = scheduled.replacement.as_deref().map(Calendar::parse).transpose()?;
+            let cleared = withdrawn::cleared(changed.as_ref().unwrap_or(new));
+            scheduled.replacement = cleared.or(scheduled.replacement);
+        }
         Ok(scheduled)
     }
 

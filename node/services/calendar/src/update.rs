@@ -210,8 +210,8 @@ impl CalendarService {
             (Update::Remove(notify), Some(object)) => {
                 let mail = self.removal_notices(view, object, notify).await?;
                 self.check_may_send(viewer, view, &mail).await?;
-                self.commit_removal(view, object, mail).await?;
-                Ok(PutResult::of(object))
+                self.commit_removal(view, object, mail.clone()).await?;
+                Ok(PutResult { sent: mail, ..PutResult::of(object) })
             }
         }
     }

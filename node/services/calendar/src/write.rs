@@ -68,6 +68,8 @@ pub struct PutResult {
     pub schedule_modseq: ModSeq,
     /// Whether the object was created rather than replaced.
     pub is_new: bool,
+    /// The scheduling messages that were queued with the change.
+    pub sent: Vec<OutgoingMessage>,
 }
 
 impl PutResult {
@@ -77,6 +79,7 @@ impl PutResult {
             body: Some(object.body),
             schedule_modseq: object.row.schedule,
             is_new: false,
+            sent: Vec::new(),
         }
     }
 }
@@ -186,7 +189,7 @@ impl CalendarService {
             keep_schedule_tag: keeps_schedule_tag,
             by: device,
             precondition,
-            mail,
+            mail: mail.clone(),
         };
         let stored = self.stores.mailbox(view.mailbox()).put_object(put).await?;
         Ok(PutResult {
@@ -194,6 +197,7 @@ impl CalendarService {
             body,
             schedule_modseq: stored.schedule,
             is_new: stored.is_new,
+            sent: mail,
         })
     }
 
@@ -383,7 +387,11 @@ impl CalendarService {
                 itip::CalendarOwner { addresses: &addresses, zones: &zones, now, previous_stamp };
             let messages = match notify {
                 NotifyScope::Nobody => Vec::new(),
-                _ => itip::on_remove(&calendar, owner, notify == NotifyScope::All)?,
+                _ => {
+                    let mut all = itip::on_remove(&calendar, owner, notify == NotifyScope::All)?;
+                    all.extend(itip::withdrawn::cancellations(&calendar, None, owner)?);
+                    all
+                }
             };
             check_lost_alias(lost_alias.as_deref(), &messages)?;
             // Even a removal without messages takes away the record of the replies sent so far, and

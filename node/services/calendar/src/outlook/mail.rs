@@ -6,7 +6,7 @@ use bytes::Bytes;
 use posthouse_directory::Account;
 use posthouse_groupware::{
     Calendar, calendar_text,
-    itip::{CalendarOwner, outlook},
+    itip::{self, CalendarOwner, outlook},
 };
 use posthouse_store::Object;
 
@@ -21,6 +21,8 @@ pub struct OutlookMail {
     text: Bytes,
     uid: String,
     method: String,
+    /// The address on whose behalf the message is sent.
+    author: Option<String>,
 }
 
 /// Decides what an iTIP message does to the sender's stored copy of the meeting.
@@ -59,7 +61,8 @@ impl CalendarService {
             let message = Calendar::parse(&text).ok().filter(outlook::is_from_outlook)?;
             let method = message.root().text("METHOD")?.trim().to_ascii_uppercase();
             let uid = message.uid()?;
-            Some(OutlookMail { service, sender, email, text: text.clone(), uid, method })
+            let author = itip::author(&message);
+            Some(OutlookMail { service, sender, email, text: text.clone(), uid, method, author })
         };
         self.compute(false, move |_| Ok(read())).await
     }
@@ -76,13 +79,11 @@ impl OutlookMail {
     }
 
     async fn apply(&self, effect: Effect) -> Result<(), CalendarError> {
-        let Some((view, object)) = self.service.find_own_event(&self.sender, &self.uid).await?
-        else {
-            return Ok(());
-        };
+        let found = self.service.find_mailed_event(&self.sender, self.author.as_deref(), &self.uid);
+        let Some((view, object)) = found.await? else { return Ok(()) };
         let edit = |current: Object| {
             let text = self.text.clone();
-            let account = self.sender.id;
+            let account = view.owner;
             let zones = self.service.time_zones(&view);
             self.service.compute(false, move |service: &CalendarService| {
                 let message = Calendar::parse(&text)?;

@@ -111,3 +111,26 @@ async fn private_invitation_is_stored_only_with_the_owners_permission() {
         assert_eq!(fixture.get(&view, "p.ics").await.is_some(), is_permitted);
     }
 }
+
+#[tokio::test]
+async fn mailed_reply_of_a_delegate_is_recorded_in_the_owners_calendar() {
+    let fixture = Fixture::start().await;
+    let hers = fixture.annas_calendar().await;
+    for (is_delegate, access, class, is_recorded) in [
+        (false, ShareAccess::Write, "PUBLIC", false),
+        (true, ShareAccess::Read, "PUBLIC", false),
+        (true, ShareAccess::Write, "PRIVATE", false),
+        (true, ShareAccess::Write, "PUBLIC", true),
+    ] {
+        fixture.node.change(delegation(&fixture).set(is_delegate)).await;
+        fixture.share(access).await;
+        let stored = event("m", 9, &format!("CLASS:{class}\n{INVITATION}"));
+        fixture.put(&hers, "m.ics", stored).await.unwrap();
+        let reply = event("m", 9, &INVITATION.replace("ATTENDEE", "ATTENDEE;PARTSTAT=ACCEPTED"));
+        let reply = reply.replace("VERSION", "METHOD:REPLY\r\nVERSION");
+        let email = format!("Content-Type: text/calendar; method=REPLY\r\n\r\n{reply}");
+        fixture.service.record_outgoing(&fixture.ben, email.into()).await.unwrap();
+        let stored = text(&fixture.get(&hers, "m.ics").await.unwrap());
+        assert_eq!(stored.contains("ACCEPTED"), is_recorded, "{is_delegate} {access:?} {class}");
+    }
+}
