@@ -8,6 +8,7 @@
 pub mod appointment;
 pub mod availability;
 pub mod contact;
+pub mod formatted_notes;
 pub mod mapi;
 pub mod meeting;
 pub mod merge;

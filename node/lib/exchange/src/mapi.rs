@@ -163,7 +163,7 @@ impl ItemClass {
         let tables: &[&[Property]] = match self {
             Self::Message => &[ITEM, MAIL, MEETING, REMINDER],
             Self::Appointment => &[ITEM, APPOINTMENT, MEETING, REMINDER],
-            Self::Contact => &[ITEM, CONTACT_NAME, CONTACT],
+            Self::Contact => &[ITEM, CONTACT_NAME, CONTACT, REMINDER],
             Self::DistributionList => &[ITEM, CONTACT_NAME],
             Self::Task => &[ITEM, TASK, REMINDER],
             Self::Note => &[ITEM],

@@ -100,10 +100,13 @@ pub(crate) fn set_importance(record: &mut Value, new: Option<Importance>) {
 /// Clients then read the item again, including what is stored beside the object.
 pub fn with_change_mark(content: &[u8], mark: u64) -> Vec<u8> {
     const NAME: &str = "X-POSTHOUSE-PROPERTIES-CHANGED";
-    let begin = content.trim_ascii_start().get(.."BEGIN:VCARD".len());
-    let is_card = begin.is_some_and(|begin| begin.eq_ignore_ascii_case(b"BEGIN:VCARD"));
-    let component = if is_card { "VCARD" } else { "VCALENDAR" };
+    let component = if is_card(content) { "VCARD" } else { "VCALENDAR" };
     replace_lines(content, component, Some(NAME), &[format!("{NAME}:{mark}")])
+}
+
+pub(crate) fn is_card(content: &[u8]) -> bool {
+    let begin = content.trim_ascii_start().get(.."BEGIN:VCARD".len());
+    begin.is_some_and(|begin| begin.eq_ignore_ascii_case(b"BEGIN:VCARD"))
 }
 
 /// Replaces the first property called `name` in the first `component` with `new` content lines, or

@@ -39,6 +39,8 @@ pub struct Task {
     pub categories: Vec<String>,
     pub importance: Importance,
     pub sensitivity: Sensitivity,
+    /// Refines [`Sensitivity::Private`].
+    pub is_personal: bool,
     pub start: Option<TaskTime>,
     pub due: Option<TaskTime>,
     /// The recurrence, if the task has one that Exchange can express.
@@ -62,6 +64,8 @@ pub struct TaskPatch {
     pub categories: Option<Vec<String>>,
     pub importance: Option<Importance>,
     pub sensitivity: Option<Sensitivity>,
+    /// If this is `None`, a change of `sensitivity` clears it.
+    pub is_personal: Option<bool>,
     pub start: Option<Option<TaskTime>>,
     pub due: Option<Option<TaskTime>>,
     /// The removal of a recurrence does not affect a rule that Exchange cannot express.
@@ -89,6 +93,8 @@ fn is_midnight(local: i64) -> bool {
 const STATUS_PROPERTY: &str = "X-POSTHOUSE-STATUS";
 /// The property that marks a recurrence rule as a [`Regeneration`].
 const REGENERATION_PROPERTY: &str = "X-POSTHOUSE-REGENERATES";
+/// The property that refines CLASS:PRIVATE, as in an event.
+const PERSONAL_PROPERTY: &str = "X-POSTHOUSE-PERSONAL";
 
 /// A JSCalendar task, with the time zones that its times depend on.
 #[derive(Clone)]
@@ -98,6 +104,8 @@ struct Record<'z> {
     refined_status: Option<TaskStatus>,
     /// Whether the task has [`REGENERATION_PROPERTY`].
     regenerates: bool,
+    /// Whether the task has [`PERSONAL_PROPERTY`].
+    is_personal: bool,
     zones: &'z TimeZones,
 }
 
@@ -107,15 +115,23 @@ impl<'z> Record<'z> {
         let refined =
             progress::REFINED.iter().find(|(_, name)| task.has_value(STATUS_PROPERTY, name));
         let regenerates = task.has_value(REGENERATION_PROPERTY, "TRUE");
-        Self { json: entry.to_json(), refined_status: refined.map(|one| one.0), regenerates, zones }
+        let is_personal = task.has_value(PERSONAL_PROPERTY, "TRUE");
+        Self {
+            json: entry.to_json(),
+            refined_status: refined.map(|one| one.0),
+            regenerates,
+            is_personal,
+            zones,
+        }
     }
 
     /// Returns the properties that JSCalendar does not map, with their values.
-    fn extensions(&self) -> [(&'static str, Option<&'static str>); 2] {
+    fn extensions(&self) -> [(&'static str, Option<&'static str>); 3] {
         let refined = progress::REFINED.iter().find(|one| Some(one.0) == self.refined_status);
         [
             (STATUS_PROPERTY, refined.map(|one| one.1)),
             (REGENERATION_PROPERTY, self.regenerates.then_some("TRUE")),
+            (PERSONAL_PROPERTY, self.is_personal.then_some("TRUE")),
         ]
     }
 
@@ -241,6 +257,7 @@ impl Task {
             categories: categories(&record.json),
             importance: importance(&record.json),
             sensitivity: sensitivity(&record.json),
+            is_personal: record.is_personal && sensitivity(&record.json) == Sensitivity::Private,
             start: record.time("start"),
             due: record.time("due"),
             recurrence: record.recurrence(),
@@ -301,6 +318,8 @@ impl TaskPatch {
         set_text(&mut record.json, "description", self.notes.as_deref());
         self.categories.iter().for_each(|all| set_categories(&mut record.json, all));
         set_importance(&mut record.json, self.importance);
+        let keeps_sensitivity = self.sensitivity.is_none_or(|new| new == sensitivity(&record.json));
+        record.is_personal = self.is_personal.unwrap_or(record.is_personal && keeps_sensitivity);
         set_sensitivity(&mut record.json, self.sensitivity);
         record.set_progress(self);
     }

@@ -1,6 +1,6 @@
 //! Detects and reads TNEF attachments (MS-OXTNEF), which Outlook sends as `winmail.dat`.
 
-mod compressed_rtf;
+pub mod compressed_rtf;
 mod properties;
 mod reader;
 #[doc(hidden)]

@@ -5,9 +5,9 @@ use posthouse_groupware::{Calendar, Component, TimeZones, escape_text};
 
 use super::{AppointmentError, Context, Event, Role};
 use crate::{
+    formatted_notes::is_current,
     merge::{clean, is_same_text, replace_lines},
-    message::html_to_text,
-    note::{is_rendering_of, text_to_html},
+    note::text_to_html,
 };
 
 type Result<T> = std::result::Result<T, AppointmentError>;
@@ -21,10 +21,7 @@ impl Event<'_> {
     pub fn html(&self, occurrence: Option<i64>) -> Option<String> {
         let component = self.component(occurrence);
         let plain = component.text("DESCRIPTION").unwrap_or_default();
-        let html = component.text(HTML)?.into_owned();
-        let is_current =
-            is_same_text(&html_to_text(&html), &plain) || is_rendering_of(&html, &plain);
-        is_current.then_some(html)
+        component.text(HTML).map(String::from).filter(|html| is_current(html, &plain))
     }
 
     /// Returns the zone in which the author of an all-day event has placed its days. The days of an

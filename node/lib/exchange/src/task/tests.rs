@@ -38,6 +38,7 @@ fn returned(task: Task) -> TaskPatch {
         categories: Some(task.categories),
         importance: Some(task.importance),
         sensitivity: Some(task.sensitivity),
+        is_personal: Some(task.is_personal),
         start: Some(task.start),
         due: Some(task.due),
         recurrence: Some(task.recurrence),
@@ -108,4 +109,15 @@ fn completion_is_recorded_and_withdrawn() {
     assert!(done.contains("STATUS:COMPLETED\r\nPERCENT-COMPLETE:100\r\n"), "{done}");
     assert_eq!(read(&done).completed, Some(60));
     assert!(!apply(&done, patch(false)).contains("COMPLETE"));
+}
+
+#[test]
+fn personal_lasts_until_the_sensitivity_changes() {
+    let set = |new| TaskPatch { sensitivity: Some(new), ..TaskPatch::default() };
+    let private = set(Sensitivity::Private);
+    let personal = apply(&todo(""), TaskPatch { is_personal: Some(true), ..private.clone() });
+    assert!(read(&personal).is_personal && personal.contains("CLASS:PRIVATE"), "{personal}");
+    assert_eq!(apply(&personal, private.clone()), personal);
+    assert!(!read(&apply(&apply(&personal, set(Sensitivity::Normal)), private)).is_personal);
+    assert!(!read(&personal.replace("CLASS:PRIVATE", "CLASS:PUBLIC")).is_personal);
 }

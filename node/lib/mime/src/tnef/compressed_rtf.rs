@@ -12,7 +12,7 @@ const PRESET: &[u8] = b"{\\rtf1\\ansi\\mac\\deff0\\deftab720{\\fonttbl;}{\\f0\\f
     {\\colortbl\\red0\\green0\\blue0\r\n\\par \\pard\\plain\\f0\\fs20\\b\\i\\u\\tab\\tx";
 
 /// Returns the RTF document, or `None` if the input is malformed or the document is too large.
-pub(super) fn decompress(mut input: &[u8]) -> Option<Vec<u8>> {
+pub fn decompress(mut input: &[u8]) -> Option<Vec<u8>> {
     let (_compressed_size, size) = (take_u32(&mut input)?, take_u32(&mut input)? as usize);
     let (method, _checksum) = (input.split_off(..4)?, take_u32(&mut input)?);
     match method {
