@@ -7,6 +7,8 @@
 //! An edited draft counts with the UID and the arrival time of its first version, so an edit never
 //! moves it into or out of what the client has.
 
+pub mod hidden;
+
 use std::ops::Range;
 
 use posthouse_cluster::Timestamp;
