@@ -8,6 +8,7 @@
 #![forbid(unsafe_code)]
 
 pub mod availability;
+pub mod client_data;
 mod error;
 pub mod folders;
 pub mod inbox_rules;

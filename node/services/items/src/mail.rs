@@ -1,8 +1,11 @@
 //! Reads, flags, moves and deletes messages.
 
 pub mod conversation;
+pub mod conversation_rule;
 pub mod draft;
+pub mod follow_up;
 pub mod ids;
+pub mod invitation;
 pub mod junk;
 mod state;
 mod transfer;
@@ -10,7 +13,9 @@ mod transfer;
 use bytes::Bytes;
 use posthouse_store::{Flags, FolderUse, Item, ItemParts, MessageStructure, Uid, UidSet};
 
-pub use state::{change_flags, change_state, mark_responded, patched_flags, state_of, to_flags};
+pub use state::{
+    announce_change, change_flags, change_state, mark_responded, patched_flags, state_of, to_flags,
+};
 pub use transfer::{append, copy_to, delete, move_one, move_to};
 
 use crate::{ItemError, ItemSession, MailFolder, Result};

@@ -1,5 +1,7 @@
 //! Responds to an invitation in a mail folder, or to a meeting in a calendar.
 
+mod sent_comment;
+
 use std::sync::Arc;
 
 use posthouse_calendar::{
@@ -18,8 +20,11 @@ use posthouse_groupware::{
 use posthouse_mailbox::MailboxView;
 use posthouse_store::{FolderUse, Item, Object, ObjectId, ObjectSelector, Uid};
 
+use self::sent_comment::SentComment;
 use crate::{
-    Class, ItemError, ItemSession, MailFolder, ObjectFolder, Result, mail, objects::OwnerContext,
+    Class, ItemError, ItemSession, MailFolder, ObjectFolder, Result, mail,
+    objects::OwnerContext,
+    send::{SentCopy, save_meeting_copies},
 };
 
 /// The item by which a client names a meeting.
@@ -81,10 +86,14 @@ impl Answer {
                 (meeting::respond(stored, self.response, None, context)?, None)
             }
         };
-        Ok(match self.comment.as_deref().filter(|_| self.sends_reply) {
-            Some(comment) => meeting::with_comment(&content, comment, occurrence, context)?,
-            None => content,
-        })
+        let Some(comment) = self.comment.as_deref().filter(|_| self.sends_reply) else {
+            return Ok(content);
+        };
+        let sent = SentComment::new(self.response, occurrence, comment);
+        if stored == Some(&content) && sent.is_recorded_in(&content) {
+            return Ok(content);
+        }
+        Ok(sent.record_in(&meeting::with_comment(&content, comment, occurrence, context)?))
     }
 }
 
@@ -109,8 +118,18 @@ pub async fn respond(
 /// Like [`respond`], for a meeting that has been looked up.
 pub async fn respond_to(
     session: &ItemSession,
+    target: Target,
+    answer: &Answer,
+) -> Result<(ObjectFolder, ObjectId)> {
+    respond_with_copy(session, target, answer, SentCopy::None).await
+}
+
+/// Like [`respond_to`], and saves a copy of the reply.
+pub async fn respond_with_copy(
+    session: &ItemSession,
     Target { calendar, stored, invitation }: Target,
     answer: &Answer,
+    copy: SentCopy<'_>,
 ) -> Result<(ObjectFolder, ObjectId)> {
     let was_stored = stored.is_some();
     let target = match stored {
@@ -132,6 +151,7 @@ pub async fn respond_to(
     };
     let service = &session.service.calendar;
     let (written, ()) = service.write(session.account(), &calendar.view, target, edit).await?;
+    save_meeting_copies(session, written.sent, copy).await;
     Ok((calendar, written.id))
 }
 

@@ -1,10 +1,10 @@
 //! Reduces a client's out-of-office settings to the reply of the web UI and of JMAP.
 //!
-//! That reply has one plain text for all external senders. A client that reads its settings
+//! That reply has one text for all external senders. A client that reads its settings
 //! receives what was stored.
 
 use posthouse_exchange::{merge::is_same_text, message::html_to_text, note::is_rendering_of};
-use posthouse_filter::rules::OutOfOffice;
+use posthouse_filter::rules::{OutOfOffice, OutOfOfficeError};
 
 use crate::{ItemError, Result};
 
@@ -54,4 +54,22 @@ pub fn set_texts(reply: &mut OutOfOffice, internal: Option<String>, external: Op
     if let Some(text) = external.filter(|text| text != external_text(reply)) {
         reply.outside = if text == reply.text { String::new() } else { text };
     }
+}
+
+/// Stores a reply with as many of its HTML versions as its script can hold. Word adds markup that
+/// the user cannot remove, so a refusal would leave the user without a reply.
+pub fn with_fitting_html<T>(
+    reply: OutOfOffice,
+    store: impl Fn(OutOfOffice) -> Result<T, OutOfOfficeError>,
+) -> Result<T, OutOfOfficeError> {
+    // An empty string removes an HTML version.
+    let plain_outside = OutOfOffice { outside_html: Some(String::new()), ..reply.clone() };
+    let plain = OutOfOffice { html: Some(String::new()), ..plain_outside.clone() };
+    for formatted in [reply, plain_outside] {
+        match store(formatted) {
+            Err(OutOfOfficeError::InvalidText(_)) => {}
+            result => return result,
+        }
+    }
+    store(plain)
 }

@@ -14,8 +14,8 @@ use posthouse_directory::MoveState;
 use posthouse_exchange::message::{Mailbox, Message, Origin, complete_header};
 use posthouse_store::{
     BodyHash, CallError, DeliveryFolder, DeliveryId, Envelope, EnvelopeAddress, Flags,
-    FolderDelivery, FolderUse, LocalRecipient, MailboxId, NewDelivery, Refusal, Submission,
-    SubmissionError, SubmissionOptions, SubmissionRequest,
+    FolderDelivery, FolderUse, LocalRecipient, MailboxId, NewDelivery, OutgoingMessage, Refusal,
+    Submission, SubmissionError, SubmissionOptions, SubmissionRequest,
 };
 
 use self::repetition::{Earlier, Note, Verdict, classify, recent_client_id};
@@ -262,6 +262,23 @@ pub fn origin(session: &ItemSession, id: u128) -> Origin {
 
 fn own_mailbox(session: &ItemSession) -> MailboxId {
     MailboxId(session.account().id.0)
+}
+
+/// Saves the copies of scheduling messages that have been queued. A failure is only logged, because
+/// a repeated request finds its change stored and sends nothing.
+pub async fn save_meeting_copies(
+    session: &ItemSession,
+    sent: Vec<OutgoingMessage>,
+    copy: SentCopy<'_>,
+) {
+    for OutgoingMessage { delivery, envelope, message, .. } in sent {
+        let flags = Flags { system: Flags::SEEN, keywords: Vec::new() };
+        let saved = save_copy(session, delivery, envelope.sender, message.0, flags, copy).await;
+        if let Err(error) = saved {
+            tracing::warn!(target: "warning", user = ?session.account().name, ?error,
+                "a meeting message was sent, but its copy cannot be saved in Sent");
+        }
+    }
 }
 
 /// Delivers the copy. A mailbox remembers its delivery ids, also after it has moved.

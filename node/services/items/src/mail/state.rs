@@ -6,6 +6,9 @@ use posthouse_store::{FlagChange, Flags, Request, RequestId, Uid};
 
 use crate::{ItemSession, MailFolder, Result};
 
+/// The keyword that a message has for a moment when its change is announced.
+const CHANGE_MARK: &str = "$PropertiesChanged";
+
 pub fn state_of(flags: &Flags) -> MessageState {
     let has = |bit: u8| flags.system & bit != 0;
     MessageState {
@@ -76,6 +79,16 @@ pub async fn change_flags(
     for batch in uids.chunks(Request::MAX_ITEMS_PER_WRITE) {
         let update = FlagUpdate::new(change, flags.clone());
         session.mail_writer(&folder.view).change_flags(&folder.folder, batch, update).await?;
+    }
+    Ok(())
+}
+
+/// Makes clients read a message again whose [client data](crate::client_data) has changed.
+/// Synchronisation reports only changes of flags, and the store ignores a write that changes none.
+pub async fn announce_change(session: &ItemSession, folder: &MailFolder, uid: Uid) -> Result<()> {
+    for change in [FlagChange::Add, FlagChange::Remove] {
+        let flags = Flags { system: 0, keywords: vec![CHANGE_MARK.to_owned()] };
+        change_flags(session, folder, &[uid], change, flags).await?;
     }
     Ok(())
 }
