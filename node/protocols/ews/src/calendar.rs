@@ -7,6 +7,7 @@ mod original;
 mod parse;
 pub(crate) mod recurrence;
 mod render;
+mod sending;
 mod time_zones;
 mod times;
 mod write;
@@ -19,6 +20,7 @@ use posthouse_groupware::{Calendar, filter::TimeRange};
 use posthouse_items::{ObjectFolder, objects::OwnerContext};
 use posthouse_store::{Object, ObjectSelector};
 pub(crate) use render::render;
+pub(crate) use sending::Sending;
 pub(crate) use time_zones::{Zone, get_server_time_zones};
 pub(crate) use write::{create, delete, update, with_unsent_mark};
 

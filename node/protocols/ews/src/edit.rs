@@ -85,7 +85,9 @@ impl<'a> Edit<'a> {
 
     /// Counts the changes of properties other than `stored`, which the caller ignores.
     pub(crate) fn count_unsupported(&self, stored: &[&str]) {
-        let others = self.fields.iter().filter(|change| !stored.contains(&change.name.as_str()));
+        let others = self.fields.iter().filter(|change| {
+            !stored.contains(&change.name.as_str()) && !extended::is_verbatim(&change.name)
+        });
         others.for_each(|change| fields::count_unsupported(&change.name));
     }
 }

@@ -7,9 +7,11 @@ mod derived;
 mod implied;
 mod kept;
 mod path;
+mod subclass;
 mod uri;
+mod verbatim;
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::borrow::Cow;
 
 pub(crate) use announce::announce;
 pub use cleanup::{remove_orphaned_properties, run_property_cleanup};
@@ -17,11 +19,14 @@ pub(crate) use derived::{IMPORTANCES, SENSITIVITIES, Source};
 pub(crate) use implied::{Implied, NO_TIME};
 pub(crate) use kept::resumed_reminder;
 pub(crate) use path::ValuePath;
-use posthouse_directory::{AccountId, Change, Document, DocumentSpace, ShareAccess};
+use posthouse_directory::{AccountId, Change, ShareAccess};
 use posthouse_exchange::mapi::ItemClass;
-use posthouse_store::{BodyHash, FolderId, ObjectKind};
-use serde::{Deserialize, Serialize};
+pub use posthouse_items::client_data::Properties;
+use posthouse_items::client_data::{ItemName, Values};
+use posthouse_store::{BodyHash, ObjectKind};
+pub(crate) use subclass::folder_subclass;
 pub(crate) use uri::{ExtendedUri, parse_number};
+pub(crate) use verbatim::is_verbatim;
 
 use crate::{
     client_data::{self, Key, Pool, stored_size},
@@ -35,7 +40,7 @@ use crate::{
     xml::Xml,
 };
 
-const MAX_BYTES: usize = 32 << 10;
+const MAX_BYTES: usize = Properties::MAX_BYTES;
 const TOO_LARGE: Error = Error::of(
     "ErrorDataSizeLimitExceeded",
     "The extended properties of an item or a folder are limited to 32 KB.",
@@ -43,39 +48,14 @@ const TOO_LARGE: Error = Error::of(
 /// PidTagAttributeHidden, which is false until a client sets it.
 const HIDDEN: &str = "0x10F4 Boolean";
 
-/// The values of properties by the keys of their [`ExtendedUri`].
-type Values = BTreeMap<String, Vec<String>>;
 /// The keys of properties with their new values. A property without values is removed.
 type Changes = Vec<(String, Vec<String>)>;
-
-/// The stored properties of one item or folder.
-#[derive(Serialize, Deserialize)]
-pub struct Properties {
-    /// The time in milliseconds since the Unix epoch.
-    written: u64,
-    values: Values,
-}
-
-impl Document for Properties {
-    const SPACE: DocumentSpace = DocumentSpace::ClientData;
-    type Key = Vec<u8>;
-}
 
 /// What has extended properties.
 #[derive(Clone, Copy)]
 pub(crate) enum Subject<'a> {
     Item(&'a Item),
     Folder(&'a Folder),
-}
-
-/// What identifies an item in its mailbox. New variants go last.
-#[derive(Serialize, Deserialize)]
-enum ItemName {
-    /// The hash of a message, which a move by any protocol keeps.
-    Message([u8; 32]),
-    /// The folder, the hash of an object's UID, and the original start of an occurrence. Without the
-    /// folder, a delegate could read the properties of a private event through one with its UID.
-    Object(FolderId, [u8; 32], Option<i64>),
 }
 
 impl Subject<'_> {
@@ -182,9 +162,11 @@ pub(crate) async fn complete(
 ) -> Result<Vec<Xml>> {
     let subject = Subject::Item(item);
     let needs_stored = kept::is_wanted(item, fields, sources)
+        || verbatim::is_wanted(class_of(item), sources)
         || sources.extended.iter().any(|uri| may_be_stored(subject, uri));
     let stored = if needs_stored { subject.stored(session).await? } else { Values::new() };
     kept::restore(item, &stored, fields, sources);
+    verbatim::restore(&stored, fields);
     Ok(properties(subject, &stored, fields, sources))
 }
 
@@ -275,6 +257,9 @@ async fn stored_changes(
             .filter(|uri| matches!(item, Item::Object(_)) && uri.field(class_of(item)).is_some());
         all.extend(superseded.map(|uri| (uri.key.clone(), Vec::new())));
         all.extend(kept::changes(session, item, edit).await?);
+        all.extend(verbatim::changes(class_of(item), edit)?);
+    } else {
+        all.extend(subclass::changes(edit));
     }
     Ok(all)
 }
@@ -291,6 +276,7 @@ pub(crate) async fn store_for_copy(
         None => Values::new(),
     };
     apply(&mut values, changes(edit, |uri| is_stored(ItemClass::Message, uri))?);
+    apply(&mut values, verbatim::changes(ItemClass::Message, edit)?);
     if values.is_empty() {
         return Ok(());
     }

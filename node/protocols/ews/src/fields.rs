@@ -8,12 +8,14 @@ const ITEM: &str = "MimeContent ItemId ParentFolderId ItemClass Subject Sensitiv
     Attachments DateTimeReceived Size Categories Importance InReplyTo IsSubmitted IsDraft \
     IsFromMe IsResend IsUnmodified InternetMessageHeaders DateTimeSent DateTimeCreated \
     ResponseObjects ReminderDueBy ReminderIsSet ReminderNextTime ReminderMinutesBeforeStart \
-    DisplayCc DisplayTo DisplayBcc HasAttachments ExtendedProperty EffectiveRights \
+    DisplayCc DisplayTo DisplayBcc HasAttachments ExtendedProperty Culture EffectiveRights \
     LastModifiedTime IsAssociated ConversationId UniqueBody Flag InstanceKey NormalizedBody \
     Preview TextBody IconIndex SortKey";
 const MESSAGE: &str = "Sender ToRecipients CcRecipients BccRecipients IsReadReceiptRequested \
     IsDeliveryReceiptRequested ConversationIndex ConversationTopic From InternetMessageId IsRead \
     IsResponseRequested References ReplyTo ReceivedBy ReceivedRepresenting";
+const POST: &str = "ConversationIndex ConversationTopic From InternetMessageId IsRead PostedTime \
+    References Sender";
 const MEETING_MESSAGE: &str = "AssociatedCalendarItemId IsDelegated IsOutOfDate HasBeenProcessed \
     ResponseType UID RecurrenceId DateTimeStamp IsOrganizer";
 const MEETING_REQUEST: &str = "MeetingRequestType IntendedFreeBusyStatus Start End OriginalStart \
@@ -28,7 +30,7 @@ const MEETING_RESPONSE: &str = "Start End Location Recurrence CalendarItemType P
 const MEETING_CANCELLATION: &str = "Start End Location Recurrence CalendarItemType \
     EnhancedLocation";
 const CALENDAR_ITEM: &str = "UID RecurrenceId DateTimeStamp Start End OriginalStart IsAllDayEvent \
-    LegacyFreeBusyStatus Location IsMeeting IsCancelled IsRecurring MeetingRequestWasSent \
+    LegacyFreeBusyStatus Location When IsMeeting IsCancelled IsRecurring MeetingRequestWasSent \
     IsResponseRequested CalendarItemType MyResponseType Organizer RequiredAttendees \
     OptionalAttendees Resources Duration TimeZone AppointmentReplyTime AppointmentSequenceNumber \
     AppointmentState Recurrence FirstOccurrence LastOccurrence ModifiedOccurrences \
@@ -36,11 +38,12 @@ const CALENDAR_ITEM: &str = "UID RecurrenceId DateTimeStamp Start End OriginalSt
     AllowNewTimeProposal IsOnlineMeeting MeetingWorkspaceUrl NetShowUrl \
     EnhancedLocation StartWallClock EndWallClock StartTimeZoneId EndTimeZoneId \
     IntendedFreeBusyStatus JoinOnlineMeetingUrl IsOrganizer";
-const CONTACT: &str = "FileAs DisplayName GivenName Initials MiddleName Nickname CompleteName \
-    CompanyName EmailAddresses PhysicalAddresses PhoneNumbers AssistantName Birthday \
+const CONTACT: &str = "FileAs FileAsMapping DisplayName GivenName Initials MiddleName Nickname \
+    CompleteName CompanyName EmailAddresses PhysicalAddresses PhoneNumbers AssistantName Birthday \
     BusinessHomePage Children Companies ContactSource Department Generation ImAddresses JobTitle \
-    Manager Mileage OfficeLocation Profession SpouseName Surname WeddingAnniversary HasPicture \
-    PhoneticFirstName PhoneticLastName Alias Notes Photo ObjectId IsPrivate SourceId";
+    Manager Mileage OfficeLocation PostalAddressIndex Profession SpouseName Surname \
+    WeddingAnniversary HasPicture PhoneticFirstName PhoneticLastName Alias Notes Photo ObjectId \
+    IsPrivate SourceId";
 const DISTRIBUTION_LIST: &str = "DisplayName FileAs ContactSource Members";
 const TASK: &str = "ActualWork AssignedTime BillingInformation ChangeCount Companies CompleteDate \
     Contacts DueDate IsComplete IsRecurring Mileage Owner PercentComplete Recurrence StartDate \
@@ -66,6 +69,7 @@ pub(crate) const LARGE: &[&str] = &["Body", "Attachments", "InternetMessageHeade
 const TYPES: &[(&str, &[&str])] = &[
     ("Item", &[ITEM]),
     ("Message", &[ITEM, MESSAGE]),
+    ("PostItem", &[ITEM, POST]),
     ("MeetingRequest", &[ITEM, MESSAGE, MEETING_MESSAGE, MEETING_REQUEST]),
     ("MeetingResponse", &[ITEM, MESSAGE, MEETING_MESSAGE, MEETING_RESPONSE]),
     ("MeetingCancellation", &[ITEM, MESSAGE, MEETING_MESSAGE, MEETING_CANCELLATION]),
@@ -91,6 +95,11 @@ static POSITIONS: LazyLock<HashMap<&str, Positions>> = LazyLock::new(|| {
 /// Returns whether an element is an item or a folder.
 pub(crate) fn is_type(element: &str) -> bool {
     POSITIONS.contains_key(element)
+}
+
+/// Returns whether a kind of item or folder has a property.
+pub(crate) fn has(element: &str, name: &str) -> bool {
+    POSITIONS.get(element).is_some_and(|positions| positions.contains_key(name))
 }
 
 pub(crate) fn is_supported(name: &str) -> bool {

@@ -112,7 +112,8 @@ async fn list(session: &Session, request: &Element) -> Result<Vec<Xml>> {
         let rule = UserRule { name, disabled: !script.active, ..UserRule::default() };
         all.push(render("script", all.len() + 1, &rule, None));
     }
-    let content = [Some(m("OutlookRuleBlobExists").text(false)), m("InboxRules").list(all)];
+    let all = m("InboxRules").list(all).map(Xml::without_prefixes);
+    let content = [Some(m("OutlookRuleBlobExists").text(false)), all];
     Ok(content.into_iter().flatten().collect())
 }
 

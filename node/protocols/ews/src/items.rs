@@ -9,12 +9,13 @@ use futures_util::{FutureExt, StreamExt, stream};
 use posthouse_calendar::{NewContent, PutRequest};
 use posthouse_directory::ShareAccess;
 use posthouse_exchange::mapi::ItemClass;
-use posthouse_items::{Class, ObjectFolder};
+use posthouse_items::{Class, ObjectFolder, send::save_meeting_copies};
 use posthouse_store::{Object, ObjectKind};
 pub(crate) use transfer::{copy_item, delete_item, move_item};
 
 use crate::{
-    attachments, calendar,
+    attachments,
+    calendar::{self, Sending},
     edit::Edit,
     error::{Error, Result},
     extended::{self, Implied, Subject},
@@ -191,10 +192,6 @@ async fn create(session: &Session, request: &Element, item: &Element) -> Result<
     let Some(created) = created else { return Ok(vec![m("Items")]) };
     extended::store(session, None, Subject::Item(&created), &edit).await?;
     let mut element = render(session, &created, &Shape::default()).await?;
-    if item.local_name() == "PostItem" {
-        // The EWS Managed API requires the element that it has sent.
-        element.name = "PostItem".into();
-    }
     if let Some(list) = edit.value("Attachments").filter(|list| list.children().next().is_some()) {
         // After an error, the client would create the item again.
         element.children.extend(attachments::created_ids(session, &created, list).await.ok());
@@ -258,7 +255,9 @@ async fn update(session: &Session, request: &Element, change: &Element) -> Resul
                 let content = calendar::with_unsent_mark(session, &current, edit, content).await?;
                 calendar::attachments::with_pending_update(session, content).await
             };
-            Some(Item::Object(update_object(session, object, merge).await?))
+            let sending = Sending::of(request, "SendMeetingInvitationsOrCancellations");
+            let sending = Box::pin(sending.in_saved_folder(session, request)).await?;
+            Some(Item::Object(update_meeting(session, object, &sending, merge).await?))
         }
     };
     if let Some(new) = &updated
@@ -276,12 +275,14 @@ pub(crate) async fn create_object(
     session: &Session,
     folder: &ObjectFolder,
     content: Vec<u8>,
-    send_messages: bool,
+    sending: &Sending,
 ) -> Result<ObjectItem> {
     let name = folder.view.new_object_name();
+    let send_messages = sending.sends();
     let put = PutRequest { name, existing: None, text: content.into(), send_messages };
-    let id = session.service.calendar.put_object(session.account(), &folder.view, put).await?.id;
-    let object = folder.object_or_group(session, id).await?;
+    let written = session.service.calendar.put_object(session.account(), &folder.view, put).await?;
+    Box::pin(save_meeting_copies(session, written.sent, sending.copy())).await;
+    let object = folder.object_or_group(session, written.id).await?;
     Ok(ObjectItem { folder: folder.clone(), object, occurrence: None })
 }
 
@@ -290,6 +291,16 @@ pub(crate) async fn create_object(
 pub(crate) async fn update_object<F: Future<Output = Result<NewContent>>>(
     session: &Session,
     item: &ObjectItem,
+    merge: impl FnMut(ObjectItem) -> F,
+) -> Result<ObjectItem> {
+    update_meeting(session, item, &Sending::Nothing, merge).await
+}
+
+/// Like [`update_object`], and saves the requested copies of the messages that the content causes.
+pub(crate) async fn update_meeting<F: Future<Output = Result<NewContent>>>(
+    session: &Session,
+    item: &ObjectItem,
+    sending: &Sending,
     mut merge: impl FnMut(ObjectItem) -> F,
 ) -> Result<ObjectItem> {
     let folder = &item.folder;
@@ -300,7 +311,9 @@ pub(crate) async fn update_object<F: Future<Output = Result<NewContent>>>(
         async move { Ok::<_, Error>(content.await?.replacing(Some(&object))) }
     };
     let service = &session.service.calendar;
-    let id = service.update(session.account(), &folder.view, item.object.clone(), edit).await?.id;
-    let object = folder.object_or_group(session, id).await?;
+    let written =
+        service.update(session.account(), &folder.view, item.object.clone(), edit).await?;
+    Box::pin(save_meeting_copies(session, written.sent, sending.copy())).await;
+    let object = folder.object_or_group(session, written.id).await?;
     Ok(ObjectItem { folder: folder.clone(), object, occurrence })
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod compose;
 pub(crate) mod draft;
+mod post;
 mod properties;
 mod render;
 mod write;

@@ -18,6 +18,7 @@ use uuid::Uuid;
 
 use self::dates::ClientZone;
 use crate::{
+    calendar::Sending,
     edit::Edit,
     error::Result,
     items::{create_object, update_object},
@@ -106,7 +107,7 @@ pub(crate) async fn create(
     folder.check_writable()?;
     let is_group = item.local_name() == "DistributionList";
     let content = edited_content(session, folder, None, is_group, edit).await?;
-    create_object(session, folder, content, false).await
+    create_object(session, folder, content, &Sending::Nothing).await
 }
 
 /// Returns the content of an object after an edit.

@@ -6,7 +6,7 @@ use posthouse_filter::rules::{
     MAX_SCRIPTS, OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office, user_scripts,
 };
 use posthouse_items::out_of_office::{
-    OPEN_END, closed_period, external_text, plain_text, schedule, set_texts,
+    OPEN_END, closed_period, external_text, plain_text, schedule, set_texts, with_fitting_html,
 };
 use posthouse_store::CallError;
 
@@ -73,7 +73,7 @@ fn internal_html(reply: &OutOfOffice) -> String {
 fn external_html(reply: &OutOfOffice) -> String {
     match reply.outside.trim().is_empty() {
         true => internal_html(reply),
-        false => document(html_of(&reply.outside)),
+        false => document(reply.outside_html.clone().unwrap_or_else(|| html_of(&reply.outside))),
     }
 }
 
@@ -98,16 +98,16 @@ async fn set(session: &Session, request: &Element) -> Result<()> {
     if reply == stored {
         return Ok(());
     }
-    let change =
-        set_out_of_office(directory, owner, &scripts, reply).map_err(|error| match error {
-            OutOfOfficeError::Forbidden(reason) | OutOfOfficeError::InvalidText(reason) => {
-                refusal(reason)
-            }
-            OutOfOfficeError::TooManyScripts => {
-                refusal(format!("the limit of {MAX_SCRIPTS} Sieve scripts has been reached"))
-            }
-            OutOfOfficeError::InvalidPeriod => INVALID_PERIOD,
-        })?;
+    let store = |reply| set_out_of_office(directory, owner, &scripts, reply);
+    let change = with_fitting_html(reply, store).map_err(|error| match error {
+        OutOfOfficeError::Forbidden(reason) | OutOfOfficeError::InvalidText(reason) => {
+            refusal(reason)
+        }
+        OutOfOfficeError::TooManyScripts => {
+            refusal(format!("the limit of {MAX_SCRIPTS} Sieve scripts has been reached"))
+        }
+        OutOfOfficeError::InvalidPeriod => INVALID_PERIOD,
+    })?;
     match session.documents(owner).change(Actor::Account(session.account().id), change).await {
         Err(CallError::Refused(reason)) if !reason.is_transient() => Err(refusal(reason)),
         result => Ok(result?),
@@ -161,12 +161,8 @@ fn merge_messages(reply: &mut OutOfOffice, stored: &OutOfOffice, settings: &Elem
     };
     let internal = read("InternalReply", &internal_html(stored), &stored.text);
     let external = read("ExternalReply", &external_html(stored), external_text(stored));
-    if let Some(html) = internal.as_ref().and_then(|message| message.new_html.clone()) {
-        reply.html = Some(html);
-        // Word can add more markup than a script can hold. An empty string removes the HTML version.
-        if reply.check_html_size().is_err() {
-            reply.html = Some(String::new());
-        }
+    for (message, html) in [(&internal, &mut reply.html), (&external, &mut reply.outside_html)] {
+        *html = message.as_ref().and_then(|message| message.new_html.clone()).or(html.take());
     }
     let is_external_blank = external.as_ref().is_some_and(|message| message.text.is_empty());
     set_texts(reply, internal.map(|one| one.text), external.map(|one| one.text));

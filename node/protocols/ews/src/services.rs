@@ -20,7 +20,8 @@ pub(crate) async fn get_app_manifests(_: &Session, _: &Element) -> Result<Xml> {
 }
 
 pub(crate) async fn get_app_marketplace_url(_: &Session, _: &Element) -> Result<Xml> {
-    Ok(message("GetAppMarketplaceUrlResponse", Ok(vec![m("AppMarketplaceUrl")])))
+    let url = m("AppMarketplaceUrl").without_prefixes();
+    Ok(message("GetAppMarketplaceUrlResponse", Ok(vec![url])))
 }
 
 pub(crate) async fn get_password_expiration_date(
@@ -32,7 +33,7 @@ pub(crate) async fn get_password_expiration_date(
     let expires = user.and_then(|user| session.server.auth.password_state(&user).expires);
     let expires = expires.filter(|_| allowed.is_ok()).and_then(|at| at.seconds().try_into().ok());
     // The schema requires a date even with an error. The latest one means that there is none.
-    let date = m("PasswordExpirationDate").time(expires.unwrap_or(i64::MAX));
+    let date = m("PasswordExpirationDate").time(expires.unwrap_or(i64::MAX)).without_prefixes();
     Ok(message("GetPasswordExpirationDateResponse", allowed.map(|()| Vec::new())).with(date))
 }
 

@@ -2,17 +2,14 @@
 
 use crate::{
     error::{Error, Result},
-    xml::{Element, ElementExt, Xml, t},
+    xml::{Element, ElementExt, MESSAGES_NAMESPACE, TYPES_NAMESPACE, Xml, t},
 };
 
 pub(crate) const CONTENT_TYPE: &str = "text/xml; charset=utf-8";
 const DECLARATION: &[u8] = b"<?xml version=\"1.0\" encoding=\"utf-8\"?>";
 const SOAP_NAMESPACE: &str = "http://schemas.xmlsoap.org/soap/envelope/";
-const NAMESPACES: [(&str, &str); 3] = [
-    ("xmlns:s", SOAP_NAMESPACE),
-    ("xmlns:m", "http://schemas.microsoft.com/exchange/services/2006/messages"),
-    ("xmlns:t", "http://schemas.microsoft.com/exchange/services/2006/types"),
-];
+const NAMESPACES: [(&str, &str); 3] =
+    [("xmlns:s", SOAP_NAMESPACE), ("xmlns:m", MESSAGES_NAMESPACE), ("xmlns:t", TYPES_NAMESPACE)];
 const ERRORS_NAMESPACE: &str = "http://schemas.microsoft.com/exchange/services/2006/errors";
 
 /// Returns the element of the operation.

@@ -23,7 +23,7 @@ pub(crate) enum Version {
 const ANY_TYPE: &str = "*";
 
 /// The elements that each version has added: their parents, and their names.
-const ADDITIONS: [(Version, &str, &str); 9] = [
+const ADDITIONS: [(Version, &str, &str); 10] = [
     (
         Version::Exchange2010,
         ANY_TYPE,
@@ -35,6 +35,7 @@ const ADDITIONS: [(Version, &str, &str); 9] = [
         "Size LastModifiedTime IsInline IsContactPhoto",
     ),
     (Version::Exchange2010Sp1, "EffectiveRights", "ViewPrivateItems"),
+    (Version::Exchange2010Sp1, "WeeklyRecurrence", "FirstDayOfWeek"),
     (Version::Exchange2010Sp2, "Contact", "PhoneticFirstName PhoneticLastName Alias Notes Photo"),
     (
         Version::Exchange2013,

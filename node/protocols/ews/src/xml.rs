@@ -12,6 +12,11 @@ use posthouse_net::xml::{write_attribute, write_text};
 
 use crate::error::{Error, Result};
 
+pub(crate) const MESSAGES_NAMESPACE: &str =
+    "http://schemas.microsoft.com/exchange/services/2006/messages";
+pub(crate) const TYPES_NAMESPACE: &str =
+    "http://schemas.microsoft.com/exchange/services/2006/types";
+
 /// An element of a response. It has either text or children.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Xml {
@@ -75,6 +80,22 @@ impl Xml {
     /// Adds the children, or returns `None` if there are none.
     pub(crate) fn list(self, children: impl IntoIterator<Item = Self>) -> Option<Self> {
         Some(self.with_all(children)).filter(|list| !list.children.is_empty())
+    }
+
+    /// Declares default namespaces in place of all prefixes. The EWS Managed API finds some elements
+    /// only in this form, in which Exchange writes them.
+    pub(crate) fn without_prefixes(mut self) -> Self {
+        self.remove_prefixes("");
+        self
+    }
+
+    fn remove_prefixes(&mut self, inherited: &str) {
+        let prefix = std::mem::take(&mut self.prefix);
+        if prefix != inherited {
+            let namespace = if prefix == "m:" { MESSAGES_NAMESPACE } else { TYPES_NAMESPACE };
+            self.attributes.push(("xmlns", namespace.to_owned()));
+        }
+        self.children.iter_mut().for_each(|child| child.remove_prefixes(prefix));
     }
 
     pub(crate) fn child(&self, name: &str) -> Option<&Self> {

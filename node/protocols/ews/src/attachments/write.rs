@@ -50,6 +50,10 @@ pub(crate) async fn create_attachment(session: &Session, request: &Element) -> R
 
 /// Returns the changed item and the key of each new attachment.
 async fn add(session: &Session, id: &Element, elements: &[&Element]) -> Result<(Item, Vec<u64>)> {
+    // The EWS Managed API names an attached message as the parent of that message's attachments.
+    if AttachmentRef::of(id).is_ok() {
+        return Err(UNSUPPORTED);
+    }
     let item = lookup::item(session, id).await?;
     check_changeable(&item)?;
     let owned: Vec<_> = elements.iter().copied().cloned().collect();

@@ -33,14 +33,14 @@ use crate::{
 /// Returns a `FileAttachment` without its content.
 pub(super) fn describe(event: &ObjectItem, file: &EventAttachment) -> Xml {
     let item = ItemRef::object(&event.folder, &event.object.row.name, event.occurrence);
-    t("FileAttachment").with_all([
-        t("AttachmentId").attribute("Id", AttachmentRef { item, key: file.key }.encode()),
-        t("Name").text(&file.name),
-        t("ContentType").text(&file.media_type),
-        t("Size").text(file.size),
-        t("IsInline").text(false),
-        t("IsContactPhoto").text(false),
-    ])
+    t("FileAttachment")
+        .with(t("AttachmentId").attribute("Id", AttachmentRef { item, key: file.key }.encode()))
+        .with(t("Name").text(&file.name))
+        .with(t("ContentType").text(&file.media_type))
+        .with_all(file.content_id.as_ref().map(|id| t("ContentId").text(id)))
+        .with(t("Size").text(file.size))
+        .with(t("IsInline").text(file.is_inline))
+        .with(t("IsContactPhoto").text(false))
 }
 
 /// Returns those attachments with these keys that the user may see.

@@ -15,7 +15,7 @@ use posthouse_mailbox::MailboxView;
 use posthouse_store::ObjectSelector;
 
 use super::{
-    Zone,
+    Sending, Zone,
     parse::{NOT_ORGANIZER, body_text},
     render::{BUSY_STATUSES, REPLIES, RESPONSES, Writer, name_of},
     write::{add_reason, remove},
@@ -247,13 +247,14 @@ pub(crate) async fn respond(
         let name = if matches!(item, Item::Object(_)) { "CalendarItem" } else { "MeetingRequest" };
         Some(t(name).with(item.id("ItemId")))
     };
-    let sends_reply = request.attribute_named("MessageDisposition") != Some("SaveOnly");
+    let sending = Sending::of_response(request).in_saved_folder(session, request).await?;
+    let sends_reply = sending.sends();
     let response = match action.local_name() {
         "AcceptItem" => ParticipationStatus::Accepted,
         "TentativelyAcceptItem" => ParticipationStatus::Tentative,
         "DeclineItem" => ParticipationStatus::Declined,
         "RemoveItem" => return remove_cancelled(session, &target).await.map(|()| None),
-        _ => return cancel(session, action, &target, sends_reply).await.map(|()| id_of(&target)),
+        _ => return cancel(session, action, &target, &sending).await.map(|()| id_of(&target)),
     };
     if action.child_named("ProposedStart").is_some() {
         return Err(Error::of("ErrorInvalidOperation", "A response cannot propose a new time."));
@@ -265,7 +266,8 @@ pub(crate) async fn respond(
     let comment = comment(session, action.child_named("Body")).await?;
     let answer =
         Answer { response, occurrence: occurrence.map(Occurrence::at), sends_reply, comment };
-    let (folder, id) = meetings::respond(session, meeting, &answer).await?;
+    let found = meetings::find(session, meeting).await?;
+    let (folder, id) = meetings::respond_with_copy(session, found, &answer, sending.copy()).await?;
     if response == ParticipationStatus::Declined {
         return Ok(id_of(&target));
     }
@@ -293,20 +295,25 @@ async fn with_role<'a>(session: &Session, target: &'a Item) -> Result<(&'a Objec
     }
 }
 
-async fn cancel(session: &Session, action: &Element, target: &Item, sends: bool) -> Result<()> {
+async fn cancel(
+    session: &Session,
+    action: &Element,
+    target: &Item,
+    sending: &Sending,
+) -> Result<()> {
     let (item, role) = with_role(session, target).await?;
     if role == Role::Attendee {
         return Err(NOT_ORGANIZER);
     }
-    if !sends {
+    if !sending.sends() {
         let text = "A cancellation cannot be saved as a draft.";
         return Err(Error::of("ErrorInvalidOperation", text));
     }
     match comment(session, action.child_named("NewBodyContent").or(action.child_named("Body")))
         .await?
     {
-        Some(reason) => remove(session, &add_reason(session, item, &reason).await?, true).await,
-        None => remove(session, item, true).await,
+        Some(reason) => remove(session, &add_reason(session, item, &reason).await?, sending).await,
+        None => remove(session, item, sending).await,
     }
 }
 
@@ -336,7 +343,7 @@ async fn remove_cancelled(session: &Session, target: &Item) -> Result<()> {
     // Delivery may have removed the meeting already.
     let Some(linked) = linked else { return Ok(()) };
     match with_role(session, &linked).await? {
-        (item, Role::Attendee) => remove(session, item, false).await,
+        (item, Role::Attendee) => remove(session, item, &Sending::Nothing).await,
         _ => Err(Error::of("ErrorCalendarIsOrganizerForRemove", "You organise this meeting.")),
     }
 }

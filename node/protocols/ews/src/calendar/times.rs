@@ -90,6 +90,12 @@ impl RequestZones {
         (differs && self.header.is_none()).then(|| zones.default_zone().display_name())
     }
 
+    /// Returns the zones with that of the header as the item's own. The EWS Managed API states it
+    /// when it creates an item, but not when it reads one.
+    pub(super) fn for_new_item(&self) -> Self {
+        Self { start: self.stated().cloned(), header: None, ..self.clone() }
+    }
+
     /// Returns the item's zone, or else that of the header.
     pub(super) fn stated(&self) -> Option<&Zone> {
         self.start.as_ref().or(self.header.as_ref())

@@ -1,6 +1,8 @@
 //! Creates, changes and deletes calendar items.
 
-use posthouse_calendar::{CalendarService, NewContent, NotifyScope, SchedulingAgent};
+use std::future::ready;
+
+use posthouse_calendar::{CalendarService, NewContent, NotifyScope, SchedulingAgent, Update};
 use posthouse_exchange::{
     appointment::{
         AppointmentError, Event, ExceptionPatch, Role, with_cancellation_reason, with_day_zone,
@@ -9,13 +11,13 @@ use posthouse_exchange::{
     meeting::{unwrap_uid, with_forced_invitations},
 };
 use posthouse_groupware::{Calendar, attachment::calendar_with_files, itip};
-use posthouse_items::{ObjectFolder, objects::OwnerContext};
+use posthouse_items::{ObjectFolder, objects::OwnerContext, send::save_meeting_copies};
 
-use super::{Zone, parse, parsed, recurrence, times::RequestZones};
+use super::{Sending, Zone, parse, parsed, recurrence, times::RequestZones};
 use crate::{
     edit::{Edit, FieldChange},
     error::{Error, Result},
-    items::{create_object, is_event, update_object},
+    items::{create_object, is_event, update_meeting, update_object},
     lookup::ObjectItem,
     session::Session,
     xml::{Element, ElementExt},
@@ -23,14 +25,6 @@ use crate::{
 
 /// The properties that concern only the calendar's owner, so that the attendees need no update.
 const PERSONAL: &[&str] = &["Categories", "LegacyFreeBusyStatus"];
-
-/// Returns whether an attribute of the request asks for meeting messages.
-///
-/// `MessageDisposition` applies only to mail. Evolution sends `SaveOnly` with each new meeting, and
-/// expects its invitations to go out.
-fn sends(request: &Element, attribute: &str) -> bool {
-    request.attribute_named(attribute).is_some_and(|value| value != "SendToNone")
-}
 
 /// Returns the IANA zone that Evolution or Apple Calendar states in an extended property.
 fn exact_zone(session: &Session, edit: &Edit<'_>) -> Option<Zone> {
@@ -90,10 +84,10 @@ pub(crate) async fn create(
             Some(mime) => patched(&icalendar(mime.base64_value()?)?, edit, zones, &context)?,
             None => parse::patch(edit, zones, None, context.now)?.create(&uid, context.model())?,
         };
-        with_unmapped(content, None, edit, zones, &context)
+        with_unmapped(content, None, edit, &zones.for_new_item(), &context)
     };
     let content = convert(session, (folder, None), edit, work).await?;
-    create_object(session, folder, content, sends(request, "SendMeetingInvitations")).await
+    create_object(session, folder, content, &Sending::of(request, "SendMeetingInvitations")).await
 }
 
 /// Returns the iCalendar object of `MimeContent`, which is either that or a message with one.
@@ -114,10 +108,11 @@ pub(crate) async fn update(
     item: &ObjectItem,
     edit: &Edit<'_>,
 ) -> Result<NewContent> {
-    let sends = sends(request, "SendMeetingInvitationsOrCancellations");
+    let sends = Sending::of(request, "SendMeetingInvitationsOrCancellations").sends();
     let (content, occurrence) = (item.object.content.clone().unwrap_or_default(), item.occurrence);
     let work = move |edit: &Edit<'_>, zones: &RequestZones, context: OwnerContext| {
         parsed(&content, &context, |event| {
+            check_uid(edit, event)?;
             let zones = &zones.for_event(event);
             let replacement = replacement(edit, event, occurrence)?;
             let Some(original_start) = occurrence else {
@@ -140,6 +135,16 @@ pub(crate) async fn update(
     };
     let content = convert(session, (&item.folder, Some(item)), edit, work).await?;
     Ok(NewContent::new(content, sends))
+}
+
+/// Refuses another UID, because the copies of the attendees and of other clients depend on it.
+fn check_uid(edit: &Edit<'_>, event: &Event<'_>) -> Result<()> {
+    let Some(new) = edit.value("UID").map(|uid| unwrap_uid(uid.text().trim())) else {
+        return Ok(());
+    };
+    let is_same = new.is_empty() || new.eq_ignore_ascii_case(&unwrap_uid(&event.appointment().uid));
+    let text = "The UID of a calendar item cannot be changed.";
+    is_same.then_some(()).ok_or(Error::of("ErrorInvalidPropertySet", text))
 }
 
 /// Returns the iCalendar object with which an edit replaces an event.
@@ -210,11 +215,15 @@ pub(crate) async fn with_unsent_mark(
         return Ok(update);
     }
     let text = update.text.clone();
-    let mark = move |_: &_, event: &Event<'_>| {
+    let mark = move |item: &ObjectItem, event: &Event<'_>| {
         if event.role() != Role::Organizer || event.is_unsent() {
             return Ok(text);
         }
+        let before = item.object.content.as_deref().unwrap_or_default();
+        let before = Calendar::parse(before).map_err(AppointmentError::from)?;
         let meeting = Calendar::parse(&text).map_err(AppointmentError::from)?;
+        let recorded = itip::withdrawn::record(&before, &meeting);
+        let meeting = Calendar::parse(&recorded).map_err(AppointmentError::from)?;
         Ok(itip::with_unsent_change(&meeting, true).into())
     };
     Ok(NewContent { text: super::read(session, old, mark).await?, ..update })
@@ -255,18 +264,22 @@ pub(super) fn apply_exception(
 
 /// Deletes an event or one occurrence.
 pub(crate) async fn delete(session: &Session, request: &Element, item: &ObjectItem) -> Result<()> {
-    remove(session, item, sends(request, "SendMeetingCancellations")).await
+    remove(session, item, &Sending::of(request, "SendMeetingCancellations")).await
 }
 
 /// Deletes an event or one occurrence. An attendee who does so sends no reply.
-pub(super) async fn remove(session: &Session, item: &ObjectItem, cancels: bool) -> Result<()> {
+pub(super) async fn remove(session: &Session, item: &ObjectItem, sending: &Sending) -> Result<()> {
+    let cancels = sending.sends();
     let (service, view) = (&session.service.calendar, &item.folder.view);
     let Some(original_start) = item.occurrence else {
         let notify = if cancels { NotifyScope::AttendeesOnly } else { NotifyScope::Nobody };
-        return Ok(service.remove_object(session.account(), view, &item.object, notify).await?);
+        let edit = |_| ready(Ok::<_, Error>(Update::Remove(notify)));
+        let removed = service.update(session.account(), view, item.object.clone(), edit).await?;
+        save_meeting_copies(session, removed.sent, sending.copy()).await;
+        return Ok(());
     };
     let merge = |current: ObjectItem| without_occurrence(session, current, original_start, cancels);
-    update_object(session, item, merge).await.map(drop)
+    update_meeting(session, item, sending, merge).await.map(drop)
 }
 
 async fn without_occurrence(

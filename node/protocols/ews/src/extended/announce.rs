@@ -8,7 +8,6 @@ use std::future::ready;
 use posthouse_calendar::NewContent;
 use posthouse_exchange::merge::with_change_mark;
 use posthouse_items::mail;
-use posthouse_store::{FlagChange, Flags};
 
 use crate::{
     error::Result,
@@ -17,18 +16,11 @@ use crate::{
     session::Session,
 };
 
-/// The keyword that a message has for a moment.
-const MARK: &str = "$PropertiesChanged";
-
 /// Returns the item with a new change key.
 pub(crate) async fn announce(session: &Session, item: Item) -> Result<Item> {
     match item {
         Item::Message(mut message) => {
-            let uids = [message.item.uid];
-            for change in [FlagChange::Add, FlagChange::Remove] {
-                let flags = Flags { system: 0, keywords: vec![MARK.to_owned()] };
-                mail::change_flags(session, &message.folder, &uids, change, flags).await?;
-            }
+            mail::announce_change(session, &message.folder, message.item.uid).await?;
             message.item = message.folder.item_by_id(session, message.id).await?;
             Ok(Item::Message(message))
         }

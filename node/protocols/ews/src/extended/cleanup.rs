@@ -8,14 +8,12 @@ use std::{
 
 use posthouse_directory::{AccountId, Directory, DocumentSpace};
 use posthouse_documents::{ConditionalWrite, MailboxDocuments};
+use posthouse_items::client_data::{ItemName, Key, Pool};
 use posthouse_jobs::{Job, NodeState, fail_run};
 use posthouse_store::{
     BodyHash, CallError, CallResult, DocumentKeys, FolderId, MailboxClient, MailboxId,
     ObjectSelector, Refusal, Stores,
 };
-
-use super::ItemName;
-use crate::client_data::{Key, Pool};
 
 const INTERVAL: Duration = Duration::from_secs(6 * 3600);
 

@@ -2,7 +2,7 @@
 
 use posthouse_exchange::mapi::{ItemClass, ItemField, PropertyType};
 
-use super::{Source, ValuePath, kept, uri::key_of};
+use super::{Source, ValuePath, kept, uri::key_of, verbatim};
 use crate::{
     edit::{Edit, FieldChange},
     error::Result,
@@ -64,6 +64,7 @@ impl Implied {
             value: value.as_ref(),
             appends: false,
         }));
+        verbatim::changes(class, &edit)?;
         kept::validate(class, &edit).map(|()| edit)
     }
 }

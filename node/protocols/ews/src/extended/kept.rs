@@ -32,16 +32,27 @@ enum Rule {
     Only(&'static str),
     /// The model has the value only while the reminder is set.
     WithoutReminder,
+    /// The value extends that of the model, as `IPM.Note.Order` does.
+    Subclass,
 }
 
 const PERSONAL: (ItemField, Rule) = (ItemField::Sensitivity, Rule::Only("1"));
+const SUBCLASS: (ItemField, Rule) = (ItemField::MessageClass, Rule::Subclass);
 
 fn rules(class: ItemClass) -> &'static [(ItemField, Rule)] {
     use ItemField::*;
     use Rule::{Replaces, Unmapped, WithoutReminder};
     match class {
         ItemClass::Message => &[
+            SUBCLASS,
             (Importance, Replaces),
+            (IsReadReceiptRequested, Replaces),
+            (IsDeliveryReceiptRequested, Replaces),
+            (MessageId, Replaces),
+            (InReplyTo, Replaces),
+            (References, Replaces),
+            (ConversationTopic, Replaces),
+            (ConversationIndex, Replaces),
             (IsReminderSet, Unmapped),
             (ReminderMinutes, Unmapped),
             (ReminderTime, Unmapped),
@@ -51,6 +62,7 @@ fn rules(class: ItemClass) -> &'static [(ItemField, Rule)] {
             (FlagCompleteDate, Unmapped),
         ],
         ItemClass::Appointment => &[
+            SUBCLASS,
             (ReminderMinutes, WithoutReminder),
             (IsOnlineMeeting, Unmapped),
             (ConferenceType, Unmapped),
@@ -59,6 +71,7 @@ fn rules(class: ItemClass) -> &'static [(ItemField, Rule)] {
             (ReminderSignalTime, Replaces),
         ],
         ItemClass::Task => &[
+            SUBCLASS,
             PERSONAL,
             (ReminderTime, WithoutReminder),
             (ReminderSignalTime, Replaces),
@@ -70,9 +83,16 @@ fn rules(class: ItemClass) -> &'static [(ItemField, Rule)] {
             (Mileage, Unmapped),
             (BillingInformation, Unmapped),
         ],
-        ItemClass::Contact => &[(Importance, Unmapped), (Companies, Unmapped), (Mileage, Unmapped)],
-        ItemClass::DistributionList => &[(Importance, Unmapped)],
-        ItemClass::Note => &[PERSONAL, (Importance, Unmapped)],
+        ItemClass::Contact => &[
+            SUBCLASS,
+            (IsReminderSet, Unmapped),
+            (ReminderTime, Unmapped),
+            (Importance, Unmapped),
+            (Companies, Unmapped),
+            (Mileage, Unmapped),
+        ],
+        ItemClass::DistributionList => &[SUBCLASS, (Importance, Unmapped)],
+        ItemClass::Note => &[SUBCLASS, PERSONAL, (Importance, Unmapped)],
     }
 }
 
@@ -132,6 +152,7 @@ impl Kept {
             Rule::Unmapped | Rule::Replaces => true,
             Rule::Only(value) => values == [value],
             Rule::WithoutReminder => IS_REMINDER_SET.read(model) == ["false"],
+            Rule::Subclass => values.concat().starts_with(&(self.path.read(model).concat() + ".")),
         };
         is_lost && Source::of_field(self.field).to_property(self.path.read(model)) != values
     }

@@ -1,7 +1,7 @@
 //! Translates between the `PermissionSet` of a folder and its shares.
 //!
-//! A permission becomes the strongest share that grants no more than it does. The user `Default`
-//! stands for the owner's domain.
+//! A permission that no share equals is refused, unless it takes access away. It then becomes the
+//! strongest share that grants no more than it does. The user `Default` stands for the owner's domain.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -26,6 +26,14 @@ const WRITE_ONLY: Error =
 pub(crate) const AUTHOR: Error = Error::of(
     INVALID,
     "A user can be allowed to change all items or none. Choose Editor or Reviewer.",
+);
+const PUBLISHER: Error = Error::of(
+    INVALID,
+    "Only an owner can create subfolders or change permissions. Choose Editor or Owner.",
+);
+const LIMITED_DETAILS: Error = Error::of(
+    INVALID,
+    "A user can see the subjects of events only with all details. Choose Reviewer or free/busy time.",
 );
 const ANONYMOUS: Error = Error::of(INVALID, "Anonymous users cannot be given access.");
 const DUPLICATE: Error = Error::of("ErrorDuplicateUserIdsSpecified", "A user is listed twice.");
@@ -154,13 +162,28 @@ fn permission(user: Xml, access: Option<ShareAccess>, is_calendar: bool) -> Xml 
     ])
 }
 
-/// Returns whether an entry lets its user create items, but not change those of others.
-fn is_author(entry: &Element, access: ShareAccess) -> bool {
-    let is_named = entry.children().any(|child| {
-        child.local_name().ends_with("PermissionLevel") && child.text().trim().ends_with("Author")
-    });
-    let may_create = entry.text_of("CanCreateItems").as_deref().and_then(parse_bool) == Some(true);
-    access == Read && (is_named || may_create)
+/// Returns the error for an entry that grants more than `access`, which is the share closest to it.
+fn excess(entry: &Element, access: ShareAccess) -> Option<Error> {
+    let level = entry.children().find(|child| child.local_name().ends_with("PermissionLevel"));
+    let level = level.map(|level| level.text().trim().to_owned()).unwrap_or_default();
+    let text = |name| entry.text_of(name).unwrap_or_default();
+    let has = |name| parse_bool(&text(name)) == Some(true);
+    let changes_items = level.ends_with("Author")
+        || has("CanCreateItems")
+        || ["EditItems", "DeleteItems"]
+            .map(text)
+            .iter()
+            .any(|one| matches!(&**one, "Owned" | "All"));
+    let manages =
+        level.starts_with("Publishing") || has("CanCreateSubFolders") || has("IsFolderOwner");
+    let sees_subjects =
+        [level.clone(), text("ReadItems")].iter().any(|one| one.contains("Subject"));
+    match access {
+        Busy if sees_subjects => Some(LIMITED_DETAILS),
+        Busy | Read if changes_items => Some(AUTHOR),
+        Busy | Read | Write if manages => Some(PUBLISHER),
+        _ => None,
+    }
 }
 
 fn requested_access(entry: &Element) -> Result<Option<ShareAccess>> {
@@ -227,8 +250,8 @@ pub(super) fn parse(
         };
         // A change that takes access away is never refused.
         let current = existing.get(&grantee).or(default.get(&grantee));
-        if is_author(entry, access) && current <= Some(&Read) {
-            return Err(AUTHOR);
+        if let Some(error) = excess(entry, access).filter(|_| current <= Some(&access)) {
+            return Err(error);
         }
         // The owner always has all rights.
         if grantee != owner && requested.insert(grantee, access).is_some() {

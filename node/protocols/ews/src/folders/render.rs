@@ -44,7 +44,7 @@ pub(super) fn written(folder: &Folder) -> Vec<Xml> {
 }
 
 /// Returns the element of a folder before [`fields::arrange`]. The shape selects only the
-/// permissions and the extended properties.
+/// permissions, the subclass and the extended properties.
 pub(crate) async fn describe(session: &Session, node: &Node, shape: &Shape) -> Result<Xml> {
     let (folder, class) = (&node.folder, class_of(&node.folder));
     let (total, unread) = match folder {
@@ -60,13 +60,18 @@ pub(crate) async fn describe(session: &Session, node: &Node, shape: &Shape) -> R
     // Requests can name `archive`, but the schema does not have it.
     let distinguished = node.distinguished.filter(|name| *name != "archive");
     let has_unread_count = !matches!(class, Class::Calendar | Class::Contacts);
-    let wants_permissions = extended::with_sources(shape).wants("PermissionSet");
+    let sources = extended::with_sources(shape);
+    let wants_permissions = sources.wants("PermissionSet");
+    let subclass = match sources.wants("FolderClass") {
+        true => extended::folder_subclass(session, folder).await?,
+        false => None,
+    };
     let (name, folder_class) = names_of(class);
     let folder_class = Placeholder::of(node.key()).map_or(folder_class, |one| one.folder_class);
     let element = t(name)
         .with(folder.id("FolderId"))
         .with_all(parent)
-        .with(t("FolderClass").text(folder_class))
+        .with(t("FolderClass").text(subclass.as_deref().unwrap_or(folder_class)))
         .with(t("DisplayName").text(&node.name))
         .with(t("TotalCount").text(total))
         .with(t("ChildFolderCount").text(node.children.len()))

@@ -24,6 +24,7 @@ use crate::{
 
 const STORED: &[&str] = &["DisplayName", "FolderClass", "PermissionSet"];
 const NOT_STORED: &[&str] = &["PolicyTag", "ArchiveTag"];
+const MAX_CLASS_BYTES: usize = 255;
 const INVALID_NAME: Error = Error::of(
     "ErrorFolderSave",
     "A folder name must have 1 to 256 characters, and no slash if it is for mail.",
@@ -100,6 +101,7 @@ fn requested_use(element: &str, folder_class: &str) -> Result<FolderUse> {
             || folder_class.is_empty() && element == name
     };
     let found = [FolderUse::None, Calendar, Contacts, Tasks, Notes].into_iter().find(is_match);
+    let found = found.filter(|_| folder_class.len() <= MAX_CLASS_BYTES);
     found.filter(|_| element != "SearchFolder").ok_or(UNSUPPORTED_CLASS)
 }
 
@@ -153,7 +155,8 @@ async fn update(session: &Session, change: &Element) -> Result<Vec<Xml>> {
     {
         return Err(Error::of("ErrorInvalidPropertySet", "The class of a folder cannot change."));
     }
-    if !edit.extended.is_empty() && permissions::access(old) < ShareAccess::Write {
+    let is_stored_apart = !edit.extended.is_empty() || edit.field("FolderClass").is_some();
+    if is_stored_apart && permissions::access(old) < ShareAccess::Write {
         return Err(Error::DENIED);
     }
     let shares = requested_shares(session, old, &edit)?;

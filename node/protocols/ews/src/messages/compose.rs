@@ -26,7 +26,7 @@ pub(super) const RETURN_RECEIPT_TO: &str = "Return-Receipt-To";
 /// The properties that say what a message is, and that only a draft can change.
 const ESSENTIAL: &str = "MimeContent Subject Body NewBodyContent Attachments From ToRecipients \
     CcRecipients BccRecipients ReplyTo";
-/// The other header properties. Clients also write them to received messages, which ignore them.
+/// The other header properties. Clients also write them to received messages, whose header stays.
 const OPTIONAL: &str = "Importance Sensitivity InternetMessageId InReplyTo References \
     IsReadReceiptRequested IsDeliveryReceiptRequested ConversationIndex ConversationTopic";
 /// PidTagDeferredDeliveryTime and PidTagDeferredSendTime, which have no field.

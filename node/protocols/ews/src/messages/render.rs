@@ -10,7 +10,7 @@ use posthouse_items::{
 use posthouse_mime::{BodyPart, may_have_calendar};
 use posthouse_store::FolderUse;
 
-use super::{Source, mailbox, mime_content};
+use super::{Source, mailbox, mime_content, post};
 use crate::{
     calendar,
     error::Result,
@@ -29,6 +29,7 @@ const WITHOUT_CONTENT: &[&str] = &[
     "EffectiveRights",
     "DateTimeReceived",
     "DateTimeCreated",
+    "PostedTime",
     "LastModifiedTime",
     "Size",
     "Categories",
@@ -49,6 +50,12 @@ const SUBSTITUTE: &[u8] = b"Subject: Damaged message\r\n\r\n\
 /// Returns the item's element with at least the properties of the shape, in any order. The caller adds
 /// `ItemId`, `ParentFolderId`, `EffectiveRights` and the extended properties.
 pub(crate) async fn render(session: &Session, message: &MessageItem, shape: &Shape) -> Result<Xml> {
+    let element = render_message(session, message, shape).await?;
+    let is_post = element.name == "Message" && post::is_post(&message.item.flags);
+    Ok(if is_post { post::convert(element) } else { element })
+}
+
+async fn render_message(session: &Session, message: &MessageItem, shape: &Shape) -> Result<Xml> {
     // A first sync requests only ids and content.
     let is_bare = shape.wants_only(|name| matches!(name, "ItemId" | "MimeContent"));
     let element = match is_bare && shape.extended.is_empty() {

@@ -13,7 +13,7 @@ use posthouse_store::{BodyHash, FlagChange, Flags, Message, NewItem, UidSet};
 use self::{reply::Reply, state::StateEdit};
 use super::{
     compose::{ContentEdit, header_field},
-    draft,
+    draft, post,
 };
 use crate::{
     edit::Edit,
@@ -88,7 +88,11 @@ pub(crate) async fn create(
     }
     let message = if is_mime { message } else { draft::complete(session, message).await? };
     let received = received(session, edit, (is_mime && !is_draft).then_some(&message)).await?;
-    let saved = save(session, folder, message, state.initial_flags(is_draft), received).await?;
+    let mut flags = state.initial_flags(is_draft);
+    if is_post {
+        post::mark(&mut flags);
+    }
+    let saved = save(session, folder, message, flags, received).await?;
     if let Some(saved) = saved.as_ref().filter(|_| nested.is_some()) {
         extended::store(session, None, Subject::Item(saved), edit).await?;
     }

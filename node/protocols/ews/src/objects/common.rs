@@ -2,6 +2,7 @@
 
 use posthouse_exchange::{
     appointment::Sensitivity,
+    formatted_notes,
     message::{BodyFormat, html_to_text},
     note::{NoteBody, is_rendering_of, text_to_html},
 };
@@ -135,6 +136,20 @@ pub(super) fn parse_mime_content(edit: &Edit<'_>) -> Result<Option<Vec<u8>>> {
     edit.value("MimeContent").map(Element::base64_value).transpose()
 }
 
+/// The notes of a contact or a task.
+pub(super) struct Notes {
+    pub(super) text: String,
+    html: Option<String>,
+}
+
+/// Adds the formatting of new notes to an object that has their text.
+pub(super) fn with_formatting(content: Vec<u8>, notes: Option<Notes>) -> Vec<u8> {
+    match notes {
+        Some(Notes { text, html }) => formatted_notes::write(content, &text, html.as_deref()),
+        None => content,
+    }
+}
+
 /// The body that a client has sent.
 pub(super) struct BodyChange {
     content: String,
@@ -149,16 +164,23 @@ impl BodyChange {
         Some(Self { content, is_html: format == Some("HTML"), appends: change.appends })
     }
 
-    /// Returns the new body of an item that has only plain text.
-    pub(super) fn into_text(self, stored: &str) -> String {
-        if self.is_html && !self.appends && is_rendering_of(&self.content, stored) {
-            return stored.to_owned();
+    /// Returns the new notes of the contact or task `content`, whose present ones are `stored`.
+    pub(super) fn into_notes(self, content: &[u8], stored: &str) -> Notes {
+        let stored_html = formatted_notes::read(content, stored);
+        if self.appends && !self.is_html && stored_html.is_none() {
+            return Notes { text: [stored, &self.content].concat(), html: None };
         }
-        let text = if self.is_html { html_to_text(&self.content) } else { self.content };
-        if self.appends { [stored, &text].concat() } else { text }
+        match self.into_formatted(&stored_html.unwrap_or_else(|| text_to_html(stored))) {
+            NoteBody::Text(text) => Notes { text, html: None },
+            NoteBody::Html(html) => {
+                let is_unchanged = is_rendering_of(&html, stored);
+                let text = if is_unchanged { stored.to_owned() } else { html_to_text(&html) };
+                Notes { text, html: Some(html) }
+            }
+        }
     }
 
-    /// Returns the new body of an item that has formatted text.
+    /// Returns the new body of a sticky note.
     pub(super) fn into_formatted(self, stored_html: &str) -> NoteBody {
         match (self.appends, self.is_html) {
             (false, false) => NoteBody::Text(self.content),

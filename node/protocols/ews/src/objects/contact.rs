@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use posthouse_exchange::{
     appointment::Sensitivity,
     contact::{AddressKind, AddressPart, AnnualDate, Contact, ContactPatch, Field, PhoneKind},
+    formatted_notes,
 };
 use posthouse_groupware::upgrade_vcard_21;
 
@@ -182,10 +183,11 @@ pub(super) fn render(
 ) -> Result<Vec<Xml>> {
     let contact = Contact::read(content)?;
     let photo = contact.picture.as_ref().filter(|_| !contact.is_group);
+    let html = formatted_notes::read(content, contact.get(Field::Notes));
     let common = Common {
         subject: contact.get(Field::FileAs),
         text: contact.get(Field::Notes),
-        html: None,
+        html: html.as_deref(),
         categories: &contact.categories,
         sensitivity: Sensitivity::Normal,
         has_attachments: photo.is_some(),
@@ -237,11 +239,10 @@ impl CardChange {
         let Self { mut patch, body, replacement } = self;
         let replacement = replacement.map(|card| upgrade_vcard_21(&card).unwrap_or(card));
         let content = replacement.as_deref().unwrap_or(content);
-        if let Some(body) = body {
-            let notes = body.into_text(Contact::read(content)?.get(Field::Notes));
-            patch.fields.insert(Field::Notes, notes);
-        }
-        Ok(patch.apply(content, now)?)
+        let Some(body) = body else { return Ok(patch.apply(content, now)?) };
+        let notes = body.into_notes(content, Contact::read(content)?.get(Field::Notes));
+        patch.fields.insert(Field::Notes, notes.text.clone());
+        Ok(common::with_formatting(patch.apply(content, now)?, Some(notes)))
     }
 }
 
@@ -306,8 +307,11 @@ fn entries<'a, T: Copy>(
     let has_key = |entry: &Element, key: &str| entry.attribute_named("Key") == Some(key);
     let is_empty =
         |entry: &Element| entry.text().trim().is_empty() && entry.children().count() == 0;
-    if sent().any(|entry| !is_empty(entry) && !keys.iter().any(|(key, _)| has_key(entry, key))) {
-        let text = format!("An entry of {} has a key that is not supported.", change.name);
+    let is_known = |entry: &Element| keys.iter().any(|(key, _)| has_key(entry, key));
+    if let Some(entry) = sent().find(|entry| !is_empty(entry) && !is_known(entry)) {
+        let key: String =
+            entry.attribute_named("Key").unwrap_or_default().chars().take(64).collect();
+        let text = format!("The key {key:?} of {} is not supported.", change.name);
         return Err(Error::new("ErrorInvalidPropertySet", text));
     }
     let named =

@@ -2,6 +2,7 @@
 
 use jiff::{Unit, civil::Date};
 use posthouse_exchange::{
+    formatted_notes,
     message::Importance,
     recurrence::{RecurrenceEnd, date_of, midnight},
     task::{Regeneration, Task, TaskPatch, TaskStatus, TaskTime},
@@ -53,10 +54,11 @@ pub(super) fn render(
     shape: &Shape,
 ) -> Result<Vec<Xml>> {
     let task = Task::read(content, &context.zones)?;
+    let html = formatted_notes::read(content, &task.notes);
     let common = Common {
         subject: &task.subject,
         text: &task.notes,
-        html: None,
+        html: html.as_deref(),
         categories: &task.categories,
         sensitivity: task.sensitivity,
         has_attachments: false,
@@ -199,7 +201,8 @@ impl TaskChange {
         let empty = || TaskPatch::default().create(&target.new_uid, zones, *now);
         let content = self.replacement.or(target.content).map_or_else(empty, Ok)?;
         let old = Task::read(&content, zones)?;
-        patch.notes = self.body.map(|body| body.into_text(&old.notes));
+        let notes = self.body.map(|body| body.into_notes(&content, &old.notes));
+        patch.notes = notes.as_ref().map(|notes| notes.text.clone());
         let date = patch.due.unwrap_or(old.due).or(patch.start.unwrap_or(old.start));
         if let (None, Some(first)) = (date, self.first) {
             patch.start = Some(Some(task_time(context, first)));
@@ -214,7 +217,7 @@ impl TaskChange {
         if self.needs_reminder && patch.reminder.unwrap_or(old.reminder).is_none() {
             patch.reminder = Some(Some(date.ok_or(NO_REMINDER_TIME)?.utc));
         }
-        let content = patch.apply(&content, zones, *now)?;
+        let content = common::with_formatting(patch.apply(&content, zones, *now)?, notes);
         // EWS clients leave it to the server to move a recurring task to its next occurrence.
         let new = Task::read(&content, zones)?;
         let is_completed_now = new.is_complete && !old.is_complete;

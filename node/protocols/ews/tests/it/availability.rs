@@ -271,6 +271,9 @@ async fn settings_are_stored_in_the_shared_reply() {
     assert!(
         reply.enabled && reply.colleagues_only && reply.html.is_none() && reply.from.is_empty()
     );
+    let external = "<html><body>We are <i>closed</i></body></html>";
+    set(settings("Enabled", "All", html, external)).await;
+    assert_eq!(get_settings(&server.anna).await.texts("Message"), [html, external]);
     let large = format!("<p>Away</p>{}", "<i></i>".repeat(5000));
     let reply = set(settings("Enabled", "All", &large, &large)).await;
     assert_eq!((&*reply.text, &*reply.outside, reply.html), ("Away", "", None));

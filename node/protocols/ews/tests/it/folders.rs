@@ -378,6 +378,7 @@ async fn permissions_become_shares_that_grant_no_more() {
         ("Owner", Own, "Owner"),
         ("PublishingEditor", Write, "Editor"),
         ("Author", Read, "Reviewer"),
+        ("Owner", Own, "Owner"),
         (&with_delete, Write, "Editor"),
         (without_delete, Read, "Reviewer"),
         ("FreeBusyTimeAndSubjectAndLocation", Busy, "FreeBusyTimeOnly"),
@@ -392,6 +393,12 @@ async fn permissions_become_shares_that_grant_no_more() {
         (set(calendar, &[(ben, "Contributor")]), "ErrorInvalidPermissionSettings"),
         (set(calendar, &[(ben, "Author")]), "ErrorInvalidPermissionSettings"),
         (set(calendar, &[(ben, without_delete)]), "ErrorInvalidPermissionSettings"),
+        (set(calendar, &[(ben, &with_delete)]), "ErrorInvalidPermissionSettings"),
+        (set(calendar, &[(ben, "PublishingEditor")]), "ErrorInvalidPermissionSettings"),
+        (
+            set(calendar, &[(ben, "FreeBusyTimeAndSubjectAndLocation")]),
+            "ErrorInvalidPermissionSettings",
+        ),
         (set(calendar, &[("Anonymous", "Reviewer")]), "ErrorInvalidPermissionSettings"),
         (set(top, &[(ben, "Reviewer")]), "ErrorInvalidPermissionSettings"),
         (set(calendar, &[("nobody@example.test", "Reviewer")]), "ErrorInvalidUserInfo"),
@@ -556,5 +563,19 @@ async fn view_private_items_reveals_mail_and_events_and_restarts_the_sync() {
         }
         let code = if is_permitted { "ErrorInvalidSyncStateData" } else { "NoError" };
         assert_eq!(server.ben.call(&resume).await.codes(), [code]);
+    }
+}
+
+#[tokio::test]
+async fn subclass_of_a_folder_is_read_back() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    for base in ["IPF.Note", "IPF.Appointment", "IPF.Contact", "IPF.Task", "IPF.StickyNote"] {
+        let class = format!("<t:FolderClass>{base}.Own</t:FolderClass>");
+        let created = anna.ok(&create(&named("msgfolderroot"), "Folder", base, &class)).await;
+        let id = created.id("FolderId");
+        anna.ok(&update(&id, "DisplayName", &format!("Renamed {base}"))).await;
+        assert_eq!(anna.ok(&get(&id)).await.get("FolderClass"), format!("{base}.Own"));
+        anna.ok(&update(&id, "FolderClass", base)).await;
+        assert_eq!(anna.ok(&get(&id)).await.get("FolderClass"), base);
     }
 }

@@ -8,7 +8,7 @@ use posthouse_filter::rules::{
 };
 use posthouse_net::xml::Element;
 
-use crate::support::{Descendants, TestServer, TestUser};
+use crate::support::{Descendants, TestServer, TestUser, envelope, parse_response};
 
 const GET: &str = "<GetInboxRules/>";
 const READ: &str = "<t:Actions><t:MarkAsRead>true</t:MarkAsRead></t:Actions>";
@@ -247,4 +247,24 @@ async fn handwritten_and_inactive_scripts_keep_their_effect() {
     store(ben, WEB_UI_SCRIPT, script, false).await;
     ben.ok(&create).await;
     assert_eq!(ben.ok(GET).await.texts("IsEnabled"), ["false", "true"]);
+}
+
+#[tokio::test]
+async fn elements_that_the_managed_api_finds_by_name_have_no_prefix() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let action = "<t:Actions><t:MoveToFolder><t:DistinguishedFolderId Id='drafts'/>\
+                  </t:MoveToFolder></t:Actions>";
+    anna.ok(&update(&put("", "File", 1, action))).await;
+    for (request, name, namespace) in [
+        (GET, "InboxRules", "/messages"),
+        (GET, "MoveToFolder", "/types"),
+        (GET, "FolderId", "/types"),
+        ("<GetPasswordExpirationDate/>", "PasswordExpirationDate", "/messages"),
+        ("<GetAppMarketplaceUrl/>", "AppMarketplaceUrl", "/messages"),
+    ] {
+        let response = anna.send("POST", "/EWS/Exchange.asmx", envelope("", request)).await;
+        let bytes = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap();
+        assert!(String::from_utf8_lossy(&bytes).contains(&format!("<{name}")), "{name}");
+        assert!(parse_response(&bytes).find(name).name.parts().0.ends_with(namespace), "{name}");
+    }
 }

@@ -321,3 +321,60 @@ async fn item_is_found_by_its_stored_file_name_and_by_that_of_its_id() {
         }
     }
 }
+
+#[tokio::test]
+async fn header_fields_of_a_received_message_are_read_back_and_leave_it_unchanged() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let text = "Subject: a\r\nMessage-ID: <1@x>\r\nDisposition-Notification-To: b@x\r\n\r\n";
+    let id = anna.message_id("INBOX", anna.append("INBOX", text).await).await;
+    let mime = "<t:FieldURI FieldURI='item:MimeContent'/>";
+    let before = anna.get_item(&id, mime).await.get("MimeContent");
+    for (name, value) in [
+        ("IsReadReceiptRequested", "false"),
+        ("IsDeliveryReceiptRequested", "true"),
+        ("InternetMessageId", "&lt;2@x>"),
+        ("InReplyTo", "&lt;3@x>"),
+        ("References", "&lt;4@x>"),
+        ("ConversationTopic", "Other"),
+        ("ConversationIndex", "AQID"),
+    ] {
+        anna.ok(&update(&id, &set_field(name, value))).await;
+        let item = anna.get_item(&id, mime).await;
+        assert_eq!(item.get(name), value.replace("&lt;", "<"));
+        assert_eq!(item.get("MimeContent"), before);
+    }
+}
+
+#[tokio::test]
+async fn subclass_of_an_item_is_read_back() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    for item in [EVENT, TASK, CONTACT, DRAFT, NOTE] {
+        let id = create(anna, item).await;
+        let base = anna.get_item(&id, "").await.get("ItemClass");
+        for class in [format!("{base}.Order"), base] {
+            anna.ok(&update(&id, &set_field("ItemClass", &class))).await;
+            assert_eq!(anna.get_item(&id, "").await.get("ItemClass"), class);
+            assert_eq!(values(anna, &id, &["0x001A String"]).await, [class]);
+        }
+    }
+}
+
+#[tokio::test]
+async fn fields_without_a_place_in_the_item_are_read_back() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    for (item, name, value, invalid) in [
+        (TASK, "Culture", "de-CH", "de CH"),
+        (DRAFT, "IsResponseRequested", "true", "maybe"),
+        (EVENT, "When", "After lunch", &"a".repeat(256)),
+        (CONTACT, "FileAsMapping", "LastCommaFirst", "Last"),
+        (CONTACT, "PostalAddressIndex", "Home", "Work"),
+        (CONTACT, "ReminderIsSet", "true", "maybe"),
+        (CONTACT, "ReminderDueBy", TIME, "soon"),
+    ] {
+        let id = create(anna, item).await;
+        anna.ok(&update(&id, &set_field(name, value))).await;
+        let refused = anna.call(&update(&id, &set_field(name, invalid))).await;
+        assert_eq!(refused.codes(), ["ErrorInvalidRequest"], "{name}");
+        assert_eq!(anna.get_item(&id, "").await.get(name), value);
+    }
+}

@@ -235,3 +235,26 @@ async fn what_cannot_be_stored_is_refused() {
         ""
     );
 }
+
+#[tokio::test]
+async fn formatted_notes_are_kept_until_their_text_changes() {
+    let server = TestServer::new().await;
+    for (user, element, class) in [
+        (&server.anna, "Contact", Class::Contacts),
+        (&server.anna, "Task", Class::Tasks),
+        (&server.ben, "DistributionList", Class::Contacts),
+    ] {
+        let body = |kind, text| format!("<t:Body BodyType='{kind}'>{text}</t:Body>");
+        let bold = body("HTML", "&lt;b>Call; now&lt;/b>");
+        let id = create(user, &format!("<t:{element}>{bold}</t:{element}>")).await;
+        for (verb, new, expected) in [
+            ("Set", body("Text", "Call; now"), "<b>Call; now</b>"),
+            ("AppendTo", body("Text", "!"), "<b>Call; now</b>!"),
+            ("Set", body("Text", "Later"), "Later"),
+        ] {
+            user.ok(&update(&id, &change(verb, "Body", &new))).await;
+            assert_eq!(user.get_item(&id, "").await.get("Body"), expected, "{element}");
+        }
+        assert!(!user.objects(class).await.concat().contains("Call"), "{element}");
+    }
+}

@@ -56,6 +56,9 @@ async fn element_appears_from_the_version_that_added_it() {
     let cancellation = all(meeting_message(anna, "CANCEL").await);
     anna.put_object(Class::Calendar, "1.ics", &calendar("")).await;
     let event = all(anna.object_id(Class::Calendar, "1.ics").await);
+    let weekly = calendar("").replace("UID:1", "UID:2\r\nRRULE:FREQ=WEEKLY");
+    anna.put_object(Class::Calendar, "2.ics", &weekly).await;
+    let series = all(anna.object_id(Class::Calendar, "2.ics").await);
     let folder = "<GetFolder><FolderShape><t:BaseShape>Default</t:BaseShape></FolderShape>\
         <FolderIds><t:DistinguishedFolderId Id='inbox'/></FolderIds></GetFolder>";
     let person = "<ResolveNames ReturnFullContactData='true'>\
@@ -64,6 +67,7 @@ async fn element_appears_from_the_version_that_added_it() {
         (folder, "Folder", "UnreadCount", "2007_SP1"),
         (folder, "EffectiveRights", "ViewPrivateItems", "2010_SP1"),
         (folder, "Folder", "DistinguishedFolderId", "2013"),
+        (&series, "WeeklyRecurrence", "FirstDayOfWeek", "2010_SP1"),
         (&message, "Message", "Size", "2007_SP1"),
         (&message, "Message", "ConversationId", "2010"),
         (&message, "Message", "IsAssociated", "2010"),

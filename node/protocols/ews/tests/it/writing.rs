@@ -153,10 +153,14 @@ async fn uploaded_message_keeps_its_bytes_state_and_time() {
 }
 
 #[tokio::test]
-async fn post_is_stored_as_a_message_that_is_not_a_draft() {
+async fn post_is_stored_as_a_message_and_read_as_a_post() {
     let server = TestServer::new().await;
     let request = create(SAVE, &folder("inbox"), "PostItem", "<t:Subject>Party</t:Subject>");
-    assert_eq!(server.anna.ok(&request).await.all("PostItem").len(), 1);
+    let created = server.anna.ok(&request).await;
+    let post = server.anna.get_item(&created.find("PostItem").id("ItemId"), "").await;
+    assert_eq!((post.name.parts().1, &*post.get("ItemClass")), ("PostItem", "IPM.Post"));
+    assert_eq!(post.get("PostedTime"), post.get("DateTimeCreated"));
+    assert_eq!(post.find("From").get("EmailAddress"), "anna@example.test");
     let (item, text) = stored(&server.anna, "INBOX").await.remove(0);
     assert_eq!(item.flags.system, Flags::SEEN);
     assert!(text.contains("Subject: Party") && text.contains("<anna@example.test>"), "{text}");
@@ -359,6 +363,8 @@ async fn attachments_are_added_to_drafts_and_removed() {
     let [(_, text)] = &stored(anna, "Drafts").await[..] else { panic!() };
     assert_eq!(attachment_names(text), ["b.txt", "plan.pdf", "a.txt", "c"]);
     let ids = response.all("AttachmentId");
+    let attached = format!("<t:ItemId Id='{}'/>", ids[2].attribute("Id").unwrap());
+    assert_eq!(anna.call(&request(attached)).await.codes(), ["ErrorInvalidOperation"; 3]);
     assert!(anna.message_id("Drafts", 1).await.contains(ids[0].attribute("RootItemId").unwrap()));
 
     let unwanted = ids[0].to_xml() + &ids[2].to_xml() + "<t:AttachmentId Id='AA=='/>";

@@ -7,6 +7,7 @@ use posthouse_store::{FolderUse, ObjectMetadata};
 use super::{Action, Outcome, WRONG_FOLDER};
 use crate::{
     calendar,
+    calendar::Sending,
     error::{Error, Result},
     items::{create_object, is_event},
     lookup::{Folder, Item, ObjectItem},
@@ -96,7 +97,7 @@ async fn copy_to(session: &Session, item: &ObjectItem, to: &ObjectFolder) -> Res
     }
     let (view, object) = (view.clone(), item.object.clone());
     let copy = move || Ok(objects::with_new_uid(&view.visible_content(&object)));
-    create_object(session, to, blocking(session, copy).await?, false).await
+    create_object(session, to, blocking(session, copy).await?, &Sending::Nothing).await
 }
 
 fn has(item: &ObjectItem, flag: u32) -> bool {

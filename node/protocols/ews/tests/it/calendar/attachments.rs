@@ -160,3 +160,34 @@ async fn accepting_an_invitation_copies_its_files() {
     assert_eq!(names(anna, &id).await, "a.txt");
     assert_contains(&stored(anna).await, &[":YWdlbmRh"]);
 }
+
+#[tokio::test]
+async fn inline_image_keeps_its_id_for_the_organizer_and_the_attendee() {
+    let server = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &server;
+    let body = "<t:Body BodyType='HTML'>Hi &lt;img src='cid:Logo@1'></t:Body>";
+    let invited = meetings::attendees("RequiredAttendees", "rita");
+    let item = anna.ok(&create("", &format!("{body}{HOUR}{invited}"))).await;
+    let inline = "<t:ContentId>Logo@1</t:ContentId><t:IsInline>true</t:IsInline><t:Content>";
+    let added =
+        anna.ok(&attach(&item, &file("l.png", "logo").replace("<t:Content>", inline))).await;
+    let id = format!("<t:ItemId Id='{}'/>", item.find("ItemId").attribute("Id").unwrap());
+    anna.ok(&update(meetings::ALL, &id, &[])).await;
+
+    let own = server.spool().await.remove(0).1;
+    let foreign = format!(
+        "Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\nContent-Type: text/calendar\r\n\r\n{}\
+         --b\r\nContent-ID: <logo@1>\r\nContent-Type: image/png\r\n\r\nlogo\r\n--b--\r\n",
+        object(&format!("{SERIES}X-ALT-DESC:<img src=\"cid:Logo@1\">\nATTACH:CID:logo@1\n"))
+    );
+    let mut read =
+        vec![anna.get_item(&id, "").await, anna.ok(&request("GetAttachment", &added)).await];
+    for (name, mail) in [("own.ics", own), ("foreign.ics", foreign)] {
+        let received = calendar_with_files(mail.as_bytes()).unwrap();
+        ben.put_object(Class::Calendar, name, &received.replace("METHOD:REQUEST\r\n", "")).await;
+        read.push(ben.get_item(&ben.object_id(Class::Calendar, name).await, "").await);
+    }
+    for item in read {
+        assert_fields(&item, &[("ContentId", "Logo@1"), ("IsInline", "true")]);
+    }
+}

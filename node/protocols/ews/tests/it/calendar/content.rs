@@ -129,3 +129,103 @@ async fn mime_content_replaces_an_event_but_no_occurrence() {
     anna.ok(&update("", &id, &[&content])).await;
     assert_eq!(stored(anna).await, new);
 }
+
+#[tokio::test]
+async fn uid_can_be_repeated_but_not_changed() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let id = put(anna, SERIES).await;
+    for (uid, code) in [("e2", "ErrorInvalidPropertySet"), ("e1", "NoError")] {
+        let changes = [&format!("<t:UID>{uid}</t:UID>"), "<t:Location>Hall</t:Location>"];
+        assert_eq!(anna.call(&update("", &id, &changes)).await.codes(), [code]);
+        assert_eq!(stored(anna).await.contains("Hall"), code == "NoError");
+    }
+}
+
+#[tokio::test]
+async fn attendee_who_is_removed_first_gets_the_cancellation_with_the_next_messages() {
+    let (rita, otto) =
+        (attendees("RequiredAttendees", "rita"), attendees("OptionalAttendees", "otto"));
+    let removed = ["OptionalAttendees"];
+    for (saved, is_deleted, expected) in [
+        (&[&removed[..]][..], false, "REQUEST rita, CANCEL otto"),
+        (&[&removed, &["<t:Subject>New</t:Subject>"]], true, "CANCEL rita, CANCEL otto"),
+        (&[&removed, &[&otto]], false, "REQUEST otto rita"),
+        (&[&["OptionalAttendees", "RequiredAttendees"]], false, "CANCEL otto rita"),
+    ] {
+        let server = TestServer::new().await;
+        let anna = &server.anna;
+        let id = anna.ok(&create(INVITE, &format!("{HOUR}{rita}{otto}"))).await.id("ItemId");
+        for changes in saved {
+            anna.ok(&update("", &id, changes)).await;
+        }
+        assert_eq!(sent(&server).await.len(), 1);
+        if is_deleted {
+            let delete =
+                "DeleteItem DeleteType='HardDelete' SendMeetingCancellations='SendOnlyToAll'";
+            anna.ok(&format!("<{delete}><ItemIds>{id}</ItemIds></DeleteItem>")).await;
+        } else {
+            anna.ok(&update(ALL, &id, &[])).await;
+            anna.ok(&update(ALL, &id, &[])).await;
+        }
+        let summary = |itip: &String| {
+            let method = if itip.contains("METHOD:CANCEL") { "CANCEL" } else { "REQUEST" };
+            let to = itip.split_once(':').unwrap().0;
+            to.replace("To", method).replace("@example.org", "")
+        };
+        let summaries: Vec<_> = sent(&server).await[1..].iter().map(summary).collect();
+        assert_eq!(summaries.join(", "), expected);
+        assert!(!stored(anna).await.contains("WITHDRAWN"));
+    }
+}
+
+#[tokio::test]
+async fn meeting_messages_have_a_copy_in_sent_items_on_request() {
+    for saves in [true, false] {
+        let server = TestServer::new().await;
+        let anna = &server.anna;
+        let (mode, disposition) = match saves {
+            true => ("SendToAllAndSaveCopy", "SendAndSaveCopy"),
+            false => ("SendOnlyToAll", "SendOnly"),
+        };
+        let fields = format!("{HOUR}{}{WEEKLY}", attendees("RequiredAttendees", "rita"));
+        let invite = create(&format!("SendMeetingInvitations='{mode}'"), &fields);
+        let created = anna.ok(&invite).await;
+        let id = format!("<t:ItemId Id='{}'/>", created.find("ItemId").attribute("Id").unwrap());
+        let attribute = format!("SendMeetingInvitationsOrCancellations='{mode}'");
+        let change = update(&attribute, &id, &["<t:Location>Hall</t:Location>"]);
+        let delete = format!(
+            "<DeleteItem DeleteType='HardDelete' SendMeetingCancellations='{mode}'><ItemIds>{}\
+             </ItemIds></DeleteItem>",
+            nth(&id, 2)
+        );
+        let people = "ORGANIZER:mailto:olga@example.org\nATTENDEE:mailto:anna@example.test\n";
+        let invitation = put(anna, &format!("{SERIES}{people}")).await;
+        let cancel = act(disposition, "CancelCalendarItem", &id, "");
+        let accept = act(disposition, "AcceptItem", &invitation, "");
+        for request in [&change, &change, &delete, &cancel, &accept] {
+            anna.ok(request).await;
+        }
+        let find = "<FindItem Traversal='Shallow'><ItemShape><t:BaseShape>AllProperties</t:BaseShape>\
+            </ItemShape><ParentFolderIds><t:DistinguishedFolderId Id='sentitems'/></ParentFolderIds>\
+            </FindItem>";
+        let found = anna.ok(find).await;
+        let mut copies = found.texts("ItemClass");
+        copies.sort();
+        let expected = ["Canceled", "Canceled", "Request", "Request", "Resp.Pos"];
+        let expected =
+            expected.iter().filter(|_| saves).map(|end| format!("IPM.Schedule.Meeting.{end}"));
+        assert_eq!(copies, expected.collect::<Vec<_>>());
+        assert!(found.texts("IsRead").iter().all(|one| one == "true"));
+        assert_eq!(sent(&server).await.len(), 5);
+    }
+}
+
+#[tokio::test]
+async fn all_day_item_returns_in_the_zone_of_the_header_that_created_it() {
+    let TestServer { anna, .. } = &TestServer::new().await;
+    let fields = "<t:Start>2097-02-10T05:00:00Z</t:Start><t:End>2097-02-11T05:00:00Z</t:End>\
+                  <t:IsAllDayEvent>true</t:IsAllDayEvent>";
+    let (_, created) = anna.post(in_zone("Eastern Standard Time", &create("", fields))).await;
+    let item = anna.get_item(&created.id("ItemId"), "").await;
+    assert_eq!(item.get("Start"), "2097-02-10T05:00:00Z");
+}
