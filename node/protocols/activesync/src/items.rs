@@ -6,6 +6,7 @@ pub(crate) mod mail;
 pub(crate) mod meeting_request;
 pub(crate) mod notes;
 pub(crate) mod recurrence;
+pub(crate) mod rtf;
 pub(crate) mod tasks;
 pub(crate) mod text_fields;
 
@@ -119,6 +120,8 @@ pub(crate) fn apply(
     context: &ObjectContext,
     edit: &ObjectEdit<'_>,
 ) -> Result<Vec<u8>> {
+    let data = edit.data.map(rtf::convert_bodies).transpose()?;
+    let edit = &ObjectEdit { data: data.as_deref(), ..*edit };
     match class {
         Class::Calendar => calendar::apply(context, edit),
         _ if edit.instance.is_some() => Err(Error::Malformed),
@@ -137,9 +140,8 @@ pub(crate) async fn render(
 ) -> Result<Vec<Element>> {
     match collection {
         Collection::Mail(folder) => {
-            let id = folder.uid(server_id)?;
-            let item = folder.item_by_id(session, id).await?;
-            mail::render(session, folder, id, &item, options).await
+            let message = mail::locate(session, folder, folder.uid(server_id)?).await?;
+            mail::render(session, &message.folder, message.id, &message.item, options).await
         }
         Collection::Objects(folder) => {
             let object = folder.object(session, folder.object_id(server_id)?).await?;

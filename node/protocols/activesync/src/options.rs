@@ -109,8 +109,18 @@ impl Options {
         self.bodies.iter().copied().find(|one| one.kind == kind)
     }
 
-    /// Returns the preference under which the notes of an event, a task or a contact are sent. They
-    /// are always plain text, but the size limit of another type applies.
+    /// Returns the `Body` for the notes of an event, a task or a contact. It is their formatted form if
+    /// the client accepts all of it, because truncated HTML could not be completed after an edit.
+    pub(crate) fn notes(&self, plain: &str, html: impl FnOnce() -> Option<String>) -> Element {
+        let preference = self.preference(BodyType::Html);
+        let formatted = preference.and_then(|preference| Some(preference.body(html()?.as_bytes())));
+        formatted
+            .filter(|body| body.flag_of(base::Truncated) == Some(false))
+            .unwrap_or_else(|| self.text_preference().body(plain.as_bytes()))
+    }
+
+    /// Returns the preference for notes in plain text. The size limit of another type applies if the
+    /// client has named only that.
     pub(crate) fn text_preference(&self) -> BodyPreference {
         let given = self.preference(BodyType::Text).or_else(|| self.bodies.first().copied());
         BodyPreference {

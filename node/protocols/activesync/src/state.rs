@@ -1,5 +1,5 @@
 //! The replicated state of a device's synchronisation. It is written only when it changes, and
-//! synchronising mail does not change it.
+//! synchronising mail changes it only for messages that have `\Deleted`.
 //!
 //! The documents are in the user's mailbox, under the user, the device, a name and a suffix. The name is
 //! the id of a collection, [`HIERARCHY`] or [`PING`].
@@ -7,6 +7,7 @@
 use base64::{Engine, engine::general_purpose::STANDARD_NO_PAD};
 use posthouse_directory::{Actor, Change, Document, DocumentSpace};
 use posthouse_documents::{DocumentSet, MailboxDocuments};
+use posthouse_items::mail_sync::hidden::HiddenMessages;
 use posthouse_store::DocumentKeys;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -32,6 +33,9 @@ pub struct CollectionState {
     pub(crate) own_items: Vec<u64>,
     /// The drafts that the device has last written, oldest first.
     pub(crate) drafts: Vec<DraftVersion>,
+    /// The messages that are withheld from the device because they have `\Deleted`.
+    #[serde(skip_serializing_if = "HiddenMessages::is_empty")]
+    pub(crate) hidden: HiddenMessages,
 }
 
 /// The id of a draft after a command. A device that has lost the response still uses its client id,

@@ -135,7 +135,9 @@ impl Model {
             }
             Action::Edit { id, at, field, value, .. } => self.edit(actor, id, at, field, value),
             Action::Answer { id, at, response } => self.answer(actor, id, at, response),
-            Action::Rsvp { id, at, response } => self.answer_invitation(actor, id, at, response),
+            Action::Rsvp { id, at, response } => {
+                self.answer_invitation(actor, protocol, id, at, response)
+            }
             Action::Cancel { id, at } => self.cancel(actor, protocol, id, at),
             Action::Subscribe { to } => {
                 applies(actor.is_person() && self.members.insert((to, actor)))

@@ -2,20 +2,16 @@
 //! conversations.
 
 mod fetch;
+mod move_conversation;
 mod multipart;
 
-use posthouse_items::{
-    folders,
-    mail::{self, conversation},
-};
-use posthouse_store::FolderUse;
+use posthouse_items::folders;
 
 use self::multipart::Parts;
 use super::Reply;
 use crate::{
     collection::{Collection, MailFolder},
     error::{Error, Result, status::SUCCESS},
-    items::mail::parse_conversation_id,
     session::Session,
     wbxml::{
         Element,
@@ -58,7 +54,7 @@ pub(crate) async fn handle(session: &Session, request: &Element) -> Result<Reply
                 (result.map(|()| Vec::new()), Vec::from_iter(echo(air_sync::CollectionId)))
             }
             tags::Move => {
-                let result = move_conversation(session, operation).await;
+                let result = move_conversation::execute(session, operation).await;
                 (result.map(|()| Vec::new()), Vec::from_iter(echo(tags::ConversationId)))
             }
             _ => return Err(Error::Status(PROTOCOL_ERROR)),
@@ -106,24 +102,4 @@ async fn empty_folder(session: &Session, operation: &Element) -> Result<()> {
     let folder = mail_folder(session, operation.text_of(air_sync::CollectionId)).await?;
     let with_subfolders = operation.at(&[tags::Options, tags::DeleteSubFolders]).is_some();
     Ok(folders::empty_mail(session, &folder, with_subfolders, false).await?)
-}
-
-/// Moves the existing messages of a conversation within the target's mailbox. Sent messages and
-/// drafts stay where they are. Clients must always send `MoveAlways`, but no rule is created.
-async fn move_conversation(session: &Session, operation: &Element) -> Result<()> {
-    let id = parse_conversation_id(operation.child(tags::ConversationId).ok_or(Error::Malformed)?)?;
-    let target = mail_folder(session, operation.text_of(tags::DstFldId)).await?;
-    target.check_writable()?;
-    let mut exists = !conversation::find(session, &target, id).await?.is_empty();
-    for folder in session.mail_folders(&target.view).await? {
-        let stays = matches!(folder.folder.purpose, FolderUse::Sent | FolderUse::Drafts);
-        if stays || folder.folder.id == target.folder.id || folder.check_writable().is_err() {
-            continue;
-        }
-        let items = conversation::find(session, &folder, id).await?;
-        let uids: Vec<_> = items.iter().map(|item| item.uid).collect();
-        exists |= !uids.is_empty();
-        mail::move_to(session, &folder, &uids, &target).await?;
-    }
-    if exists { Ok(()) } else { Err(Error::NoSuchItem) }
 }

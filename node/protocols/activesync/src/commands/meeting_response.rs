@@ -3,19 +3,20 @@
 //!
 //! A client before 16.1 sends the reply itself. With 16.1 the server sends it, but only if the
 //! request has `SendResponse`. An earlier client can reply only in its user's name, so the server
-//! sends the reply for a delegate.
+//! sends the reply for a delegate. An invitation that has been answered as a whole leaves the Inbox.
 
 use posthouse_exchange::message::html_to_text;
 use posthouse_groupware::itip::ParticipationStatus;
 use posthouse_items::{
     ItemError,
+    mail::invitation,
     meetings::{self, Answer, Meeting, Occurrence},
 };
 
 use crate::{
     collection::{Collection, MailIds, ObjectIds, collection_of},
     error::{Error, Result, status},
-    items::{calendar::original_start, text_fields::sent_body},
+    items::{calendar::original_start, mail::locate, rtf, text_fields::sent_body},
     options::BodyType,
     request_line::Version,
     session::Session,
@@ -49,7 +50,8 @@ fn parse(request: &Element, version: Version) -> Result<Answer> {
     {
         return Err(Error::Denied);
     }
-    let comment = reply.and_then(sent_body).map(|(kind, text)| match kind {
+    let reply = reply.map(rtf::convert_bodies).transpose()?;
+    let comment = reply.as_deref().and_then(sent_body).map(|(kind, text)| match kind {
         BodyType::Html => html_to_text(text),
         _ => text.to_owned(),
     });
@@ -91,8 +93,12 @@ async fn respond(session: &Session, request: &Element) -> Result<Option<String>>
     // The item is looked up by its id alone, because Outlook sends the `CollectionId` of the calendar
     // with the id of a message.
     let collection = session.collection(collection_of(item)).await?;
+    let message;
     let meeting = match &collection {
-        Collection::Mail(folder) => Meeting::Invitation(folder, folder.uid(item)?),
+        Collection::Mail(folder) => {
+            message = locate(session, folder, folder.uid(item)?).await?;
+            Meeting::Invitation(&message.folder, message.item.uid)
+        }
         Collection::Objects(folder) => Meeting::Event(folder, folder.object_id(item)?),
         Collection::Empty(_) => return Err(Error::NoSuchItem),
     };
@@ -100,6 +106,10 @@ async fn respond(session: &Session, request: &Element) -> Result<Option<String>>
     let is_delegate = target.calendar.view.access.is_some() && target.calendar.view.may_send;
     answer.sends_reply |= is_delegate && session.version() < Version::V16_1;
     let (calendar, id) = meetings::respond_to(session, target, &answer).await?;
+    // After a response to one occurrence, the series has yet to be answered.
+    if let (Meeting::Invitation(folder, uid), None) = (meeting, &answer.occurrence) {
+        invitation::discard(session, folder, uid).await?;
+    }
     Ok((answer.response != ParticipationStatus::Declined).then(|| calendar.server_id(id)))
 }
 

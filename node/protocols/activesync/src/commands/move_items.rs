@@ -2,10 +2,15 @@
 
 use std::collections::HashMap;
 
-use posthouse_items::{mail, objects};
+use posthouse_items::{
+    ItemError,
+    mail::{self, follow_up, invitation},
+    objects,
+};
+use posthouse_store::Uid;
 
 use crate::{
-    collection::{Collection, MailIds, ObjectIds},
+    collection::{Collection, MailFolder, MailIds, ObjectIds},
     error::{Error, Result},
     request_line::Command,
     session::Session,
@@ -84,7 +89,11 @@ async fn move_item(
                 session.operation_id(&[b"move", &validity, item.as_bytes(), to.id().as_bytes()]);
             let id = session.step_id(operation, &format!("move {} {uid} {}", from.id(), to.id()));
             let uid = from.latest_uids(session, &[uid]).await?.pop().unwrap_or(uid);
-            Ok(mail::move_one(session, from, uid, to, id).await?.into())
+            follow_up::prepare_move(session, from, uid, to).await?;
+            match mail::move_one(session, from, uid, to, id).await {
+                Err(ItemError::NoSuchItem) => move_invitation(session, from, uid, to, id).await,
+                result => Ok(result?.into()),
+            }
         }
         (Collection::Objects(from), Collection::Objects(to)) if from.class() == to.class() => {
             let id = from.object_id(item)?;
@@ -93,6 +102,23 @@ async fn move_item(
         }
         _ => Err(Error::Status(INVALID_DESTINATION)),
     }
+}
+
+/// Moves an invitation that the device still has in the Inbox, although its response has moved it
+/// to Trash.
+async fn move_invitation(
+    session: &Session,
+    inbox: &MailFolder,
+    uid: Uid,
+    to: &MailFolder,
+    operation: u128,
+) -> Result<u64> {
+    let (trash, uid) = invitation::find_discarded(session, inbox, uid).await?;
+    if trash.id() == to.id() {
+        return Ok(uid.into());
+    }
+    follow_up::prepare_move(session, &trash, uid, to).await?;
+    Ok(mail::move_one(session, &trash, uid, to, session.step_id(operation, "trash")).await?.into())
 }
 
 /// Outlook keeps a moved item under its new id, and would show it twice if Sync added it.

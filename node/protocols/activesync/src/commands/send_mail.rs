@@ -13,6 +13,7 @@ use posthouse_items::{ItemError, mail, send::Attempt};
 use self::source::Source;
 use crate::{
     error::{Error, Result, status},
+    items::rtf,
     options::BodyType,
     session::Session,
     wbxml::{
@@ -92,7 +93,8 @@ fn own_message(request: &Element) -> Result<Bytes> {
         let text = |tag| one.text_of(tag).unwrap_or_default().trim().to_owned();
         Mailbox { name: text(compose::Name), address: text(compose::Email) }
     };
-    let body = request.child(base::Body).map(|body| {
+    let body = request.child(base::Body).map(rtf::convert_bodies).transpose()?;
+    let body = body.as_deref().map(|body| {
         let is_html = BodyType::of(body) == Some(BodyType::Html);
         let text = body.text_of(base::Data).unwrap_or_default().to_owned();
         (if is_html { BodyFormat::Html } else { BodyFormat::Text }, text)

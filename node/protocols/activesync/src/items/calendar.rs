@@ -16,7 +16,8 @@ mod render;
 use posthouse_exchange::{
     appointment::{Appointment, AppointmentError, Attendee, Event, Response, Role, with_html},
     meeting::{respond, unwrap_uid},
-    note::is_rendering_of,
+    merge::is_same_text,
+    note::text_to_html,
 };
 use posthouse_groupware::{Calendar, itip::ParticipationStatus};
 
@@ -24,13 +25,19 @@ pub(crate) use self::{
     parse::original_start,
     render::{Clock, busy_status, sensitivity, time_zone},
 };
-use super::{ObjectContext, ObjectEdit, StoredObject, text_fields::sent_body};
+use super::{
+    ObjectContext, ObjectEdit, StoredObject,
+    text_fields::{sent_body, whole_html},
+};
 use crate::{
     error::{Error, Result},
     options::BodyType,
     request_line::Version,
     wbxml::{Element, tags::calendar},
 };
+
+/// Each new HTML body rewrites the event. This limits the bytes that one command rewrites.
+const MAX_REWRITTEN_BYTES: usize = 64 << 20;
 
 /// Returns the children of `ApplicationData`.
 pub(crate) fn render(
@@ -49,16 +56,54 @@ pub(crate) fn render(
 /// Returns the content after the edit. An edit that changes nothing returns the same bytes.
 pub(crate) fn apply(context: &ObjectContext, edit: &ObjectEdit<'_>) -> Result<Vec<u8>> {
     let content = apply_fields(context, edit)?;
-    let Some((BodyType::Html, html)) = edit.data.and_then(sent_body) else { return Ok(content) };
-    let changed = Appointment::read(&content, context.model())?;
-    let occurrence = edit.instance.map(|id| original_start(&changed, id)).transpose()?;
-    let plain = occurrence
-        .map_or_else(|| changed.details.body.clone(), |start| changed.occurrence(start).body);
-    // The formatting of a truncated description would hide the rest from other clients.
-    Ok(match is_rendering_of(html, &plain) {
-        true => with_html(&content, occurrence, html, context.model())?,
-        false => content,
-    })
+    let Some(data) = edit.data else { return Ok(content) };
+    let exceptions = data.child(calendar::Exceptions).map(Element::children).unwrap_or_default();
+    let exceptions = exceptions.iter().filter(|one| one.flag_of(calendar::Deleted) != Some(true));
+    let mut bodies = vec![(edit.instance, data)];
+    bodies.extend(exceptions.filter_map(|one| Some((Some(parse::exception_id(one)?), one))));
+    bodies.retain(|(_, data)| matches!(sent_body(data), Some((BodyType::Html, _))));
+    if bodies.is_empty() { Ok(content) } else { with_formatting(context, content, &bodies) }
+}
+
+/// Stores the HTML bodies of a series and of occurrences, each of which is given with its id.
+fn with_formatting(
+    context: &ObjectContext,
+    mut content: Vec<u8>,
+    bodies: &[(Option<&str>, &Element)],
+) -> Result<Vec<u8>> {
+    let changes = formatting_changes(context, &content, bodies)?;
+    if changes.len() * content.len() > MAX_REWRITTEN_BYTES {
+        return Err(AppointmentError::TooManyExceptions.into());
+    }
+    for (occurrence, html) in changes {
+        match with_html(&content, occurrence, html, context.model()) {
+            // A client returns the exceptions that its change of the series has made obsolete.
+            Err(AppointmentError::NoSuchOccurrence) => {}
+            formatted => content = formatted?,
+        }
+    }
+    Ok(content)
+}
+
+/// Returns the HTML that the event lacks, with the original start of its occurrence.
+fn formatting_changes<'a>(
+    context: &ObjectContext,
+    content: &[u8],
+    bodies: &[(Option<&str>, &'a Element)],
+) -> Result<Vec<(Option<i64>, &'a str)>> {
+    let parsed = Calendar::parse(content).map_err(AppointmentError::from)?;
+    let event = Event::new(&parsed, context.model())?;
+    let series = event.appointment();
+    let mut changes = Vec::new();
+    for (id, data) in bodies {
+        let occurrence = id.map(|id| original_start(&series, id)).transpose()?;
+        let plain = occurrence
+            .map_or_else(|| series.details.body.clone(), |start| series.occurrence(start).body);
+        let stored = event.html(occurrence).unwrap_or_else(|| text_to_html(&plain));
+        let new = whole_html(data, &plain).filter(|html| !is_same_text(html, &stored));
+        changes.extend(new.map(|html| (occurrence, html)));
+    }
+    Ok(changes)
 }
 
 fn apply_fields(context: &ObjectContext, edit: &ObjectEdit<'_>) -> Result<Vec<u8>> {

@@ -7,12 +7,13 @@ use posthouse_exchange::{
         AddressPart::{City, Country, PostalCode, State, Street},
         AnnualDate, Contact, ContactPatch, Field, PhoneKind,
     },
+    formatted_notes,
     recurrence::{DAY, date_of, midnight},
 };
 
 use super::{
     ObjectContext, ObjectEdit, StoredObject,
-    text_fields::{edited_list, edited_text, list},
+    text_fields::{edited_list, edited_text, list, with_formatting},
 };
 use crate::{
     dates,
@@ -110,7 +111,9 @@ pub(crate) fn render(context: &ObjectContext, object: &StoredObject<'_>) -> Resu
     contact.fields.extend(file_as.map(|name| (Field::FilingName, name)));
     let notes = contact.fields.get(&Field::Notes);
     let special = [
-        notes.map(|notes| context.options.text_preference().body(notes.as_bytes())),
+        notes.map(|notes| {
+            context.options.notes(notes, || formatted_notes::read(object.content, notes))
+        }),
         format_date(contact.anniversary).map(|date| tag::Anniversary.text(date)),
         format_date(contact.birthday).map(|date| tag::Birthday.text(date)),
         list([tag::Categories, tag::Category], contact.categories.iter().map(String::as_str)),
@@ -134,7 +137,8 @@ pub(crate) fn apply(context: &ObjectContext, edit: &ObjectEdit<'_>) -> Result<Ve
         Some(content) => patch.apply(content, context.now),
         None => patch.create(edit.new_uid, context.now),
     };
-    content.map_err(Error::conversion)
+    let notes = patch.fields.get(&Field::Notes).map(String::as_str);
+    Ok(with_formatting(content.map_err(Error::conversion)?, upload.data, notes))
 }
 
 /// A contact as a client has sent it.

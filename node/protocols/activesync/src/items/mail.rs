@@ -3,13 +3,20 @@
 mod draft;
 mod file_reference;
 mod flags;
+mod follow_up;
 mod render;
 #[cfg(test)]
 mod tests;
 
 use posthouse_exchange::message::ConversationId;
 use posthouse_groupware::calendar_text;
-use posthouse_items::mail::{change_state, compute, draft::keeps_ids, is_draft, read};
+use posthouse_items::{
+    ItemError,
+    mail::{
+        announce_change, change_state, compute, draft::keeps_ids, follow_up as details, invitation,
+        is_draft, read, state_of,
+    },
+};
 use posthouse_mime::may_have_calendar;
 use posthouse_store::{Flags, Item, Uid};
 
@@ -17,14 +24,37 @@ pub(crate) use draft::{DraftCopy, add, change as change_draft, is_edit};
 pub(crate) use file_reference::{PartRef, parse_file_reference};
 pub(crate) use render::{METHOD_FILE, METHOD_MESSAGE, addresses, importance, names};
 
+use self::follow_up::SentFlag;
 use super::meeting_request;
 use crate::{
     collection::{MailFolder, MailIds},
     error::{Error, Result},
     options::Options,
     session::Session,
-    wbxml::Element,
+    wbxml::{
+        Element,
+        tags::{air_sync, email},
+    },
 };
+
+/// A message in the folder that has it now.
+pub(crate) struct Located {
+    pub(crate) folder: MailFolder,
+    pub(crate) id: Uid,
+    pub(crate) item: Item,
+}
+
+/// Looks up a message. The id of an invitation stays valid after the device's response has moved it.
+pub(crate) async fn locate(session: &Session, folder: &MailFolder, id: Uid) -> Result<Located> {
+    match folder.item_by_id(session, id).await {
+        Err(ItemError::NoSuchItem) => {
+            let (folder, id) = Box::pin(invitation::find_discarded(session, folder, id)).await?;
+            let item = folder.item(session, id).await?;
+            Ok(Located { folder, id, item })
+        }
+        found => Ok(Located { folder: folder.clone(), id, item: found? }),
+    }
+}
 
 /// Reads a message, and returns the children of its `ApplicationData`.
 pub(crate) async fn render(
@@ -52,6 +82,7 @@ pub(crate) async fn render(
         server_id: folder.server_id(id),
         uses_keys: (is_draft(folder, item) && keeps_ids(session)) || id != item.uid,
         item: item.clone(),
+        follow_up: details::read(session, folder, item).await?,
         is_draft: is_draft(folder, item),
         meeting,
     };
@@ -59,20 +90,38 @@ pub(crate) async fn render(
 }
 
 /// Returns the children of `ApplicationData` for a Change: read state, flag, categories, last verb.
-pub(crate) fn render_flags(_session: &Session, item: &Item) -> Vec<Element> {
-    flags::render(&item.flags)
+pub(crate) async fn render_flags(
+    session: &Session,
+    folder: &MailFolder,
+    item: &Item,
+) -> Result<Vec<Element>> {
+    Ok(flags::render(&item.flags, &details::read(session, folder, item).await?))
+}
+
+fn sent_flag(command: &Element) -> Result<Option<SentFlag>> {
+    command.at(&[air_sync::ApplicationData, email::Flag]).map(SentFlag::parse).transpose()
 }
 
 /// Executes a Sync `Change` command that changes only flags.
 pub(crate) async fn change_flags(
     session: &Session,
     folder: &MailFolder,
-    uid: Uid,
+    item: &Item,
     command: &Element,
     operation: u128,
 ) -> Result<()> {
     let patch = flags::parse(command);
-    change_state(session, folder, uid, &patch, operation).await?;
+    // The details are stored first, because other devices read them as soon as the flag changes.
+    let has_new_details = match sent_flag(command)? {
+        Some(flag) if flag.is_set() || details::has_flag(&item.flags) => {
+            details::update(session, folder, item, |old| flag.merge(old)).await?
+        }
+        _ => false,
+    };
+    change_state(session, folder, item.uid, &patch, operation).await?;
+    if has_new_details && patch.is_flagged == Some(state_of(&item.flags).is_flagged) {
+        announce_change(session, folder, item.uid).await?;
+    }
     // The rest of the change has taken effect, and the device is sent the resulting flags.
     match patch.change(&[]).set.keywords.iter().all(|one| one.len() <= Flags::MAX_KEYWORD_BYTES) {
         true => Ok(()),

@@ -3,6 +3,7 @@
 use jiff::{Unit, civil::Date};
 use posthouse_exchange::{
     appointment::Sensitivity,
+    formatted_notes,
     message::Importance,
     recurrence::{MonthDay, Pattern, Recurrence, Weekdays, date_of, midnight},
     task::{Regeneration, Task, TaskPatch, TaskTime},
@@ -11,7 +12,7 @@ use posthouse_exchange::{
 use super::{
     ObjectContext, ObjectEdit, StoredObject,
     recurrence::TASKS,
-    text_fields::{edited_list, edited_text, list},
+    text_fields::{edited_list, edited_text, list, with_formatting},
 };
 use crate::{
     dates,
@@ -19,9 +20,11 @@ use crate::{
     wbxml::{Element, Tag, tags::tasks as tag},
 };
 
+/// The value of `Sensitivity` that refines "private".
+const PERSONAL: u8 = 1;
 /// The tags of a time in UTC and in local time.
-const START: [Tag; 2] = [tag::UtcStartDate, tag::StartDate];
-const DUE: [Tag; 2] = [tag::UtcDueDate, tag::DueDate];
+pub(super) const START: [Tag; 2] = [tag::UtcStartDate, tag::StartDate];
+pub(super) const DUE: [Tag; 2] = [tag::UtcDueDate, tag::DueDate];
 
 /// Returns the children of `ApplicationData`.
 pub(crate) fn render(context: &ObjectContext, object: &StoredObject<'_>) -> Result<Vec<Element>> {
@@ -34,11 +37,12 @@ pub(crate) fn render(context: &ObjectContext, object: &StoredObject<'_>) -> Resu
     };
     let sensitivity = match task.sensitivity {
         Sensitivity::Normal => 0,
+        Sensitivity::Private if task.is_personal => PERSONAL,
         Sensitivity::Private => 2,
         Sensitivity::Confidential => 3,
     };
     let mut fields = vec![
-        context.options.text_preference().body(task.notes.as_bytes()),
+        context.options.notes(&task.notes, || formatted_notes::read(object.content, &task.notes)),
         tag::Subject.text(&task.subject),
         tag::Importance.text(importance),
     ];
@@ -75,7 +79,7 @@ pub(crate) fn apply(context: &ObjectContext, edit: &ObjectEdit<'_>) -> Result<Ve
         Some(content) => patch.apply(content, zones, context.now),
         None => patch.create(edit.new_uid, zones, context.now),
     };
-    content.map_err(Error::conversion)
+    Ok(with_formatting(content.map_err(Error::conversion)?, data, patch.notes.as_deref()))
 }
 
 /// Reads a client's task. Missing dates and a missing recurrence are erased, unless the client has
@@ -110,9 +114,10 @@ fn parse(context: &ObjectContext, data: &Element, stored: Option<&Task>) -> Resu
         }),
         sensitivity: data.parse(tag::Sensitivity).map(|number: u8| match number {
             0 => Sensitivity::Normal,
-            1 | 2 => Sensitivity::Private,
+            PERSONAL | 2 => Sensitivity::Private,
             _ => Sensitivity::Confidential,
         }),
+        is_personal: data.parse(tag::Sensitivity).map(|number: u8| number == PERSONAL),
         start: (is_whole || start.is_some()).then_some(start),
         due: (is_whole || due.is_some()).then_some(due),
         recurrence: ((is_whole || recurrence.is_some()) && regeneration.is_none())
@@ -129,7 +134,7 @@ fn parse(context: &ObjectContext, data: &Element, stored: Option<&Task>) -> Resu
 }
 
 /// Reads a time that may be missing or empty, but not invalid.
-fn time(parent: &Element, tag: Tag) -> Result<Option<i64>> {
+pub(super) fn time(parent: &Element, tag: Tag) -> Result<Option<i64>> {
     let text = parent.text_of(tag).filter(|text| !text.trim().is_empty());
     text.map(|text| dates::parse(text).ok_or(Error::Malformed)).transpose()
 }
@@ -227,6 +232,15 @@ mod tests {
             assert!(found.children().starts_with(field.children()), "{found:?}");
         }
         assert_eq!([applied(Some(&stored), &sent), applied(Some(&stored), &back)], [&*stored; 2]);
+    }
+
+    #[test]
+    fn every_sensitivity_comes_back() {
+        let mut stored = applied(None, &weekly_task());
+        for number in [1, 2, 1, 3, 1, 0] {
+            stored = applied(Some(&stored), &ApplicationData.of([tag::Sensitivity.text(number)]));
+            assert_eq!(rendered(&stored).parse(tag::Sensitivity), Some(number));
+        }
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! The body and the categories of contacts, tasks and notes.
 
-use posthouse_exchange::{merge::is_same_text, message::html_to_text, note::is_rendering_of};
+use posthouse_exchange::{
+    formatted_notes, merge::is_same_text, message::html_to_text, note::is_rendering_of,
+};
 
 use crate::{
     options::{BodyPreference, BodyType},
@@ -28,7 +30,8 @@ pub(crate) fn edited_list(list: &Element, stored: &[String]) -> Vec<String> {
     sent.chain(stored.iter().skip(MAX_LIST_ENTRIES).cloned()).collect()
 }
 
-/// Returns the type and the data of the body that a client has sent. RTF is ignored.
+/// Returns the type and the data of the body that a client has sent, once any RTF in it has been
+/// [converted](super::rtf).
 pub(crate) fn sent_body(data: &Element) -> Option<(BodyType, &str)> {
     let body = data.child(base::Body)?;
     Some((BodyType::of(body).filter(|kind| *kind != BodyType::Mime)?, body.text_of(base::Data)?))
@@ -45,6 +48,21 @@ pub(crate) fn edited_text(
         (BodyType::Html, html) => restore_truncated(&html_to_text(html), stored, preference),
         (_, text) => restore_truncated(text, stored, preference),
     })
+}
+
+/// Returns the HTML of a client's body if it covers all of the resulting `plain` text. The formatting
+/// of a truncated body would hide the rest from other clients.
+pub(crate) fn whole_html<'a>(data: &'a Element, plain: &str) -> Option<&'a str> {
+    let (kind, html) = sent_body(data)?;
+    (kind == BodyType::Html && is_rendering_of(html, plain)).then_some(html)
+}
+
+/// Returns a contact or a task with the formatting of its notes. `notes` is their [`edited_text`].
+pub(crate) fn with_formatting(content: Vec<u8>, data: &Element, notes: Option<&str>) -> Vec<u8> {
+    match notes {
+        Some(plain) => formatted_notes::write(content, plain, whole_html(data, plain)),
+        None => content,
+    }
 }
 
 /// Completes a body with the part that truncation has withheld from the client. A body that does
@@ -76,9 +94,11 @@ pub(crate) mod tests {
 
     use super::*;
     use crate::{
-        items::{ObjectContext, ObjectEdit},
+        collection::Class,
+        items::{self, ObjectContext, ObjectEdit, StoredObject, contacts, tasks},
         options::Options,
         request_line::Version,
+        wbxml::tags::air_sync::ApplicationData,
     };
 
     pub(crate) fn context() -> ObjectContext {
@@ -100,6 +120,31 @@ pub(crate) mod tests {
     pub(crate) fn edit<'a>(existing: Option<&'a str>, data: &'a Element) -> ObjectEdit<'a> {
         let existing = existing.map(str::as_bytes);
         ObjectEdit { existing, new_uid: "new", instance: None, data: Some(data) }
+    }
+
+    #[test]
+    fn formatted_notes_of_contacts_and_tasks_last_until_their_text_is_edited() {
+        let html = BodyPreference::whole(BodyType::Html);
+        let text = BodyPreference::whole(BodyType::Text);
+        let formatted = html.body(b"<p><b>Milk</b></p>");
+        let mut context = context();
+        context.options.bodies = vec![html];
+        for class in [Class::Contacts, Class::Tasks] {
+            let render = if class == Class::Tasks { tasks::render } else { contacts::render };
+            let mut stored = None;
+            for (sent, expected) in [
+                (formatted.clone(), formatted.clone()),
+                (text.body(b"Milk"), formatted.clone()),
+                (text.body(b"Tea"), text.body(b"Tea")),
+            ] {
+                let data = ApplicationData.of([sent]);
+                let content =
+                    items::apply(class, &context, &edit(stored.as_deref(), &data)).unwrap();
+                let back = render(&context, &StoredObject { content: &content, modified: 0 });
+                assert!(back.unwrap().contains(&expected), "{class:?} {data:?}");
+                stored = String::from_utf8(content).ok();
+            }
+        }
     }
 
     #[test]

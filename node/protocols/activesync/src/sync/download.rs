@@ -61,6 +61,9 @@ pub(super) async fn next_page(
     let is_mail = matches!(target.collection, Collection::Mail(_));
     let planned = if is_mail { limit + upload.expected.len() } else { usize::MAX };
     let plan = target.plan(session, planned).await?;
+    if let Some(hidden) = plan.hidden {
+        target.state.hidden = hidden;
+    }
     let (mut commands, mut rest) = (Vec::new(), plan.steps.as_slice());
     while !rest.is_empty() {
         let batch = rest.get(..BATCH).unwrap_or(rest);
@@ -164,10 +167,14 @@ async fn render_mail(
                     return Ok(Some(command(action, server_id, None)));
                 }
                 (_, None) => return Ok(None),
-                (Action::Change, Some(item)) => match items::mail::render_flags(session, item) {
-                    flags if expected.and_then(Option::as_ref) == Some(&flags) => return Ok(None),
-                    flags => Ok(flags),
-                },
+                (Action::Change, Some(item)) => {
+                    match items::mail::render_flags(session, folder, item).await? {
+                        flags if expected.and_then(Option::as_ref) == Some(&flags) => {
+                            return Ok(None);
+                        }
+                        flags => Ok(flags),
+                    }
+                }
                 (Action::Add | Action::Edit, Some(item)) => {
                     let render = AssertUnwindSafe(items::mail::render(
                         session, folder, uid as Uid, item, options,

@@ -125,7 +125,7 @@ pub(super) async fn plan(
     let end = ObjectPosition { modseq, after: None, access, complete_for: Some(filter), ..at };
     let mut steps = Vec::new();
     if at == end {
-        return Ok(Plan { steps, end: Some(Position::Objects(end)) });
+        return Ok(Plan::new(steps, Some(Position::Objects(end))));
     }
     if at.access != access {
         (at.modseq, at.after, at.access) = (0, None, access);
@@ -163,5 +163,5 @@ pub(super) async fn plan(
     for row in new {
         push(Action::Add, row.id.0, ObjectPosition { complete_for: None, ..end });
     }
-    Ok(Plan { steps, end: Some(Position::Objects(end)) })
+    Ok(Plan::new(steps, Some(Position::Objects(end))))
 }

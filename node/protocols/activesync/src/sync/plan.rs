@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 
 use posthouse_calendar::ClientCopy;
 pub(super) use posthouse_items::mail_sync::Action;
-use posthouse_items::mail_sync::{self, MailPosition};
+use posthouse_items::mail_sync::{
+    self, MailPosition,
+    hidden::{self, HiddenMessages},
+};
 use posthouse_store::{DeviceId, ModSeq, ObjectId, ObjectRow, Uid, UidSet};
 
 use super::{
@@ -54,6 +57,14 @@ pub(super) struct Plan {
     pub(super) steps: Vec<Step>,
     /// The position at which the device is up to date, or `None` if more steps follow.
     pub(super) end: Option<Position>,
+    /// The new value of [`CollectionState::hidden`], if this is a plan for mail.
+    pub(super) hidden: Option<HiddenMessages>,
+}
+
+impl Plan {
+    pub(super) fn new(steps: Vec<Step>, end: Option<Position>) -> Self {
+        Self { steps, end, hidden: None }
+    }
 }
 
 /// A collection, together with what one device has of it.
@@ -61,7 +72,7 @@ pub(super) struct Target {
     pub(super) collection: Collection,
     pub(super) key: SyncKey,
     pub(super) state: CollectionState,
-    /// The ids of the objects that the device has. For mail, the key alone says that.
+    /// The ids of the objects that the device has. It is empty for mail.
     pub(super) known: BTreeSet<u64>,
     /// The snapshot from which `known` was loaded.
     base: Digest,
@@ -166,14 +177,14 @@ impl Target {
     /// Plans at most `limit` steps.
     pub(super) async fn plan(&self, session: &Session, limit: usize) -> Result<Plan> {
         let mut plan = match (&self.collection, self.key.position) {
-            _ if session.is_quarantined => Plan { steps: Vec::new(), end: Some(self.key.position) },
+            _ if session.is_quarantined => Plan::new(Vec::new(), Some(self.key.position)),
             (Collection::Mail(folder), Position::Mail(position)) => {
                 self.plan_mail(session, folder, position, limit).await?
             }
             (Collection::Objects(folder), Position::Objects(position)) => {
                 objects::plan(session, folder, position, self).await?
             }
-            (_, position) => Plan { steps: Vec::new(), end: Some(position) },
+            (_, position) => Plan::new(Vec::new(), Some(position)),
         };
         if plan.steps.len() > limit {
             plan.steps.truncate(limit);
@@ -192,7 +203,9 @@ impl Target {
         let own = self.state.own_items.iter().filter_map(|uid| Uid::try_from(*uid).ok());
         let (own, first_day) =
             (UidSet::from_uids(own), first_day(self.state.options.filter, session.now()));
-        let plan = mail_sync::plan(session, folder, at, first_day, own, limit).await?;
+        let hidden = self.state.hidden.clone();
+        let (plan, hidden) =
+            hidden::plan(session, folder, at, first_day, own, hidden, limit).await?;
         let step = |mail_sync::Step { action, uid, position }| Step {
             action,
             item: uid.into(),
@@ -201,6 +214,7 @@ impl Target {
         Ok(Plan {
             steps: plan.steps.into_iter().map(step).collect(),
             end: plan.end.map(Position::Mail),
+            hidden: Some(hidden),
         })
     }
 }

@@ -230,10 +230,8 @@ impl Upload {
         let data = match &target.collection {
             Collection::Mail(folder) if action == Action::Change => {
                 async {
-                    Ok(items::mail::render_flags(
-                        session,
-                        &folder.item_by_id(session, folder.uid(id)?).await?,
-                    ))
+                    let item = folder.item_by_id(session, folder.uid(id)?).await?;
+                    items::mail::render_flags(session, folder, &item).await
                 }
                 .await
             }

@@ -3,6 +3,10 @@
 
 mod client_fixes;
 mod commands;
+mod conversations;
+mod deleted_flag;
+mod follow_up;
+mod invitations;
 mod scheduling;
 mod sending;
 mod support;

@@ -187,3 +187,26 @@ async fn comment_is_sent_and_a_proposal_is_refused() {
     let [reply] = &server.inbox("anna").await[..] else { panic!("not one reply") };
     assert!(calendar_text(reply.as_bytes()).unwrap().contains("COMMENT:A bit late"));
 }
+
+#[tokio::test]
+async fn update_of_a_series_keeps_its_exceptions_and_its_privacy() {
+    let rule = "RRULE:FREQ=DAILY;COUNT=4";
+    let exceptions = format!(
+        "{rule}\nCLASS:PRIVATE\nEXDATE:20900104T090000Z\nEND:VEVENT\nBEGIN:VEVENT\nUID:budget\n\
+         RECURRENCE-ID:20900103T090000Z\nDTSTART:20900103T140000Z\nDURATION:PT1H\nCLASS:PRIVATE\n\
+         ORGANIZER:mailto:anna@example.test\nATTENDEE:mailto:ben@example.test"
+    );
+    for (hour, keeps_exceptions) in [(9, true), (10, false)] {
+        let server = Server::start().await;
+        server.put_event("anna", &meeting(9, &exceptions)).await;
+        let update = meeting(hour, &format!("{rule}\nCLASS:PUBLIC\nLOCATION:Hall"));
+        server.phone("anna", "14.1").await.send_mail("1", &mail("REQUEST", &update)).await;
+        let copy = server.event("ben").await;
+        assert!(copy.contains("LOCATION:Hall"), "{copy}");
+        for line in ["EXDATE:20900104T090000Z", "DTSTART:20900103T140000Z"] {
+            assert_eq!(copy.contains(line), keeps_exceptions, "{copy}");
+        }
+        let received = calendar_text(server.inbox("ben").await.pop().unwrap().as_bytes()).unwrap();
+        assert!(received.contains("CLASS:PRIVATE") && !received.contains("PUBLIC"), "{received}");
+    }
+}

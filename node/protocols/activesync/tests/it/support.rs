@@ -18,13 +18,15 @@ use posthouse_activesync::{
 use posthouse_auth::{Identity, Service};
 use posthouse_calendar::{CalendarService, CollectionView, PutRequest};
 use posthouse_devices::DeviceService;
-use posthouse_store::ObjectSelector;
+use posthouse_items::{ItemSession, MailFolder};
+use posthouse_store::{FolderUse, ObjectSelector};
 use posthouse_testkit::{Services, TestNode, allow_all_recipients};
 use tower::ServiceExt;
 
 /// The types of the default folders.
 pub const INBOX: u8 = 2;
 pub const DRAFTS: u8 = 3;
+pub const TRASH: u8 = 4;
 pub const TASKS: u8 = 7;
 pub const CALENDAR: u8 = 8;
 pub const CONTACTS: u8 = 9;
@@ -71,6 +73,18 @@ impl Server {
         let items = self.node.item_service(calendar, self.services.mta.clone());
         let server = ActiveSync { items, devices: self.devices.clone(), state: Default::default() };
         posthouse_activesync::router(Arc::new(server))
+    }
+
+    /// Returns a session that acts as another of the user's clients, and the Inbox.
+    pub async fn other_client(&self, user: &str) -> (ItemSession, MailFolder) {
+        let session = ItemSession {
+            service: self.services.items.clone(),
+            identity: self.node.sign_in(user, Service::ActiveSync).await,
+            client: IpAddr::from([127, 0, 0, 1]),
+            salt: uuid::Uuid::nil(),
+        };
+        let folders = session.own_mail_folders().await.unwrap();
+        (session, folders.into_iter().find(|one| one.folder.purpose == FolderUse::Inbox).unwrap())
     }
 
     async fn calendar(&self, user: &str) -> CollectionView {
@@ -121,7 +135,7 @@ pub struct Phone {
     version: &'static str,
     policy_key: String,
     hierarchy: Element,
-    sync_keys: HashMap<u8, String>,
+    pub sync_keys: HashMap<u8, String>,
 }
 
 impl Phone {

@@ -232,11 +232,13 @@ impl Model {
     pub(super) fn answer_invitation(
         &mut self,
         actor: Role,
+        by: Protocol,
         id: u32,
         at: Place,
         response: Response,
     ) -> Result {
-        let message = self.messages[self.find_message(id, at)?];
+        let index = self.find_message(id, at)?;
+        let message = self.messages[index];
         let Content::Invitation(attendee) = message.content else { return Err(Inapplicable) };
         applies(self.may_read(actor, at, message.is_private))?;
         let calendar = attendee.at(Folder::Calendar);
@@ -247,7 +249,12 @@ impl Model {
             let owners = invited.filter(|who| who.is_person() && self.acts_for(actor, *who));
             applies(at.mailbox == actor && owners.eq([attendee]))?;
         }
-        self.answer(actor, id, calendar, response)
+        self.answer(actor, id, calendar, response)?;
+        // The invitation goes to Trash, which the model does not have.
+        if by == Protocol::ActiveSync && at == actor.at(Folder::Inbox) {
+            self.messages.remove(index);
+        }
+        Ok(())
     }
 
     pub(super) fn cancel(&mut self, actor: Role, by: Protocol, id: u32, at: Place) -> Result {

@@ -254,7 +254,8 @@ fn invitations_and_replies_are_sent_once_by_the_side_that_the_version_names() ->
         status.filter(|status| status.as_text() == "3").context("no reply")
     })?;
     wait_until_delivered(&node)?;
-    assert_eq!(bob.sync(&inbox)?.items.len(), 1);
+    // The answered invitation has left the Inbox, and a second one would still be there.
+    assert_eq!(bob.sync(&inbox)?.items.len(), 0);
     assert_eq!(
         anna.sync(&anna.id(INBOX))?.values(email::MessageClass),
         ["IPM.Schedule.Meeting.Resp.Pos"]

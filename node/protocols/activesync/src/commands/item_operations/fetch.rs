@@ -99,8 +99,8 @@ async fn load_attachment(session: &Session, reference: &str) -> Result<(String, 
     }
     let (id, part) = mail::parse_file_reference(&reference).ok_or(Error::NoSuchItem)?;
     let folder = session.mail_folder(collection_of(id)).await?;
-    let id = folder.uid(id)?;
-    let item = folder.item_by_id(session, id).await?;
+    let mail::Located { folder, id, item } =
+        mail::locate(session, &folder, folder.uid(id)?).await?;
     if part.is_outdated(id, &item) {
         return Err(Error::NoSuchItem);
     }

@@ -7,7 +7,7 @@ use posthouse_items::{
     search::{keywords, run_query},
 };
 use posthouse_mailbox::is_descendant;
-use posthouse_store::{EmailFilter, EmailQuery, Item, QueryStart};
+use posthouse_store::{EmailFilter, EmailQuery, Flags, Item, QueryStart};
 
 use crate::{
     collection::{Class, MailFolder, MailIds, class_name},
@@ -133,7 +133,8 @@ impl MailQuery {
         let mut hits = Vec::new();
         for folder in folders {
             let items = conversation::find(session, folder, id).await?;
-            hits.extend(items.into_iter().map(|item| (folder.clone(), item)));
+            let visible = items.into_iter().filter(|item| item.flags.system & Flags::DELETED == 0);
+            hits.extend(visible.map(|item| (folder.clone(), item)));
         }
         hits.sort_by_key(|(_, item)| std::cmp::Reverse(item.received));
         let total = hits.len() as u64;

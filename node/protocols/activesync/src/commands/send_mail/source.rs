@@ -13,6 +13,7 @@ use super::submission::SUBMISSION_FAILED;
 use crate::{
     collection::{Class, Collection, MailFolder, MailIds, ObjectFolder, ObjectIds, collection_of},
     error::{Error, Result},
+    items::mail::{Located, locate},
     session::Session,
     wbxml::{Element, tags::compose},
 };
@@ -43,7 +44,8 @@ impl<'a> Source<'a> {
     pub(super) async fn load(&self, session: &Session, kind: ResponseKind) -> Result<Original> {
         match session.collection(collection_of(self.item)).await? {
             Collection::Mail(folder) => {
-                let item = folder.item_by_id(session, folder.uid(self.item)?).await?;
+                let Located { folder, item, .. } =
+                    locate(session, &folder, folder.uid(self.item)?).await?;
                 let bytes = mail::read(session, &folder, &item).await?;
                 Ok(Original { bytes, stored: Some((folder, item.uid)) })
             }

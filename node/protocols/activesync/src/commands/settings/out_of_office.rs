@@ -1,12 +1,12 @@
 //! The `Oof` property, which is the out-of-office reply of the web UI and of JMAP.
 
 use posthouse_directory::Actor;
-use posthouse_exchange::note::text_to_html;
+use posthouse_exchange::{merge::is_same_text, note::text_to_html};
 use posthouse_filter::rules::{
     OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office, user_scripts,
 };
 use posthouse_items::out_of_office::{
-    closed_period, external_text, plain_text, schedule, set_texts,
+    closed_period, external_text, plain_text, schedule, set_texts, with_fitting_html,
 };
 use posthouse_store::CallError;
 
@@ -37,13 +37,11 @@ pub(super) async fn set(session: &Session, request: &Element) -> Result<()> {
     if reply == stored {
         return Ok(());
     }
-    let change =
-        set_out_of_office(directory, user, &scripts, reply).map_err(|error| match error {
-            OutOfOfficeError::Forbidden(_) | OutOfOfficeError::TooManyScripts => {
-                CONFLICTING_ARGUMENTS
-            }
-            OutOfOfficeError::InvalidPeriod | OutOfOfficeError::InvalidText(_) => INVALID_ARGUMENTS,
-        })?;
+    let store = |reply| set_out_of_office(directory, user, &scripts, reply);
+    let change = with_fitting_html(reply, store).map_err(|error| match error {
+        OutOfOfficeError::Forbidden(_) | OutOfOfficeError::TooManyScripts => CONFLICTING_ARGUMENTS,
+        OutOfOfficeError::InvalidPeriod | OutOfOfficeError::InvalidText(_) => INVALID_ARGUMENTS,
+    })?;
     match session.documents(user).change(Actor::Account(user), change).await {
         Err(CallError::Refused(reason)) if !reason.is_transient() => Err(INVALID_ARGUMENTS),
         result => Ok(result?),
@@ -64,11 +62,11 @@ fn render(reply: &OutOfOffice, as_html: bool) -> Element {
     let period = period.map(|(start, end)| {
         [tag::StartTime.text(dates::extended(start)), tag::EndTime.text(dates::extended(end))]
     });
-    let message = |audience: Tag, is_enabled: bool, text: &str| {
+    let message = |audience: Tag, is_enabled: bool, text: &str, html: String| {
         tag::OofMessage.of([
             audience.empty(),
             tag::Enabled.flag(is_enabled),
-            tag::ReplyMessage.text(if as_html { text_to_html(text) } else { text.to_owned() }),
+            tag::ReplyMessage.text(if as_html { html } else { text.to_owned() }),
             tag::BodyType.text(if as_html { "HTML" } else { "TEXT" }),
         ])
     };
@@ -76,8 +74,21 @@ fn render(reply: &OutOfOffice, as_html: bool) -> Element {
     tag::Get
         .of([tag::OofState.text(state)])
         .with_all(period.into_iter().flatten())
-        .with(message(tag::AppliesToInternal, true, &reply.text))
-        .with_all(external.map(|one| message(one, !reply.colleagues_only, external_text(reply))))
+        .with(message(tag::AppliesToInternal, true, &reply.text, internal_html(reply)))
+        .with_all(external.map(|one| {
+            message(one, !reply.colleagues_only, external_text(reply), external_html(reply))
+        }))
+}
+
+fn internal_html(reply: &OutOfOffice) -> String {
+    reply.html.clone().unwrap_or_else(|| text_to_html(&reply.text))
+}
+
+fn external_html(reply: &OutOfOffice) -> String {
+    match reply.outside.trim().is_empty() {
+        true => internal_html(reply),
+        false => reply.outside_html.clone().unwrap_or_else(|| text_to_html(&reply.outside)),
+    }
 }
 
 /// Returns the stored reply with the values of a `Set` element.
@@ -108,12 +119,15 @@ fn merge_messages(reply: &mut OutOfOffice, stored: &OutOfOffice, request: &Eleme
     let message = |audience| request.all(tag::OofMessage).find(|one| one.has(audience));
     let (known, unknown) =
         (message(tag::AppliesToExternalKnown), message(tag::AppliesToExternalUnknown));
-    let internal = message(tag::AppliesToInternal).and_then(|one| reply_text(one, &stored.text));
-    let external =
-        unknown.into_iter().chain(known).find_map(|one| reply_text(one, external_text(stored)));
-    set_texts(reply, internal, external);
+    let internal = message(tag::AppliesToInternal)
+        .and_then(|one| SentReply::read(one, &stored.text, &internal_html(stored)));
+    let external = (unknown.into_iter().chain(known))
+        .find_map(|one| SentReply::read(one, external_text(stored), &external_html(stored)));
+    for (sent, html) in [(&internal, &mut reply.html), (&external, &mut reply.outside_html)] {
+        *html = sent.as_ref().and_then(|sent| sent.new_html.clone()).or(html.take());
+    }
+    set_texts(reply, internal.map(|sent| sent.text), external.map(|sent| sent.text));
     // Clients disable every audience when they turn the reply off, which is not the user's choice.
-
     let is_enabled = |message: Option<&Element>| message?.flag_of(tag::Enabled);
     match (is_enabled(known), is_enabled(unknown)) {
         _ if !reply.enabled => {}
@@ -126,9 +140,21 @@ fn merge_messages(reply: &mut OutOfOffice, stored: &OutOfOffice, request: &Eleme
     Ok(())
 }
 
-/// Returns the plain text of a message, or `None` if it is blank.
-fn reply_text(message: &Element, stored: &str) -> Option<String> {
-    plain_text(message.text_of(tag::ReplyMessage)?, is_html(message), stored)
+/// The content of a client's `OofMessage`.
+struct SentReply {
+    text: String,
+    /// The HTML of the message, unless the client has only returned it.
+    new_html: Option<String>,
+}
+
+impl SentReply {
+    /// Returns `None` if the message is blank.
+    fn read(message: &Element, stored_text: &str, stored_html: &str) -> Option<Self> {
+        let content = message.text_of(tag::ReplyMessage)?;
+        let text = plain_text(content, is_html(message), stored_text)?;
+        let is_new_html = is_html(message) && !is_same_text(content, stored_html);
+        Some(Self { text, new_html: is_new_html.then(|| content.to_owned()) })
+    }
 }
 
 #[cfg(test)]
@@ -161,6 +187,22 @@ mod tests {
                 assert_eq!(merge(&reply, &render(&reply, as_html)), Ok(reply.clone()));
             }
         }
+    }
+
+    #[test]
+    fn formatted_replies_come_back() {
+        let texts = ["<p><b>Away</b></p>", "<p><i>Closed</i></p>"];
+        let audiences = [tag::AppliesToInternal, tag::AppliesToExternalKnown];
+        let messages = audiences
+            .into_iter()
+            .zip(texts)
+            .map(|(audience, html)| message(audience, true, html).with(tag::BodyType.text("HTML")));
+        let reply = merge(&stored(), &tag::Set.of(messages)).unwrap();
+        let get = render(&reply, true);
+        let back: Vec<_> =
+            get.all(tag::OofMessage).filter_map(|one| one.text_of(tag::ReplyMessage)).collect();
+        assert_eq!(back[..2], texts);
+        assert_eq!(merge(&reply, &render(&reply, false)), Ok(reply));
     }
 
     #[test]

@@ -99,6 +99,11 @@ pub(super) fn instance(
     Reader { context, known }.occurrence(id, data)
 }
 
+/// Returns the text by which an `Exception` names its occurrence.
+pub(super) fn exception_id(exception: &Element) -> Option<&str> {
+    exception.text_of(calendar::ExceptionStartTime).or_else(|| exception.text_of(base::InstanceId))
+}
+
 /// Converts the `InstanceId` or `ExceptionStartTime` of an occurrence to its original start.
 pub(crate) fn original_start(series: &Appointment, id: &str) -> Result<i64> {
     let time = dates::parse(id).ok_or(Error::Malformed)?;
@@ -145,10 +150,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     fn exception(&self, element: &Element) -> Result<ExceptionPatch> {
-        let id = element
-            .text_of(calendar::ExceptionStartTime)
-            .or_else(|| element.text_of(base::InstanceId));
-        self.occurrence(id.ok_or(Error::Malformed)?, Some(element))
+        self.occurrence(exception_id(element).ok_or(Error::Malformed)?, Some(element))
     }
 
     fn occurrence(&self, id: &str, data: Option<&Element>) -> Result<ExceptionPatch> {
@@ -220,7 +222,8 @@ impl Reader<'_> {
             text.map(|text| dates::parse(text).ok_or(Error::Malformed)).transpose()
         };
         let (start, end) = (time(calendar::StartTime)?, time(calendar::EndTime)?);
-        let is_all_day = data.flag_of(calendar::AllDayEvent).unwrap_or(old.is_all_day);
+        let is_all_day = data.flag_of(calendar::AllDayEvent).unwrap_or(old.is_all_day)
+            || self.returns_days_as_times(old, start, end);
         if start.is_none() && end.is_none() && is_all_day == old.is_all_day {
             return Ok(None);
         }
@@ -231,6 +234,15 @@ impl Reader<'_> {
             end: convert(end.unwrap_or(moved.end)),
             is_all_day,
         }))
+    }
+
+    /// Android treats an all-day event of another time zone as a timed one, and returns it as such.
+    fn returns_days_as_times(&self, old: Times, start: Option<i64>, end: Option<i64>) -> bool {
+        let sent = [old.start, old.end].map(|day| Some(self.known.time_zone.to_utc(day)));
+        self.context.is_android
+            && self.context.version < Version::V16_1
+            && old.is_all_day
+            && [start, end] == sent
     }
 
     fn recurrence(&self, element: &Element) -> Result<Option<Recurrence>> {

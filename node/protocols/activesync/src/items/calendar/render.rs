@@ -188,16 +188,6 @@ impl Writer<'_> {
         ]
     }
 
-    /// Returns the formatted description if the client accepts all of it, and else the plain one.
-    fn body(&self, details: &Details, occurrence: Option<i64>) -> Element {
-        let options = &self.context.options;
-        let html = options
-            .preference(BodyType::Html)
-            .and_then(|preference| Some(preference.body(self.event.html(occurrence)?.as_bytes())));
-        html.filter(|body| body.flag_of(base::Truncated) == Some(false))
-            .unwrap_or_else(|| options.text_preference().body(details.body.as_bytes()))
-    }
-
     fn sensitivity(&self, details: &Details) -> u8 {
         match details.sensitivity {
             // Android would show such an event as public.
@@ -230,7 +220,7 @@ impl Writer<'_> {
         vec![
             calendar::Subject.text([subject_mark(details), &details.subject].concat()),
             location::render(self.context.version, calendar::Location, details),
-            self.body(details, occurrence),
+            self.context.options.notes(&details.body, || self.event.html(occurrence)),
             categories.unwrap_or(calendar::Categories.empty()),
             calendar::Sensitivity.text(self.sensitivity(details)),
             calendar::BusyStatus.text(self.busy_status(details)),

@@ -8,8 +8,9 @@ use posthouse_exchange::message::{
 use posthouse_items::{
     ItemError,
     mail::{
-        compute,
+        announce_change, compute,
         draft::{compose, keeps_ids, remove, replace, store},
+        follow_up::{self, FollowUp},
         is_draft, read,
     },
     send::Attempt,
@@ -19,11 +20,13 @@ use posthouse_store::{Flags, FolderUse, Item, ModSeq, Uid, UidSet};
 use super::{
     PartRef, flags, parse_file_reference,
     render::{METHOD_MESSAGE, conversation},
+    sent_flag,
 };
 use crate::{
     collection::{MailFolder, MailIds},
     commands::send_mail::submission,
     error::{Error, Result},
+    items::rtf,
     options::BodyType,
     request_line::Version,
     session::Session,
@@ -119,6 +122,8 @@ pub(crate) async fn add(
     if is_send(command) {
         send(session, draft.clone(), operation).await?;
         session.mail_writer(&folder.view).discard_draft(&folder.folder, uid, None).await?;
+    } else {
+        store_follow_up(session, folder, uid, FollowUp::default(), command).await?;
     }
     let (server_id, now) = (folder.server_id(uid), session.server.env.clock.now().seconds());
     let uses_keys = keeps_ids(session);
@@ -196,10 +201,12 @@ async fn change_version(
             Err(error) => refusal = Some(error),
         }
     }
+    let details = follow_up::read(session, folder, &item).await?;
     let flags = flags::apply(command, item.flags);
     let id =
         replace(session, folder, item.uid, draft.clone(), flags, operation).await?.unwrap_or(id);
     copy.written = Some(content_hash(session, &draft).await?);
+    store_follow_up(session, folder, id, details, command).await?;
     if let Some(error) = refusal {
         return Err(error);
     }
@@ -210,6 +217,25 @@ async fn change_version(
     };
     let data = compute(session, &draft, describe).await?.into_iter().collect();
     Ok(Some(SavedDraft { id, data }))
+}
+
+/// Stores the details of a flag for a new version of a draft, because they belong to its bytes.
+async fn store_follow_up(
+    session: &Session,
+    folder: &MailFolder,
+    id: Uid,
+    previous: FollowUp,
+    command: &Element,
+) -> Result<()> {
+    let details = sent_flag(command)?.map(|flag| flag.merge(&previous)).unwrap_or(previous);
+    if details == FollowUp::default() {
+        return Ok(());
+    }
+    let item = folder.item_by_id(session, id).await?;
+    if follow_up::update(session, folder, &item, |_| details).await? {
+        announce_change(session, folder, item.uid).await?;
+    }
+    Ok(())
 }
 
 async fn send(session: &Session, draft: Bytes, operation: u128) -> Result<()> {
@@ -258,6 +284,9 @@ impl DraftEdit {
     pub(super) fn parse(command: &Element, server_id: &str) -> Result<Self> {
         let mut edit = Self::default();
         let Some(data) = command.child(air_sync::ApplicationData) else { return Ok(edit) };
+        // An invalid flag must be refused before the draft is stored.
+        sent_flag(command)?;
+        let data = rtf::convert_bodies(data)?;
         let patch = &mut edit.patch;
         [patch.to, patch.cc, patch.bcc, patch.reply_to] =
             [email::To, email::Cc, email2::Bcc, email::ReplyTo]

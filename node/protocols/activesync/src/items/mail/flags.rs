@@ -1,32 +1,23 @@
 //! The read state, follow-up flag, categories and last verb of a message.
 
 use posthouse_exchange::message::{MessageState, StatePatch};
-use posthouse_items::mail::{patched_flags, state_of};
+use posthouse_items::mail::{follow_up::FollowUp, patched_flags, state_of};
 use posthouse_store::Flags;
 
+use super::follow_up;
 use crate::wbxml::{
     Element,
     tags::{air_sync, email, email2},
 };
 
-/// The value of `Status` for a follow-up flag that is neither cleared nor complete.
-const FLAG_ACTIVE: u8 = 2;
-const FLAG_COMPLETE: u8 = 1;
 /// The values of `LastVerbExecuted`.
 const VERB_REPLY: u8 = 1;
 const VERB_FORWARD: u8 = 3;
 
-pub(super) fn render(flags: &Flags) -> Vec<Element> {
+pub(super) fn render(flags: &Flags, details: &FollowUp) -> Vec<Element> {
     let state = state_of(flags);
-    let first = [email::Read.flag(state.is_read), follow_up(&state)];
+    let first = [email::Read.flag(state.is_read), follow_up::render(&state, details)];
     first.into_iter().chain(last_verb(&state)).chain([categories(&state)]).collect()
-}
-
-pub(super) fn follow_up(state: &MessageState) -> Element {
-    let status =
-        state.is_flagged.then_some(FLAG_ACTIVE).or(state.is_completed().then_some(FLAG_COMPLETE));
-    let fields = |status| [email::Status.text(status), email::FlagType.text("Flag for follow up")];
-    email::Flag.of(status.into_iter().flat_map(fields))
 }
 
 /// Flags do not record which action came last, so a reply takes precedence over a forward.
@@ -48,8 +39,8 @@ pub(super) fn parse(command: &Element) -> StatePatch {
     let has_status = |status| Some(data.child(email::Flag)?.parse(email::Status) == Some(status));
     StatePatch {
         is_read: data.flag_of(email::Read),
-        is_flagged: has_status(FLAG_ACTIVE),
-        is_completed: has_status(FLAG_COMPLETE),
+        is_flagged: has_status(follow_up::ACTIVE),
+        is_completed: has_status(follow_up::COMPLETE),
         categories: data.child(email::Categories).map(names),
     }
 }

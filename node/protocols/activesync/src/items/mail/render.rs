@@ -3,10 +3,10 @@
 use posthouse_exchange::message::{
     Attachment, BodyFormat, Importance, Mailbox, Message, conversation_index,
 };
-use posthouse_items::mail::state_of;
+use posthouse_items::mail::{follow_up::FollowUp, state_of};
 use posthouse_store::Item;
 
-use super::{PartRef, flags};
+use super::{PartRef, flags, follow_up};
 use crate::{
     dates,
     items::meeting_request::MeetingMessage,
@@ -35,6 +35,7 @@ pub(super) struct Context {
     /// Whether attachments are referred to by [`PartRef::Key`].
     pub(super) uses_keys: bool,
     pub(super) item: Item,
+    pub(super) follow_up: FollowUp,
     pub(super) is_draft: bool,
     pub(super) meeting: Option<MeetingMessage>,
 }
@@ -68,7 +69,7 @@ impl Context {
             }
         };
         out.push(email::InternetCPID.text(CODE_PAGE_UTF8));
-        out.push(flags::follow_up(&state));
+        out.push(follow_up::render(&state, &self.follow_up));
         out.push(email::ContentClass.text(content_class));
         out.push(base::NativeBodyType.text(body_type(message.native_format()) as u8));
         out.extend(conversation(&message, received));

@@ -1,5 +1,6 @@
 use posthouse_cluster::Timestamp;
 use posthouse_exchange::message::{BodyFormat, Message};
+use posthouse_items::mail::follow_up::FollowUp;
 use posthouse_store::{BodyHash, Flags, FolderUse};
 
 use super::{draft::DraftEdit, render::Context, *};
@@ -27,6 +28,7 @@ fn context(version: Version, options: Options) -> Context {
         options,
         server_id: "5:9".into(),
         item,
+        follow_up: FollowUp::default(),
         is_draft: false,
         uses_keys: false,
         meeting: None,
@@ -145,7 +147,10 @@ fn a_flag_change_affects_only_what_it_names() {
         assert_eq!(flags::apply(&command([data]), before.clone()), after);
     }
     let own = flags(Flags::SEEN | Flags::FLAGGED, &["Red_one"]);
-    assert_eq!(flags::apply(&command(flags::render(&own)), Flags::default()), own);
+    assert_eq!(
+        flags::apply(&command(flags::render(&own, &FollowUp::default())), Flags::default()),
+        own
+    );
 }
 
 #[test]
@@ -181,7 +186,7 @@ fn a_follow_up_flag_comes_back_with_its_status() {
     let mut stored = Flags::default();
     for status in [2, 1, 2, 0, 1, 0] {
         stored = flags::apply(&command([email::Flag.of([email::Status.text(status)])]), stored);
-        let data = air_sync::ApplicationData.of(flags::render(&stored));
+        let data = air_sync::ApplicationData.of(flags::render(&stored, &FollowUp::default()));
         assert_eq!(data.child(email::Flag).unwrap().parse(email::Status).unwrap_or(0), status);
     }
 }

@@ -1,13 +1,16 @@
 //! Executes the commands that a device sends for a mail folder.
 
 use posthouse_items::mail;
-use posthouse_store::{Item, ModSeq, Uid};
+use posthouse_store::{ModSeq, Uid};
 
 use super::{Added, Upload, server_id, status_of};
 use crate::{
     collection::{MailFolder, MailIds},
     error::{Result, status::SUCCESS},
-    items::{self, mail::DraftCopy},
+    items::{
+        self,
+        mail::{DraftCopy, Located},
+    },
     session::Session,
     state::DraftVersion,
     sync::{
@@ -99,10 +102,10 @@ impl Upload {
         folder.check_writable()?;
         let id = current_id(session, target, folder, change)?;
         if !items::mail::is_edit(session.version(), change) {
-            let before = folder.item_by_id(session, id).await?;
-            items::mail::change_flags(session, folder, before.uid, change, operation).await?;
-            self.expect_flags(session, id, &before, change);
-            return Ok(());
+            let before = items::mail::locate(session, folder, id).await?;
+            items::mail::change_flags(session, &before.folder, &before.item, change, operation)
+                .await?;
+            return self.expect_flags(session, id, &before, change).await;
         }
         let content_name = session.operation_id(&[b"draft content", &id.to_be_bytes()]) as u64;
         let mut copy = copy_of(target, id, content_name);
@@ -123,15 +126,23 @@ impl Upload {
 
     /// Notes the flags that the device now has, if it was up to date and has only marked the message
     /// as read or unread.
-    fn expect_flags(&mut self, session: &Session, id: Uid, before: &Item, change: &Element) {
+    async fn expect_flags(
+        &mut self,
+        session: &Session,
+        id: Uid,
+        before: &Located,
+        change: &Element,
+    ) -> Result<()> {
         let Some([read]) = change.child(air_sync::ApplicationData).map(Element::children) else {
-            return;
+            return Ok(());
         };
-        if read.tag == email::Read && before.modseq <= self.synced_modseq {
-            let flags = items::mail::render_flags(session, before).into_iter();
+        if read.tag == email::Read && before.item.modseq <= self.synced_modseq {
+            let flags =
+                items::mail::render_flags(session, &before.folder, &before.item).await?.into_iter();
             let flags = flags.map(|one| if one.tag == email::Read { read.clone() } else { one });
             self.expected.insert(id.into(), Some(flags.collect()));
         }
+        Ok(())
     }
 
     /// Executes all Delete commands of a mail folder together.

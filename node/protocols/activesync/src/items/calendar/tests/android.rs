@@ -69,3 +69,12 @@ fn a_meeting_that_the_user_will_not_attend_is_marked_without_a_change_of_the_eve
         }
     }
 }
+
+#[test]
+fn an_all_day_event_that_is_returned_as_a_timed_one_keeps_its_days() {
+    let stored = event("DTSTART;VALUE=DATE:20270301\r\nDTEND;VALUE=DATE:20270302\r\n");
+    let timed = c::AllDayEvent.flag(false);
+    assert_eq!(android().change(&stored, std::slice::from_ref(&timed)), stored);
+    let shortened = android().change(&stored, &[timed, c::EndTime.text("20270301T090000Z")]);
+    assert_eq!(android().read(&shortened).flag_of(c::AllDayEvent), Some(false));
+}

@@ -80,3 +80,16 @@ fn missing_times_follow_from_the_next_half_hour() {
         assert_eq!(found, expected);
     }
 }
+
+#[test]
+fn the_formatting_of_an_occurrence_comes_back_with_every_version() {
+    let whole = BodyPreference::whole(BodyType::Html);
+    let body = whole.body(b"<p><b>Bring</b> cake</p>");
+    for mut phone in VERSIONS.map(Phone::new) {
+        phone.0.options.bodies = vec![whole];
+        let stored =
+            phone.change_occurrence(&event(WEEKLY), "20270322T080000Z", Some(vec![body.clone()]));
+        assert_eq!(exceptions(&phone.read(&stored))[0].child(base::Body), Some(&body));
+        assert_eq!(phone.change(&stored, &[]), stored);
+    }
+}
