@@ -77,12 +77,15 @@ fn clients_that_mail_their_own_scheduling_messages() {
 
 #[test]
 fn users_work_at_a_branch_that_is_cut_off() {
-    let steps = generate::script(1, STEPS, Scope::own_work());
-    for (verb, protocol) in Scope::own_work().actions {
-        let is_performed = |step: &Step| (step.action.verb(), step.protocol) == (verb, protocol);
-        assert!(steps.iter().any(is_performed), "no step is {verb:?} by {protocol:?}");
-    }
-    run_all(&mut [("own work".into(), steps)].into_iter(), Link::Down);
+    let has_every_action = |(_, steps): &(String, Vec<Step>)| {
+        let performed: Vec<_> =
+            steps.iter().map(|step| (step.action.verb(), step.protocol)).collect();
+        Scope::own_work().actions.iter().all(|action| performed.contains(action))
+    };
+    // The generator consults the model, so a change to either changes the script of a seed.
+    let script = (1..=50).map(|seed| seeded(seed, Scope::own_work())).find(has_every_action);
+    let script = script.expect("no seed performs every action by every protocol");
+    run_all(&mut [script].into_iter(), Link::Down);
 }
 
 /// A run fails unless the server accepts what the model accepts, so the model can show this alone.
