@@ -56,6 +56,9 @@ pub struct MessageEvent {
     pub from: String,
     /// The recipients to whom the event applies.
     pub to: Vec<String>,
+    /// For `accepted`, the other mailboxes to which these recipients expand, such as the members
+    /// of a group.
+    pub mailboxes: Vec<String>,
     /// The host from which the message came.
     pub host: String,
     /// The authenticated user.

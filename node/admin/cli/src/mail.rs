@@ -386,6 +386,9 @@ fn print_event(event: &MessageEvent) {
     let from = if from.is_empty() { "<>" } else { from };
     let junk = if event.junk { ", delivered to Junk" } else { "" };
     say!("  {} {what} {from} → {}: {text}{junk}", format_utc(*at), to.join(", "));
+    if !event.mailboxes.is_empty() {
+        say!("    expanded to the mailboxes {}", event.mailboxes.join(", "));
+    }
     if !event.by.is_empty() {
         say!("    {} (spam score {})", event.by, format_spam_score(event.points));
     }

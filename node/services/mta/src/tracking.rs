@@ -47,7 +47,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The minimum interval between deletions of expired statistics.
 const EXPIRY_INTERVAL: Duration = Duration::from_hours(1);
 /// Maximum number of recipients stored in one event.
-const MAX_EVENT_RECIPIENTS: usize = 100;
+pub(crate) const MAX_EVENT_RECIPIENTS: usize = 100;
 /// Maximum length of a text field of an event, in characters.
 const MAX_TEXT: usize = 300;
 
@@ -135,6 +135,10 @@ pub struct TrackingEvent {
     pub from: String,
     /// The recipients that the event applies to.
     pub to: Vec<String>,
+    /// The other mailboxes to which the recipients of an accepted message expand, such as the
+    /// members of a group.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub mailboxes: Vec<String>,
     /// The client that sent the message, or the host that received it.
     pub host: String,
     /// The authenticated user, if any.

@@ -148,3 +148,17 @@ async fn alias_with_a_success_dsn_does_not_displace_the_mailbox_of_the_same_name
         assert_eq!(server.wait_for_inbox(name, 1).await.len(), 1, "{name}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn tracking_finds_a_message_under_every_mailbox_that_received_it() {
+    let server = TestServer::new().await;
+    server.add_alias("pair", &["anna", "ben"]).await;
+    let mut client = server.transfer().await;
+    client.expect("EHLO client.test", 250).await;
+    let to = ["pair@example.test", "Anna@example.test"];
+    client.transaction(SENDER, &to, "Subject: pair\r\n\r\ntext\r\n").await;
+    for search in ["ben@example.test", "BEN@EX"] {
+        let events = server.wait_for_event(search, |one| one.what == EventKind::Accepted).await;
+        assert_eq!(events[0].mailboxes, ["ben@example.test"]);
+    }
+}

@@ -50,7 +50,7 @@ impl Subscriber for Log {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn log_id_is_stable_from_acceptance_to_delivery() {
+async fn log_has_one_id_from_acceptance_to_delivery_and_the_reason_for_a_rejection() {
     let log = Log::default();
     tracing::subscriber::set_global_default(log.clone()).unwrap();
     let site = TestServer::new().await;
@@ -62,7 +62,16 @@ async fn log_id_is_stable_from_acceptance_to_delivery() {
     let reply = client.transaction("anna@example.test", &to, text).await;
     let id = reply.split(['(', ')']).nth(1).and_then(|words| words.strip_prefix("id ")).unwrap();
     site.wait_for_spool(<[_]>::is_empty).await;
+    client.transaction("anna@example.test", &["ben@example.test"], "From: x@y.test\r\n\r\n").await;
+    client.expect("MAIL FROM:<anna@example.test>", 250).await;
+    client.expect("RCPT TO:<nobody@example.test>", 550).await;
+    client.expect("RSET", 250).await;
+    site.wait_for_event("nobody@example.test", |_| true).await;
     let lines = log.0.lock().unwrap();
+    for (text, cause) in [("message refused", "rights"), ("refused before DATA", "recipient")] {
+        let line = &lines.iter().find(|line| line.0["message"] == text).unwrap().0;
+        assert!(line["cause"] == cause && line["reason"].len() > "550 ".len(), "{line:?}");
+    }
     for text in ["message accepted", "sent", "failed"] {
         let line = lines.iter().find(|line| line.0["message"] == text);
         assert_eq!(line.unwrap().0["id"], id, "{text}");

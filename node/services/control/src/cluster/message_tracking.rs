@@ -262,6 +262,7 @@ mod tests {
             what: EventKind::Deferred,
             from: "f".into(),
             to: vec!["t".into()],
+            mailboxes: vec!["m".into()],
             host: "h".into(),
             user: "u".into(),
             subject: "s".into(),

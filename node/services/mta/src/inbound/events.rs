@@ -1,6 +1,9 @@
 //! Records acceptances and rejections in message tracking and in the metrics.
 
-use std::{collections::HashSet, net::IpAddr};
+use std::{
+    collections::{BTreeSet, HashSet},
+    net::IpAddr,
+};
 
 use parking_lot::Mutex;
 use posthouse_directory::DeliveryTarget;
@@ -11,13 +14,16 @@ use super::{Mta, mail::InboundMail};
 use crate::{
     folder_selector::FolderSelector,
     message::log_id,
-    tracking::{DiscardReason, EventKind, TrackingEvent},
+    tracking::{DiscardReason, EventKind, MAX_EVENT_RECIPIENTS, TrackingEvent},
     transaction::{AuthenticatedUser, EarlyRejection, Recipient},
 };
 
 /// Maximum number of refused client addresses recorded per minute, so that a flood cannot push
 /// messages out of the tracking log.
 const MAX_REFUSED_PER_MINUTE: usize = 20;
+
+/// Maximum number of recipients in a log line.
+const MAX_LOGGED_RECIPIENTS: usize = 10;
 
 /// The current minute and the client addresses recorded in it.
 #[derive(Default)]
@@ -70,12 +76,10 @@ impl Mta {
         let (id, verdict, reply) = (&*log_id(mail.delivery), mail.verdict.as_ref(), outcome.reply);
         let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
         let all = transaction.recipients.iter().map(|to| to.address.to_string());
-        let recipients: Vec<_> = all.clone().take(10).collect();
+        let recipients: Vec<_> = all.clone().take(MAX_LOGGED_RECIPIENTS).collect();
         let count = transaction.recipients.len();
         let name = user.map(|user| &user.name);
         let label = event_kind(reply).as_str();
-        tracing::info!(target: "mail", id, ?sender, ?recipients, count, size, from = %peer.address, user = ?name,
-            helo = ?peer.helo, code = reply.code(), "message {label}");
         metrics::counter!("posthouse_smtp_messages_total", "outcome" => label).increment(1);
         let selector = verdict.map(|_| FolderSelector::new(&transaction.message));
         let header = Header::parse(&transaction.message);
@@ -92,7 +96,7 @@ impl Mta {
                 .and_then(FolderSelector::authenticated_author)
                 .unwrap_or_default()
                 .to_owned(),
-            from: sender,
+            from: sender.clone(),
             to: all.collect(),
             host: match mail.collected {
                 Some(collected) => collected.host.to_owned(),
@@ -108,8 +112,33 @@ impl Mta {
         let held = verdict.and_then(|verdict| event.held(verdict));
         let held = held.or_else(|| mail.held_forwards_event(&event));
         let discards = self.discards_at_acceptance(&transaction.recipients, &event);
-        self.record(event.with_verdict(verdict));
+        let mut event = event.with_verdict(verdict);
+        let rejected = reply.is_error().then_some(&event);
+        tracing::info!(target: "mail", id, ?sender, ?recipients, count, size, from = %peer.address, user = ?name,
+            helo = ?peer.helo, code = reply.code(), cause = rejected.map(|event| event.cause.as_str()),
+            reason = rejected.map(|event| event.text.as_str()), "message {label}");
+        if event.what == EventKind::Accepted {
+            event.mailboxes = self.expanded_mailboxes(&transaction.recipients);
+        }
+        self.record(event);
         discards.into_iter().chain(held).for_each(|event| self.record(event));
+    }
+
+    /// Returns the primary addresses of the target mailboxes that the tracked recipients do not name.
+    fn expanded_mailboxes(&self, recipients: &[Recipient]) -> Vec<String> {
+        let primary_address = |target: &DeliveryTarget| match target {
+            DeliveryTarget::Mailbox(id) => {
+                self.directory.address_of(&*self.directory.account(*id)?)
+            }
+            DeliveryTarget::Remote(_) => None,
+        };
+        let targets = recipients.iter().flat_map(|to| &to.targets);
+        let addresses = targets.filter_map(primary_address);
+        let mut mailboxes: BTreeSet<String> = addresses.map(|one| one.to_lowercase()).collect();
+        for named in recipients.iter().take(MAX_EVENT_RECIPIENTS) {
+            mailboxes.remove(&named.address.to_string().to_lowercase());
+        }
+        mailboxes.into_iter().collect()
     }
 
     /// Returns the events for the addresses that get no copy although `result` accepts the message.
@@ -155,7 +184,7 @@ impl Mta {
         }
     }
 
-    /// Records a rejection that occurred before there was a message to filter.
+    /// Logs and records a rejection that occurred before there was a message to filter.
     pub fn track_rejection(
         &self,
         from: IpAddr,
@@ -163,7 +192,7 @@ impl Mta {
         rejection: EarlyRejection,
     ) {
         let (code, _, text) = rejection.reply.parts();
-        self.record(TrackingEvent {
+        let event = TrackingEvent {
             id: format!("{:016x}", self.env.random.u64()),
             at: self.env.clock.now().0,
             what: event_kind(rejection.reply),
@@ -174,7 +203,11 @@ impl Mta {
             user: user.map(|user| user.name.clone()).unwrap_or_default(),
             text: format!("{code} {text}"),
             ..TrackingEvent::default()
-        });
+        };
+        let recipients: Vec<_> = event.to.iter().take(MAX_LOGGED_RECIPIENTS).collect();
+        tracing::info!(target: "mail", id = event.id.as_str(), sender = ?event.from, ?recipients, %from, code,
+            cause = event.cause.as_str(), reason = ?event.text, "{} before DATA", event.what.as_str());
+        self.record(event);
     }
 
     /// Records a connection that was closed with `reply` instead of the greeting. Returns `false` if

@@ -64,7 +64,8 @@ fn cutoff(now: Timestamp, retention: Duration) -> i64 {
 
 /// Returns the keys under which an event is indexed: its addresses, their domains and the host.
 fn search_keys(event: &TrackingEvent) -> HashSet<String> {
-    let all = event.to.iter().chain([&event.from, &event.user, &event.author, &event.host]);
+    let recipients = event.to.iter().chain(&event.mailboxes);
+    let all = recipients.chain([&event.from, &event.user, &event.author, &event.host]);
     let all = all.map(|address| address.to_lowercase()).filter(|address| !address.is_empty());
     all.flat_map(|address| {
         let domain = address.rsplit_once('@').map(|(_, domain)| format!("@{domain}"));
@@ -75,7 +76,8 @@ fn search_keys(event: &TrackingEvent) -> HashSet<String> {
 
 /// Stores the text that substring searches read. SQLite itself ignores case only for ASCII.
 fn write_search_text(db: &Connection, sequence: i64, event: &TrackingEvent) -> Result<()> {
-    let all = event.to.iter().chain([&event.from, &event.user, &event.author]);
+    let recipients = event.to.iter().chain(&event.mailboxes);
+    let all = recipients.chain([&event.from, &event.user, &event.author]);
     let addresses = all.map(|address| fold_case(address)).collect::<Vec<_>>().join("\n");
     let sql = "insert or replace into search_text (sequence, addresses, subject) values (?, ?, ?)";
     db.prepare_cached(sql)?.execute(params![sequence, addresses, fold_case(&event.subject)])?;
