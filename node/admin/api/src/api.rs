@@ -97,7 +97,7 @@ use std::sync::Arc;
 use axum::{Router, middleware};
 use posthouse_api_types::API_PREFIX;
 
-use crate::{HttpContext, access, operation};
+use crate::{HttpContext, access, ignored_fields, operation};
 
 pub(crate) use archive::authorize_search;
 pub(crate) use bootstrap::BootstrapData;
@@ -112,5 +112,6 @@ pub(crate) use session::login_error;
 /// Builds the API routes, each guarded by [`access::enforce`].
 pub(crate) fn router(context: Arc<HttpContext>) -> Router {
     let guard = middleware::from_fn_with_state(context.clone(), access::enforce);
-    Router::new().nest(API_PREFIX, operation::routes().route_layer(guard)).with_state(context)
+    let routes = operation::routes().route_layer(middleware::from_fn(ignored_fields::report));
+    Router::new().nest(API_PREFIX, routes.route_layer(guard)).with_state(context)
 }

@@ -15,9 +15,11 @@ mod cookie;
 mod csrf;
 mod gauges;
 mod health;
+mod ignored_fields;
 mod jmap;
 mod openapi;
 mod operation;
+mod path_params;
 mod problem;
 mod web_ui;
 

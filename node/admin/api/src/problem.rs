@@ -5,7 +5,7 @@ use axum::{
     body::to_bytes,
     extract::{
         FromRequest, Request,
-        rejection::{JsonRejection, PathRejection, QueryRejection},
+        rejection::{BytesRejection, JsonRejection, PathRejection, QueryRejection},
     },
     http::{HeaderValue, StatusCode, header},
     middleware::Next,
@@ -18,6 +18,8 @@ use posthouse_mailbox::{AccessError, MailboxError};
 use posthouse_store::{CallError, Refusal, StoreError};
 use serde::Serialize;
 use utoipa::ToSchema;
+
+pub(crate) use crate::path_params::PathParams;
 
 /// An error response that says what failed and what to do. It never contains a secret.
 #[derive(Clone, Debug, Serialize, ToSchema)]
@@ -327,6 +329,12 @@ fn storage_error(text: &str) -> Problem {
         .remedy("Free up space or replace the disk. See the node's error log for details.")
 }
 
+impl From<BytesRejection> for Problem {
+    fn from(rejection: BytesRejection) -> Self {
+        JsonRejection::from(rejection).into()
+    }
+}
+
 impl From<JsonRejection> for Problem {
     fn from(rejection: JsonRejection) -> Self {
         if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
@@ -353,11 +361,6 @@ impl From<QueryRejection> for Problem {
 #[derive(FromRequest)]
 #[from_request(via(Json), rejection(Problem))]
 pub struct Input<T>(pub T);
-
-/// Extracts path parameters.
-#[derive(axum::extract::FromRequestParts)]
-#[from_request(via(axum::extract::Path), rejection(Problem))]
-pub(crate) struct PathParams<T>(pub(crate) T);
 
 /// Extracts query parameters.
 #[derive(axum::extract::FromRequestParts)]

@@ -392,3 +392,33 @@ pub fn validate_person(person: &PersonView) -> Result<Person, AccountError> {
         photo: None,
     })
 }
+
+/// Returns the accounts of these kinds that have `text` as their address or name. A name without a
+/// domain is in the domain `default`, or else in the primary one.
+pub fn named(
+    directory: &Directory,
+    kinds: &[&str],
+    text: &str,
+    default: Option<DomainId>,
+) -> Vec<Arc<Account>> {
+    let (name, domain) = match text.rsplit_once('@') {
+        Some((name, host)) => (name, directory.domain_by_name(host).map(|domain| domain.id)),
+        None => {
+            let primary = directory.domains().into_iter().find(|domain| domain.primary);
+            (text, default.or(primary.map(|domain| domain.id)))
+        }
+    };
+    let Some(domain) = domain else { return Vec::new() };
+    let by_name = directory.entries_by_name(domain, name);
+    let mut found: Vec<_> = by_name.iter().filter_map(|one| one.account()).map(Arc::new).collect();
+    // A subaddress must not select the account of its base address for a deletion.
+    let address = format!("{name}@{}", domain_name(directory, domain));
+    let is_own = |account: &Arc<Account>| {
+        directory.addresses_of(account.id).iter().any(|own| own.eq_ignore_ascii_case(&address))
+    };
+    found.extend(directory.accounts_by_address(&address).into_iter().filter(is_own));
+    found.retain(|account| kinds.contains(&kind_name(&account.kind)));
+    found.sort_by_key(|account| account.id);
+    found.dedup_by_key(|account| account.id);
+    found
+}

@@ -169,7 +169,8 @@ async fn unknown_operations_and_path_traversal_are_rejected() {
         ("GET", "/api/v2/users", 200), // This path is served by the web UI, not the API.
         ("PATCH", "/api/v1/users", 405),
         ("TRACE", "/api/v1/users", 405),
-        ("GET", "/api/v1/users/not-an-id", 400),
+        ("GET", "/api/v1/users/no-such-name", 404),
+        ("GET", "/api/v1/sources/not-an-id", 400),
         ("GET", "/api/v1/users/..%2fgroups", 400),
         ("GET", "/api/v1/users/%00", 400),
         ("GET", "/api/v1/%2e%2e/%2e%2e/etc/passwd", 404),
