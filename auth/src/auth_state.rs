@@ -247,7 +247,8 @@ impl AuthState {
         metrics::counter!("posthouse_auth_accepted_total", "mechanism" => mechanism).increment(1);
         tracing::info!(
             target: "security", service = origin.service.kerberos_name(), address = %origin.address,
-            mechanism, name = %escaped(&identity.account.name), "login succeeded"
+            mechanism, name = %escaped(&identity.account.name), account = %identity.account.id.0,
+            "login succeeded"
         );
         self.traces.record_login(identity.account.id, origin, identity.mechanism, "succeeded");
         // The last login belongs to the user who authenticated, not to the owner of the mailbox.

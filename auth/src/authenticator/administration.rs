@@ -1,4 +1,4 @@
-//! Administrative operations for the web UI and the CLI: last logins and proxy grants.
+//! Administrative operations for the web UI and the CLI: last logins, lockouts and proxy grants.
 
 use std::collections::HashSet;
 
@@ -6,7 +6,9 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Actor, ChangeError};
 
 use crate::{
-    Authenticator, LastLogin, LoginOrigin, ProxyGrant, policy::proxy_authz, state::last_login,
+    Authenticator, LastLogin, LoginOrigin, ProxyGrant,
+    policy::{lockout::LockoutSubject, proxy_authz},
+    state::last_login,
 };
 
 impl Authenticator {
@@ -20,6 +22,12 @@ impl Authenticator {
     /// years.
     pub fn last_login(&self, account: AccountId) -> Option<LastLogin> {
         last_login::get(&*self.inner.directory, account)
+    }
+
+    /// Returns the end of the lockout that wrong passwords or second-factor codes have caused.
+    pub fn locked_until(&self, account: AccountId) -> Option<Timestamp> {
+        let until = |subject| self.inner.lockout.locked_until(subject, self.inner.now());
+        until(LockoutSubject::Account(account)).max(until(LockoutSubject::SecondFactor(account)))
     }
 
     /// Returns the accounts that have logged in since the given time.

@@ -23,7 +23,7 @@ use crate::{
 };
 use cluster_counts::SharedFailures;
 
-/// The ephemeral space that holds the replicated locks.
+/// The ephemeral space that holds the replicated locks, each with the time at which it ends.
 const SPACE: &str = "lockout";
 /// The maximum number of subjects with failure counters. Beyond it, stale counters and then those
 /// with the fewest failures are evicted.
@@ -184,6 +184,26 @@ impl Lockout {
         pending || self.directory.ephemeral(SPACE, &subject.key()).is_some()
     }
 
+    /// Returns the end of the subject's lock. A lock that an earlier release replicated has no
+    /// recorded end, and is assumed to have just begun.
+    pub(crate) fn locked_until(
+        &self,
+        subject: LockoutSubject,
+        now: Timestamp,
+    ) -> Option<Timestamp> {
+        let pending = self.state.lock().pending.get(&subject).copied();
+        let replicated =
+            self.directory.ephemeral(SPACE, &subject.key()).map(|value| match <[u8; 8]>::try_from(
+                value.as_slice(),
+            ) {
+                Ok(until) => Timestamp(u64::from_be_bytes(until)),
+                Err(_) => {
+                    now.after(Duration::from_secs(self.directory.integer(key::LOCKOUT_SECONDS)))
+                }
+            });
+        pending.filter(|until| *until > now).max(replicated)
+    }
+
     /// Counts a failure and returns `true` if it locks the subject.
     pub(crate) fn record_failure(&self, subject: LockoutSubject, now: Timestamp) -> bool {
         let length = Duration::from_secs(self.directory.integer(key::LOCKOUT_SECONDS));
@@ -284,7 +304,7 @@ async fn replicate(
         let put = |(subject, until): &(LockoutSubject, Timestamp)| Change::PutEphemeral {
             space: SPACE.to_owned(),
             key: subject.key(),
-            value: Some(Vec::new()),
+            value: Some(until.0.to_be_bytes().to_vec()),
             expires: *until,
             only_new: false,
         };
