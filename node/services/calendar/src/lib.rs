@@ -18,6 +18,7 @@ mod error;
 mod folder_changes;
 mod folders;
 mod free_busy;
+mod future_meetings;
 mod global_address_list;
 mod incoming;
 mod outgoing;
