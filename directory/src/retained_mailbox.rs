@@ -8,7 +8,7 @@ use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AccountId, Change, Directory, Document, DocumentSpace, DomainId, Rights, StoreId,
+    AccountId, Change, Directory, Document, DocumentSpace, DomainId, Person, Rights, StoreId,
     UnreadableDocument,
 };
 
@@ -29,6 +29,32 @@ pub struct RetainedMailbox {
     pub removed: Option<Timestamp>,
     /// For an orphaned mailbox found in a store, the address inferred from its messages.
     pub guess: String,
+    /// The addresses as the account stored them, from which the user can be restored.
+    pub assigned_addresses: Vec<String>,
+    /// The local groups of which the user was a direct member.
+    pub groups: Vec<AccountId>,
+    #[serde(with = "NamedPerson")]
+    pub person: Person,
+}
+
+/// Encodes a [`Person`] with named fields. Its own encoding borrows its texts, which fails for JSON
+/// strings with escapes.
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Person")]
+struct NamedPerson {
+    given_name: String,
+    surname: String,
+    title: String,
+    department: String,
+    company: String,
+    office: String,
+    phone: String,
+    mobile: String,
+    fax: String,
+    home_phone: String,
+    postal_address: String,
+    #[serde(skip)]
+    photo: Option<Vec<u8>>,
 }
 
 impl Document for RetainedMailbox {

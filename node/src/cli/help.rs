@@ -27,6 +27,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "calendar",
             "delegate",
             "rules",
+            "forwards",
             "device",
             "outlook",
         ],

@@ -8,6 +8,7 @@
 //! Requests and responses that contain a service's types are in that service's module `api`.
 #![forbid(unsafe_code)]
 
+mod access_review;
 mod accounts;
 mod aliases;
 mod antivirus;
@@ -29,6 +30,7 @@ mod domain_join;
 mod domains;
 mod etrn;
 mod floating_address;
+mod forwards;
 mod groups;
 mod http_proxy;
 mod imports;
@@ -38,6 +40,7 @@ mod login_failures;
 mod mail;
 mod mailing_lists;
 mod mapping;
+mod memberships;
 mod networks;
 mod newsgroups;
 mod notice_languages;
@@ -64,6 +67,10 @@ mod updates;
 mod users;
 pub mod validate;
 
+pub use access_review::{
+    AccessEntry, AccessFailure, AccessKind, AccessReview, OffboardInput, Procedure,
+    ProcedureResult, SecureInput, SignInSummary, UncheckedPart,
+};
 pub use accounts::{AccountInput, AccountView, PersonView, RightsName};
 pub use aliases::{AliasInput, AliasPage, AliasView, DeadTarget};
 pub use antivirus::{
@@ -111,6 +118,7 @@ pub use etrn::{EtrnServerInput, EtrnServerView};
 pub use floating_address::{
     FailoverTest, FloatingAddressInput, FloatingAddressNode, FloatingAddressView,
 };
+pub use forwards::{ForwardList, ForwardSource, ForwardView};
 pub use groups::{GroupInput, GroupPage, GroupView, MemberChange, Senders};
 pub use http_proxy::{HttpProxyInput, HttpProxyView};
 pub use imports::{
@@ -133,6 +141,7 @@ pub use mapping::{
     ChooseInput, ClassView, EntryInput, FieldView, MappingInput, MappingView, ModeName,
     PasswordChangeName,
 };
+pub use memberships::{MailboxRightsView, Memberships, UserGroupView};
 pub use networks::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
 pub use newsgroups::{NewsgroupInput, NewsgroupList, NewsgroupView};
 pub use notice_languages::NoticeLanguageView;

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::aliases::DeadTarget;
+use crate::{ForwardView, aliases::DeadTarget};
 
 /// Where mail for an address goes, and why.
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -24,6 +24,12 @@ pub struct ResolutionView {
     /// The addresses found during the resolution that belonged to removed users whose mailboxes are
     /// retained.
     pub removed_users: Vec<DeadTarget>,
+    /// The forwards of the target mailboxes, and of the local mailboxes that they forward to.
+    #[serde(default)]
+    pub forwards: Vec<ForwardView>,
+    /// Whether forwards may be missing because a mailbox is unreachable.
+    #[serde(default)]
+    pub forwards_incomplete: bool,
 }
 
 /// A final delivery target.

@@ -49,6 +49,14 @@ pub struct UserView {
     pub last_login: Option<u64>,
     /// The service of the last sign-in: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
     pub last_service: Option<String>,
+    /// The end of a lockout after failed sign-ins, in milliseconds since the Unix epoch.
+    pub locked_until: Option<u64>,
+    /// Whether external mail is refused because the user far exceeded the sending limit.
+    #[serde(default)]
+    pub sending_locked: bool,
+    /// Whether a legal hold covers the mailbox. Present only when a single user is requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on_hold: Option<bool>,
     /// The rights assigned directly to the user.
     pub rights: RightsName,
     /// The rights including those from groups.
@@ -88,6 +96,10 @@ pub struct UserView {
     pub removable: bool,
     /// The mailbox transfer, while the user is being removed.
     pub successor: Option<MailboxTransferView>,
+    /// In the response to restoring a user, the former addresses and groups that were not restored,
+    /// each with the reason. The field is omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_restored: Vec<String>,
 }
 
 /// A page of users.
@@ -113,6 +125,9 @@ pub struct UserInput {
     #[serde(default)]
     #[schema(format = Password)]
     pub password: Option<String>,
+    /// Whether the user can sign in; only on creation. The default is true.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub enabled: Option<bool>,
     /// Whether the user must change the password at the first sign-in; only on creation.
     #[serde(default)]
     pub must_change_password: bool,

@@ -135,6 +135,9 @@ pub enum ApiCommand {
     /// Manage the mail rules and the out-of-office reply of a user.
     #[command(subcommand)]
     Rules(mail::RulesCommand),
+    /// List the forwards of all mailboxes.
+    #[command(after_help = "Example:\n  posthouse forwards --external")]
+    Forwards(crate::forwards::ForwardArguments),
     /// Migrate from another server or from files.
     #[command(subcommand)]
     Migration(migration::MigrationCommand),
@@ -254,6 +257,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::Spam(command) => crate::spam_filter::spam(&session()?, command).await,
         ApiCommand::Sender(command) => mail::sender(&session()?, command).await,
         ApiCommand::Rules(command) => mail::rules(&session()?, command).await,
+        ApiCommand::Forwards(arguments) => crate::forwards::list(&session()?, arguments).await,
         ApiCommand::MailFlow(command) => mail_flow::mail_flow(&session()?, command).await,
         ApiCommand::Script(command) => mail::script(&session()?, command).await,
         ApiCommand::Migration(command) => migration::migration(&session()?, command).await,

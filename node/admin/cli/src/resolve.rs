@@ -4,7 +4,7 @@ use anyhow::Result;
 use posthouse_api_types::ResolutionView;
 use posthouse_net::percent;
 
-use super::CliSession;
+use super::{CliSession, forwards, output::sanitized};
 
 pub(super) async fn resolve(session: &CliSession, address: &str) -> Result<()> {
     let path = format!("resolve?address={}", percent::encode(address));
@@ -24,6 +24,13 @@ pub(super) async fn resolve(session: &CliSession, address: &str) -> Result<()> {
     for target in &resolution.targets {
         let destination = if target.user.is_none() { "another server" } else { "mailbox" };
         say!("→ {destination}: {}", target.address);
+    }
+    for forward in &resolution.forwards {
+        let note = if forward.suspended { " (suspended by the domain's policy)" } else { "" };
+        say!("→ forward: {} to {}{note}", sanitized(&forward.from), sanitized(&forward.to));
+    }
+    if resolution.forwards_incomplete {
+        say!("{}", forwards::INCOMPLETE);
     }
     Ok(())
 }

@@ -91,6 +91,10 @@ pub enum RetainedMailboxCommand {
         /// A different domain. Defaults to the old domain or, failing that, the primary domain.
         #[arg(long)]
         domain: Option<String>,
+        /// Whether to restore the former addresses, groups and contact details. By default they
+        /// are restored if the name and the domain stay the same.
+        #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+        same_person: Option<bool>,
         #[command(flatten)]
         password: PasswordSource,
     },
@@ -184,7 +188,7 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
             );
             session.print_success(&done, &given.json)
         }
-        RetainedMailboxCommand::Revive { name, new_name, domain, password } => {
+        RetainedMailboxCommand::Revive { name, new_name, domain, same_person, password } => {
             let mailbox = find(session, &name).await?;
             let name = new_name.unwrap_or_else(|| sanitized(&mailbox.name));
             if name.is_empty() {
@@ -203,9 +207,14 @@ pub(super) async fn run(session: &CliSession, command: RetainedMailboxCommand) -
                 password: Some(password.expose().to_owned()),
                 ..UserInput::default()
             };
-            let path = format!("kept-mailboxes/{}/user", mailbox.id);
+            let query = same_person.map(|same| format!("?same_person={same}")).unwrap_or_default();
+            let path = format!("kept-mailboxes/{}/user{query}", mailbox.id);
             let created = session.post_as::<UserView>(&path, &user).await?;
-            let done = format!("The mailbox was restored as {}.", sanitized(&created.account.mail));
+            for omitted in &created.not_restored {
+                eprintln!("Not restored: {}", sanitized(omitted));
+            }
+            let mail = sanitized(&created.account.mail);
+            let done = format!("The mailbox was restored as {mail}.");
             report_password(session, &done, is_generated.then_some(&password))
         }
         RetainedMailboxCommand::Erase { name, yes } => {

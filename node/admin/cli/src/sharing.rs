@@ -170,6 +170,11 @@ pub enum SharedMailboxCommand {
         #[arg(long, default_value = "")]
         display_name: String,
     },
+    /// Convert a shared mailbox to a disabled user. Its members become delegates.
+    Convert {
+        /// Name or address of the mailbox.
+        name: String,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -379,6 +384,13 @@ pub(super) async fn shared_mailbox(
             let page =
                 session.get_as::<SharedMailboxPage>(&list.list_path("shared-mailboxes")).await?;
             session.print_rows(&page.json, &page.items, Some(page.total), MAILBOXES)
+        }
+        SharedMailboxCommand::Convert { name } => {
+            let path = format!("shared-mailboxes/{}/convert", session.id("users", &name).await?);
+            let response = session.post(&path, &json!({})).await?;
+            let text =
+                format!("{name} is a disabled user now. Set a password, and enable the user.");
+            session.print_success(&text, &response)
         }
         SharedMailboxCommand::Add { name, members, display_name } => {
             let (local, host) = name.split_once('@').map_or((&*name, None), |(a, b)| (a, Some(b)));

@@ -17,6 +17,7 @@ use super::{
     leavers::{self, LeaverArguments},
     output::{TableColumn, sanitized},
     passwords::{PasswordSource, read_password, report_password},
+    procedures::{self, OffboardArguments, SecureArguments},
     sites::describe_site,
     templates::require_template_id,
     units,
@@ -149,6 +150,23 @@ Examples:
         /// Login name or address.
         name: String,
     },
+    /// Show a user's groups, and the other mailboxes in which the user has rights.
+    Memberships {
+        /// Login name or address.
+        name: String,
+    },
+    /// Secure a compromised account: reset the password, end all sessions, and remove what gives
+    /// access or sends mail elsewhere.
+    #[command(
+        after_help = "Examples:\n  posthouse user secure anna --dry-run\n  posthouse user secure anna --keep 5d41402abc4b2a76 --yes"
+    )]
+    Secure(SecureArguments),
+    /// Offboard a user: disable the account, remove what gives access or sends mail elsewhere, and
+    /// cancel future meetings.
+    #[command(
+        after_help = "Examples:\n  posthouse user offboard anna --dry-run\n  posthouse user offboard anna --share-with ben --yes"
+    )]
+    Offboard(OffboardArguments),
     /// Remove a user. The mailbox is retained unless an option specifies otherwise.
     #[command(
         after_help = "Examples:\n  posthouse user remove anna --mail-to ben       transfer the mailbox to ben as a folder\n  \
@@ -229,6 +247,12 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
             session.post(&format!("users/{id}/unlock"), &json!({})).await?;
             session.print_success(&format!("{name} is not locked out."), &Value::Null)
         }
+        UserCommand::Memberships { name } => {
+            let id = session.id("users", &name).await?;
+            session.print_object(&session.get(&format!("users/{id}/memberships")).await?)
+        }
+        UserCommand::Secure(arguments) => procedures::secure(session, arguments).await,
+        UserCommand::Offboard(arguments) => procedures::offboard(session, arguments).await,
         UserCommand::Remove(remove) => user_removal::remove(session, remove).await,
     }
 }

@@ -10,11 +10,16 @@ pub mod aliases;
 mod context;
 mod error;
 mod escalation;
+pub mod forwards;
 pub mod group_senders;
 pub mod groups;
 pub mod leavers;
+pub mod memberships;
+pub mod procedures;
 pub mod removal;
+pub mod restoration;
 mod rights;
+pub mod sign_ins;
 pub mod sites;
 pub mod templates;
 #[cfg(test)]

@@ -14,7 +14,7 @@ use posthouse_directory::{
 use posthouse_store::{MailboxId, Quota};
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, account, sites, templates};
+use crate::{AccountError, AdminContext, account, sites, templates, user_state};
 
 fn mail_limits(input: &UserInput) -> MailLimits {
     MailLimits {
@@ -170,7 +170,8 @@ pub async fn plan(
         store: Some(sites::new_store(context, input.site.as_deref())?),
         ..User::default()
     };
-    let account = account::build(context, None, &input.account, AccountKind::User(user))?;
+    let mut account = account::build(context, None, &input.account, AccountKind::User(user))?;
+    account.state = user_state::state(&account, input.enabled.unwrap_or(true), "")?;
     let addresses = context.directory.validate_new_account(&account)?;
     let limits = mail_limits(&input);
     let UserInput { site, password, must_change_password, .. } = input;

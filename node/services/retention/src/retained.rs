@@ -5,7 +5,8 @@ mod browse;
 
 use posthouse_archive::MailboxHolds;
 use posthouse_directory::{
-    Account, AccountId, Actor, Change, Directory, DocumentSpace, RetainedMailbox, Rights, StoreId,
+    Account, AccountId, AccountKind, AccountOrigin, Actor, Change, Directory, DocumentSpace,
+    RetainedMailbox, Rights, StoreId,
 };
 use posthouse_store::{CallError, MailboxId, Refusal, Stores, Usage};
 use uuid::Uuid;
@@ -38,8 +39,25 @@ pub fn removal_change(directory: &Directory, account: &Account, rights: Rights) 
         rights,
         removed: Some(directory.environment().clock.now()),
         guess: String::new(),
+        assigned_addresses: account.addresses.clone(),
+        groups: local_groups_of(directory, account.id),
+        person: account.user().map(|user| user.person.clone()).unwrap_or_default(),
     };
     retained.remove_user(account.id)
+}
+
+/// Returns the local groups that list the account as a member.
+fn local_groups_of(directory: &Directory, member: AccountId) -> Vec<AccountId> {
+    let lists_member = |group: &Account| match &group.kind {
+        AccountKind::Group(info) => info.members.contains(&member),
+        _ => false,
+    };
+    let mut groups = directory.memberships(member);
+    groups.retain(|id| {
+        let group = directory.account(*id);
+        group.is_some_and(|group| group.origin == AccountOrigin::Local && lists_member(&group))
+    });
+    groups
 }
 
 /// Fails if a mailbox is on hold. A hold blocks a transfer as well as erasure, because the transfer

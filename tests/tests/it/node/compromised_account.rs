@@ -1,7 +1,11 @@
 //! Tests the commands that stop the mail which a compromised account has set up.
 
-use anyhow::{Context, Result};
-use posthouse_tests::{clients::output_to_string, node::TestNode};
+use anyhow::{Context, Result, ensure};
+use posthouse_tests::{
+    clients::output_to_string,
+    cluster::{TIMEOUT, wait},
+    node::TestNode,
+};
 use serde_json::json;
 
 use crate::cluster::user_data::client::Client;
@@ -48,5 +52,42 @@ fn administrator_sees_and_deactivates_a_forwarding_script() -> Result<()> {
     assert_eq!(scripts.len(), 2);
     assert!(scripts.iter().all(|one| one["isActive"] == (one["name"] == "Rules")), "{scripts:?}");
     assert!(anna.cli("audit")?.to_string().contains("deactivated the Sieve script"));
+    Ok(())
+}
+
+#[test]
+fn one_command_stops_scheduled_and_queued_mail_and_shows_the_sign_ins() -> Result<()> {
+    let node = TestNode::start()?;
+    let anna = Client::new(&node, "anna", "example.test")?;
+    let chen = Client::new(&node, "chen", "example.test")?;
+    anna.cli("queue hold")?;
+    for user in [&anna, &chen] {
+        user.schedule(user.name, "Later", 3600)?;
+        user.schedule_to(user.name, "victim@remote.example", "Now", 0)?;
+    }
+    wait(TIMEOUT, || {
+        ensure!(anna.cli("queue list")?.as_array().map(Vec::len) == Some(2), "not queued yet");
+        Ok(())
+    })?;
+    anna.imap(&["NOOP"])?;
+    let review = anna.cli("user secure USER --dry-run")?;
+    let sign_ins = review["sign_ins"].as_array().context("no sign-ins")?;
+    let imap = sign_ins.iter().find(|one| one["service"] == "imap").context("no IMAP sign-in")?;
+    assert_eq!((&imap["address"], &imap["count"]), (&json!("127.0.0.1"), &json!(1)));
+    assert!(anna.cli("user secure USER").is_err(), "it needs a confirmation");
+    assert!(anna.cli("user secure USER --keep 0123 --yes").is_err(), "the ID is unknown");
+    anna.imap(&["NOOP"])?;
+
+    let result = anna.cli("user secure USER --yes")?;
+    let kinds = [&result["done"][0]["kind"], &result["done"][1]["kind"]];
+    assert_eq!(kinds, ["scheduled_message", "queued_mail"]);
+    assert!(anna.imap(&["NOOP"]).is_err());
+    let scheduled = anna.cli("queue scheduled")?;
+    assert_eq!(
+        (&scheduled["total"], &scheduled["items"][0]["user"]),
+        (&json!(1), &json!("chen@example.test"))
+    );
+    let queue = anna.cli("queue list")?;
+    assert_eq!((&queue[0]["sender"], &queue[1]), (&json!("chen@example.test"), &json!(null)));
     Ok(())
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
+use posthouse_accounts::forwards;
 use posthouse_api_macros::operation;
 use posthouse_api_types::{ResolutionView, StepView, TargetView};
 use posthouse_directory::DeliveryTarget;
@@ -47,7 +48,10 @@ async fn resolve_address(
     let visited: std::collections::BTreeSet<_> =
         found.steps.iter().map(|step| step.address.clone()).collect();
     let dead = visited.into_iter().filter_map(|address| dead_target(&former, &caller, address));
+    let forwards = forwards::reached_from(&context.admin(&caller), &found.targets).await;
     Ok(Json(ResolutionView {
+        forwards: forwards.items,
+        forwards_incomplete: forwards.incomplete,
         removed_users: dead.filter(|dead| dead.kept_mailbox.is_some()).collect(),
         address,
         local_domain: found.local_domain,

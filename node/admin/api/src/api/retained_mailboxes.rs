@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::{StreamExt, stream};
-use posthouse_accounts::{removal, users};
+use posthouse_accounts::{removal, restoration};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     MailboxTransferView, RetainedMailboxPage, RetainedMailboxView, TransferTargetInput, UserInput,
@@ -196,6 +196,15 @@ async fn transfer_retained_mailbox(
     Ok(Json(removal::transfer_view(&context.directory, transfer)))
 }
 
+/// What a user gets in addition to the retained mailbox.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct RestoreParams {
+    /// Whether the former addresses, local groups and contact details are restored. The default is
+    /// true if the name and the domain stay the same.
+    same_person: Option<bool>,
+}
+
 /// Creates a local user and reconnects the retained mailbox to it, with its folders, calendars and
 /// contacts.
 #[operation(POST "/retained-mailboxes/{id}/user", ChangeAccounts,
@@ -205,18 +214,17 @@ async fn reconnect_retained_mailbox(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(id): PathParams<Uuid>,
+    Params(params): Params<RestoreParams>,
     Input(input): Input<UserInput>,
 ) -> Result<(StatusCode, Json<UserView>), Problem> {
     // Catch up first, so that a user who has been reconnected to the mailbox in the meantime is not
     // overwritten.
     posthouse_retention::catch_up(&context.directory).await?;
-    let (name, id) = (authorize_access(&context, &caller, id)?, AccountId(id));
-    retained::check_no_transfer(&context.directory, id, &name)?;
-    // The new user may be another person, who must not inherit forwards or devices.
-    context.documents(id).clear().await?;
-    let changes = retained::reattach_changes(&context.directory, id, &name);
-    let account = users::recreate(&context.admin(&caller), input, id, changes).await?;
-    Ok((StatusCode::CREATED, Json(user_view(&context, &account))))
+    authorize_access(&context, &caller, id)?;
+    let former = (AccountId(id), &find(&context, &caller, id)?);
+    let (account, not_restored) =
+        restoration::restore(&context.admin(&caller), former, input, params.same_person).await?;
+    Ok((StatusCode::CREATED, Json(UserView { not_restored, ..user_view(&context, &account) })))
 }
 
 /// Lists the mail folders of a retained mailbox. The access is recorded in the audit log.

@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_accounts::{
+    memberships,
     removal::{self, RemovalParams},
     sites,
     user_patch::{self, UserChange},
@@ -16,9 +17,13 @@ use posthouse_accounts::{
     users,
 };
 use posthouse_api_macros::operation;
-use posthouse_api_types::{MailboxPurpose, PersonView, RemovalView, UserInput, UserPage, UserView};
+use posthouse_api_types::{
+    MailboxPurpose, Memberships, PersonView, RemovalView, UserInput, UserPage, UserView,
+};
+use posthouse_archive::MailboxHolds;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{Account, AccountFilter, AccountId, MailLimits, User};
+use posthouse_filter::rules::sending_lock;
 use posthouse_store::{MailboxId, QuotaUsage};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -67,6 +72,10 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         last_service: last
             .and_then(|last| last.service)
             .map(|service| service.keyword().to_owned()),
+        locked_until: context.auth.locked_until(account.id).map(|until| until.0),
+        sending_locked: sending_lock::is_locked(&context.directory, account.id),
+        on_hold: None,
+        not_restored: Vec::new(),
         rights: user.rights.into(),
         effective_rights: context.directory.rights(account.id).into(),
         quota_bytes: user.quota_bytes.map(|bytes| if bytes < User::UNLIMITED { bytes } else { 0 }),
@@ -92,6 +101,7 @@ async fn user_view_with_usage(context: &HttpContext, account: &Account) -> UserV
         view.used_bytes = Some(usage.bytes);
         view.used_items = Some(usage.items);
     }
+    view.on_hold = Some(MailboxHolds::for_account(&context.directory, account.id).any());
     view.has_photo = context.directory.photo(account.id).await.ok().map(|photo| photo.is_some());
     view
 }
@@ -153,6 +163,16 @@ async fn get_user(
 ) -> Result<Json<UserView>, Problem> {
     let account = accounts::find(&context, &caller, "user", id)?;
     Ok(Json(user_view_with_usage(&context, &account).await))
+}
+
+/// Returns a user's groups, and the other mailboxes in which the user has rights.
+#[operation(GET "/users/{id}/memberships", SeeAccounts, tag = "users")]
+async fn get_user_memberships(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<Memberships>, Problem> {
+    Ok(Json(memberships::of_user(&context.admin(&caller), id)?))
 }
 
 /// Creates a local user with a mailbox.

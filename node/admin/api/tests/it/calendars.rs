@@ -7,7 +7,13 @@ use serde_json::{Value, json};
 
 use crate::support::{Client, TestNode, TestResponse};
 
-async fn send(client: &mut Client, method: &str, path: &str, body: Value, status: u16) -> Value {
+pub(crate) async fn send(
+    client: &mut Client,
+    method: &str,
+    path: &str,
+    body: Value,
+    status: u16,
+) -> Value {
     let body = (!body.is_null()).then_some(body);
     let response = client.send(method, &format!("/api/v1/{path}"), body).await;
     assert_eq!(response.status.as_u16(), status, "{method} {path}: {}", response.text());
@@ -19,13 +25,13 @@ async fn get(client: &mut Client, path: &str) -> TestResponse {
 }
 
 /// Returns the API path of the caller's folder of the given kind.
-async fn own(client: &mut Client, kind: &str) -> String {
+pub(crate) async fn own(client: &mut Client, kind: &str) -> String {
     let all = send(client, "GET", "session/calendars", Value::Null, 200).await;
     let one = all["items"].as_array().unwrap().iter().find(|one| one["kind"] == kind).unwrap();
     format!("session/calendars/{}", one["id"].as_str().unwrap())
 }
 
-async fn import(client: &mut Client, path: &str, file: &str) -> Value {
+pub(crate) async fn import(client: &mut Client, path: &str, file: &str) -> Value {
     let response =
         client.send_file("POST", &format!("/api/v1/{path}/import"), file.as_bytes()).await;
     assert_eq!(response.status.as_u16(), 200, "{}", response.text());

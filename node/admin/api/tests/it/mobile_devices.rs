@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::support::TestNode;
 
 /// Registers a device, and returns its ID in the API.
-async fn connect(node: &TestNode, user: AccountId, client_id: &str) -> String {
+pub(crate) async fn connect(node: &TestNode, user: AccountId, client_id: &str) -> String {
     let device = DeviceId::from_client_id(client_id);
     let request = DeviceRequest {
         key: (user, device),

@@ -35,6 +35,14 @@ pub fn reaches_external(directory: &Directory, address: &str) -> bool {
 /// Returns the addresses through which the user's active script forwards mail externally, except
 /// those that it computes.
 pub fn external_forwards(directory: &Directory, stored: &[StoredScript]) -> Vec<String> {
+    let mut addresses = forwards(stored);
+    addresses.retain(|to| reaches_external(directory, to));
+    addresses
+}
+
+/// Returns the addresses to which the active script can forward mail, except those that it
+/// computes.
+pub fn forwards(stored: &[StoredScript]) -> Vec<String> {
     let has_include = stored.iter().filter(|script| script.active).any(|script| {
         Syntax::parse(&script.text).unwrap_or_default().calls().any(|call| call.name == "include")
     });
@@ -45,7 +53,6 @@ pub fn external_forwards(directory: &Directory, stored: &[StoredScript]) -> Vec<
         .collect();
     addresses.sort_unstable();
     addresses.dedup();
-    addresses.retain(|to| reaches_external(directory, to));
     addresses
 }
 

@@ -1,0 +1,44 @@
+//! The forwards of users' mail.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use uuid::Uuid;
+
+/// What causes a forward.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ForwardSource {
+    /// The user's mail rules.
+    MailRule,
+    /// The user's hand-written Sieve script.
+    SieveScript,
+    /// The Sieve script of the domain, or the global one.
+    AdministratorScript,
+    /// The policy for the mail of a disabled or expired user.
+    Offboarding,
+}
+
+/// An address to which some or all of a mailbox's mail is forwarded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ForwardView {
+    /// The user or shared mailbox. It is null for a script that applies to all of them.
+    pub user: Option<Uuid>,
+    /// The address of the mailbox, `@domain` for a domain's script, or `*` for the global script.
+    pub from: String,
+    pub to: String,
+    pub source: ForwardSource,
+    /// Whether the mail can leave the local domains, directly or through an alias or a group.
+    pub external: bool,
+    /// Whether a policy of the domain currently prevents the forward.
+    pub suspended: bool,
+}
+
+/// A page of forwards, sorted by mailbox.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ForwardList {
+    pub items: Vec<ForwardView>,
+    /// The number of all matching forwards.
+    pub total: usize,
+    /// Whether rules are missing because a store did not respond.
+    pub incomplete: bool,
+}

@@ -1,0 +1,77 @@
+//! Tests the list of forwards, and the forwards in the address lookup.
+
+use posthouse_directory::Rights;
+use serde_json::{Value, json};
+
+use crate::{
+    calendars::send,
+    support::{Client, TestNode},
+};
+
+async fn forward(admin: &mut Client, user: &str, to: &str) {
+    let rules = json!({"rules": [{"actions": [{"do": "forward", "with": to}]}]});
+    send(admin, "PUT", &format!("users/{user}/rules"), rules, 200).await;
+}
+
+/// Returns one line for each forward in the field `list` of a response.
+async fn lines(client: &mut Client, path: &str, list: &str) -> Vec<String> {
+    let line = |one: &Value| {
+        let flags = ["external", "suspended"].into_iter().filter(|flag| one[flag] == true);
+        let fields = ["from", "to", "source"].map(|field| one[field].as_str().unwrap());
+        fields.into_iter().chain(flags).collect::<Vec<_>>().join(" ").replace("@example.test", "@")
+    };
+    let response = send(client, "GET", path, Value::Null, 200).await;
+    response[list].as_array().unwrap().iter().map(line).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn forwards_of_every_source_are_listed_and_followed() {
+    let node = TestNode::start().await;
+    let other = node.domain("other.test").await;
+    for name in ["anna", "ben", "chen", "left"] {
+        node.user(name, Rights::None, node.domain).await;
+    }
+    node.user("clerk", Rights::OwnDomain, other).await;
+    let mut admin = node.command_line();
+    send(
+        &mut admin,
+        "POST",
+        "aliases",
+        json!({"name": "pair", "targets": ["anna", "x@y.example"]}),
+        201,
+    )
+    .await;
+    forward(&mut admin, "anna", "ben@example.test").await;
+    forward(&mut admin, "ben", "pair@example.test").await;
+    forward(&mut admin, "left", "home@remote.example").await;
+    forward(&mut admin, "clerk@other.test", "clerk@remote.example").await;
+    for (path, body) in [
+        ("users/left/leaver-mail", json!({"mail": "forward", "to": "chen"})),
+        ("users/chen/leaver-mail", json!({"mail": "forward", "to": "anna"})),
+        ("domains/example.test/script", json!({"text": "redirect \"all@remote.example\";"})),
+    ] {
+        send(&mut admin, "PUT", path, body, 200).await;
+    }
+    send(&mut admin, "PATCH", "users/left", json!({"enabled": false}), 200).await;
+
+    let all = [
+        "@ all@remote.example administrator_script external",
+        "anna@ ben@ mail_rule",
+        "ben@ pair@ mail_rule external",
+        "clerk@other.test clerk@remote.example mail_rule external",
+        "left@ chen@ offboarding",
+        "left@ home@remote.example mail_rule external suspended",
+    ];
+    assert_eq!(lines(&mut admin, "forwards", "items").await, all);
+    assert_eq!(lines(&mut admin, "forwards?external=true&search=LEFT", "items").await, [all[5]]);
+    let lookup = lines(&mut admin, "resolve?address=anna@example.test", "forwards").await;
+    assert_eq!(lookup, [all[1], all[2], all[0]]);
+    let mut clerk = node.login("clerk@other.test").await;
+    assert_eq!(lines(&mut clerk, "forwards", "items").await, [all[3]]);
+
+    // So many mailboxes are read store by store.
+    for number in 0..50 {
+        send(&mut admin, "POST", "users", json!({"name": format!("user{number}")}), 201).await;
+    }
+    assert_eq!(lines(&mut admin, "forwards", "items").await, all);
+}

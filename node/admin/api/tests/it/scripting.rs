@@ -1,0 +1,74 @@
+//! Tests what scripts rely on: addresses in paths, and reports of ignored fields.
+
+use posthouse_directory::Rights;
+use serde_json::{Value, json};
+
+use crate::{calendars::send, support::TestNode};
+
+/// The collections of accounts, with the fields that creating one needs besides the name.
+fn collections() -> [(&'static str, Value); 7] {
+    [
+        ("users", json!({})),
+        ("groups", json!({})),
+        ("aliases", json!({"targets": ["x@remote.example"]})),
+        ("contacts", json!({})),
+        ("resources", json!({"room": true})),
+        ("mailing-lists", json!({})),
+        ("shared-mailboxes", json!({})),
+    ]
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn creation_names_unknown_fields_and_paths_accept_names() {
+    let node = TestNode::start().await;
+    node.user("clerk", Rights::OwnDomain, node.domain("other.test").await).await;
+    let mut clerk = node.login("clerk@other.test").await;
+    let mut admin = node.command_line();
+    for (collection, mut body) in collections() {
+        body["name"] = json!(format!("plain-{collection}"));
+        let plain = send(&mut admin, "POST", collection, body.clone(), 201).await;
+        assert!(plain.get("ignored_fields").is_none(), "{plain}");
+        body["name"] = json!(collection);
+        body["Senders"] = json!("members");
+        let created = send(&mut admin, "POST", collection, body, 201).await;
+        assert_eq!(created["ignored_fields"], json!(["Senders"]), "{collection}");
+
+        let route = collection.replace("shared-mailboxes", "users");
+        for name in [collection.to_owned(), format!("{}@EXAMPLE.test", collection.to_uppercase())] {
+            let found = send(&mut admin, "GET", &format!("{route}/{name}"), Value::Null, 200).await;
+            assert_eq!(found["id"], created["id"], "{name}");
+        }
+        let hidden = format!("{route}/{collection}@example.test");
+        let hidden = send(&mut clerk, "GET", &hidden, Value::Null, 404).await;
+        let missing = format!("{route}/nobody@example.test");
+        assert_eq!(hidden, send(&mut clerk, "GET", &missing, Value::Null, 404).await);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn path_names_exactly_one_account_of_its_kind() {
+    let node = TestNode::start().await;
+    let mut admin = node.command_line();
+    let body = json!({"name": "anna", "addresses": ["a.berg"]});
+    let anna = send(&mut admin, "POST", "users", body, 201).await;
+    send(&mut admin, "POST", "groups", json!({"name": "sales"}), 201).await;
+    let found = send(&mut admin, "GET", "users/a.berg%40example.test", Value::Null, 200).await;
+    assert_eq!(found["id"], anna["id"]);
+    for name in ["anna+shop@example.test", "sales", "anna@remote.example", "@"] {
+        send(&mut admin, "DELETE", &format!("users/{name}"), Value::Null, 404).await;
+    }
+    send(&mut admin, "POST", "users/anna/delegates", json!({"who": "sales"}), 200).await;
+    send(&mut admin, "DELETE", "users/anna/delegates/sales", Value::Null, 204).await;
+    send(&mut admin, "GET", "domains/example.test/senders", Value::Null, 200).await;
+    send(&mut admin, "GET", "domains/remote.example/senders", Value::Null, 404).await;
+    send(&mut admin, "DELETE", "users/anna/folders/inbox", Value::Null, 400).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn user_is_created_disabled_on_request() {
+    let node = TestNode::start().await;
+    let body = json!({"name": "anna", "enabled": false, "person": {"phone": "1", "tel": "2"}});
+    let created = send(&mut node.command_line(), "POST", "users", body, 201).await;
+    assert_eq!(created["enabled"], false);
+    assert_eq!(created["ignored_fields"], json!(["person.tel"]));
+}

@@ -1,0 +1,181 @@
+//! Finds the addresses to which the mail of users is forwarded.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+use futures_util::future::join_all;
+use posthouse_api_types::{ForwardSource, ForwardView};
+use posthouse_directory::{
+    Account, AccountId, DeliveryTarget, Directory, DocumentSpace, DomainId, LeaverMail,
+};
+use posthouse_documents::{DocumentSet, MailboxDocuments};
+use posthouse_filter::rules::{self, StoredScript, UserRules};
+use posthouse_store::Stores;
+use uuid::Uuid;
+
+use crate::{AdminContext, account, removal::address_or_name};
+
+/// How long a store is waited for. It may be in a site that is cut off.
+const STORE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The number of mailboxes that are read one by one. For more, whole stores are read.
+const MAX_SINGLE_READS: usize = 50;
+
+/// The forwards that were found, and whether a store did not respond.
+#[derive(Default)]
+pub struct Forwards {
+    pub items: Vec<ForwardView>,
+    pub incomplete: bool,
+}
+
+#[derive(Default)]
+struct Scripts {
+    by_owner: BTreeMap<AccountId, Vec<StoredScript>>,
+    incomplete: bool,
+}
+
+impl Scripts {
+    async fn of_all(directory: &Directory, stores: &Stores) -> Self {
+        let read =
+            |store| DocumentSet::of_store(directory, stores, store, DocumentSpace::SieveScript);
+        let mut scripts = Self::default();
+        for set in join_all(stores.all().into_iter().map(read)).await {
+            scripts.incomplete |= set.is_err();
+            for (key, script) in set.iter().flat_map(DocumentSet::get_all::<StoredScript>) {
+                let Some(owner) = key.first_chunk().copied().map(Uuid::from_bytes) else {
+                    continue;
+                };
+                scripts.by_owner.entry(AccountId(owner)).or_default().push(script);
+            }
+        }
+        scripts
+    }
+
+    async fn of(context: &AdminContext, owners: &[AccountId]) -> Self {
+        let stores = context.stores.with_timeout(STORE_TIMEOUT);
+        if owners.len() > MAX_SINGLE_READS {
+            return Self::of_all(&context.directory, &stores).await;
+        }
+        let documents =
+            |owner: &AccountId| MailboxDocuments::new(&context.directory, &stores, *owner);
+        let read = join_all(owners.iter().map(documents).map(rules::user_scripts)).await;
+        let mut scripts = Self::default();
+        for (owner, own) in owners.iter().zip(read) {
+            scripts.incomplete |= own.is_err();
+            scripts.by_owner.insert(*owner, own.unwrap_or_default());
+        }
+        scripts
+    }
+}
+
+/// Returns the forwards of all users and scripts that the caller can see, sorted by mailbox.
+pub async fn all(context: &AdminContext) -> Forwards {
+    let visible = context.directory.users().filter(|user| context.caller.can_see(user.domain));
+    let users: Vec<Account> = visible.collect();
+    let ids: Vec<AccountId> = users.iter().map(|user| user.id).collect();
+    let scripts = Scripts::of(context, &ids).await;
+    let domains = context.directory.domains().into_iter().map(|domain| domain.id);
+    let domains = domains.filter(|id| context.caller.can_see(*id)).collect();
+    let mut items = of_administrators(context, &domains);
+    for user in &users {
+        items.extend(of_rules(context, user, &scripts));
+        items.extend(of_leaver(context, user));
+    }
+    items.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
+    Forwards { items, incomplete: scripts.incomplete }
+}
+
+/// Returns the forwards of the target mailboxes, and of the local mailboxes that they lead to.
+/// The forwards of leavers are omitted, because resolving an address already follows them.
+pub async fn reached_from(context: &AdminContext, targets: &[DeliveryTarget]) -> Forwards {
+    let mut found = Forwards::default();
+    let mut seen = BTreeSet::new();
+    let mut domains = BTreeSet::new();
+    let mut pending = targets.to_vec();
+    while !pending.is_empty() {
+        let mut ids: Vec<AccountId> = pending.drain(..).filter_map(mailbox_of).collect();
+        ids.retain(|id| seen.insert(*id));
+        let scripts = Scripts::of(context, &ids).await;
+        found.incomplete |= scripts.incomplete;
+        for user in ids.iter().filter_map(|id| account::find(context, "user", id.0).ok()) {
+            domains.insert(user.domain);
+            let forwards = of_rules(context, &user, &scripts);
+            let active = forwards.iter().filter(|forward| !forward.suspended);
+            pending.extend(active.flat_map(|one| context.directory.resolve(&one.to).targets));
+            found.items.extend(forwards);
+        }
+    }
+    found.items.extend(of_administrators(context, &domains));
+    found
+}
+
+fn mailbox_of(target: DeliveryTarget) -> Option<AccountId> {
+    match target {
+        DeliveryTarget::Mailbox(id) => Some(id),
+        DeliveryTarget::Remote(_) => None,
+    }
+}
+
+fn view(directory: &Directory, from: &str, to: String, source: ForwardSource) -> ForwardView {
+    let external = rules::reaches_external(directory, &to);
+    ForwardView { user: None, from: from.to_owned(), to, source, external, suspended: false }
+}
+
+fn of_rules(context: &AdminContext, user: &Account, scripts: &Scripts) -> Vec<ForwardView> {
+    let directory = &context.directory;
+    let Some(own) = scripts.by_owner.get(&user.id) else { return Vec::new() };
+    let generated =
+        rules::active_script(own).and_then(|script| UserRules::from_script(&script.text));
+    let source = generated.map_or(ForwardSource::SieveScript, |_| ForwardSource::MailRule);
+    let forward = |to| {
+        let view = view(directory, &address_or_name(directory, user), to, source);
+        let suspended = is_suspended(context, user, &view);
+        ForwardView { user: Some(user.id.0), suspended, ..view }
+    };
+    rules::forwards(own).into_iter().map(forward).collect()
+}
+
+/// Returns whether delivery skips a forward of the user's own script.
+fn is_suspended(context: &AdminContext, user: &Account, forward: &ForwardView) -> bool {
+    let directory = &context.directory;
+    let allowed = directory.appearance(user.domain).allow;
+    let is_confined = user.has_left(context.env.clock.now())
+        && !directory.leaver_policy(user.domain).is_ok_and(|policy| policy.outside);
+    !allowed.rules()
+        || (!allowed.forward_outside() && rules::is_external(directory, &forward.to))
+        || (is_confined && forward.external)
+}
+
+fn of_leaver(context: &AdminContext, user: &Account) -> Option<ForwardView> {
+    let directory = &context.directory;
+    if !user.has_left(context.env.clock.now()) || user.is_public() {
+        return None;
+    }
+    let policy = directory.leaver_policy(user.domain).ok()?;
+    let own = directory.leaver_mail(user.id).ok()?;
+    let LeaverMail::Forward { mut to, .. } = own.unwrap_or(policy.mail) else { return None };
+    if !to.contains('@') {
+        to = format!("{to}@{}", account::domain_name(directory, user.domain));
+    }
+    let suspended = !policy.outside && rules::is_external(directory, &to);
+    let view = view(directory, &address_or_name(directory, user), to, ForwardSource::Offboarding);
+    Some(ForwardView { user: Some(user.id.0), suspended, ..view })
+}
+
+/// Returns the forwards of the scripts that apply to the mailboxes of these domains. A domain
+/// administrator cannot read the global script.
+fn of_administrators(context: &AdminContext, domains: &BTreeSet<DomainId>) -> Vec<ForwardView> {
+    let directory = &context.directory;
+    let is_global_visible = context.caller.domain_scope.is_none() && !domains.is_empty();
+    let global = is_global_visible.then(|| (Uuid::nil(), "*".to_owned()));
+    let named =
+        domains.iter().map(|id| (id.0, format!("@{}", account::domain_name(directory, *id))));
+    let mut found = Vec::new();
+    for (owner, from) in global.into_iter().chain(named) {
+        for to in rules::forwards(&rules::admin_scripts(directory, owner)) {
+            found.push(view(directory, &from, to, ForwardSource::AdministratorScript));
+        }
+    }
+    found
+}

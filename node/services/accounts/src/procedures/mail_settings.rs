@@ -1,0 +1,96 @@
+//! Reviews and changes the settings in a mailbox that send mail elsewhere or hide it.
+
+use posthouse_api_types::{AccessKind, Procedure};
+use posthouse_directory::{Change, DocumentSpace};
+use posthouse_filter::rules::{self, Action, StoredScript, UserRule, UserRules};
+use posthouse_store::CallResult;
+use serde_json::{Map, Value};
+
+use super::{Case, Found, Remedy, remedy::RemedyError};
+
+/// The properties of a sender identity that name recipients (RFC 8621 §6).
+const IDENTITY_PROPERTIES: [(&str, AccessKind); 2] =
+    [("replyTo", AccessKind::ReplyTo), ("bcc", AccessKind::AutomaticBcc)];
+
+/// Returns whether a rule forwards mail or keeps it from the user's attention.
+fn is_suspect(rule: &UserRule) -> bool {
+    let has = |wanted: fn(&Action) -> bool| rule.actions.iter().any(wanted);
+    let hides = has(|one| *one == Action::Read) && has(|one| matches!(one, Action::Move(_)));
+    !rule.disabled && (hides || has(|one| matches!(one, Action::Forward(_) | Action::Delete)))
+}
+
+impl Case<'_> {
+    pub(super) async fn mail_settings(&self) -> CallResult<Vec<Found>> {
+        let mut all = self.scripts(&rules::user_scripts(self.documents()).await?);
+        for (key, stored) in self.documents().load(DocumentSpace::Identity).await?.iter() {
+            let identity: Value = serde_json::from_str(&stored.text).unwrap_or_default();
+            for (property, kind) in IDENTITY_PROPERTIES {
+                let listed = identity[property].as_array().into_iter().flatten();
+                let to: Vec<String> =
+                    listed.filter_map(|one| one["email"].as_str()).map(str::to_owned).collect();
+                if !to.is_empty() {
+                    let remedy = Remedy::IdentityProperty(key.clone(), property);
+                    let found = Found::new(kind, (key, &to), remedy);
+                    all.push(found.sending_to(&self.admin.directory, to));
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    fn scripts(&self, scripts: &[StoredScript]) -> Vec<Found> {
+        let directory = &self.admin.directory;
+        let Some(active) = rules::active_script(scripts) else { return Vec::new() };
+        let Some(generated) = UserRules::from_script(&active.text) else {
+            // The active script can include the others.
+            let found = Found::new(AccessKind::SieveScript, scripts, Remedy::SieveScript);
+            return vec![found.named(&active.name).sending_to(directory, rules::forwards(scripts))];
+        };
+        let mut all = Vec::new();
+        for rule in generated.rules.iter().filter(|rule| is_suspect(rule)) {
+            let only = UserRules { rules: vec![rule.clone()], ..UserRules::default() };
+            let found = Found::new(AccessKind::MailRule, rule, Remedy::MailRule(rule.clone()));
+            all.push(found.named(&rule.name).sending_to(directory, only.forwarding_addresses()));
+        }
+        if generated.away.enabled && self.procedure == Procedure::Secure {
+            let found =
+                Found::new(AccessKind::AutomaticReply, &generated.away, Remedy::AutomaticReply);
+            all.push(found.named(&generated.away.subject));
+        }
+        all
+    }
+
+    /// Returns the change that applies `edit` to the rules of the active script.
+    pub(super) async fn edit_rules(
+        &self,
+        edit: impl FnOnce(&mut UserRules),
+    ) -> Result<Change, RemedyError> {
+        let scripts = rules::user_scripts(self.documents()).await?;
+        let active = rules::active_script(&scripts).ok_or(RemedyError::Changed)?;
+        let mut generated = UserRules::from_script(&active.text).ok_or(RemedyError::Changed)?;
+        edit(&mut generated);
+        let text = generated.to_script().map_err(RemedyError::InvalidRules)?;
+        Ok(StoredScript { text, ..active.clone() }.put(self.user.id.0))
+    }
+
+    /// Returns the change that deactivates all scripts. The user's mail rules stay inactive too,
+    /// because the review has not shown them.
+    pub(super) async fn deactivate_scripts(&self) -> Result<Change, RemedyError> {
+        let scripts = rules::user_scripts(self.documents()).await?;
+        rules::activate_script(self.user.id.0, scripts, "").ok_or(RemedyError::Changed)
+    }
+
+    pub(super) async fn remove_identity_property(
+        &self,
+        key: Vec<u8>,
+        property: &str,
+    ) -> Result<Change, RemedyError> {
+        let space = DocumentSpace::Identity;
+        let all = self.documents().load(space).await?;
+        let stored = all.iter().find(|(known, _)| **known == key).ok_or(RemedyError::Changed)?.1;
+        let mut identity: Map<String, Value> =
+            serde_json::from_str(&stored.text).map_err(|_| RemedyError::Changed)?;
+        identity.remove(property);
+        Ok(Change::PutDocument { space, key, value: Some(Value::from(identity).to_string()) })
+    }
+}

@@ -1,0 +1,82 @@
+//! Reviews and removes the mail of a user that has not been sent yet.
+
+use std::collections::HashSet;
+
+use posthouse_api_types::{AccessKind, Procedure, UncheckedPart};
+use posthouse_cluster::GroupId;
+use posthouse_mta::tracking::{DiscardReason, TrackingEvent};
+use posthouse_store::{CallError, CallResult, HeldSubmission, Refusal, SpoolEntry, SpoolId};
+use serde_json::Value;
+
+use super::{Case, Found, Remedy, Review};
+
+/// The number of queue entries that are read at a time.
+const PAGE_SIZE: u32 = 1_000;
+
+impl Case<'_> {
+    pub(super) async fn review_outgoing_mail(&self, review: &mut Review) {
+        if let Some(service) = &self.context.scheduled {
+            let listing = service.list().await;
+            review.unchecked.extend((!listing.is_complete).then_some(UncheckedPart::Queue));
+            let all = listing.messages.into_iter();
+            let own = all.filter(|(_, held)| held.submission.owner.0 == self.user.id.0);
+            review.found.extend(own.map(|(store, held)| self.scheduled_message(store, held)));
+        }
+        // What a leaver has sent is still to be delivered.
+        if self.procedure == Procedure::Offboard {
+            return;
+        }
+        let mut queued = Vec::new();
+        for store in self.stores.all() {
+            match self.queued_in(store).await {
+                Ok(entries) => queued.extend(entries),
+                Err(_) => review.unchecked.extend([UncheckedPart::Queue]),
+            }
+        }
+        if !queued.is_empty() {
+            let count = queued.len();
+            let found = Found::new(AccessKind::QueuedMail, "", Remedy::QueuedMail(queued));
+            review.found.push(found.count(count));
+        }
+    }
+
+    fn scheduled_message(&self, store: GroupId, held: HeldSubmission) -> Found {
+        let HeldSubmission { submission, recipients, .. } = held;
+        let note: Value = serde_json::from_str(&submission.note).unwrap_or_default();
+        let to = recipients.into_iter().map(|to| to.address).collect();
+        let id = submission.id;
+        let remedy = Remedy::ScheduledMessage(store, Box::new(submission));
+        let found = Found::new(AccessKind::ScheduledMessage, id, remedy);
+        found
+            .named(note["subject"].as_str().unwrap_or_default())
+            .sending_to(&self.admin.directory, to)
+    }
+
+    async fn queued_in(&self, store: GroupId) -> CallResult<Vec<SpoolEntry>> {
+        let addresses = self.admin.directory.own_addresses(self.user.id);
+        let own: HashSet<String> = addresses.iter().map(|one| one.to_lowercase()).collect();
+        let mut found = Vec::new();
+        let mut after = SpoolId::base(store);
+        loop {
+            let page = self.stores.in_store(store).spool(after, PAGE_SIZE, None).await?;
+            let Some(last) = page.last() else { return Ok(found) };
+            after = last.id;
+            let is_own = |entry: &SpoolEntry| own.contains(&entry.envelope.sender.to_lowercase());
+            found.extend(page.into_iter().filter(is_own));
+        }
+    }
+
+    pub(super) async fn delete_queued(&self, entries: Vec<SpoolEntry>) -> CallResult<()> {
+        for entry in entries {
+            match self.stores.in_store(entry.id.store()).remove_spooled(entry.id).await {
+                Err(CallError::Refused(Refusal::NotFound)) => continue,
+                result => result?,
+            }
+            if let Some(tracker) = self.context.tracker {
+                let event = TrackingEvent::for_entry(&entry, self.admin.env.clock.now());
+                tracker.record(event.discarded(DiscardReason::QueueDeleted));
+            }
+        }
+        Ok(())
+    }
+}

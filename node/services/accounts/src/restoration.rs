@@ -1,0 +1,98 @@
+//! Creates a user with a retained mailbox, and restores what the removed user had.
+
+use std::sync::Arc;
+
+use posthouse_api_types::{AccountInput, PersonView, UserInput};
+use posthouse_directory::{
+    Account, AccountId, AccountKind, Change, Person, RetainedMailbox, Rights, User,
+};
+use posthouse_documents::MailboxDocuments;
+use posthouse_retention::retained;
+
+use crate::{AccountError, AdminContext, account, rights::effective_rights, users};
+
+/// Creates the user, and returns the former addresses and groups that were not restored.
+///
+/// `is_same_person` says whether the former addresses, groups and contact details are restored. By
+/// default they are if the name and the domain stay the same.
+pub async fn restore(
+    context: &AdminContext,
+    (id, former): (AccountId, &RetainedMailbox),
+    mut input: UserInput,
+    is_same_person: Option<bool>,
+) -> Result<(Arc<Account>, Vec<String>), AccountError> {
+    let label = former.label(id);
+    retained::check_no_transfer(&context.directory, id, &label)?;
+    let has_same_name = input.account.name.trim().to_lowercase() == former.name
+        && users::domain_of(context, input.account.domain).ok() == former.domain;
+    let mut changes = retained::reattach_changes(&context.directory, id, &label);
+    let mut omitted = Vec::new();
+    if is_same_person.unwrap_or(has_same_name) {
+        omitted.extend(restore_addresses(context, former, &mut input.account));
+        if account::validate_person(&input.person)? == Person::default() {
+            input.person = PersonView::from(&former.person);
+        }
+        for group in former.groups.iter().filter_map(|id| context.directory.account(*id)) {
+            match rejoin(context, &group, id) {
+                Ok(change) => changes.push(change),
+                Err(error) => omitted.push(format!("the group {}: {error}", group.name)),
+            }
+        }
+    }
+    // Even the same person must not inherit a forward or a device that nobody has reviewed.
+    MailboxDocuments::new(&context.directory, &context.stores, id).clear().await?;
+    Ok((users::recreate(context, input, id, changes).await?, omitted))
+}
+
+/// Adds the former addresses that are still free, and returns the others with the reason.
+fn restore_addresses(
+    context: &AdminContext,
+    former: &RetainedMailbox,
+    input: &mut AccountInput,
+) -> Vec<String> {
+    // An earlier release recorded only the addresses at which the user received mail.
+    let own_prefix = format!("{}@", former.name);
+    let received = former.addresses.iter().filter(|address| !address.starts_with(&own_prefix));
+    let addresses: Vec<&String> = match former.assigned_addresses.is_empty() {
+        true => received.collect(),
+        false => former.assigned_addresses.iter().collect(),
+    };
+    let mut omitted = Vec::new();
+    for address in addresses {
+        if input.addresses.iter().any(|given| given.eq_ignore_ascii_case(address)) {
+            continue;
+        }
+        match check_address(context, input, address) {
+            Ok(()) => input.addresses.push(address.clone()),
+            Err(error) => omitted.push(format!("the address {address}: {error}")),
+        }
+    }
+    omitted
+}
+
+fn check_address(
+    context: &AdminContext,
+    input: &AccountInput,
+    address: &str,
+) -> Result<(), AccountError> {
+    let input = AccountInput { addresses: vec![address.to_owned()], ..input.clone() };
+    let user = User { store: Some(users::new_store(context)), ..User::default() };
+    let candidate = account::build(context, None, &input, AccountKind::User(user))?;
+    context.directory.validate_new_account(&candidate)?;
+    Ok(())
+}
+
+fn rejoin(
+    context: &AdminContext,
+    group: &Account,
+    user: AccountId,
+) -> Result<Change, AccountError> {
+    if !context.caller.can_see(group.domain) {
+        return Err(AccountError::forbidden("it belongs to another domain"));
+    }
+    if effective_rights(context, group) > Rights::None {
+        return Err(AccountError::forbidden("it confers administrative rights"));
+    }
+    account::check_can_add_member(context, group)?;
+    Ok(account::edit_members(context, group, &[user], &[]))
+}
