@@ -1,12 +1,11 @@
 // The list of users and the page of a user. Each test checks the effect through the API or by delivering mail.
 import assert from "node:assert/strict";
-import { connect } from "node:net";
-import { createInterface } from "node:readline";
 import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, go, httpClient, launch, loaded, need, PHONE, shot } from "./browser.js";
 import { api, openConsole, overrideSetting, signedIn } from "./console.js";
 import { expect, scenario } from "./scenario.js";
+import { deliver } from "./smtp.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
@@ -18,19 +17,6 @@ let browser;
 let page;
 before(async () => { browser = await launch(); });
 after(async () => { await browser?.close(); });
-
-async function deliver(to, lineCount = 1) {
-  const [host, port] = need("POSTHOUSE_SMTP").split(":");
-  const socket = connect(Number(port), host);
-  const message = `From: sender@remote.example\r\nTo: ${to}\r\nSubject: Test\r\n\r\n${`${"x".repeat(98)}\r\n`.repeat(lineCount)}.`;
-  const commands = ["HELO remote.example", "MAIL FROM:<sender@remote.example>", `RCPT TO:<${to}>`, "DATA", message];
-  for await (const reply of createInterface({ input: socket })) {
-    assert.match(reply, /^[23]/);
-    if (commands.length === 0) break;
-    socket.write(`${commands.shift()}\r\n`);
-  }
-  socket.destroy();
-}
 
 const addUser = (name, fields) => api("POST", "/users", { name: `${name}-${RUN}`, ...fields });
 const receives = (user, count) => expect.poll(async () => (await api("GET", `/users/${user.id}`)).used_items, `messages of ${user.name}`).toBe(count);

@@ -45,7 +45,13 @@ fn run_console_scenarios(file: &str) -> Result<()> {
     let mut command = scenarios(file);
     command.env("POSTHOUSE_URL", address(&node)?).env("POSTHOUSE_PASSWORD", PASSWORD);
     command.env("POSTHOUSE_SMTP", node.port("smtp").to_string());
+    command.env("POSTHOUSE_IMAPS", node.port("imaps").port().to_string());
     run(&mut command, file)
+}
+
+#[test]
+fn incidents_are_handled_in_the_console() -> Result<()> {
+    run_console_scenarios("incidents.test.js")
 }
 
 #[test]

@@ -41,6 +41,7 @@ export const AREAS: Area[] = [
     { to: "/records", label: t("DNS records"), needs: "seeAccounts" },
     { to: "/messages", label: t("Message tracking"), needs: "read" },
     { to: "/check", label: t("Address lookup"), needs: "seeAccounts" },
+    { to: "/forwarding", label: t("Forwarding"), needs: "seeAccounts" },
     { to: "/queue", label: t("Queue"), needs: "read" },
     { to: "/quarantine", label: t("Quarantine"), needs: "changeAccounts" },
     { to: "/filter", label: t("Spam and antivirus"), needs: "read" },

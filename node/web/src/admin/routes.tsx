@@ -31,6 +31,7 @@ import { FailuresPage } from "./pages/failures";
 import { FiguresPage } from "./pages/figures";
 import { AntivirusPage } from "./pages/antivirus";
 import { FilterPage } from "./pages/filter";
+import { ForwardingPage } from "./pages/forwarding";
 import { GroupsPage } from "./pages/groups";
 import { JoinPage } from "./pages/join";
 import { KeepingPage } from "./pages/keeping";
@@ -94,6 +95,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/sharing", component: SharingPage }),
   createRoute({ getParentRoute: () => shell, path: "/domains", component: DomainsPage }),
   createRoute({ getParentRoute: () => shell, path: "/check", component: CheckPage }),
+  createRoute({ getParentRoute: () => shell, path: "/forwarding", component: ForwardingPage }),
   createRoute({ getParentRoute: () => shell, path: "/sources", component: SourcesPage }),
   createRoute({ getParentRoute: () => shell, path: "/membership", component: JoinPage }),
   createRoute({ getParentRoute: () => shell, path: "/kerberos", component: KerberosPage }),

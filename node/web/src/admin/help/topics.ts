@@ -22,6 +22,7 @@ export const TOPICS: Record<string, string> = {
   "/records": "guide/dns",
   "/messages": "guide/message-tracking#track-a-message",
   "/check": "guide/groups-and-aliases#check-where-an-address-delivers",
+  "/forwarding": "guide/forwarding#list-all-forwards",
   "/quarantine": "guide/quarantine",
   "/queue": "guide/message-tracking#manage-the-mail-queue",
   "/spam-filter": "reference/spam-filter",

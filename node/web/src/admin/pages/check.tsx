@@ -7,6 +7,7 @@ import { said, t } from "../../shared/language";
 import { ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { DeadTargets } from "../parts/dead-targets";
+import { ForwardTable, IncompleteForwards } from "../parts/forward-table";
 
 export function CheckPage() {
   const [address, setAddress] = useState("");
@@ -49,6 +50,13 @@ function Outcome({ found }: { found: Schemas["ResolutionView"] }) {
             ))}
           </List>
         </Paper>
+      )}
+      {found.forwards_incomplete && <IncompleteForwards />}
+      {found.forwards && found.forwards.length > 0 && (
+        <Stack gap="xs">
+          <Title order={2} size="h5">{t("Further forwarding")}</Title>
+          <ForwardTable forwards={found.forwards} />
+        </Stack>
       )}
       {found.steps.length > 0 && (
         <Paper withBorder p="md">

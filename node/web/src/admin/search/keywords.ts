@@ -22,6 +22,7 @@ export const KEYWORDS: Record<string, string> = {
   "/domains": "accepted domains, domain alias, split domain, add domain, add a domain, new domain, Domänen, Domäne hinzufügen",
   "/records": "DKIM, SPF, DMARC, MX, PTR, SRV, MTA-STS, Autodiscover, DNS records, DNS-Einträge",
   "/messages": "message tracking, message trace, delivery report, missing mail, bounce, NDR, false positive, Nachrichtenverfolgung, Nachrichtenablaufverfolgung, Unzustellbarkeit",
+  "/forwarding": "forwards, external forwarding, redirect, Weiterleitungen",
   "/check": "address lookup, test address, recipient resolution, Adressprüfung",
   "/quarantine": "held mail, release, digest, false positive, Quarantäne, freigeben",
   "/queue": "queue, mailq, deferred, stuck mail, retry, Warteschlange",

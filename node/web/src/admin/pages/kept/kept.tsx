@@ -1,4 +1,4 @@
-import { Alert, Badge, Button, Group, Stack, Tabs, Text, TextInput } from "@mantine/core";
+import { Alert, Badge, Button, Checkbox, Group, Stack, Tabs, Text, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
@@ -110,10 +110,24 @@ function Give({ kept, done }: { kept: Kept; done: () => void }) {
 function Revive({ kept, done }: { kept: Kept; done: () => void }) {
   const [account, setAccount] = useState({ ...newAccount, name: kept.name, display_name: kept.display_name, domain: kept.domain ?? "" });
   const [password, setPassword] = useState("");
-  const make = useChange(() => api("post", "/kept-mailboxes/{id}/user", { at: { id: kept.id }, body: { ...accountInput(account), password: password || null } }), done);
+  const [samePerson, setSamePerson] = useState(true);
+  const make = useChange(async () => {
+    const body = { ...accountInput(account), password: password || null };
+    const { not_restored: omitted = [] } = await api("post", "/kept-mailboxes/{id}/user", { at: { id: kept.id }, query: { same_person: samePerson }, body });
+    if (omitted.length === 0) done();
+    return omitted;
+  });
+  if (make.data) {
+    return (
+      <Alert color="orange" variant="light" role="status" title={t("The user has been restored, except for the following.")}>
+        {make.data.map((text) => <Text key={text} size="sm">{said(text)}</Text>)}
+      </Alert>
+    );
+  }
   return (
     <Stack>
-      <Text size="sm">{t("This creates a local user with the existing mailbox. Group memberships, rights, rules and additional addresses are not restored.")}</Text>
+      <Text size="sm">{t("This creates a local user with the existing mailbox. Rights, rules and devices are not restored.")}</Text>
+      <Checkbox label={t("Restore the addresses, groups and contact details")} checked={samePerson} onChange={(e) => setSamePerson(e.currentTarget.checked)} />
       <AccountFields form={account} set={setAccount} error={make.error} readOnly={false} nameLabel={t("Username")} />
       <NewPassword password={password} set={setPassword} name={account.name} error={make.error} />
       <Group><Button loading={make.isPending} onClick={() => make.mutate()}>{t("Restore user")}</Button></Group>

@@ -7,6 +7,7 @@ import { when } from "../../../shared/format";
 import { said, t } from "../../../shared/language";
 import { fieldError, ProblemAlert } from "../../../shared/parts/feedback";
 import { useSection } from "../../../shared/parts/form";
+import { useChange } from "../../../shared/parts/sharing/home";
 import { LeaverMail } from "../../parts/leaver";
 import { PasswordStrength } from "../../../shared/parts/password";
 import { Credentials } from "./credentials";
@@ -80,7 +81,7 @@ function useSignOnSection(user: User): { form: SignOnForm; set: (form: SignOnFor
 export function SignOn({ user }: { user: User }) {
   const at = { id: user.id };
   const { form, set, error } = useSignOnSection(user);
-  const unlock = useMutation({ mutationFn: () => api("post", "/users/{id}/unlock", { at }) });
+  const unlock = useChange(() => api("post", "/users/{id}/unlock", { at }));
   const signOut = useMutation({ mutationFn: () => api("post", "/users/{id}/sign-out", { at }) });
   return (
     <Stack>

@@ -1,4 +1,4 @@
-import { Anchor, Paper, SimpleGrid, Stack, Tabs, Text } from "@mantine/core";
+import { Alert, Anchor, Group, Paper, SimpleGrid, Stack, Tabs, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router";
 import { type ReactNode, useState } from "react";
@@ -23,7 +23,9 @@ import { MailboxPlace } from "../cluster/mailbox";
 import { UserConnections } from "../connections/user-connections";
 import { UserDevices } from "../devices/user-devices";
 import { MailRules } from "./mail-rules";
+import { Memberships } from "./memberships";
 import { Photo } from "./photo";
+import { ProcedureButtons } from "./procedures";
 import { LimitFields, NameFields, SiteField, useProfileSection } from "./profile";
 import { RemoveUser, Successor } from "./remove";
 import { SignOn } from "./sign-on";
@@ -66,12 +68,23 @@ function Details({ user }: { user: User }) {
   const toList = () => void navigate({ to: user.purpose === "shared" ? "/shared-mailboxes" : "/users", replace: true, ignoreBlocker: true });
   return (
     <Stack maw={1100}>
-      <Page title={user.display_name || user.name} about={<span className="wrap">{user.mail}</span>} actions={!readOnly && user.removable && <RemoveUser user={user} onRemoved={toList} />}>
+      <Page title={user.display_name || user.name} about={<span className="wrap">{user.mail}</span>} actions={!readOnly && <Group gap="sm"><ProcedureButtons user={user} />{user.removable && <RemoveUser user={user} onRemoved={toList} />}</Group>}>
         <Successor user={user} />
+        <Restrictions user={user} />
         <Summary user={user} />
         <PageForm readOnly={readOnly}><UserTabs user={user} /></PageForm>
       </Page>
     </Stack>
+  );
+}
+
+function Restrictions({ user }: { user: User }): ReactNode {
+  return (
+    <>
+      {user.locked_until && <Alert color="orange" variant="light" role="note">{t("After too many failed sign-ins, the password is refused until {time}. You can unlock the account on the Sign-in tab.", { time: when(user.locked_until) })}</Alert>}
+      {user.sending_locked && <Alert color="red" variant="light" role="note">{t("The account far exceeded its sending limit, and cannot send external mail. It may be compromised.")}</Alert>}
+      {user.on_hold && <Alert color="blue" variant="light" role="note">{t("This mailbox is on legal hold. It cannot be deleted or transferred until the hold is released.")}</Alert>}
+    </>
   );
 }
 
@@ -135,6 +148,7 @@ function useTabs(user: User): UserTab[] {
     { id: "account", label: t("Account"), content: account },
     { id: "contact", label: t("Contact"), content: contact },
     { id: "limits", label: t("Rights and limits"), content: <Card><LimitFields form={form} user={user} readOnly={readOnly} /></Card> },
+    { id: "memberships", label: t("Groups and access"), content: <Card><Memberships id={user.id} /></Card>, transient: true },
     { id: "forwarding", label: t("Forwarding and out of office"), content: <MailRules id={user.id} readOnly={readOnly} /> },
     { id: "sign-in", label: t("Sign-in"), content: <Card><SignOn user={user} /></Card>, hidden: readOnly },
     { id: "sessions", label: t("Sessions"), content: <UserConnections user={user} />, hidden: user.purpose !== "person", transient: true },

@@ -1,0 +1,50 @@
+// A table of forwards, for the list of all forwards and the address lookup.
+
+import { Alert, Badge, Group } from "@mantine/core";
+import { useNavigate } from "@tanstack/react-router";
+import type { ReactElement } from "react";
+
+import type { Schemas } from "../../shared/api/client";
+import { t } from "../../shared/language";
+import { Listing } from "../../shared/parts/listing";
+
+type Forward = Schemas["ForwardView"];
+
+function source(forward: Forward): string {
+  return {
+    mail_rule: t("Mail rule"),
+    sieve_script: t("Sieve script"),
+    administrator_script: t("Administrator’s Sieve script"),
+    offboarding: t("Mail after offboarding"),
+  }[forward.source];
+}
+
+function Target({ forward }: { forward: Forward }): ReactElement {
+  return (
+    <Group gap="xs">
+      <span className="wrap">{forward.to}</span>
+      {forward.external && <Badge color="orange" variant="light" size="sm">{t("external")}</Badge>}
+      {forward.suspended && <Badge color="gray" variant="light" size="sm">{t("suspended by policy")}</Badge>}
+    </Group>
+  );
+}
+
+export function ForwardTable({ forwards }: { forwards: Forward[] }): ReactElement {
+  const navigate = useNavigate();
+  const open = ({ user, source: from }: Forward): void => {
+    const tab = from === "offboarding" ? "sign-in" : "forwarding";
+    void (user ? navigate({ to: "/users/$id", params: { id: user }, search: { tab } }) : navigate({ to: "/domains" }));
+  };
+  return (
+    <Listing label={t("Forwarding")} rows={forwards} rowKey={(one) => `${one.from} ${one.to} ${one.source}`} onOpen={open}
+      columns={[
+        { title: t("Mailbox"), cell: (one) => (one.from === "*" ? t("All mailboxes") : one.from) },
+        { title: t("Forwards to"), cell: (one) => <Target forward={one} /> },
+        { title: t("Set by"), cell: source },
+      ]} />
+  );
+}
+
+export function IncompleteForwards(): ReactElement {
+  return <Alert color="orange" variant="light">{t("Forwards may be missing, because a store is unreachable.")}</Alert>;
+}

@@ -1,0 +1,80 @@
+// A stolen password and a leaver, handled in the console. Each scenario verifies the effect with real mail.
+import assert from "node:assert/strict";
+import { after, before } from "node:test";
+
+import { assertAccessible, launch, need, shot } from "./browser.js";
+import { api, openConsole } from "./console.js";
+import { authenticate } from "./imap.js";
+import { newGroup, newUsers } from "./new-users.js";
+import { expect, scenario } from "./scenario.js";
+import { deliver } from "./smtp.js";
+
+let browser;
+before(async () => { browser = await launch(); });
+after(async () => { await browser?.close(); });
+
+const messages = async (id) => (await api("GET", `/users/${id}`)).used_items;
+const receives = (id, count) => expect.poll(() => messages(id)).toBe(count);
+const imap = (name, password) => authenticate(Number(need("POSTHOUSE_IMAPS")), "PLAIN", `\0${name}\0${password}`);
+const forwardTo = (address) => ({ rules: [{ name: "Copy", actions: [{ do: "forward", with: address }] }] });
+
+async function openProcedure(id, title, procedure) {
+  const { page } = await openConsole(browser, { path: `/users/${id}`, title });
+  await page.getByRole("button", { name: procedure }).click();
+  return { page, dialog: page.getByRole("dialog", { name: procedure }) };
+}
+
+scenario("securing an account ends the intruder's access and forward, and keeps what the administrator clears", async () => {
+  const [anna, bob] = await newUsers("anna", "bob", "chen");
+  await api("PUT", `/users/${anna}/rules`, forwardTo("bob@example.test"));
+  await api("POST", `/users/${anna}/delegates`, { who: "chen" });
+  const { password: appPassword } = await api("POST", `/users/${anna}/app-passwords`, { name: "Tablet" });
+  assert.match(await imap("anna", appPassword), /^OK/);
+  await deliver("anna@example.test");
+  await receives(bob, 1);
+
+  const { page: list } = await openConsole(browser, { path: "/forwarding", title: "Forwarding" });
+  await expect(list.getByRole("row", { name: /anna@example.test/ })).toContainText("bob@example.test");
+  await assertAccessible(list);
+  const { page, dialog } = await openProcedure(anna, "Anna Example", "Secure this account");
+  await expect(dialog.getByRole("table", { name: "Recent sign-ins" })).toContainText("127.0.0.1");
+  await dialog.getByRole("checkbox", { name: "Select Delegate: chen@example.test" }).uncheck();
+  await assertAccessible(page);
+  await shot(page, "secure-account");
+  await dialog.getByRole("button", { name: "Secure this account" }).click();
+  await dialog.getByText("The account has been secured.").waitFor();
+  await shot(page, "secure-account-done");
+  const temporary = await dialog.getByLabel("Temporary password").innerText();
+
+  assert.match(await imap("anna", appPassword), /^NO/);
+  assert.match(await imap("anna", need("POSTHOUSE_PASSWORD")), /^NO \[AUTHENTICATIONFAILED/);
+  assert.match(await imap("anna", temporary), /^NO \[EXPIRED/);
+  await deliver("anna@example.test");
+  await receives(anna, 2);
+  await expect.poll(() => api("GET", "/queue")).toEqual([]);
+  assert.equal(await messages(bob), 1);
+  assert.equal((await api("GET", `/users/${anna}/folders`)).delegates.length, 1);
+});
+
+scenario("offboarding takes a user out of a group and leaves a shared mailbox that receives mail", async () => {
+  const [dora, emil] = await newUsers("dora", "emil");
+  await newGroup("support", [dora, emil]);
+  const { page, dialog } = await openProcedure(dora, "Dora Example", "Offboard this user");
+  await expect(dialog.getByRole("checkbox", { name: "Select Group membership: support" })).toBeChecked();
+  await dialog.getByRole("checkbox", { name: "Convert to a shared mailbox" }).check();
+  await dialog.getByLabel("Add a member").fill("emil");
+  await page.getByRole("option", { name: /Emil Example/ }).click();
+  await shot(page, "offboard");
+  await dialog.getByRole("button", { name: "Offboard this user" }).click();
+  await dialog.getByText("The mailbox is a shared mailbox now.").waitFor();
+
+  assert.match(await imap("dora", need("POSTHOUSE_PASSWORD")), /^NO/);
+  await deliver("support@example.test");
+  await deliver("dora@example.test");
+  await receives(emil, 1);
+  await receives(dora, 1);
+  const { page: member } = await openConsole(browser, { path: `/users/${emil}?tab=memberships`, title: "Emil Example" });
+  await expect(member.getByRole("table", { name: "Other mailboxes" })).toContainText("dora@example.test");
+  await expect(member.getByRole("table", { name: "Groups" })).toContainText("support@example.test");
+  await shot(member, "memberships");
+});
