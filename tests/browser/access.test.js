@@ -123,7 +123,7 @@ scenario("an administrator outside the networks is told why the admin pages are 
     await page.goto(`${URL}/admin/`);
     await page.getByText("Administration is not allowed from your IP address 127.0.0.1").waitFor();
     await page.getByRole("navigation", { name: "Main menu" }).getByRole("link", { name: "Dashboard" }).waitFor();
-    await expect(page.getByRole("navigation", { name: "Main menu" }).getByRole("link", { name: "Accounts" })).toHaveCount(0);
+    await expect(page.getByRole("navigation", { name: "Main menu" }).getByRole("button", { name: "Accounts" })).toHaveCount(0);
     await assertUsable("admin-access-outside");
   } finally {
     await restrict("");

@@ -78,7 +78,8 @@ scenario("whoever is not signed on gets the sign-on page, and after signing off 
 
 scenario("a session that ends on the server leads back to the sign-on page", async () => {
   const tab = await openConsole(browser);
-  const link = tab.page.getByRole("link", { name: "Mail flow", exact: true });
+  await tab.page.getByRole("button", { name: "Mail flow", exact: true }).click();
+  const link = tab.page.getByRole("link", { name: "Domains", exact: true });
   await link.waitFor();
   const answer = await tab.context.request.delete(`${URL}/api/v1/session`, {
     headers: { "x-posthouse-request": "1" }, ignoreHTTPSErrors: true,
@@ -384,9 +385,10 @@ scenario("every page of the administration shows itself, on a desk and on a phon
     }
     if (size === "phone") {
       await tab.page.getByRole("button", { name: "Menu" }).click();
-      await expect(tab.page.getByRole("link", { name: "System", exact: true })).toBeInViewport({ ratio: 1 });
+      await expect(tab.page.getByRole("button", { name: "System", exact: true })).toBeInViewport({ ratio: 1 });
       await shot(tab.page, "phone-menu");
-      await tab.page.getByRole("link", { name: "Accounts", exact: true }).click();
+      await tab.page.getByRole("button", { name: "Accounts", exact: true }).click();
+      await tab.page.getByRole("link", { name: "Users", exact: true }).click();
       await tab.page.getByRole("button", { name: "Add a user" }).click();
       await tab.page.getByRole("dialog").getByLabel("Username").waitFor();
       await shot(tab.page, "phone-user-add");
@@ -469,13 +471,13 @@ scenario("whoever has fewer rights sees fewer pages, and no rights only the own 
     const other = await open(browser, URL);
     await signOn(other.page, URL, name, "a test password 5");
     await other.page.getByText("You are signed in as").waitFor();
-    const links = other.page.getByRole("navigation").getByRole("link");
+    const areas = other.page.getByRole("navigation").getByRole("listitem");
     const expected = rights === "none" ? ["Dashboard", "Open webmail"] : ["Dashboard", "Accounts", "Mail flow", "Webmail", "System", "Open webmail"];
-    await expect(links).toHaveText(expected);
+    await expect(areas).toHaveText(expected);
     if (rights !== "none") {
       await go(other.page, "Domains");
-      const tabs = other.page.getByRole("navigation", { name: "Mail flow", exact: true }).getByRole("link");
-      await expect(tabs).toHaveText(["Domains", "DNS records", "Address lookup", "Quarantine", "Disclaimers", "Retention"]);
+      const pages = areas.filter({ hasText: "Mail flow" }).getByRole("link");
+      await expect(pages).toHaveText(["Quarantine", "Address lookup", "Domains", "DNS records", "Disclaimers", "Retention"]);
     }
     await shot(other.page, `rights-${rights}`);
     await other.page.goto(`${URL}/settings`);

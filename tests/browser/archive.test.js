@@ -56,7 +56,7 @@ scenario("mail is archived, held, checked, and found by the one who may", async 
   const chen = await open(browser, URL, DESK);
   ({ page } = chen);
   await signOn(page, URL, "chen", PASSWORD);
-  await page.getByRole("navigation", { name: "Main menu" }).getByRole("link", { name: "Archive" }).click();
+  await go(page, "Archive search");
   await page.getByLabel("Keywords").fill("pump");
   await page.keyboard.press("Enter");
   await page.getByText("Results: 1").waitFor();

@@ -164,21 +164,19 @@ export async function signOn(page, url, name, password) {
 const AREAS = {
   "Accounts": ["Users", "Groups", "Aliases", "Contacts", "Rooms and equipment", "Mailing lists", "Shared mailboxes", "Public folders", "Retained mailboxes", "Mobile devices", "Outlook setup", "Global address list", "Migration"],
   "Mail flow": ["Domains", "DNS records", "Message tracking", "Address lookup", "Queue", "Quarantine", "Spam and antivirus", "Mail collection", "Outbound mail", "Disclaimers", "Limits", "Retention", "Statistics"],
-  "Archive": ["Rules and legal holds", "Volumes"],
+  "Archive": ["Archive search", "Rules and legal holds", "Volumes"],
   "Webmail": ["Appearance", "Sessions and images"],
   "Authentication": ["Directories", "Active Directory join", "Kerberos", "OpenID Connect", "Passwords", "Two-factor policy", "Client certificates", "Service accounts", "Access rules", "Admin access", "Failed sign-ins"],
   "System": ["Cluster", "Alerts", "Background jobs", "Connections", "Services", "Newsgroups", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Notice languages", "Log", "Audit log", "Support bundle", "All settings"],
 };
 
-/** Opens a page of the administration as people do: by the menu and a tab. */
+/** Opens a page of the administration as people do: by the navigation tree. */
 export async function go(page, name) {
-  const area = Object.keys(AREAS).find((one) => AREAS[one].includes(name));
-  const tabs = page.getByRole("navigation", { name: area, exact: true });
-  if (!(await tabs.isVisible())) {
-    if (page.viewportSize().width < 768) await page.getByRole("button", { name: "Menu" }).click();
-    await page.getByRole("navigation", { name: "Main menu" }).getByRole("link", { name: area, exact: true }).click();
-  }
-  await tabs.getByRole("link", { name, exact: true }).click();
+  const menu = page.getByRole("navigation", { name: "Main menu" });
+  const area = menu.getByRole("button", { name: Object.keys(AREAS).find((one) => AREAS[one].includes(name)), exact: true });
+  if (page.viewportSize().width < 768) await page.getByRole("button", { name: "Menu" }).click();
+  if ((await area.getAttribute("aria-expanded")) === "false") await area.click();
+  await menu.getByRole("link", { name, exact: true }).click();
   await page.getByRole("heading", { name, level: 1 }).waitFor();
   await loaded(page);
 }

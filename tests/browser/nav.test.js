@@ -8,7 +8,7 @@ import { expect, scenario } from "./scenario.js";
 
 const URL = need("POSTHOUSE_URL").replace(/\/$/, "");
 const PASSWORD = need("POSTHOUSE_PASSWORD");
-const PAGES_WITHOUT_TAB = ["/import", "/templates", "/causes", "/account", "/sorting", "/sharing"].map((path) => `/admin${path}`);
+const PAGES_OUTSIDE_TREE = ["/import", "/templates", "/causes", "/account", "/sorting", "/sharing"].map((path) => `/admin${path}`);
 
 let browser;
 before(async () => { browser = await launch(); });
@@ -28,16 +28,16 @@ async function visit(page, path) {
   await loaded(page);
 }
 
-/** Returns the path of every page that the menu leads to, and of the pages that have no tab. */
+const menuOf = (page) => page.getByRole("navigation", { name: /^(Main menu|Hauptmenü)$/ });
+
+/** Returns the path of every page in the navigation tree, and of the pages outside it. */
 async function allPages(page) {
-  const areas = await hrefs(page.getByRole("navigation", { name: /^(Main menu|Hauptmenü)$/ }).locator('a[href^="/admin"]'));
-  const paths = new Set(areas);
-  for (const area of areas) {
-    await visit(page, area);
-    for (const path of await hrefs(page.locator(".tabs a"))) paths.add(path);
+  for (const area of await menuOf(page).getByRole("button").all()) {
+    if ((await area.getAttribute("aria-expanded")) === "false") await area.click();
   }
-  assert.ok(paths.size > 40, `the menu has only ${paths.size} pages`);
-  return [...paths, ...PAGES_WITHOUT_TAB];
+  const paths = await hrefs(menuOf(page).locator('a[href^="/admin"]'));
+  assert.ok(paths.length > 40, `the menu has only ${paths.length} pages`);
+  return [...paths, ...PAGES_OUTSIDE_TREE];
 }
 
 /** Types into the open quick find, waits for the search to end, and returns a locator for the titles of the results. */
@@ -47,6 +47,49 @@ async function find(page, text) {
   await dialog.getByRole("status").getByText(/result|Treffer/).waitFor();
   return dialog.getByRole("option").locator("p:first-child");
 }
+
+scenario("the tree marks the current page, expands its area, and is operated with the keyboard", async () => {
+  const { page } = await openConsole(browser, { path: "/templates", title: "Templates" });
+  const menu = menuOf(page);
+  const [current, expanded] = [menu.locator("[aria-current]"), menu.getByRole("button", { expanded: true })];
+  await expect(current).toHaveText(["Users"]);
+  await expect(expanded).toHaveText(["Accounts"]);
+  await page.keyboard.press("Tab");
+  await expect(page.getByRole("link", { name: "Skip to main content" })).toBeFocused();
+
+  await menu.getByRole("button", { name: "Accounts" }).press("Space");
+  await expect(menu.getByRole("link")).toHaveText(["Dashboard", "Open webmail"]);
+  await expect(current).toHaveText(["Accounts"]);
+  for (const key of ["Tab", "Enter", "Tab", "Enter"]) await page.keyboard.press(key);
+  await page.getByRole("heading", { name: "Message tracking", level: 1 }).waitFor();
+  await expect(current).toHaveText(["Message tracking"]);
+  await expect(current).toBeFocused();
+  await expect(expanded).toHaveText(["Mail flow"]);
+  await assertAccessible(page);
+  await shot(page, "navigation");
+
+  await visit(page, "/admin/settings");
+  await expect(expanded).toHaveText(["Mail flow", "System"]);
+  await expect(current).toHaveText(["All settings"]);
+  await expect(current).toBeInViewport({ ratio: 1 });
+});
+
+scenario("on a phone, the tree opens at the current page and closes after a choice", async () => {
+  const { page } = await openConsole(browser, { path: "/newsgroups", title: "Newsgroups", viewport: PHONE });
+  const menu = menuOf(page);
+  const burger = page.getByRole("button", { name: "Menu" });
+  await page.getByRole("button", { name: "Your account" }).press("Tab");
+  await expect(page.getByRole("main").locator(":focus"), "the keyboard skips the closed menu").toHaveCount(1);
+  await burger.click();
+  await expect(menu.getByRole("link", { name: "Newsgroups" })).toBeInViewport({ ratio: 1 });
+  await assertAccessible(page);
+  await assertFits(page);
+  await shot(page, "navigation-phone");
+  await menu.getByRole("link", { name: "Backup" }).click();
+  await page.getByRole("heading", { name: "Backup", level: 1 }).waitFor();
+  await expect(burger).toHaveAttribute("aria-expanded", "false");
+  await expect(menu).not.toBeInViewport();
+});
 
 scenario("quick find knows the usual terms in English and German", async () => {
   const { page } = await openConsole(browser);
@@ -88,7 +131,7 @@ scenario("a result leads to the setting's field or to the user's page", async ()
   await page.getByRole("dialog").getByRole("option").click();
   await page.waitForURL(`${URL}/admin/users/${user.id}`);
   await page.getByRole("heading", { name: "Zoe <b>Quill</b>", level: 1 }).waitFor();
-  await expect(page.locator('.tabs [aria-current="page"]')).toHaveText("Users", { useInnerText: true });
+  await expect(menuOf(page).locator("[aria-current]")).toHaveText("Users", { useInnerText: true });
   await expect(page.getByRole("link", { name: "Help", exact: true })).toHaveAttribute("href", "/admin/help/guide/users");
 });
 

@@ -1,8 +1,8 @@
-import { AppShell, Burger, Center, Divider, Group, Loader, Menu, NavLink, Text, UnstyledButton } from "@mantine/core";
+import { AppShell, Burger, Center, Group, Loader, Menu, Text, UnstyledButton } from "@mantine/core";
 import { useDisclosure } from "@mantine/hooks";
 import { Link, Navigate, Outlet, useLocation, useNavigate } from "@tanstack/react-router";
 import { useQuery, useQueryClient } from "@tanstack/react-query";
-import { useEffect, useRef } from "react";
+import { useEffect } from "react";
 
 import { useActivity } from "../../shared/activity";
 import TwoFactorReminder from "../../shared/account/two-factor-reminder";
@@ -12,13 +12,15 @@ import { t } from "../../shared/language";
 import { useSession, useSessionChange } from "../../shared/session";
 import { ProblemAlert } from "../../shared/parts/feedback";
 import { Footer } from "../../shared/parts/footer";
+import { useIsPhone } from "../../shared/parts/listing";
 import { removeWorker } from "../../shared/worker";
-import { type Area, isAt, isWithin, useAreas } from "../areas";
+import { isWithin } from "../areas";
 import { helpUrl } from "../help/topics";
 import { QuickFind } from "../search/quick-find";
 import { SettingsHere } from "../settings/here";
 import { Icon } from "./icon";
 import { LanguageMenu } from "./language-menu";
+import { NavTree } from "./nav-tree";
 import { OutsideNetworksBanner } from "./outside-networks";
 import { ReadOnlyBanner } from "./read-only";
 
@@ -53,14 +55,13 @@ function Frame() {
   const [opened, { toggle, close }] = useDisclosure(false);
   const here = useLocation().pathname;
   useEffect(close, [here, close]);
-  const areas = useAreas();
-  const area = areas.find((one) => one.tabs.some((tab) => isAt(tab, here)));
+  const isPhone = useIsPhone();
   const queries = useQueryClient();
   useActivity(useSession().data?.idle_seconds, () => queries.setQueryData(["session"], null));
   return (
     <AppShell
       header={{ height: 56 }}
-      navbar={{ width: 210, breakpoint: "sm", collapsed: { mobile: !opened } }}
+      navbar={{ width: 230, breakpoint: "sm", collapsed: { mobile: !opened } }}
       padding="md"
     >
       <a className="skip" href="#main">{t("Skip to main content")}</a>
@@ -77,15 +78,11 @@ function Frame() {
           </Group>
         </Group>
       </AppShell.Header>
-      <AppShell.Navbar p="xs" aria-label={t("Main menu")}>
-        {areas.map((one) => (
-          <NavLink key={one.label} component={Link} to={one.tabs[0].to} label={one.label} leftSection={<Icon name={one.icon} />} active={one === area} aria-current={one === area ? "page" : undefined} onClick={close} />
-        ))}
-        <Divider my="xs" />
-        <NavLink href="/mail" label={t("Open webmail")} leftSection={<Icon name="external" />} />
+      {/* On a phone, the closed menu is only moved off the screen, where the keyboard would still reach it. */}
+      <AppShell.Navbar aria-label={t("Main menu")} inert={isPhone && !opened}>
+        <NavTree here={here} onNavigate={close} />
       </AppShell.Navbar>
       <AppShell.Main id="main" tabIndex={-1}>
-        {area && area.tabs.length > 1 && <Tabs area={area} here={here} />}
         <ReadOnlyBanner />
         <OutsideNetworksBanner />
         <Outlet />
@@ -104,19 +101,6 @@ function HelpLink({ here }: { here: string }) {
       <Icon name="help" />
       <Text span size="sm" visibleFrom="sm">{t("Help")}</Text>
     </UnstyledButton>
-  );
-}
-
-/** The pages of the area that somebody is in. */
-function Tabs({ area, here }: { area: Area; here: string }) {
-  const strip = useRef<HTMLElement>(null);
-  useEffect(() => {
-    strip.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
-  }, [here]);
-  return (
-    <nav className="tabs" aria-label={area.label} ref={strip}>
-      {area.tabs.map((tab) => <Link key={tab.to} to={tab.to} aria-current={isAt(tab, here) ? "page" : undefined}>{tab.label}</Link>)}
-    </nav>
   );
 }
 
