@@ -403,8 +403,9 @@ scenario("every page of the administration shows itself, on a desk and on a phon
 scenario("a setting can be changed and goes back to its default", async () => {
   const { page } = await openConsole(browser);
   await go(page, "All settings");
-  const form = page.getByRole("form", { name: "Search limits" });
-  const field = form.getByRole("textbox", { name: "Search timeout" });
+  const form = page.getByRole("form", { name: "Settings" });
+  const group = form.getByRole("region", { name: "Search limits" });
+  const field = group.getByRole("textbox", { name: "Search timeout" });
   const save = async () => {
     await form.getByRole("button", { name: "Save" }).click();
     await form.getByText("Saved", { exact: true }).waitFor();
@@ -414,10 +415,10 @@ scenario("a setting can be changed and goes back to its default", async () => {
   await field.fill("44");
   await save();
   await expect(field).toHaveValue("44");
-  await form.getByRole("button", { name: "Reset to default" }).click();
+  await group.getByRole("button", { name: "Reset to default" }).click();
   await save();
   await expect(field).toHaveValue("30");
-  await expect(form.getByRole("button", { name: "Reset to default" })).toHaveCount(0);
+  await expect(group.getByRole("button", { name: "Reset to default" })).toHaveCount(0);
   await go(page, "Audit log");
   await page.getByText(/ldap.time_limit_seconds/).first().waitFor();
   await page.getByRole("searchbox").fill("LDAP.TIME");

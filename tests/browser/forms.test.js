@@ -66,7 +66,7 @@ scenario("a scanner is allowed to relay: a list is edited in rows, and a wrong e
   ({ page } = await signedIn(browser));
   assert.match(await relay(), /^5/);
   await page.goto(`${URL}/admin/sending#smtp.sending_networks`);
-  const form = page.getByRole("form", { name: "Sending limits and relaying" });
+  const form = page.getByRole("form", { name: "Settings" });
   const rows = form.getByRole("textbox", { name: "Relay for trusted networks" });
   await focused(rows);
   await loaded(page);
@@ -89,7 +89,7 @@ scenario("several settings are discarded, saved and reset together", async () =>
   resetAfterwards("auth.scram", "auth.scram_plus");
   ({ page } = await openConsole(browser));
   await go(page, "Passwords");
-  const form = page.getByRole("form", { name: "Mail clients" });
+  const form = page.getByRole("form", { name: "Settings" });
   const values = async () => [await stored("auth.scram"), await stored("auth.scram_plus")];
   const change = async () => {
     await form.getByRole("combobox", { name: "Offer SCRAM" }).selectOption("Never");
@@ -101,7 +101,7 @@ scenario("several settings are discarded, saved and reset together", async () =>
   await page.getByRole("link", { name: "Kerberos", exact: true }).click();
   await declined;
   await form.getByRole("button", { name: "Discard" }).click();
-  await expect(form.getByRole("combobox")).toHaveValue("auto");
+  await expect(form.getByRole("combobox", { name: "Offer SCRAM" })).toHaveValue("auto");
   await expect.poll(values).toEqual(["auto", false]);
   await change();
   await save(form);
@@ -120,6 +120,16 @@ scenario("several settings are discarded, saved and reset together", async () =>
   await form.getByRole("button", { name: "Save" }).click();
   await page.getByText("Nothing matches").waitFor();
   await expect.poll(values).toEqual(["auto", false]);
+});
+
+scenario("one Save button stores the settings of several groups", async () => {
+  resetAfterwards("filter.junk_points", "filter.spam_subject_tag");
+  ({ page } = await openConsole(browser, { path: "/filter", title: "Spam and antivirus" }));
+  await page.getByRole("textbox", { name: "Subject tag for spam" }).fill("SPAM");
+  await page.getByRole("textbox", { name: "Spam score threshold for Junk" }).fill("7");
+  await expect(page.getByText("2 unsaved changes")).toBeInViewport();
+  await save(page);
+  assert.deepEqual([await stored("filter.junk_points"), await stored("filter.spam_subject_tag")], [7, "SPAM"]);
 });
 
 scenario("a new group and a new room receive mail at the prefilled address", async () => {

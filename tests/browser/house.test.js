@@ -21,9 +21,9 @@ const amount = async (name) => [await page.getByRole("textbox", { name }).inputV
 scenario("an old address leads on, and every setting has a page where it is needed", async () => {
   ({ page } = await signedIn(browser));
   await page.goto(`${URL}/settings?from=bookmark`);
-  await page.getByRole("form", { name: "Lockout" }).waitFor();
+  await page.getByRole("region", { name: "Lockout" }).waitFor();
   await expect(page).toHaveURL(`${URL}/admin/settings?from=bookmark`);
-  const withHome = () => page.locator("form", { has: page.getByRole("link", { name: "›" }) }).locator("label[id]").evaluateAll((labels) => labels.map((label) => label.control.id).toSorted());
+  const withHome = () => page.locator("section", { has: page.getByRole("link", { name: "›" }) }).locator("label[id]").evaluateAll((labels) => labels.map((label) => label.control.id).toSorted());
   await expect.poll(withHome, "give them a home in settings/homes.ts").toEqual((await api("GET", "/settings")).map((one) => one.name).toSorted());
 });
 

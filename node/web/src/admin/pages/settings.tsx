@@ -7,7 +7,7 @@ import { Empty, Loaded } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { wayTo } from "../areas";
 import { keywordsOf } from "../search/keywords";
-import { SettingsForm } from "../settings/form";
+import { SettingsForm, type SettingsGroup } from "../settings/form";
 import { homeOf, SECTIONS } from "../settings/homes";
 import { helpOf, isDefault, type Setting, settingsOf, useSettings } from "../settings/setting";
 
@@ -24,6 +24,13 @@ function searchText(setting: Setting): string {
   return [setting.name, setting.alias, label, helpOf(setting), setting.description, ...keywordsOf(setting.name), wayTo(at ?? "")].join(" ").toLowerCase();
 }
 
+function groupsOf(all: Setting[]): SettingsGroup[] {
+  const withHome = SECTIONS.map((section) => (
+    { title: section.title, settings: settingsOf(section, all), aside: <Anchor component={Link} to={section.at} size="sm">{wayTo(section.at)}</Anchor> }
+  ));
+  return [...withHome, { title: t("Other settings"), settings: all.filter((setting) => !homeOf(setting.name).at) }];
+}
+
 export function SettingsPage() {
   const settings = useSettings();
   const [search, setSearch] = useState("");
@@ -38,11 +45,7 @@ export function SettingsPage() {
       <Loaded query={settings}>
         {(all) => (
           <Stack>
-            {SECTIONS.map((section) => (
-              <SettingsForm key={section.title} title={section.title} settings={settingsOf(section, all)} filter={filter} withNames
-                aside={<Anchor component={Link} to={section.at} size="sm">{wayTo(section.at)}</Anchor>} />
-            ))}
-            <SettingsForm title={t("Other settings")} settings={all.filter((setting) => !homeOf(setting.name).at)} filter={filter} />
+            <SettingsForm groups={groupsOf(all)} filter={filter} withNames />
             {!all.some(filter) && <Empty title={t("Nothing matches")} />}
           </Stack>
         )}

@@ -67,19 +67,23 @@ function useEdits(settings: Setting[]) {
   return { edits, draftOf, changed, edit, save, discard: () => setEdits({}) };
 }
 
-/** A titled group of settings that are saved together. */
-export function SettingsForm(props: {
+export interface SettingsGroup {
   title: string;
   settings: Setting[];
   /** Is displayed beside the title. */
   aside?: ReactNode;
+}
+
+/** The settings of a page, in titled groups. One Save button stores them all. */
+export function SettingsForm(props: {
+  groups: SettingsGroup[];
   /** Hides the other settings, unless they have unsaved input. */
   filter?: (setting: Setting) => boolean;
   withNames?: boolean;
 }) {
   const form = useRef<HTMLFormElement>(null);
   const readOnly = !useRights().full;
-  const { edits, draftOf, changed, edit, save, discard } = useEdits(props.settings);
+  const { edits, draftOf, changed, edit, save, discard } = useEdits(props.groups.flatMap((group) => group.settings));
   useUnsavedWarning(changed.length > 0);
   // The buttons disappear after they are used, and the focus must not be lost with them.
   const keepFocus = () => form.current?.focus({ preventScroll: true });
@@ -88,29 +92,42 @@ export function SettingsForm(props: {
     if (document.activeElement instanceof HTMLButtonElement) keepFocus();
     if (changed.length > 0 && !save.isPending) save.mutate();
   };
-  const shown = props.settings.filter((setting) => changed.includes(setting) || (props.filter?.(setting) ?? true));
-  if (shown.length === 0) return null;
+  const isShown = (setting: Setting) => changed.includes(setting) || (props.filter?.(setting) ?? true);
   return (
-    <form ref={form} className="settings-form" aria-label={props.title} tabIndex={-1} onSubmit={submit} noValidate>
-      <Stack gap="xs" mb="sm">
-        <Group justify="space-between" align="baseline" gap="xs">
-          <Title order={2} size="h4">{props.title}</Title>
-          {props.aside}
-        </Group>
-        <Paper withBorder className="settings">
-          {shown.map((setting) => (
-            <SettingField key={setting.name} setting={setting} draft={draftOf(setting)} error={edits[setting.name]?.error}
-              onChange={(draft) => edit(setting, draft)} readOnly={readOnly} withName={props.withNames} />
-          ))}
-          {changed.length > 0 ? (
-            <Group className="settings-actions" justify="flex-end" gap="xs">
-              <Text size="sm" me="auto">{plural(changed.length, "{n} unsaved change", "{n} unsaved changes")}</Text>
-              <Button variant="default" disabled={save.isPending} onClick={() => { keepFocus(); discard(); }}>{t("Discard")}</Button>
-              <Button type="submit" loading={save.isPending}>{t("Save")}</Button>
-            </Group>
-          ) : save.data && <Text size="sm" px="md" py="sm" ta="end" role="status">{t("Saved")}</Text>}
-        </Paper>
+    <form ref={form} className="settings-form" aria-label={t("Settings")} tabIndex={-1} onSubmit={submit} noValidate>
+      <Stack gap="lg">
+        {props.groups.filter((group) => group.settings.some(isShown)).map((group) => (
+          <GroupFrame key={group.title} group={group}>
+            {group.settings.filter(isShown).map((setting) => (
+              <SettingField key={setting.name} setting={setting} draft={draftOf(setting)} error={edits[setting.name]?.error}
+                onChange={(draft) => edit(setting, draft)} readOnly={readOnly} withName={props.withNames} />
+            ))}
+          </GroupFrame>
+        ))}
+        {(changed.length > 0 || save.data) && (
+          <Paper withBorder shadow="sm" p="sm" className="save-bar">
+            {changed.length > 0 ? (
+              <Group justify="flex-end" gap="xs">
+                <Text size="sm" fw={600} me="auto">{plural(changed.length, "{n} unsaved change", "{n} unsaved changes")}</Text>
+                <Button variant="default" disabled={save.isPending} onClick={() => { keepFocus(); discard(); }}>{t("Discard")}</Button>
+                <Button type="submit" loading={save.isPending}>{t("Save")}</Button>
+              </Group>
+            ) : <Text size="sm" role="status">{t("Saved")}</Text>}
+          </Paper>
+        )}
       </Stack>
     </form>
+  );
+}
+
+function GroupFrame({ group, children }: { group: SettingsGroup; children: ReactNode }) {
+  return (
+    <Stack component="section" aria-label={group.title} gap="xs">
+      <Group justify="space-between" align="baseline" gap="xs">
+        <Title order={2} size="h4">{group.title}</Title>
+        {group.aside}
+      </Group>
+      <Paper withBorder className="settings">{children}</Paper>
+    </Stack>
   );
 }

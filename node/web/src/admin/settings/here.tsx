@@ -18,7 +18,7 @@ export function SettingsHere({ path }: { path: string }) {
 function Sections({ sections }: { sections: Section[] }) {
   return (
     <Loaded query={useSettings()}>
-      {(all) => sections.map((section) => <SettingsForm key={section.title} title={section.title} settings={settingsOf(section, all)} />)}
+      {(all) => <SettingsForm groups={sections.map((section) => ({ title: section.title, settings: settingsOf(section, all) }))} />}
     </Loaded>
   );
 }
