@@ -84,9 +84,9 @@ scenario("a smart host is saved and tested", async () => {
   await page.getByLabel("Port", { exact: true }).first().fill(String(port));
   await page.getByRole("combobox", { name: "Encryption" }).click();
   await page.getByRole("option", { name: /^None \(local/ }).click();
-  await button("Save").first().click();
+  await button("Save").click();
+  await page.getByText("All changes have been saved.").waitFor();
   await page.getByLabel("External test recipient").fill("carla@honest.test");
-  await page.getByText("Saved", { exact: true }).waitFor();
   await button("Test connection").click();
   await page.getByText("The test failed").waitFor();
   await expect(page.getByLabel("SMTP transcript")).toHaveText(/closed for maintenance/, { useInnerText: true });

@@ -65,7 +65,9 @@ scenario("a scanner is allowed to relay: a list is edited in rows, and a wrong e
   resetAfterwards("smtp.sending_networks");
   ({ page } = await signedIn(browser));
   assert.match(await relay(), /^5/);
+  // The setting's former page redirects to its present one.
   await page.goto(`${URL}/admin/sending#smtp.sending_networks`);
+  await expect(page).toHaveURL(`${URL}/admin/relay#smtp.sending_networks`);
   const form = page.getByRole("form", { name: "Settings" });
   const rows = form.getByRole("textbox", { name: "Relay for trusted networks" });
   await focused(rows);
@@ -130,6 +132,21 @@ scenario("one Save button stores the settings of several groups", async () => {
   await expect(page.getByText("2 unsaved changes")).toBeInViewport();
   await save(page);
   assert.deepEqual([await stored("filter.junk_points"), await stored("filter.spam_subject_tag")], [7, "SPAM"]);
+});
+
+scenario("one Save button stores the smart hosts and the split-domain server", async () => {
+  const [{ id }] = await api("GET", "/domains");
+  const paths = ["/relay", `/domains/${id}/relay`, `/domains/${id}/elsewhere`];
+  const hosts = ["127.0.0.2", "127.0.0.3", "127.0.0.4"];
+  for (const path of paths) defer(() => api("PUT", path, { host: "" }));
+  ({ page } = await openConsole(browser, { path: "/sending", title: "Outbound mail" }));
+  const servers = page.getByRole("textbox", { name: "Server", exact: true });
+  await expect(servers).toHaveCount(hosts.length);
+  for (const [index, host] of hosts.entries()) await servers.nth(index).fill(host);
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText("All changes have been saved.").waitFor();
+  assert.deepEqual(await Promise.all(paths.map(async (path) => (await api("GET", path)).host)), hosts);
+  await assertUsable("forms-outbound");
 });
 
 scenario("a new group and a new room receive mail at the prefilled address", async () => {
@@ -208,7 +225,7 @@ scenario("rules are reordered with the keyboard, and a block entry with a wildca
   const rule = (name, decision, text) => ({ name, decision, conditions: [{ field: "subject", how: "contains", text }] });
   await api("PUT", "/mail-rules", { rules: [rule("Lottery", "junk", "lottery"), rule("No offers", "refuse", "offer"), rule("Offers", "take", "offer")] });
   assert.match(await send("anna@example.test"), /^5/);
-  await go(page, "Spam and antivirus");
+  await go(page, "Mail flow rules");
   const up = page.getByRole("button", { name: "Move Offers up" });
   await up.focus();
   for (const position of [2, 1]) {
@@ -221,6 +238,7 @@ scenario("rules are reordered with the keyboard, and a block entry with a wildca
   assert.match(await send("anna@example.test"), /^250/);
   await assertUsable("forms-filter");
 
+  await go(page, "Allow and block lists");
   await page.getByLabel("Blocked senders").fill("*@remote.example");
   await save(page);
   assert.match(await send("anna@example.test"), /^5/);

@@ -39,7 +39,7 @@ scenario("a missing DNS record is shown with what to enter", async () => {
 
 scenario("an administrator decides about senders and writes a rule", async () => {
   const tab = await openConsole(browser);
-  await go(tab.page, "Spam and antivirus");
+  await go(tab.page, "Allow and block lists");
   await tab.page.getByLabel("Blocked senders").fill("spam.example\nnot a domain");
   await tab.page.getByRole("button", { name: "Save", exact: true }).click();
   await tab.page.getByRole("alert").getByText("not a domain").waitFor();
@@ -51,6 +51,7 @@ scenario("an administrator decides about senders and writes a rule", async () =>
   await tab.page.getByLabel("Blocked senders").fill("spam.example");
   await tab.page.getByRole("button", { name: "Save", exact: true }).click();
   await tab.page.getByText("Saved", { exact: true }).waitFor();
+  await go(tab.page, "Mail flow rules");
   await tab.page.getByRole("button", { name: "Add a rule" }).click();
   const dialog = tab.page.getByRole("dialog");
   await dialog.getByRole("textbox", { name: "Name" }).fill("<b>Offers</b>");
@@ -60,6 +61,7 @@ scenario("an administrator decides about senders and writes a rule", async () =>
   await tab.page.getByRole("button", { name: "<b>Offers</b>" }).click();
   await tab.page.getByRole("dialog").getByRole("button", { name: "Delete rule", exact: true }).click();
   await tab.page.getByText("There are no rules").waitFor();
+  await go(tab.page, "Allow and block lists");
   await tab.page.getByLabel("Blocked senders").fill("");
   await tab.page.getByRole("button", { name: "Save", exact: true }).click();
   await tab.page.getByText("Saved", { exact: true }).waitFor();
@@ -74,7 +76,8 @@ scenario("a user is out of office and sorts the mail", async () => {
   await tab.page.getByRole("switch", { name: "Send automatic replies" }).check({ force: true });
   await tab.page.getByLabel("Reply text", { exact: false }).and(tab.page.locator("textarea")).first().fill("I am away until Monday.");
   await shot(tab.page, "mail-away");
-  await tab.page.getByRole("button", { name: "Save", exact: true }).first().click();
+  await tab.page.getByRole("button", { name: "Save", exact: true }).click();
+  await tab.page.getByText("All changes have been saved.").waitFor();
   await expect.poll(isAway).toBe(true);
   await loaded(tab.page);
   await tab.page.getByRole("button", { name: "Add a rule" }).click();
@@ -93,7 +96,7 @@ scenario("a user is out of office and sorts the mail", async () => {
   await tab.page.getByRole("dialog").getByRole("button", { name: "Remove", exact: true }).click();
   await tab.page.getByText("There are no rules").waitFor();
   await tab.page.getByRole("switch", { name: "Send automatic replies" }).uncheck({ force: true });
-  await tab.page.getByRole("button", { name: "Save", exact: true }).first().click();
+  await tab.page.getByRole("button", { name: "Save", exact: true }).click();
   await expect.poll(isAway).toBe(false);
   await tab.page.setViewportSize(PHONE);
   await assertFits(tab.page);

@@ -91,12 +91,37 @@ scenario("on a phone, the tree opens at the current page and closes after a choi
   await expect(menu).not.toBeInViewport();
 });
 
+/** Changes the first setting of a group without saving it. */
+async function editFirstSetting(group) {
+  const control = group.locator("input, select, textarea").first();
+  const type = await control.evaluate((element) => element.type);
+  if (type === "checkbox") await control.press("Space");
+  else if (type === "select-one") await control.selectOption(await control.locator("option:not(:checked)").first().getAttribute("value"));
+  else await control.fill("4711");
+}
+
+scenario("no page has more than one Save button, even with unsaved input in every group of settings", async () => {
+  const { page } = await openConsole(browser);
+  const main = page.getByRole("main");
+  for (const path of await allPages(page)) {
+    await visit(page, path);
+    const groups = await main.locator(".settings").all();
+    for (const group of groups) await editFirstSetting(group);
+    await expect(main.locator(".setting[data-unsaved]"), path).toHaveCount(groups.length);
+    const buttons = await main.getByRole("button", { name: /\bsave\b/i }).allInnerTexts();
+    assert.ok(buttons.length <= 1, `${path} has the buttons ${buttons.join(", ")}`);
+    if (groups.length > 0) await main.getByRole("button", { name: "Discard" }).click();
+  }
+});
+
 scenario("quick find knows the usual terms in English and German", async () => {
   const { page } = await openConsole(browser);
   const expected = {
     "Outbound mail": ["smart host", "Smarthost", "relay", "Sendeconnector"],
     "Users": ["2FA", "MFA", "out of office", "Abwesenheit"],
-    "Spam and antivirus": ["whitelist", "white list", "blacklist", "antivirus", "Virenschutz"],
+    "Spam and antivirus": ["antivirus", "Virenschutz"],
+    "Allow and block lists": ["whitelist", "white list", "blacklist"],
+    "Mail flow rules": ["transport rule", "global Sieve script"],
     "DNS records": ["DKIM", "spf", "DKIM record"],
     "IP block lists (DNSBL)": ["RBL"],
     "Retention": ["retention", "Aufbewahrungsrichtlinie"],

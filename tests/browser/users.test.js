@@ -146,6 +146,16 @@ scenario("an administrator stops a user's forwarding script and scheduled messag
   await expect.poll(async () => (await api("GET", `/queue/scheduled?text=${user.name}`)).total).toBe(0);
 });
 
+scenario("a user deactivates their own custom script", async () => {
+  const user = await addUser("nils", { password: PASSWORD });
+  await forwardAndSchedule(user);
+  ({ page } = await openConsole(browser, { name: user.name, path: "/sorting", title: "Mail rules" }));
+  await button("Deactivate script").click();
+  await expect(button("Deactivate script")).toBeHidden();
+  await deliver(user.mail);
+  await receives(user, 2);
+});
+
 scenario("an administrator's save keeps the name of the forwarding rule and a rule that the user has just added", async () => {
   ({ page } = await signedIn(browser));
   const [user, colleague] = [await addUser("kai"), await addUser("lea")];

@@ -30,8 +30,9 @@ import { DomainsPage } from "./pages/domains";
 import { FailuresPage } from "./pages/failures";
 import { FiguresPage } from "./pages/figures";
 import { AntivirusPage } from "./pages/antivirus";
-import { FilterPage } from "./pages/filter";
 import { ForwardingPage } from "./pages/forwarding";
+import { MailFlowRulesPage } from "./pages/mail-flow-rules";
+import { SenderListsPage } from "./pages/sender-lists";
 import { GroupsPage } from "./pages/groups";
 import { JoinPage } from "./pages/join";
 import { KeepingPage } from "./pages/keeping";
@@ -54,12 +55,12 @@ import { RecordsPage } from "./pages/records";
 import { ResourcesPage } from "./pages/resources";
 import { SendingPage } from "./pages/sending";
 import { ServiceAccountsPage } from "./pages/service-accounts/service-accounts";
-import { AddressBookPage, LimitsPage, PasswordsPage, SessionsPage, SettingsPage } from "./pages/settings";
+import { AddressBookPage, FilterPage, LimitsPage, PasswordsPage, RelayPage, SessionsPage, SettingsPage } from "./pages/settings";
 import { ServicesPage } from "./pages/services";
 import { SetupPage } from "./pages/setup/setup";
 import { SharedMailboxesPage } from "./pages/shared-mailboxes";
 import { SignOnPage } from "./pages/sign-on";
-import { SortingPage } from "../shared/account/sorting";
+import { OwnRulesPage } from "./pages/own-rules";
 import { SourcePage } from "./pages/source";
 import { SourcesPage } from "./pages/sources";
 import { StartPage } from "./pages/start";
@@ -112,13 +113,16 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/archive-volumes", component: VolumesPage }),
   createRoute({ getParentRoute: () => shell, path: "/figures", component: FiguresPage }),
   createRoute({ getParentRoute: () => shell, path: "/filter", component: FilterPage }),
+  createRoute({ getParentRoute: () => shell, path: "/sender-lists", component: SenderListsPage }),
+  createRoute({ getParentRoute: () => shell, path: "/mail-flow-rules", component: MailFlowRulesPage }),
   createRoute({ getParentRoute: () => shell, path: "/spam-filter", component: SpamFilterPage }),
   createRoute({ getParentRoute: () => shell, path: "/antivirus", component: AntivirusPage }),
   createRoute({ getParentRoute: () => shell, path: "/messages", component: MessagesPage }),
   createRoute({ getParentRoute: () => shell, path: "/networks", component: NetworksPage }),
   createRoute({ getParentRoute: () => shell, path: "/records", component: RecordsPage }),
   createRoute({ getParentRoute: () => shell, path: "/sending", component: SendingPage }),
-  createRoute({ getParentRoute: () => shell, path: "/sorting", component: SortingPage }),
+  createRoute({ getParentRoute: () => shell, path: "/relay", component: RelayPage }),
+  createRoute({ getParentRoute: () => shell, path: "/sorting", component: OwnRulesPage }),
   createRoute({ getParentRoute: () => shell, path: "/log", component: LogPage }),
   createRoute({ getParentRoute: () => shell, path: "/services", component: ServicesPage }),
   createRoute({ getParentRoute: () => shell, path: "/newsgroups", component: NewsgroupsPage }),

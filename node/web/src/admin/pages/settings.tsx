@@ -15,6 +15,8 @@ import { helpOf, isDefault, type Setting, settingsOf, useSettings } from "../set
 const only = (title: string, about: string) => () => <Page title={title} about={about}>{null}</Page>;
 
 export const AddressBookPage = only(t("Global address list"), t("Mail clients and phones search the global address list over LDAP."));
+export const FilterPage = only(t("Spam and antivirus"), t("The allow and block lists and the mail flow rules take precedence over the spam score. They have their own pages."));
+export const RelayPage = only(t("SMTP relay"), t("Scanners, printers and applications that cannot authenticate can send mail from the networks that you enter here."));
 export const LimitsPage = only(t("Limits"), t("These limits apply to all users. Users and groups can also have their own limits."));
 export const SessionsPage = only(t("Sessions and images"), t("These settings apply to all domains. The session limits also apply to the admin console."));
 export const PasswordsPage = only(t("Passwords"), t("Set the password policy and the lockout that protects against password guessing."));

@@ -1,11 +1,11 @@
 import { Alert, Button, Code, Group, NumberInput, PasswordInput, Select, Stack, Text, Textarea, TextInput } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { type KeyboardEvent, useState } from "react";
 
 import type { Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { fieldError, Loaded, ProblemAlert } from "../../shared/parts/feedback";
-import { useUnsavedWarning } from "../../shared/parts/form";
+import { useSection, useUnsavedWarning } from "../../shared/parts/form";
 
 type Relay = Schemas["RelayView"];
 type Input = Schemas["RelayInput"];
@@ -103,7 +103,8 @@ function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay; saved: bo
     },
   });
   const changed = JSON.stringify(input) !== JSON.stringify(stored);
-  useUnsavedWarning(changed);
+  const inPageForm = useSection(changed, () => save.mutateAsync(input));
+  useUnsavedWarning(changed && !inPageForm);
   return (
     <Stack>
       <ServerFields value={input} found={found} without={props.without} readOnly={readOnly} error={save.error} onChange={setInput} />
@@ -115,8 +116,8 @@ function Form(props: Parameters<typeof RelayForm>[0] & { found: Relay; saved: bo
         <TextInput label={t("SPF include")} description={t("The domain that the provider names for your SPF record. Well-known providers are recognised without it.")} readOnly={readOnly} autoCapitalize="none" spellCheck={false}
           value={input.spf_include ?? ""} error={fieldError(save.error, "spf_include")} onChange={(e) => setInput({ ...input, spf_include: e.currentTarget.value })} />
       )}
-      <ProblemAlert error={save.error} />
-      {!readOnly && <Group><Button loading={save.isPending} onClick={() => save.mutate(input)}>{t("Save")}</Button>{props.saved && !changed && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}
+      {!inPageForm && <ProblemAlert error={save.error} />}
+      {!readOnly && !inPageForm && <Group><Button loading={save.isPending} onClick={() => save.mutate(input)}>{t("Save")}</Button>{props.saved && !changed && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>}
       {found.host && props.test && !readOnly && <Test test={props.test} />}
     </Stack>
   );
@@ -135,10 +136,16 @@ export function Talk({ tried, good, bad }: { tried: Schemas["RelayTest"]; good: 
 function Test({ test }: { test: (recipient: string) => Promise<Schemas["RelayTest"]> }) {
   const [recipient, setRecipient] = useState("");
   const tried = useMutation({ mutationFn: () => test(recipient.trim()) });
+  const testOnEnter = (event: KeyboardEvent) => {
+    if (event.key !== "Enter") return;
+    // Enter would otherwise save the form around this field.
+    event.preventDefault();
+    if (recipient.trim() !== "") tried.mutate();
+  };
   return (
     <Stack gap="xs">
       <Group align="flex-end">
-        <TextInput label={t("External test recipient")} description={t("No message is sent.")} type="email" value={recipient} onChange={(e) => setRecipient(e.currentTarget.value)} flex="1 1 14rem" maw={360} />
+        <TextInput label={t("External test recipient")} description={t("No message is sent.")} type="email" value={recipient} onChange={(e) => setRecipient(e.currentTarget.value)} onKeyDown={testOnEnter} flex="1 1 14rem" maw={360} />
         <Button variant="default" loading={tried.isPending} disabled={recipient.trim() === ""} onClick={() => tried.mutate()}>{t("Test connection")}</Button>
       </Group>
       <ProblemAlert error={tried.error} />

@@ -1,5 +1,5 @@
 import { Box } from "@mantine/core";
-import { useLocation } from "@tanstack/react-router";
+import { Navigate, useLocation } from "@tanstack/react-router";
 import { useEffect } from "react";
 
 import { Loaded } from "../../shared/parts/feedback";
@@ -11,8 +11,13 @@ import { settingsOf, useSettings } from "./setting";
 /** The settings whose home is this page. They stand below what else it shows. */
 export function SettingsHere({ path }: { path: string }) {
   useFocusFromHash();
+  const rights = useRights();
+  const { hash } = useLocation();
+  const home = homeOf(hash).at;
+  // A bookmark may name a setting that has since moved to another page.
+  if (home && home !== path && path !== "/settings") return <Navigate to={home} hash={hash} replace />;
   const sections = SECTIONS.filter((section) => section.at === path && !section.own);
-  return useRights().read && sections.length > 0 && <Box mt="xl"><Sections key={path} sections={sections} /></Box>;
+  return rights.read && sections.length > 0 && <Box mt="xl"><Sections key={path} sections={sections} /></Box>;
 }
 
 function Sections({ sections }: { sections: Section[] }) {

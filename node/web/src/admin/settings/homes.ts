@@ -71,6 +71,7 @@ export const SECTIONS: Section[] = [
     "queue.max_retry_minutes": [t("Longest retry interval"), t("For a fixed interval, enter the same value as for the shortest interval.")],
     "queue.max_connections": [t("Concurrent outbound connections"), t("This limit applies to each node.")],
     "queue.max_connections_per_domain": [t("Concurrent connections per recipient domain"), ""],
+    "smtp.remote_port": [t("Outbound SMTP port"), t("Change this port from 25 only for tests.")],
   } },
   { at: "/quarantine", title: t("Quarantine settings"), settings: {
     "quarantine.spam": [t("Hold spam instead of rejecting it"), t("This applies at the spam score threshold for rejection. DMARC, SPF, attachments and mail rules have their own action for the quarantine.")],
@@ -129,18 +130,19 @@ export const SECTIONS: Section[] = [
     "antivirus.update_hours": [t("Check for new signatures every"), ""],
     "antivirus.mirror": [t("Private mirror"), t("Enter the HTTP or HTTPS URL of a mirror. If empty, the signatures are downloaded from database.clamav.net.")],
   } },
-  { at: "/sending", title: t("Sending limits and relaying"), settings: {
-    "smtp.outside_recipients_hourly": [t("External recipients per user per hour"), t("This limit reduces the damage from a compromised account. 0 means unlimited.")],
-    "smtp.outside_recipients_daily": [t("External recipients per user per day"), t("0 means unlimited.")],
+  { at: "/relay", title: t("Devices and applications"), settings: {
     "smtp.sending_networks": [t("Relay for trusted networks"), t("Devices and applications in these networks, such as scanners, may send mail to external recipients without authentication.")],
     "smtp.hide_relay_clients": [t("Hide relay clients in the Received header"), t("Recipients then see neither the name nor the IP address of these devices.")],
-    "smtp.remote_port": [t("Outbound SMTP port"), t("Change this port from 25 only for tests.")],
   } },
   { at: "/limits", title: t("Messages and mailboxes"), settings: {
     "smtp.max_message_bytes": [t("Maximum message size"), t("This limit applies to inbound and outbound mail over all protocols. Encoding increases the size of attachments by a third.")],
     "smtp.max_recipients": [t("Maximum recipients per message"), ""],
     "smtp.max_hops": [t("Maximum hop count"), t("A message with more Received header fields is treated as a mail loop.")],
     "mailbox.quota_bytes": [t("Default mailbox quota"), t("This quota applies to users without an individual quota. New users receive it as their individual quota. 0 means unlimited.")],
+  } },
+  { at: "/limits", title: t("Sending limits"), settings: {
+    "smtp.outside_recipients_hourly": [t("External recipients per user per hour"), t("This limit reduces the damage from a compromised account. 0 means unlimited.")],
+    "smtp.outside_recipients_daily": [t("External recipients per user per day"), t("0 means unlimited.")],
   } },
   { at: "/limits", title: t("Shared calendars and task lists"), settings: {
     "calendar.delegate_reminders": [t("Delegates can see and set reminders"), t("This also applies to members of shared mailboxes and to room managers. After a change, their clients download those calendars again.")],

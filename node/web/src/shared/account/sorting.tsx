@@ -9,7 +9,7 @@ import { folderTitle } from "../parts/bin/common";
 import { Conditions, inWords, NEW_CONDITION } from "../parts/conditions";
 import { Editor } from "../parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../parts/feedback";
-import { useDraft, useUnsavedWarning } from "../parts/form";
+import { useDraft, useSection, useUnsavedWarning } from "../parts/form";
 import { Listing } from "../parts/listing";
 import { Page } from "../parts/page";
 import { Senders } from "../parts/senders";
@@ -43,14 +43,14 @@ export function useOwnRules() {
 }
 
 /** `sender` opens the editor with a new rule for this address. */
-export function SortingPage({ rulesOnly, sender }: { rulesOnly?: boolean; sender?: string }) {
+export function SortingPage({ rulesOnly, sender, ScriptAlert = CustomScriptAlert }: { rulesOnly?: boolean; sender?: string; ScriptAlert?: ComponentType<{ view: Schemas["SortingView"] }> }) {
   const { sorting, save } = useOwnRules();
   return (
     <Page title={t("Mail rules")} about={t("Rules run on the server, even when your computer is off.")}>
       <Loaded query={sorting}>
         {(found) => (
           <Stack gap="lg">
-            <CustomScriptAlert view={found} />
+            <ScriptAlert view={found} />
             {!rulesOnly && <AwayForm before={awayOf(found)} busy={save.isPending} save={(away) => save.mutateAsync({ ...found.rules, away })} />}
             {appearance().allow?.rules !== false && (
               <RuleList home={OWN} sender={sender} rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
@@ -76,11 +76,15 @@ export function CustomScriptAlert({ view }: { view: Schemas["SortingView"] }) {
 export function AwayForm(props: { before: Away; busy: boolean; periodInputs?: PeriodInputs; ReplyField?: ComponentType<ReplyFieldProps>; save: (away: Away) => Promise<unknown> }) {
   const [away, setAway, changed] = useDraft<Away>(props.before);
   const save = useMutation({ mutationFn: props.save });
-  useUnsavedWarning(changed && !(save.isSuccess && save.variables === away));
+  const unsaved = changed && !(save.isSuccess && save.variables === away);
+  const inPageForm = useSection(unsaved, () => save.mutateAsync(away));
+  useUnsavedWarning(unsaved && !inPageForm);
+  const fields = <AwayFields before={props.before} away={away} set={setAway} periodInputs={props.periodInputs} ReplyField={props.ReplyField} />;
+  if (inPageForm) return <Paper withBorder p="md"><Stack>{fields}</Stack></Paper>;
   return (
     <Paper withBorder p="md" component="form" onSubmit={(event) => { event.preventDefault(); save.mutate(away); }}>
       <Stack>
-        <AwayFields before={props.before} away={away} set={setAway} periodInputs={props.periodInputs} ReplyField={props.ReplyField} />
+        {fields}
         <ProblemAlert error={save.error} />
         <Group><Button type="submit" loading={props.busy}>{t("Save")}</Button>{save.isSuccess && save.variables === away && <Text size="sm" role="status">{t("Saved")}</Text>}</Group>
       </Stack>

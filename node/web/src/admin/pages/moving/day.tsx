@@ -7,6 +7,7 @@ import { useState } from "react";
 import { api } from "../../../shared/api/client";
 import { plural, t } from "../../../shared/language";
 import { Confirm, ProblemAlert } from "../../../shared/parts/feedback";
+import { confirmDiscard } from "../../../shared/parts/form";
 import { useDomains } from "../../parts/accounts";
 import { RelayForm } from "../../parts/relay";
 import type { Mover } from "./person";
@@ -32,22 +33,25 @@ export function Day({ plan, people }: { plan: Plan; people: Mover[] }) {
   const waiting = (domain?: string) => people.filter((one) => one.domain === domain && one.stage === "before");
   const uncopied = waiting(asked?.id).filter((one) => !one.progress.copied).length;
   const shares = Boolean(plan.settings.shares_domain);
+  const lacks = (domain: string) => shares && waiting(domain).length > 0 && !waiting(domain).some((one) => one.mail_goes_there);
+  // Each form has its own Save button, so only one is open at a time.
+  const shown = opened ?? domains.find((domain) => lacks(domain.id))?.id;
   return (
     <>
       <Switch label={t("Route mail to the source server until a user is cut over (split domain)")} checked={shares} disabled={share.isPending} onChange={(e) => share.mutate(e.currentTarget.checked)} />
       <ProblemAlert error={share.error} />
       {domains.map((domain) => {
         const { id, name } = domain;
-        const lacksServer = shares && waiting(id).length > 0 && !waiting(id).some((one) => one.mail_goes_there);
+        const lacksServer = lacks(id);
         return (
           <Stack key={id} gap="xs">
             <Group>
               <Button variant="default" disabled={waiting(id).length === 0} onClick={() => { bring.reset(); setAsked(domain); }}>{t("Cut over all users of {name}", { name })}</Button>
-              {shares && !lacksServer && <Button variant="subtle" aria-expanded={opened === id} onClick={() => setOpened(opened === id ? undefined : id)}>{t("Split-domain server for {name}", { name })}</Button>}
+              {shares && !(lacksServer && shown === id) && <Button variant="subtle" aria-expanded={shown === id} onClick={() => confirmDiscard() && setOpened(shown === id ? undefined : id)}>{t("Split-domain server for {name}", { name })}</Button>}
               <Text size="sm">{plural(waiting(id).length, "{n} user not cut over yet", "{n} users not cut over yet")}</Text>
             </Group>
             {lacksServer && <Alert color="yellow" variant="light">{t("Mail for {name} is delivered to this server until you enter the source server’s SMTP address.", { name })}</Alert>}
-            {(lacksServer || opened === id) && (
+            {shown === id && (
               <RelayForm of={`elsewhere of ${id}`} without={t("no mail is routed to the source server")} load={() => api("get", "/domains/{id}/elsewhere", { at: { id } })}
                 save={(body) => api("put", "/domains/{id}/elsewhere", { at: { id }, body }).finally(() => queries.invalidateQueries({ queryKey: ["movers"] }))} />
             )}

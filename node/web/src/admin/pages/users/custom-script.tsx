@@ -5,11 +5,12 @@ import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { ProblemAlert } from "../../../shared/parts/feedback";
 
-/** Shows a user's active custom Sieve script, and lets the administrator deactivate it. */
-export function CustomScript({ userId, view }: { userId: string; view: Schemas["SortingView"] }) {
+/** Shows a user's active custom Sieve script, and lets the administrator deactivate it. Without `userId`, it is the script of the signed-in user. */
+export function CustomScript({ userId, view }: { userId?: string; view: Schemas["SortingView"] }) {
   const queries = useQueryClient();
   const deactivate = useMutation({
-    mutationFn: () => api("post", "/users/{id}/rules/deactivate-script", { at: { id: userId } }),
+    // Users have no operation for this, but storing their rules activates those instead.
+    mutationFn: async () => void (await (userId ? api("post", "/users/{id}/rules/deactivate-script", { at: { id: userId } }) : api("put", "/session/rules", { body: view.rules }))),
     onSuccess: () => queries.invalidateQueries(),
   });
   if (!view.by_hand) return null;

@@ -11,7 +11,6 @@ import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { ScriptForm } from "../parts/script";
-import { Senders } from "../../shared/parts/senders";
 import { useRights } from "../../shared/session";
 
 type Rule = Schemas["MailRule"];
@@ -29,12 +28,10 @@ const OF_FILES: Record<string, string> = { take: t("Allow the attachment"), rate
 const decisions = (forFiles: boolean) => DECISIONS.filter((one) => forFiles || one.value !== "remove").map((one) => ({ ...one, label: (forFiles && OF_FILES[one.value]) || one.label }));
 const isAttachmentRule = (rule: Rule) => (rule.conditions ?? []).some((one) => ["attachment", "attachment-name", "attachment-type"].includes(one.field ?? ""));
 
-export function FilterPage() {
+export function MailFlowRulesPage() {
   const readOnly = !useRights().full;
   return (
-    <Page title={t("Spam and antivirus")} about={t("Sender lists and mail flow rules take precedence over the spam score. The spam filter and antivirus settings are further down this page.")}>
-      <Senders of="all" readOnly={readOnly} load={() => api("get", "/senders")} save={(body) => api("put", "/senders", { body })}
-        text={t("These lists apply to all users. Each domain and each user also has separate lists.")} />
+    <Page title={t("Mail flow rules")} about={t("Mail flow rules apply after the allow and block lists, and take precedence over the spam score.")}>
       <Rules readOnly={readOnly} />
       <Paper withBorder p="md">
         <ScriptForm of="all" label={t("Global Sieve script")} readOnly={readOnly} load={() => api("get", "/script")} save={(body) => api("put", "/script", { body })} />
@@ -65,7 +62,7 @@ function Rules({ readOnly }: { readOnly: boolean }) {
     <Paper withBorder p="md">
       <Stack gap="xs">
         <Group justify="space-between">
-          <Title order={2} size="h4">{t("Mail flow rules")}</Title>
+          <Title order={2} size="h4">{t("Rules")}</Title>
           {!readOnly && <Button variant="default" onClick={() => setOpened(-1)}>{t("Add a rule")}</Button>}
         </Group>
         <Text size="sm">{t("Rules apply to external mail, in order. Processing stops at the first rule that accepts, rejects, holds or delivers to Junk. A rule with an attachment condition affects only the matching files, and can also be set to apply to outgoing mail. Only a rule with the condition “Attachment is” overrides the attachment settings.")}</Text>
