@@ -46,6 +46,12 @@ scenario("sizes and times are shown and typed in units", async () => {
   assert.equal((await api("GET", "/settings")).find((one) => one.name === "smtp.max_message_bytes").value, 128 << 20);
 });
 
+scenario("a time is offered only in units that its maximum allows", async () => {
+  ({ page } = await openConsole(browser, { path: "/filter", title: "Spam and antivirus" }));
+  await expect.poll(() => amount("Greeting delay")).toEqual(["0", "seconds"]);
+  await expect(page.getByLabel("Unit: Greeting delay").locator("option")).toHaveText(["seconds", "minutes"]);
+});
+
 scenario("a list of several pages is sorted as a whole, by the keyboard", async () => {
   ({ page } = await openConsole(browser));
   for (let number = 10; number < 62; number += 1) await api("POST", "/contacts", { name: `c${number}`, display_name: `Contact ${99 - number}` });

@@ -35,13 +35,13 @@ export const SECONDS: Units = [
 
 const SECONDS_BY_SUFFIX = { seconds: 1, minutes: 60, hours: 3600, days: 86_400 };
 
-/** A setting's name ends with its unit. */
-export function unitsOf(setting: string): Units | undefined {
+/** A setting's name ends with its unit. Units of time that exceed `max` are left out. */
+export function unitsOf(setting: string, max = Infinity): Units | undefined {
   if (setting.endsWith("bytes_per_second")) return BYTES.slice(0, -1).map((unit) => ({ ...unit, label: `${unit.label}/s` }));
   if (setting.endsWith("bytes")) return BYTES;
   const own = Object.entries(SECONDS_BY_SUFFIX).find(([suffix]) => setting.endsWith(suffix))?.[1];
   const usual = own === SECONDS_BY_SUFFIX.minutes ? own : SECONDS_BY_SUFFIX.hours;
-  return own ? SECONDS.filter((unit) => unit.worth >= own).map((unit) => ({ ...unit, worth: unit.worth / own, usual: unit.worth === usual })) : undefined;
+  return own ? SECONDS.filter((unit) => unit.worth >= own && unit.worth <= max * own).map((unit) => ({ ...unit, worth: unit.worth / own, usual: unit.worth === usual })) : undefined;
 }
 
 /** Returns the largest unit in which the value is a whole number. */

@@ -52,7 +52,7 @@ function Control({ setting, draft, onChange, error, readOnly }: FieldProps) {
   // Mantine overwrites `aria-describedby` unless it is passed in `attributes`.
   const attributes = { input: { "aria-describedby": error ? `${id}-error ${id}-help` : `${id}-help` } };
   const common = { id, attributes, error: Boolean(error) };
-  const [units, choices] = [unitsOf(id), choicesOf(setting)];
+  const [units, choices] = [unitsOf(id, setting.max ?? undefined), choicesOf(setting)];
   if (typeof draft === "boolean") {
     return <Switch {...common} checked={draft} disabled={readOnly} onChange={(e) => onChange(e.currentTarget.checked)} />;
   }
