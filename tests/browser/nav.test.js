@@ -160,6 +160,15 @@ scenario("a result leads to the setting's field or to the user's page", async ()
   await expect(page.getByRole("link", { name: "Help", exact: true })).toHaveAttribute("href", "/admin/help/guide/users");
 });
 
+scenario("forwarding leads to the field that forbids external forwards", async () => {
+  const { page } = await openConsole(browser);
+  await page.keyboard.press("Control+k");
+  await (await find(page, "forwarding")).getByText("Forward to external addresses with rules").click();
+  const field = page.getByRole("combobox", { name: "Forward to external addresses with rules" });
+  await expect(field).toBeFocused();
+  await expect(field).toBeInViewport();
+});
+
 scenario("quick find offers only what the role may open", async () => {
   await addUser({ name: "yara", display_name: "Yara <b>Quill</b>" });
   const assertResults = async (name, rights, results) => {

@@ -77,6 +77,7 @@ export const KEYWORDS: Record<string, string> = {
 
   "activesync.max_heartbeat_seconds": "Direct Push, Ping",
   "activesync.policy.pin_required": "passcode, screen lock, mobile device mailbox policy, Gerätecode, Bildschirmsperre, Geräterichtlinie",
+  "appearance.forward_outside": "forwarding, external forwarding, block forwarding, auto-forward, redirect, Weiterleitung, externe Weiterleitung, Weiterleitung verbieten",
   "attachments.programs": "block attachments, exe, file types, Anhänge blockieren, Anlagenfilter, Dateitypen",
   "auth.lockout.account_failures": "lockout, Kontosperrung, brute-force protection",
   "auth.lockout.address_failures": "brute-force protection",

@@ -9,7 +9,7 @@ import { useRights } from "../../shared/session";
 import { type Area, useAreas, wayTo } from "../areas";
 import { CHAPTERS } from "../help/contents";
 import type { IconName } from "../parts/icon";
-import { homeOf, SECTIONS } from "../settings/homes";
+import { FIELDS, homeOf, SECTIONS } from "../settings/homes";
 import { keywordsOf } from "./keywords";
 import { findMatches, type Match, type Target } from "./match";
 
@@ -45,6 +45,12 @@ function settingTargets(pages: Target[]): Target[] {
   });
 }
 
+function fieldTargets(pages: Target[]): Target[] {
+  return Object.entries(FIELDS)
+    .filter(([, field]) => pages.some((one) => one.href === field.at))
+    .map(([id, { at, label }]) => ({ href: `${at}#${id}`, title: label, detail: wayTo(at), icon: "settings", keywords: keywordsOf(id) }));
+}
+
 function userTarget(user: Schemas["AccountView"]): Target {
   return { href: `/users/${user.id}`, title: user.display_name || user.name, detail: user.mail, icon: "user", keywords: [] };
 }
@@ -69,7 +75,7 @@ export function useResults(text: string): Results {
     gcTime: 0,
   });
   const matches = [
-    ...findMatches(rights.read ? [...pages, ...settingTargets(pages)] : pages, wanted).slice(0, LIMITS.console),
+    ...findMatches([...pages, ...fieldTargets(pages), ...(rights.read ? settingTargets(pages) : [])], wanted).slice(0, LIMITS.console),
     ...(users.data?.items.map(userTarget) ?? []),
     ...findMatches(MANUAL, wanted).slice(0, LIMITS.manual),
   ];

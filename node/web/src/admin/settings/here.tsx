@@ -5,7 +5,7 @@ import { useEffect } from "react";
 import { Loaded } from "../../shared/parts/feedback";
 import { useRights } from "../../shared/session";
 import { SettingsForm } from "./form";
-import { homeOf, type Section, SECTIONS } from "./homes";
+import { FIELDS, homeOf, type Section, SECTIONS } from "./homes";
 import { settingsOf, useSettings } from "./setting";
 
 /** The settings whose home is this page. They stand below what else it shows. */
@@ -35,7 +35,7 @@ const USER_EVENTS = ["keydown", "pointerdown", "wheel"];
 function useFocusFromHash() {
   const location = useLocation();
   useEffect(() => {
-    if (!homeOf(location.hash).at) return;
+    if (!homeOf(location.hash).at && !Object.hasOwn(FIELDS, location.hash)) return;
     const observer = new ResizeObserver(() => {
       const field = document.getElementById(location.hash);
       field?.focus({ preventScroll: true });

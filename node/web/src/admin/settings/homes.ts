@@ -246,6 +246,11 @@ export const SECTIONS: Section[] = [
   { at: "/log", title: t("Remote logging"), settings: { "log.syslog": [t("Syslog server"), t("Enter host or host:port for UDP (RFC 5424), or tcp://host:port. If empty, no logs are sent.")] } },
 ];
 
+/** Fields that quick find offers like settings, although their page stores them in another way. The key is the id of the field. */
+export const FIELDS: Record<string, { at: string; label: string }> = {
+  "appearance.forward_outside": { at: "/appearance", label: t("Forward to external addresses with rules") },
+};
+
 /** One that has no home is known by its name, and found among all settings. */
 export function homeOf(name: string): { at?: string; label: string; help?: string } {
   const section = SECTIONS.find((one) => Object.hasOwn(one.settings, name));

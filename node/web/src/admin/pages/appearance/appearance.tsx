@@ -125,7 +125,7 @@ function Form({ domain, saved, general }: { domain: string; saved: Look; general
               )}
             </Part>
             <Part title={t("User permissions")}>
-              <SimpleGrid cols={{ base: 1, sm: 2 }}>{QUESTIONS.map(([field, label]) => <NativeSelect key={field} label={label} {...answer(field)} />)}</SimpleGrid>
+              <SimpleGrid cols={{ base: 1, sm: 2 }}>{QUESTIONS.map(([field, label]) => <NativeSelect key={field} id={`appearance.${field}`} label={label} {...answer(field)} />)}</SimpleGrid>
               <AmountInput label={t("Maximum attachment size")} {...number("max_attachment_bytes", BYTES)} />
             </Part>
             <Part title={t("Defaults for users")}>
