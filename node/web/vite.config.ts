@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 
 import react from "@vitejs/plugin-react";
+import { lexer } from "marked";
 import { defineConfig, type Plugin } from "vite";
 
 /** What the first screen needs is one file, also if later ones need parts of it. With a second group the bundler's helpers would be another. */
@@ -21,12 +22,23 @@ const worker: Plugin = {
   },
 };
 
+/** `chapter.md?headings` is the list of a chapter's headings, so that quick find need not download the manual. */
+const headings: Plugin = {
+  name: "headings",
+  enforce: "pre",
+  transform(markdown, id) {
+    if (!id.endsWith(".md?headings")) return null;
+    const texts = lexer(markdown).flatMap((token) => (token.type === "heading" ? [token.text] : []));
+    return { code: `export default ${JSON.stringify(texts)};`, map: null, moduleType: "js" };
+  },
+};
+
 const node = { target: "https://localhost:4040", secure: false };
 
 // Everything ends up in files of our own origin: no inline scripts, no data: addresses (Content-Security-Policy).
 // The two programs are built apart, so that the first screen of each is one script and one style sheet.
 export default defineConfig({
-  plugins: [react(), worker],
+  plugins: [react(), worker, headings],
   // The publisher's settings are named in full, so that no other variable of the server can reach the browser.
   envPrefix: ["VITE_", "POSTHOUSE_DOWNLOAD_URL", "POSTHOUSE_SOURCE_URL", "POSTHOUSE_SUPPORT_CONTACT", "POSTHOUSE_SECURITY_CONTACT"],
   build: { assetsInlineLimit: 0, modulePreload: { polyfill: false }, chunkSizeWarningLimit: 1500, reportCompressedSize: false },

@@ -169,16 +169,43 @@ scenario("forwarding leads to the field that forbids external forwards", async (
   await expect(field).toBeInViewport();
 });
 
+scenario("a group is found by its name, and the result opens it", async () => {
+  await api("POST", "/groups", { name: "quillmakers" });
+  const { page } = await openConsole(browser);
+  await page.keyboard.press("Control+k");
+  await expect(await find(page, "quillmak")).toHaveText(["quillmakers"]);
+  await page.keyboard.press("Enter");
+  await page.getByRole("dialog", { name: "quillmakers" }).getByRole("button", { name: "Cancel" }).click();
+  await expect(page).toHaveURL(`${URL}/admin/groups`);
+  await page.getByRole("button", { name: "quillmakers", exact: true }).waitFor();
+  await expect(page.getByRole("dialog")).toHaveCount(0);
+});
+
+scenario("sections of the manual are found by their headings and synonyms", async () => {
+  const { page } = await openConsole(browser);
+  await page.keyboard.press("Control+k");
+  await expect(await find(page, "phishing")).toContainText(["Configure the spam filter", "Mark external mail", "An account is compromised"]);
+  await expect(await find(page, "PowerShell")).toContainText(["The API", "Add a user from PowerShell"]);
+  await expect((await find(page, "compromised")).first()).toHaveText("An account is compromised");
+  await page.keyboard.press("Enter");
+  await expect(page.getByRole("heading", { name: "An account is compromised" })).toBeFocused();
+});
+
 scenario("quick find offers only what the role may open", async () => {
   await addUser({ name: "yara", display_name: "Yara <b>Quill</b>" });
   const assertResults = async (name, rights, results) => {
     await addUser({ name, rights });
     const tab = await openConsole(browser, { name });
     await tab.page.keyboard.press("Control+k");
-    for (const [term, titles] of Object.entries(results)) await expect(await find(tab.page, term), `${rights}: ${term}`).toHaveText(titles);
+    for (const [term, titles] of Object.entries(results)) {
+      await find(tab.page, term);
+      // Every role may read the manual.
+      const restricted = tab.page.getByRole("option").filter({ hasNot: tab.page.getByText(/^Manual\b/) });
+      await expect(restricted.locator("p:first-child"), `${rights}: ${term}`).toHaveText(titles);
+    }
     await finish(tab);
   };
-  await assertResults("plain", "none", { yara: [], RBL: [], MFA: ["Your account"] });
+  await assertResults("plain", "none", { yara: [], team: [], forwarding: [], RBL: [], MFA: ["Your account"] });
   await assertResults("local", "own_domain", { yara: ["Yara <b>Quill</b>"], RBL: [], PFX: [] });
   await assertResults("auditor", "read_only", { relayhost: [], mynetworks: ["Relay for trusted networks"] });
 });

@@ -33,7 +33,7 @@ import { AntivirusPage } from "./pages/antivirus";
 import { ForwardingPage } from "./pages/forwarding";
 import { MailFlowRulesPage } from "./pages/mail-flow-rules";
 import { SenderListsPage } from "./pages/sender-lists";
-import { GroupsPage } from "./pages/groups";
+import { GroupsPage, groupsPageSearch } from "./pages/groups";
 import { JoinPage } from "./pages/join";
 import { KeepingPage } from "./pages/keeping";
 import { KeptPage } from "./pages/kept/kept";
@@ -82,7 +82,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/users/$id", component: UserPage, validateSearch: userPageSearch }),
   createRoute({ getParentRoute: () => shell, path: "/import", component: ImportPage }),
   createRoute({ getParentRoute: () => shell, path: "/templates", component: TemplatesPage }),
-  createRoute({ getParentRoute: () => shell, path: "/groups", component: GroupsPage }),
+  createRoute({ getParentRoute: () => shell, path: "/groups", component: GroupsPage, validateSearch: groupsPageSearch }),
   createRoute({ getParentRoute: () => shell, path: "/aliases", component: AliasesPage }),
   createRoute({ getParentRoute: () => shell, path: "/contacts", component: ContactsPage }),
   createRoute({ getParentRoute: () => shell, path: "/resources", component: ResourcesPage }),

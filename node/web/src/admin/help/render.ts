@@ -2,6 +2,8 @@
 
 import { Marked, Renderer, type Tokens } from "marked";
 
+import { headingId } from "./heading-id";
+
 const SOURCES = import.meta.glob<string>("./{guide,reference,webmail}/*.md", { base: "../../../../../docs", query: "?raw", import: "default" });
 const IMAGES = import.meta.glob<string>("./guide/images/*", { base: "../../../../../docs", query: "?url", import: "default", eager: true });
 
@@ -9,14 +11,6 @@ const IMAGES = import.meta.glob<string>("./guide/images/*", { base: "../../../..
 function resolve(chapter: string, href: string): { file: string; hash: string } {
   const { pathname, hash } = new URL(href, `file:///${chapter}.md`);
   return { file: `.${pathname}`, hash };
-}
-
-/** Returns the id that mdBook gives a heading, because the links in the manual are written for it. */
-export function headingId(text: string, used: Map<string, number>): string {
-  const slug = text.toLowerCase().replace(/[^\p{L}\p{N}_ -]/gu, "").replaceAll(" ", "-");
-  const count = used.get(slug) ?? 0;
-  used.set(slug, count + 1);
-  return count === 0 ? slug : `${slug}-${count}`;
 }
 
 function link(chapter: string, href: string, content: string): string {

@@ -3,7 +3,7 @@
 import { lexer, type MarkedToken, type Token } from "marked";
 
 import type { Chapter } from "./contents";
-import { headingId } from "./render";
+import { headingId } from "./heading-id";
 
 export interface Section {
   chapter: Chapter;

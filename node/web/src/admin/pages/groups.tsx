@@ -1,5 +1,6 @@
 import { Group, Select, Stack, Switch } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { useNavigate, useSearch } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
@@ -16,7 +17,23 @@ import { RIGHTS, rightsLabel, useRights } from "../../shared/session";
 
 type Detail = Schemas["GroupDetail"];
 
+/** `open` is the id of a group whose dialog is shown. */
+export function groupsPageSearch(search: Record<string, unknown>): { open?: string } {
+  return typeof search.open === "string" ? { open: search.open } : {};
+}
+
 export function GroupsPage() {
+  const { open } = useSearch({ from: "/shell/groups" });
+  const navigate = useNavigate();
+  return (
+    <>
+      <GroupList />
+      {open && <Existing key={open} id={open} close={() => void navigate({ to: "/groups", replace: true })} />}
+    </>
+  );
+}
+
+function GroupList() {
   return (
     <AccountsPage<Schemas["GroupView"]>
       title={t("Groups")}

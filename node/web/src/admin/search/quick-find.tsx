@@ -9,7 +9,7 @@ import { Icon } from "../parts/icon";
 import type { Match } from "./match";
 import { useResults } from "./results";
 
-/** The search in the header, which finds pages, settings, users and chapters of the manual. */
+/** The search in the header, which finds pages, settings, users, groups and sections of the manual. */
 export function QuickFind() {
   const opener = useRef<Element | null>(null);
   const [opened, { open, close }] = useDisclosure(false, { onOpen: () => { opener.current = document.activeElement; } });
@@ -61,7 +61,7 @@ function SearchForm({ onOpened }: { onOpened: () => void }) {
   return (
     <>
       <TextInput size="md" data-autofocus autoComplete="off" autoCapitalize="none" spellCheck={false}
-        aria-label={t("Page, setting or user")} placeholder={t("Page, setting or user")}
+        aria-label={t("Page, setting, user or group")} placeholder={t("Page, setting, user or group")}
         role="combobox" aria-autocomplete="list" aria-expanded={found} aria-controls={listId} aria-activedescendant={found ? `${listId}-${selected}` : undefined}
         leftSection={<Icon name="search" />} rightSection={pending && <Loader size="xs" />}
         value={text} onChange={(event) => { setText(event.currentTarget.value); setSelectedHref(undefined); }} onKeyDown={onKeyDown} />

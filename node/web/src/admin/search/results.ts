@@ -7,18 +7,16 @@ import { api, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { useRights } from "../../shared/session";
 import { type Area, useAreas, wayTo } from "../areas";
-import { CHAPTERS } from "../help/contents";
 import type { IconName } from "../parts/icon";
 import { FIELDS, homeOf, SECTIONS } from "../settings/homes";
 import { keywordsOf } from "./keywords";
+import { MANUAL_TARGETS } from "./manual-targets";
 import { findMatches, type Match, type Target } from "./match";
 
 type Rights = ReturnType<typeof useRights>;
 
-const LIMITS = { console: 8, users: 5, manual: 3 };
+const LIMITS = { console: 8, accounts: 5, manual: 3 };
 const DEBOUNCE_MS = 150;
-
-const MANUAL: Target[] = CHAPTERS.map(({ title, path }) => ({ href: `/help/${path}`, title, detail: t("Manual"), icon: "help", keywords: [] }));
 
 const page = (href: string, title: string, detail: string, icon: IconName): Target => ({ href, title, detail, icon, keywords: keywordsOf(href) });
 
@@ -55,9 +53,19 @@ function userTarget(user: Schemas["AccountView"]): Target {
   return { href: `/users/${user.id}`, title: user.display_name || user.name, detail: user.mail, icon: "user", keywords: [] };
 }
 
+function groupTarget(group: Schemas["AccountView"]): Target {
+  return { href: `/groups?open=${group.id}`, title: group.name, detail: [t("Group"), group.mail].filter(Boolean).join(" · "), icon: "accounts", keywords: [] };
+}
+
+async function findAccounts(search: string): Promise<Target[]> {
+  const query = { search, limit: LIMITS.accounts };
+  const [users, groups] = await Promise.all([api("get", "/users", { query }), api("get", "/groups", { query })]);
+  return [...users.items.map(userTarget), ...groups.items.map(groupTarget)];
+}
+
 export interface Results {
   matches: Match[];
-  /** Users may still be added to `matches`. */
+  /** Users and groups may still be added to `matches`. */
   pending: boolean;
   error: unknown;
 }
@@ -67,17 +75,17 @@ export function useResults(text: string): Results {
   const pages = pageTargets(useAreas(), rights);
   const wanted = text.trim();
   const [search] = useDebouncedValue(wanted, DEBOUNCE_MS);
-  const searchesUsers = rights.seeAccounts && wanted !== "";
-  const users = useQuery({
+  const searchesAccounts = rights.seeAccounts && wanted !== "";
+  const accounts = useQuery({
     queryKey: ["quick-find", wanted],
-    queryFn: () => api("get", "/users", { query: { search: wanted, limit: LIMITS.users } }),
-    enabled: searchesUsers && search === wanted,
+    queryFn: () => findAccounts(wanted),
+    enabled: searchesAccounts && search === wanted,
     gcTime: 0,
   });
   const matches = [
     ...findMatches([...pages, ...fieldTargets(pages), ...(rights.read ? settingTargets(pages) : [])], wanted).slice(0, LIMITS.console),
-    ...(users.data?.items.map(userTarget) ?? []),
-    ...findMatches(MANUAL, wanted).slice(0, LIMITS.manual),
+    ...(accounts.data ?? []),
+    ...findMatches(MANUAL_TARGETS, wanted).slice(0, LIMITS.manual),
   ];
-  return { matches, pending: searchesUsers && users.isPending, error: users.error };
+  return { matches, pending: searchesAccounts && accounts.isPending, error: accounts.error };
 }
