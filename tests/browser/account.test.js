@@ -146,7 +146,7 @@ scenario("an administrator sees and ends what a user signs on with", async () =>
   const { page } = tab;
   await signOn(page, URL, ADMIN, PASSWORD);
   await go(page, "Users");
-  await page.getByRole("button", { name: "Chen" }).click();
+  await page.getByRole("button", { name: "Chen Example", exact: true }).click();
   const form = page.getByRole("main");
   await form.getByRole("tab", { name: "Sign-in" }).click();
   const row = form.getByRole("listitem").filter({ hasText: "old laptop" });
@@ -183,7 +183,7 @@ scenario("an administrator turns off the second factor of a user who has lost th
   const { page } = tab;
   await signOn(page, URL, ADMIN, PASSWORD);
   await go(page, "Users");
-  await page.getByRole("button", { name: "Chen" }).click();
+  await page.getByRole("button", { name: "Chen Example", exact: true }).click();
   await page.getByRole("tab", { name: "Sign-in" }).click();
   await page.getByRole("button", { name: "Turn off" }).click();
   await page.getByRole("dialog").getByRole("button", { name: "Turn off" }).click();
@@ -199,7 +199,7 @@ scenario("whoever must choose a new password is asked for it at the sign-on", as
   const { page } = tab;
   await signOn(page, URL, ADMIN, PASSWORD);
   await go(page, "Users");
-  await page.getByRole("button", { name: "Chen" }).click();
+  await page.getByRole("button", { name: "Chen Example", exact: true }).click();
   const form = page.getByRole("main");
   await form.getByRole("tab", { name: "Sign-in" }).click();
   const ask = form.getByRole("switch", { name: /^Require password change/ });

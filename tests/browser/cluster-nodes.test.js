@@ -171,7 +171,7 @@ scene("sites", "sites come from a rule or the user, and misplaced mailboxes are 
   await editor.waitFor({ state: "hidden" });
 
   await go(page, "Users");
-  await page.getByRole("button", { name: "anna Example" }).click();
+  await page.getByRole("button", { name: "Anna Example", exact: true }).click();
   await choose(page.getByRole("tabpanel", { name: "Account" }), "Site", "branch");
   const saved = page.waitForResponse((response) => response.request().method() === "PUT" && response.ok());
   await page.getByRole("button", { name: "Save" }).click();

@@ -86,7 +86,7 @@ scenario("an administrator recovers for a user, and sets rules after a preview",
   await annaWithRecoverableItem();
   defer(async () => assert.equal((await api(admin, "PUT", "/keeping", {})).status, 200));
   await page.goto(`${URL}/admin/users`);
-  await page.getByRole("row", { name: "anna@example.test" }).getByRole("button").click();
+  await page.getByRole("row", { name: "anna@example.test" }).getByRole("button", { name: "Anna Example", exact: true }).click();
   await page.getByRole("tab", { name: "Recoverable items" }).click();
   await page.getByLabel(`Select ${HOSTILE}`).check();
   await shot(page, "user-bin");

@@ -101,7 +101,7 @@ scenario("users are made from a table with a template, after a look, and their n
   const [, password] = /^Name;Password\nemil;([A-Za-z0-9-]{23})\n$/.exec(saved) ?? [];
   assert.ok(password, saved);
   await go(page, "Users");
-  await page.getByRole("button", { name: "Emil Zoë" }).waitFor();
+  await page.getByRole("button", { name: "Emil Zoë", exact: true }).waitFor();
 
   const emil = await open(browser, URL);
   await signOn(emil.page, URL, "emil.staff", password);

@@ -1,5 +1,6 @@
 // The list of users and the page of a user. Each test checks the effect through the API or by delivering mail.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, go, httpClient, launch, loaded, need, PHONE, shot } from "./browser.js";
@@ -276,6 +277,67 @@ scenario("deleting all users on the last page shows the previous page", async ()
   await button("Delete user").click();
   await page.getByText("50 entries", { exact: true }).waitFor();
   await page.locator("tbody tr").nth(49).waitFor();
+});
+
+async function exportedLines() {
+  const [download] = await Promise.all([page.waitForEvent("download"), button("Export this list").click()]);
+  return readFileSync(await download.path(), "utf8").trimEnd().split("\r\n");
+}
+
+scenario("selection and export cover the matches on all pages, and no other users", async () => {
+  ({ page } = await openConsole(browser, { path: "/users", title: "Users" }));
+  for (let number = 0; number < 52; number++) await addUser(`match-${number}`);
+  await search("match-");
+  await page.getByText("52 entries", { exact: true }).waitFor();
+  await shot(page, "users-list");
+  assert.equal((await exportedLines()).length, 1 + 52);
+  await page.getByRole("checkbox", { name: "Select all on this page" }).check();
+  await button("Select all 52 matches").click();
+  await page.getByText("52 selected").waitFor();
+  await button("Edit selected").click();
+  await page.getByRole("dialog").getByLabel("Description").fill(`matched ${RUN}`);
+  await button("Save").click();
+  await page.getByRole("dialog").waitFor({ state: "detached" });
+  const changed = (await api("GET", "/users?limit=1000")).items.filter((user) => user.description === `matched ${RUN}`);
+  assert.deepEqual(changed.map((user) => user.name.split("-")[0]), Array(52).fill("match"));
+});
+
+scenario("the export has status, size and last sign-in, and keeps a formula as text", async () => {
+  const user = await addUser("report", { display_name: '=SUM(1;"2")', password: PASSWORD, quota_bytes: 1_000_000 });
+  await (await httpClient(browser)).post(`${URL}/api/v1/session`, { data: { name: user.name, password: PASSWORD }, headers: HEADERS });
+  await deliver(user.mail);
+  await receives(user, 1);
+  await expect.poll(async () => (await api("GET", `/users/${user.id}`)).last_sign_on).toBeTruthy();
+  ({ page } = await openConsole(browser, { path: "/users", title: "Users" }));
+  await search(user.name);
+  await page.getByText("1 entry", { exact: true }).waitFor();
+  const [header, row] = await exportedLines();
+  assert.equal(header, "\uFEFFUsername;Full name;Address;Source;Status;Mailbox size (bytes);Quota (bytes);Last sign-in (UTC);Admin role");
+  const text = `${user.name};"'=SUM(1;""2"")";${user.mail};Local;enabled;`;
+  assert.equal(row.slice(0, text.length), text);
+  assert.match(row.slice(text.length), /^[1-9]\d*;1000000;\d{4}-\d\d-\d\d \d\d:\d\d:\d\d;$/);
+});
+
+scenario("the menu of a row opens a tab of the user, and deletes the user", async () => {
+  const user = await addUser("menu");
+  ({ page } = await openConsole(browser, { path: "/users", title: "Users" }));
+  await search(user.name);
+  await page.getByText("1 entry", { exact: true }).waitFor();
+  const choose = async (name) => {
+    await button(`More actions for ${user.name}`).click();
+    await page.getByRole("menuitem", { name }).click();
+  };
+  const tabs = { "Reset password or disable": "Sign-in", "Forwarding and out of office": "Forwarding and out of office", "Rights and limits": "Rights and limits", "Sharing": "Sharing" };
+  for (const [item, tab] of Object.entries(tabs)) {
+    await choose(item);
+    await page.getByRole("tab", { name: tab, exact: true, selected: true }).waitFor();
+    await page.goBack();
+    await expect(page.getByPlaceholder("Search name, address, phone")).toHaveValue(user.name);
+  }
+  await choose("Delete user");
+  await page.getByRole("dialog").getByRole("button", { name: "Delete user" }).click();
+  await page.getByText("Nothing matches").waitFor();
+  assert.equal((await api("GET", `/users?search=${user.name}`)).total, 0);
 });
 
 scenario("every tab is accessible, fits a phone and has Save in sight", async () => {

@@ -109,7 +109,7 @@ scenario("certificates of a trusted authority sign on, and so do those that are 
   await becomes("OK", () => external("anna"));
 
   await page.goto(`${URL}/users`);
-  await page.getByRole("button", { name: "Bob Example" }).click();
+  await page.getByRole("button", { name: "Bob Example", exact: true }).click();
   await page.getByRole("tab", { name: "Sign-in" }).click();
   await page.getByRole("button", { name: "Add a certificate" }).click();
   const adding = page.getByRole("dialog", { name: "Add a certificate" });

@@ -1,4 +1,4 @@
-import { Badge, Button, Checkbox, Group, Select, Stack, Switch, Text, Textarea, TextInput } from "@mantine/core";
+import { Badge, Button, Checkbox, Group, Select, Stack, Switch, Text, Textarea, TextInput, VisuallyHidden } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useLocation } from "@tanstack/react-router";
@@ -12,6 +12,7 @@ import { type Choice, Pages } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import type { paths } from "../../shared/api/schema";
 import { useRights } from "../../shared/session";
+import { AllMatchesButton, type LoadRange } from "./all-matches";
 import { inSentence } from "./casing";
 import { type Order, type SortColumn, Sorted } from "./sortable";
 
@@ -121,6 +122,12 @@ type ListQuery = NonNullable<paths["/groups"]["get"]["parameters"]["query"]>;
 /** The view of the list from which an account's page was last opened. The browser's Back button returns to it. */
 let lastView: { historyKey?: string; search: string; domain: string | null; filtered: boolean; page: number; order?: Order } | undefined;
 
+export interface RowContext {
+  /** Call this before opening another page, so that Back restores the search and the order. */
+  rememberView: () => void;
+  deselect: (ids: string[]) => void;
+}
+
 /** A page that lists accounts of a kind, with search, sorting and leafing. */
 export function AccountsPage<T extends { id: string; name: string; display_name: string }>(props: {
   title: string;
@@ -143,6 +150,9 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   several?: (chosen: T[], close: () => void, done: (ids: string[]) => void) => ReactNode;
   /** Further buttons for the selected accounts. */
   selectionActions?: (chosen: T[], done: (ids: string[]) => void) => ReactNode;
+  rowMenu?: (row: T, context: RowContext) => ReactNode;
+  /** Saves all accounts that match the search and the filters as a file. */
+  exportList?: (rows: T[]) => void;
 }) {
   const rights = useRights();
   const domains = useDomains().data ?? [];
@@ -159,13 +169,15 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   const [chosen, setChosen] = useState<ReadonlyMap<string, T>>(new Map());
   const [changing, setChanging] = useState<T[] | null>(null);
   const [wanted] = useDebouncedValue(search.trim(), 250);
+  const loadRange: LoadRange<T> = (offset, limit) => props.load({ search: wanted, domain: domain ?? undefined, offset, limit, ...sorting }, filtered);
   const query = useQuery({
     queryKey: [props.kind, "list", wanted, domain, page, filtered, sorting],
-    queryFn: () => props.load({ search: wanted, domain: domain ?? undefined, offset: (page - 1) * SIZE, limit: SIZE, ...sorting }, filtered),
+    queryFn: () => loadRange((page - 1) * SIZE, SIZE),
     placeholderData: keepPreviousData,
   });
+  const total = query.data?.total ?? 0;
   // A deletion can empty the last page, and a list with one page has no pagination to leave it.
-  const lastPage = Math.max(1, Math.ceil((query.data?.total ?? 0) / SIZE));
+  const lastPage = Math.max(1, Math.ceil(total / SIZE));
   if (query.isSuccess && !query.isFetching && !query.isPlaceholderData && page > lastPage) setPage(lastPage);
   // the rows of the search before stay until the new ones have come: nobody shall open one of them by mistake
   const old = search.trim() !== wanted || query.isPlaceholderData;
@@ -180,9 +192,15 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
     isChosen: (row) => chosen.has(row.id),
     choose: (rows, on) => choose(rows.map((row) => row.id), on ? rows : []),
   } : undefined;
+  const rememberView = () => void (lastView = { historyKey, search, domain, filtered, page, order });
+  const menuColumn: SortColumn<T, never> = {
+    title: t("Actions"),
+    head: <VisuallyHidden>{t("Actions")}</VisuallyHidden>,
+    cell: (row) => props.rowMenu?.(row, { rememberView, deselect: (ids) => choose(ids, []) }),
+  };
   const open = ({ id }: T) => {
     if (!props.open) return setOpened({ id });
-    lastView = { historyKey, search, domain, filtered, page, order };
+    rememberView();
     props.open(id);
   };
   const add = rights.changeAccounts && <>{props.more}{props.add && <Button onClick={() => setOpened({})}>{props.add}</Button>}</>;
@@ -200,10 +218,12 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
             <Checkbox label={props.filter} checked={filtered} onChange={(e) => { setFiltered(e.currentTarget.checked); setPage(1); }} />
           </Group>
         )}
+        {props.exportList && <Group ms="auto"><AllMatchesButton load={loadRange} onLoaded={props.exportList} disabled={old || total === 0}>{t("Export this list")}</AllMatchesButton></Group>}
       </Group>
       {chosen.size > 0 && (
         <Group role="region" aria-label={t("Selection")}>
           <Text size="sm" role="status">{t("{n} selected", { n: chosen.size })}</Text>
+          {lastPage > 1 && <AllMatchesButton size="xs" load={loadRange} onLoaded={(rows) => choose([], rows)} disabled={old}>{t("Select all {n} matches", { n: total })}</AllMatchesButton>}
           <Button size="xs" onClick={() => setChanging([...chosen.values()])}>{t("Edit selected")}</Button>
           {props.selectionActions?.([...chosen.values()], (ids) => choose(ids, []))}
           <Button size="xs" variant="default" onClick={() => setChosen(new Map())}>{t("Clear selection")}</Button>
@@ -217,7 +237,7 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
             </Empty>
           ) : (
             <Stack inert={old && !sorted} aria-busy={old} opacity={old ? 0.6 : 1}>
-              <Sorted label={props.title} columns={props.columns} rows={found.items} rowKey={(row) => row.id}
+              <Sorted dense label={props.title} columns={props.rowMenu ? [...props.columns, menuColumn] : props.columns} rows={found.items} rowKey={(row) => row.id}
                 onOpen={open} choice={choice} order={order} onOrder={(order) => { setOrder(order); setPage(1); setSorted(true); }} />
               <Pages total={found.total} size={SIZE} page={page} onPage={setPage} />
             </Stack>

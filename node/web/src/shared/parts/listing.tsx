@@ -33,6 +33,8 @@ export function Listing<T>(props: {
   rowKey: (row: T) => string | number;
   onOpen?: (row: T) => void;
   choice?: Choice<T>;
+  /** Reduces the spacing of the table, for long lists. */
+  dense?: boolean;
 }) {
   const { choice } = props;
   const phone = useIsPhone();
@@ -40,8 +42,8 @@ export function Listing<T>(props: {
   if (!first) return null;
   const name = (row: T) =>
     props.onOpen ? (
-      <UnstyledButton onClick={() => props.onOpen?.(row)} className="wrap">
-        <Text component="span" fw={600} c="var(--mantine-color-anchor)">{first.cell(row)}</Text>
+      <UnstyledButton onClick={() => props.onOpen?.(row)} className="wrap" fz={props.dense && !phone ? "sm" : undefined}>
+        <Text component="span" fw={600} fz="inherit" c="var(--mantine-color-anchor)">{first.cell(row)}</Text>
       </UnstyledButton>
     ) : (
       first.cell(row)
@@ -74,7 +76,7 @@ export function Listing<T>(props: {
   return (
     <Paper withBorder>
       <Table.ScrollContainer minWidth={560}>
-        <Table verticalSpacing="sm" horizontalSpacing="md" highlightOnHover={Boolean(props.onOpen)} aria-label={props.label}>
+        <Table verticalSpacing={props.dense ? 4 : "sm"} horizontalSpacing="md" highlightOnHover={Boolean(props.onOpen)} aria-label={props.label}>
           <Table.Thead>
             <Table.Tr>
               {choice && <Table.Th w={20}>{all}</Table.Th>}

@@ -23,7 +23,7 @@ export function DeleteSelected(props: Props) {
   );
 }
 
-function DeleteDialog({ users, done, close }: Props & { close: () => void }) {
+export function DeleteDialog({ users, done, close }: Props & { close: () => void }) {
   const [mailboxes, setMailboxes] = useState("retain");
   const action = useBulkAction(users, done, close);
   const busy = action.tried !== null;

@@ -10,6 +10,8 @@ import { rightsLabel } from "../../../shared/session";
 import { useSiteColumns } from "../sites/site-select";
 import { AddUser } from "./add-user";
 import { DeleteSelected } from "./delete-selected";
+import { exportUserList } from "./export-list";
+import { UserRowMenu } from "./row-menu";
 import { SeveralEditor } from "./several";
 import { StateBadge } from "./state-badge";
 import { QuotaUsage } from "./usage";
@@ -43,6 +45,8 @@ export function UsersPage() {
         { title: t("Admin role"), cell: (user) => (user.effective_rights === "none" ? "—" : rightsLabel(user.effective_rights)), by: "rights" },
       ]}
       open={(id) => void navigate({ to: "/users/$id", params: { id } })}
+      rowMenu={(user, context) => <UserRowMenu user={user} {...context} />}
+      exportList={exportUserList}
       editor={(_, close) => <AddUser close={close} />}
       several={(chosen, close, done) => <SeveralEditor users={chosen} close={close} done={done} />}
       selectionActions={(chosen, done) => <DeleteSelected users={chosen} done={done} />}
