@@ -108,8 +108,8 @@ pub(crate) struct AuthState {
     pub(crate) connections: ConnectionRegistry,
     pub(crate) traces: Arc<TraceRecorder>,
     pub(crate) failures: Arc<FailureLog>,
-    /// Limits how often the last use of an app password is written to the directory.
-    pub(crate) app_password_uses: HourlyThrottle<CredentialId>,
+    /// Limits how often the last use of an app password or API token is written.
+    pub(crate) credential_uses: HourlyThrottle<CredentialId>,
     pub(crate) last_logins: LastLoginRecorder,
     /// The password verifiers used while an external directory is unreachable.
     pub(crate) verifier_cache: Arc<VerifierCache>,
@@ -174,7 +174,7 @@ impl AuthState {
             traces: Arc::new(TraceRecorder::new(ctx.clone())),
             sessions: SessionStore::new(directory.clone()),
             failures: Arc::default(),
-            app_password_uses: HourlyThrottle::default(),
+            credential_uses: HourlyThrottle::default(),
             last_logins: LastLoginRecorder::new(directory),
             verifier_cache: Arc::new(VerifierCache::new(
                 ctx.clone(),

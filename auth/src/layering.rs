@@ -8,6 +8,7 @@ const LAYERS: &[&str] = &["verify", "state", "policy"];
 /// The modules and types that combine the layers.
 const TOP_LAYER: &[&str] = &[
     "sasl",
+    "api_tokens",
     "auth_state",
     "authenticator",
     "credentials",

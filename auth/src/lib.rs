@@ -13,6 +13,7 @@
 // module that allows unsafe code states its reason.
 #![deny(unsafe_code)]
 
+mod api_tokens;
 mod auth_state;
 mod authenticator;
 mod blocking_pool;
@@ -54,6 +55,7 @@ mod tls;
 mod vault;
 mod verify;
 
+pub use api_tokens::{API_TOKEN_PREFIX, ApiToken, ApiTokenError, NewApiToken, NewApiTokenError};
 pub use authenticator::{
     Authenticator,
     oidc::{OidcFlow, OidcRequest, OidcTrial},
@@ -112,6 +114,7 @@ pub use verify::{
 #[doc(hidden)]
 pub mod stored {
     pub use crate::{
+        api_tokens::StoredApiToken as ApiToken,
         grant::SessionEpoch,
         policy::proxy_authz::StoredProxyGrant as Proxy,
         state::password_record::PasswordRecord,

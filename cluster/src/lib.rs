@@ -63,7 +63,8 @@
 /// 46. The sites of stores, and the handover between two nodes.
 /// 47. Blocks that a site without a quorum has imposed on accounts.
 /// 48. Documents in the store of their mailbox.
-pub const LEVEL: u32 = 48;
+/// 49. API tokens, and the help desk role.
+pub const LEVEL: u32 = 49;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

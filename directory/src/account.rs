@@ -1,6 +1,6 @@
 //! Domains and accounts.
 
-use std::collections::BTreeSet;
+use std::{cmp::Ordering, collections::BTreeSet};
 
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -117,10 +117,9 @@ impl AccountState {
     }
 }
 
-/// The administrative rights of an account, ordered from weakest to strongest.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+/// The administrative rights of an account. The position of a variant is its stored encoding, and
+/// [`Self::rank`] defines the order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Rights {
     /// No administrative rights.
     #[default]
@@ -131,6 +130,59 @@ pub enum Rights {
     ReadOnly,
     /// Full access to everything.
     Full,
+    /// A fixed list of support operations on the users of all domains.
+    HelpDesk,
+}
+
+impl Rights {
+    /// Returns the position from weakest to strongest. The help desk ranks above a domain
+    /// administrator, who could otherwise reach other domains through a help desk account.
+    pub const fn rank(self) -> u8 {
+        match self {
+            Self::None => 0,
+            Self::OwnDomain => 1,
+            Self::HelpDesk => 2,
+            Self::ReadOnly => 3,
+            Self::Full => 4,
+        }
+    }
+
+    /// Returns whether these rights allow everything that `other` allows. A higher rank does not
+    /// imply this: a read-only administrator cannot make the changes of the roles below.
+    pub fn includes(self, other: Self) -> bool {
+        self == other || self == Self::Full || other == Self::None
+    }
+
+    /// Returns the name of the role in audit entries.
+    pub const fn label(self) -> &'static str {
+        match self {
+            Self::None => "none",
+            Self::OwnDomain => "domain administrator",
+            Self::HelpDesk => "help desk",
+            Self::ReadOnly => "read-only administrator",
+            Self::Full => "full administrator",
+        }
+    }
+
+    /// Returns the minimum cluster level at which these rights may be stored.
+    pub const fn level(self) -> u32 {
+        match self {
+            Self::HelpDesk => 49,
+            Self::None | Self::OwnDomain | Self::ReadOnly | Self::Full => 1,
+        }
+    }
+}
+
+impl Ord for Rights {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.rank().cmp(&other.rank())
+    }
+}
+
+impl PartialOrd for Rights {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 /// A local user's password verifier, or a secret derived from the password. It never appears in an

@@ -11,4 +11,25 @@ pub enum Actor {
     Account(AccountId),
     /// The node itself, with a reason such as `set-up`, `sync of source X` or `lock-out`.
     System(String),
+    /// An API token, by its name. Tokens exist from level 49, so no older node meets this variant.
+    ApiToken { owner: AccountId, name: String },
+}
+
+impl Actor {
+    /// Returns the account that is responsible for the change.
+    pub fn account(&self) -> Option<AccountId> {
+        match self {
+            Self::Account(id) | Self::ApiToken { owner: id, .. } => Some(*id),
+            Self::System(_) => None,
+        }
+    }
+
+    /// Returns the actor as logs show it. `name_of` returns the name of an account.
+    pub fn describe(&self, name_of: impl FnOnce(AccountId) -> String) -> String {
+        match self {
+            Self::Account(id) => name_of(*id),
+            Self::System(reason) => reason.clone(),
+            Self::ApiToken { owner, name } => format!("{} (API token {name})", name_of(*owner)),
+        }
+    }
 }

@@ -1,6 +1,6 @@
 //! Formats the text of audit entries, which never contains secrets.
 
-use crate::{Account, AccountKind, AccountState, Rights};
+use crate::{Account, AccountKind, AccountState};
 
 pub(crate) fn kind_name(account: &Account) -> &'static str {
     match account.kind {
@@ -9,15 +9,6 @@ pub(crate) fn kind_name(account: &Account) -> &'static str {
         AccountKind::Group(_) => "group",
         AccountKind::Alias(_) => "alias",
         AccountKind::Resource(_) => "resource",
-    }
-}
-
-fn describe_rights(rights: Rights) -> &'static str {
-    match rights {
-        Rights::None => "none",
-        Rights::OwnDomain => "domain administrator",
-        Rights::ReadOnly => "read-only administrator",
-        Rights::Full => "full administrator",
     }
 }
 
@@ -62,11 +53,7 @@ pub(crate) fn describe_changes(a: &Account, b: &Account) -> String {
             push_if_changed(&mut out, "password", &a.password, &b.password);
             push_if_changed(&mut out, "expiry", &a.expires, &b.expires);
             if a.rights != b.rights {
-                out.push(format!(
-                    "rights {} to {}",
-                    describe_rights(a.rights),
-                    describe_rights(b.rights)
-                ));
+                out.push(format!("rights {} to {}", a.rights.label(), b.rights.label()));
             }
             push_if_changed(&mut out, "quota", &a.quota_bytes, &b.quota_bytes);
             push_if_changed(&mut out, "item quota", &a.quota_items, &b.quota_items);
@@ -77,11 +64,7 @@ pub(crate) fn describe_changes(a: &Account, b: &Account) -> String {
                 out.push(format!("members ({} to {})", a.members.len(), b.members.len()));
             }
             if a.rights != b.rights {
-                out.push(format!(
-                    "rights {} to {}",
-                    describe_rights(a.rights),
-                    describe_rights(b.rights)
-                ));
+                out.push(format!("rights {} to {}", a.rights.label(), b.rights.label()));
             }
         }
         (AccountKind::Alias(a), AccountKind::Alias(b)) if a.targets != b.targets => {

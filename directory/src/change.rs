@@ -241,7 +241,6 @@ impl Change {
             | Self::RemoveAccount(_)
             | Self::SetPassword { .. }
             | Self::SetState { .. }
-            | Self::SetRights { .. }
             | Self::RemoveSource(_)
             | Self::SourceProgress { .. }
             | Self::PutNodeV1(_)
@@ -271,6 +270,7 @@ impl Change {
                 SourceKind::OpenDirectory | SourceKind::Ldap => 4,
                 SourceKind::Scim => 16,
             },
+            Self::SetRights { rights, .. } => rights.level(),
             Self::Set(setting) => settings::required_level(setting),
             Self::PutAccount(account) => required_level(account),
             Self::Sync(batch) => batch.upserts.iter().map(required_level).max().unwrap_or(1),
@@ -292,6 +292,10 @@ impl Change {
 /// Returns the minimum cluster level at which `account` may be written, given its kind and
 /// contents.
 fn required_level(account: &Account) -> u32 {
+    level_of_contents(account).max(crate::account::own_rights(account).level())
+}
+
+fn level_of_contents(account: &Account) -> u32 {
     // Shared and linked mailboxes need level 8, because older releases would treat them as accounts
     // that were disabled locally.
     if account.state != AccountState::Enabled && account.state.is_in_use() {

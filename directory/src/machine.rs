@@ -46,8 +46,7 @@ pub(crate) use references::updated_document;
 pub(crate) use validate::validate_account as check_account;
 
 use crate::{
-    Actor, AuditEntry, Change, ChangeOutcome, ChangeRefusedError, Proposal,
-    shared_index::SharedIndex,
+    AuditEntry, Change, ChangeOutcome, ChangeRefusedError, Proposal, shared_index::SharedIndex,
 };
 use context::{CommandContext, CommandEffect, CommandError, CommandResult};
 use ephemerals::PURGE_BATCH_SIZE;
@@ -341,13 +340,10 @@ impl CommandContext<'_> {
 
     /// Returns the actor's name for the server log, or its ID if the account cannot be read.
     fn actor_name(&self) -> String {
-        match &self.actor {
-            Actor::System(reason) => reason.clone(),
-            Actor::Account(id) => match rows::account(self.db, *id) {
-                Ok(Some(account)) => account.name,
-                Ok(None) | Err(_) => id.0.to_string(),
-            },
-        }
+        self.actor.describe(|id| match rows::account(self.db, id) {
+            Ok(Some(account)) => account.name,
+            Ok(None) | Err(_) => id.0.to_string(),
+        })
     }
 
     fn write_audit(&mut self) -> CommandResult<()> {

@@ -166,7 +166,7 @@ const AREAS = {
   "Mail flow": ["Domains", "DNS records", "Message tracking", "Address lookup", "Queue", "Quarantine", "Allow and block lists", "Mail flow rules", "Spam and antivirus", "Mail collection", "Outbound mail", "SMTP relay", "Disclaimers", "Limits", "Retention", "Statistics"],
   "Archive": ["Archive search", "Rules and legal holds", "Volumes"],
   "Webmail": ["Appearance", "Sessions and images"],
-  "Authentication": ["Directories", "Active Directory join", "Kerberos", "OpenID Connect", "Passwords", "Two-factor policy", "Client certificates", "Service accounts", "Access rules", "Admin access", "Failed sign-ins"],
+  "Authentication": ["Directories", "Active Directory join", "Kerberos", "OpenID Connect", "Passwords", "Two-factor policy", "Client certificates", "Service accounts", "API tokens", "Access rules", "Admin access", "Failed sign-ins"],
   "System": ["Cluster", "Alerts", "Background jobs", "Connections", "Services", "Newsgroups", "Updates", "Backup", "TLS certificate", "Networks and schedules", "Notice languages", "Log", "Audit log", "Support bundle", "All settings"],
 };
 

@@ -127,6 +127,7 @@ scenario("quick find knows the usual terms in English and German", async () => {
     "Retention": ["retention", "Aufbewahrungsrichtlinie"],
     "Default mailbox quota": ["Postfachgrosse", "mailbox.quota_bytes"],
     "TLS certificate": ["PFX", "CSR", "lets encrypt"],
+    "API tokens": ["API", "API key", "PowerShell"],
     "Connections": ["disconnect"],
     "Services": ["ports"],
   };

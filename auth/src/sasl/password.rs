@@ -235,8 +235,8 @@ async fn verify_password(
             return Err(fail_after_dummy_hash(inner, password, reason).await);
         }
         AppPasswordMatch::Valid(id) => {
-            inner.record_app_password_use(
-                &inner.app_password_uses,
+            inner.record_credential_use(
+                &inner.credential_uses,
                 id,
                 (origin.service, origin.address),
             );

@@ -34,7 +34,7 @@ const RANDOM_LEN: usize = 26;
 /// as an app password.
 const CHECKSUM_LEN: usize = 2;
 const HASH_PURPOSE: &str = "application password";
-/// The ephemeral space that records the last use of each app password.
+/// The ephemeral space that records the last use of each app password and API token.
 const LAST_USE_SPACE: &str = "app-password-used";
 /// How long the last use is retained.
 const LAST_USE_TTL: Duration = Duration::from_secs(400 * 24 * 3_600);
@@ -73,7 +73,7 @@ enum CredentialKind {
     AppPassword,
 }
 
-/// The last use of an app password.
+/// The last use of an app password or API token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastUse {
     /// The time of the use. Uses are recorded at most once an hour, so the actual last use may be
@@ -187,10 +187,7 @@ impl AuthContext {
                 name: document.name,
                 services: document.services,
                 created: Timestamp(document.created),
-                last_use: self
-                    .directory
-                    .ephemeral(LAST_USE_SPACE, id.0.as_bytes())
-                    .and_then(|value| serde_json::from_slice(&value).ok()),
+                last_use: self.last_credential_use(id),
             })
             .collect();
         list.sort_by_key(|one| std::cmp::Reverse((one.created, one.id)));
@@ -278,18 +275,20 @@ impl AuthContext {
         if listed { AppPasswordMatch::Valid(id) } else { AppPasswordMatch::OtherService }
     }
 
-    /// Records the use of an app password, at most once an hour.
-    pub(crate) fn record_app_password_use(
+    /// Returns the last recorded use of an app password or API token.
+    pub(crate) fn last_credential_use(&self, id: CredentialId) -> Option<LastUse> {
+        serde_json::from_slice(&self.directory.ephemeral(LAST_USE_SPACE, id.0.as_bytes())?).ok()
+    }
+
+    /// Records the use of an app password or API token, at most once an hour.
+    pub(crate) fn record_credential_use(
         &self,
         written: &HourlyThrottle<CredentialId>,
         id: CredentialId,
         (service, from): (Service, IpAddr),
     ) {
         let now = self.now();
-        let stored = || {
-            let value = self.directory.ephemeral(LAST_USE_SPACE, id.0.as_bytes())?;
-            serde_json::from_slice(&value).ok().map(|last: LastUse| last.at)
-        };
+        let stored = || self.last_credential_use(id).map(|last| last.at);
         if !self.directory.is_writable() || !written.is_login_due(id, service, now, stored) {
             return;
         }
@@ -306,7 +305,7 @@ impl AuthContext {
         tokio::spawn(async move {
             if let Err(error) = written.await {
                 tracing::debug!(target: "debug", %error,
-                    "cannot store the last use of an app password");
+                    "cannot store the last use of a credential");
             }
         });
     }

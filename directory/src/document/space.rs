@@ -219,6 +219,8 @@ document_spaces! {
     DuplicateRecord: "duplicate record", "Sieve duplicate record", 48, Account;
     /// Audit entries that wait for the directory. Key: account id, then a random id, 16 bytes each.
     PendingAudit: "pending audit", "pending audit entry", 48, Account;
+    /// API tokens. Key: the owner's account id, then the token id, 16 bytes each.
+    ApiToken: "api token", "API token", 49, Account;
 }
 
 impl DocumentSpace {
@@ -242,11 +244,12 @@ impl DocumentSpace {
     }
 
     /// Returns whether a write causes a generic audit entry. The device service writes its own
-    /// entries, which name the device and the action. Clients renew push subscriptions routinely.
+    /// entries, which name the device and the action, and so do API tokens. Clients renew push
+    /// subscriptions routinely.
     pub(crate) const fn is_audited(self) -> bool {
         !self.is_client_state()
             && !matches!(self, Self::DeviceAccess | Self::DeviceWipe | Self::DeviceUser)
-            && !matches!(self, Self::PushSubscription)
+            && !matches!(self, Self::PushSubscription | Self::ApiToken)
     }
 
     /// Returns whether keys start with a source id, in which case the documents are removed with

@@ -52,7 +52,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "disclaimer",
         ],
     ),
-    ("Authentication", &["auth", "source", "directory"]),
+    ("Authentication", &["auth", "token", "source", "directory"]),
     (
         "Data protection",
         &["backup", "archive", "retention", "recoverable-items", "retained-mailbox", "export"],

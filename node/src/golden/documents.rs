@@ -59,6 +59,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::AccessRule => vec![json::<auth::AccessRule>("")],
         DocumentSpace::TwoFactorPolicy => vec![json::<auth::TwoFactorPolicy>("")],
         DocumentSpace::Passkey => vec![json::<auth::Passkey>("")],
+        DocumentSpace::ApiToken => vec![json::<auth::stored::ApiToken>("")],
         DocumentSpace::OidcProvider => vec![json::<auth::OidcProvider>("")],
         DocumentSpace::OidcLink => vec![json::<auth::OidcLink>("")],
         DocumentSpace::Proxy => vec![json::<auth::stored::Proxy>("")],

@@ -191,6 +191,11 @@ fn web_ui_lists_and_disconnects_clients() -> Result<()> {
 }
 
 #[test]
+fn administrator_creates_and_revokes_an_api_token() -> Result<()> {
+    run_console_scenarios("api-tokens.test.js")
+}
+
+#[test]
 fn user_manages_own_account_in_the_browser() -> Result<()> {
     run_console_scenarios("account.test.js")
 }

@@ -14,6 +14,8 @@ pub enum RightsName {
     None,
     /// Manages the accounts of the account's own domain.
     OwnDomain,
+    /// Resets passwords of users who are not administrators, and diagnoses sign-ins and delivery.
+    HelpDesk,
     /// Reads everything.
     ReadOnly,
     /// Reads and changes everything.
@@ -25,6 +27,7 @@ impl From<Rights> for RightsName {
         match rights {
             Rights::None => Self::None,
             Rights::OwnDomain => Self::OwnDomain,
+            Rights::HelpDesk => Self::HelpDesk,
             Rights::ReadOnly => Self::ReadOnly,
             Rights::Full => Self::Full,
         }
@@ -36,6 +39,7 @@ impl From<RightsName> for Rights {
         match rights {
             RightsName::None => Self::None,
             RightsName::OwnDomain => Self::OwnDomain,
+            RightsName::HelpDesk => Self::HelpDesk,
             RightsName::ReadOnly => Self::ReadOnly,
             RightsName::Full => Self::Full,
         }

@@ -12,6 +12,7 @@ mod access_review;
 mod accounts;
 mod aliases;
 mod antivirus;
+mod api_tokens;
 mod appearance;
 mod audit;
 mod calendars;
@@ -76,6 +77,7 @@ pub use aliases::{AliasInput, AliasPage, AliasView, DeadTarget};
 pub use antivirus::{
     AntivirusRequirement, AntivirusStatus, BuiltinScannerState, ExternalScannerState, NodeAntivirus,
 };
+pub use api_tokens::{ApiTokenInput, ApiTokenView, CreatedApiToken};
 pub use appearance::{AppearanceForm, AppearanceLink, logo_url};
 pub use audit::AuditLine;
 pub use calendars::{

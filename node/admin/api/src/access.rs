@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
-use posthouse_auth::Step;
+use posthouse_auth::{API_TOKEN_PREFIX, ApiTokenError, Step};
 use posthouse_directory::{Rights, key};
 use posthouse_http::{Peer, login::audit_actor};
 use zeroize::Zeroizing;
@@ -31,8 +31,9 @@ pub(crate) async fn enforce(
         Ok(caller) => {
             let account = caller.as_ref().and_then(|caller| caller.account.as_deref());
             let peer = parts.extensions.get::<Peer>();
-            let actor = audit_actor(&context.directory, account, "API", (peer, &parts.headers));
+            let mut actor = audit_actor(&context.directory, account, "API", (peer, &parts.headers));
             if let Some(caller) = caller {
+                actor.name = caller.actor.describe(|_| actor.name);
                 parts.extensions.insert(caller);
             }
             actor.scope(next.run(Request::from_parts(parts, body))).await
@@ -61,6 +62,10 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
     let account = caller.as_ref().and_then(|caller| caller.account.as_ref());
     if let (Some(peer), Some(account)) = (request.extensions.get::<Peer>(), account) {
         peer.mark_authenticated(account.id, context.directory.integer(key::SESSIONS_PER_ADDRESS));
+    }
+    if caller.as_ref().is_some_and(Caller::uses_api_token) && !operation.accepts_api_tokens() {
+        return Err(Problem::forbidden("an API token cannot be used for this operation")
+            .remedy("Sign in to the admin console or to webmail instead."));
     }
     if permission == Permission::Anonymous {
         return Ok(caller);
@@ -92,10 +97,10 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
     Ok(Some(caller))
 }
 
-/// Authenticates a request by its session cookie, the local command-line token or Basic credentials
-/// (RFC 7617). A wrong token or password is an error, while a missing or expired session yields
-/// `None`. The API never sends a Basic challenge, because browsers would prompt the user and then
-/// attach the credentials to cross-site requests.
+/// Authenticates a request by its session cookie, the local command-line token, an API token or
+/// Basic credentials (RFC 7617). A wrong token or password is an error, while a missing or expired
+/// session yields `None`. The API never sends a Basic challenge, because browsers would prompt the
+/// user and then attach the credentials to cross-site requests.
 pub(crate) async fn authenticate(
     context: &HttpContext,
     request: &Parts,
@@ -104,6 +109,9 @@ pub(crate) async fn authenticate(
     if let Some(token) = credentials(request, "bearer") {
         if peer.is_local() && context.token.verify(token) {
             return Ok(Some(Caller::command_line()));
+        }
+        if token.starts_with(API_TOKEN_PREFIX) {
+            return authenticate_api_token(context, &peer, token).map(Some);
         }
         tracing::warn!(target: "security", from = %peer.address(), "invalid command-line token \
             rejected");
@@ -122,6 +130,25 @@ pub(crate) fn require_current_configuration(context: &HttpContext) -> Result<(),
         true => Err(api::login_error(&posthouse_auth::AuthError::stale_configuration())),
         false => Ok(()),
     }
+}
+
+fn authenticate_api_token(
+    context: &HttpContext,
+    peer: &Peer,
+    text: &str,
+) -> Result<Caller, Problem> {
+    require_current_configuration(context)?;
+    let (token, owner) = context.auth.verify_api_token(text, &peer.origin()).map_err(|error| {
+        let remedy = match error {
+            ApiTokenError::Unknown | ApiTokenError::Expired => {
+                "Create a new token under Authentication › API tokens."
+            }
+            ApiTokenError::Network(_) => "Connect from one of the token's networks.",
+            ApiTokenError::Owner(_) => "Check the owner's account and the access rules.",
+        };
+        Problem::new(StatusCode::UNAUTHORIZED, "invalid_token", error.to_string()).remedy(remedy)
+    })?;
+    Ok(Caller::from_api_token(context, &token, owner, peer.address()))
 }
 
 /// Verifies the Basic credentials of a single request. No session is created.

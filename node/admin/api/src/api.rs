@@ -4,6 +4,7 @@ mod accounts;
 mod alerts;
 mod aliases;
 mod antivirus;
+mod api_tokens;
 mod appearance;
 mod archive;
 mod audit;

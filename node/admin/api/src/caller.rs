@@ -8,7 +8,7 @@ use axum::{
 };
 use posthouse_accounts::Administrator;
 use posthouse_archive::SearchRight;
-use posthouse_auth::{DeviceKind, Identity};
+use posthouse_auth::{ApiToken, DeviceKind, Identity};
 use posthouse_directory::{Account, Actor, DomainId, Rights};
 use posthouse_http::Peer;
 use serde::Serialize;
@@ -46,7 +46,9 @@ impl Permission {
     pub fn is_granted_by(self, rights: Rights) -> bool {
         match self {
             Self::Anonymous | Self::Authenticated => true,
-            Self::SeeAccounts => rights >= Rights::OwnDomain,
+            Self::SeeAccounts => {
+                matches!(rights, Rights::OwnDomain | Rights::ReadOnly | Rights::Full)
+            }
             Self::ChangeAccounts => matches!(rights, Rights::OwnDomain | Rights::Full),
             Self::Read => rights >= Rights::ReadOnly,
             Self::Full => rights == Rights::Full,
@@ -118,6 +120,31 @@ impl Caller {
         }
     }
 
+    /// Creates the caller for an API token that is used from `address`.
+    pub(crate) fn from_api_token(
+        context: &HttpContext,
+        token: &ApiToken,
+        owner: Arc<Account>,
+        address: IpAddr,
+    ) -> Self {
+        let is_outside = !admin_networks::allows(&context.directory, address);
+        Self {
+            actor: token.actor(),
+            rights: if is_outside { Rights::None } else { token.rights },
+            account: Some(owner),
+            mechanism: "API token".to_owned(),
+            uses_app_password: false,
+            is_recent_passwordless: false,
+            computer: DeviceKind::Unknown,
+            address: Some(address),
+            outside_admin_networks: is_outside,
+        }
+    }
+
+    pub(crate) fn uses_api_token(&self) -> bool {
+        matches!(self.actor, Actor::ApiToken { .. })
+    }
+
     /// Returns the owner of the session that the request's cookie identifies.
     pub(crate) fn from_cookie(
         context: &HttpContext,
@@ -147,10 +174,10 @@ impl Caller {
             return Ok(());
         }
         self.check_admin_networks()?;
-        let actor = match &self.account {
-            Some(account) => format!("{} ({})", account.name, account.id.0),
-            None => "command line".to_owned(),
-        };
+        let actor = self.actor.describe(|id| match &self.account {
+            Some(account) => format!("{} ({})", account.name, id.0),
+            None => id.0.to_string(),
+        });
         tracing::warn!(target: "security", %actor, rights = ?self.rights, ?need, "request denied: permission missing");
         Err(Problem::forbidden("you do not have permission to do this"))
     }

@@ -81,7 +81,10 @@ async fn metrics(
         let caller = access::authenticate(&context, &parts).await?;
         let mut caller = caller.ok_or_else(Problem::unauthenticated)?;
         // An app password has no role elsewhere, but a scraper cannot provide a second factor.
-        if let Some(account) = caller.account.as_ref().filter(|_| !caller.outside_admin_networks) {
+        if let Some(account) = &caller.account
+            && caller.uses_app_password
+            && !caller.outside_admin_networks
+        {
             caller.rights = context.directory.rights(account.id);
         }
         caller.require(Permission::Read)?;

@@ -74,6 +74,22 @@ impl Operation {
         let position = all.binary_search_by_key(&(path, method), |one| (one.path, one.method));
         position.ok().map(|position| all[position])
     }
+
+    /// Returns whether an API token may call the operation. A token has administrative rights only:
+    /// it does not act as its owner, and it cannot create a token that outlives it.
+    pub(crate) fn accepts_api_tokens(&self) -> bool {
+        match self.need {
+            Permission::Anonymous | Permission::SearchArchive => false,
+            Permission::Authenticated => matches!(
+                self.path,
+                "/cluster/writable" | "/openapi.json" | "/tls/authority" | "/tls/ca"
+            ),
+            Permission::SeeAccounts
+            | Permission::ChangeAccounts
+            | Permission::Read
+            | Permission::Full => (self.method, self.path) != ("POST", "/api-tokens"),
+        }
+    }
 }
 
 /// Returns the routes of all operations, without access checks.

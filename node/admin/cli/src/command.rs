@@ -7,12 +7,12 @@ use clap::Subcommand;
 use posthouse_datadir::notice::SetupNotice;
 
 use crate::{
-    CliSession, alerts, aliases, appearance, archive, audit, auth, calendars, certificate, clock,
-    cluster, connections, contacts, demo, devices, directory, disclaimers, domains, etrn, export,
-    floating_address, groups, http_proxy, log, mail, mail_flow, migration, networks_and_times,
-    newsgroups, notice_languages, outlook, quarantine, queue, recover, recoverable_items, relay,
-    resolve, resources, retained_mailboxes, retention, selfcheck, settings, setup_notice, sharing,
-    sources, status, stores, support_bundle, templates, users,
+    CliSession, alerts, aliases, api_tokens, appearance, archive, audit, auth, calendars,
+    certificate, clock, cluster, connections, contacts, demo, devices, directory, disclaimers,
+    domains, etrn, export, floating_address, groups, http_proxy, log, mail, mail_flow, migration,
+    networks_and_times, newsgroups, notice_languages, outlook, quarantine, queue, recover,
+    recoverable_items, relay, resolve, resources, retained_mailboxes, retention, selfcheck,
+    settings, setup_notice, sharing, sources, status, stores, support_bundle, templates, users,
 };
 
 // This is not a doc comment, because the binary flattens these subcommands into its top-level
@@ -89,6 +89,9 @@ pub enum ApiCommand {
     /// Diagnose sign-in failures, and manage credentials, access rules and the keytab.
     #[command(subcommand)]
     Auth(auth::AuthCommand),
+    /// Manage the API tokens with which scripts authenticate.
+    #[command(subcommand)]
+    Token(api_tokens::TokenCommand),
     /// Manage the TLS certificate that clients see.
     #[command(subcommand)]
     Certificate(certificate::CertificateCommand),
@@ -245,6 +248,7 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::Source(command) => sources::source(&session()?, command).await,
         ApiCommand::Directory(command) => directory::directory(&session()?, command).await,
         ApiCommand::Auth(command) => auth::auth(&session()?, command).await,
+        ApiCommand::Token(command) => api_tokens::token(&session()?, command).await,
         ApiCommand::Certificate(command) => certificate::certificate(&session()?, command).await,
         ApiCommand::Queue(command) => queue::queue(&session()?, command).await,
         ApiCommand::Message(wanted) => mail::message(&session()?, wanted).await,

@@ -41,8 +41,10 @@ pub fn find_modifiable(
     Ok(account)
 }
 
-/// Fails if the account has higher rights than the caller, directly or through its groups.
+/// Fails if the account has higher rights than the caller, directly or through its groups, or owns
+/// the caller's API token.
 pub fn check_can_modify(context: &AdminContext, account: &Account) -> Result<(), AccountError> {
+    context.caller.check_not_token_owner(account.id)?;
     let own = match &account.kind {
         AccountKind::User(user) => user.rights,
         AccountKind::Group(group) => group.rights,

@@ -2,7 +2,7 @@
 
 use posthouse_auth::Authenticator;
 use posthouse_cluster::Environment;
-use posthouse_directory::{Actor, Directory, DomainId, Rights};
+use posthouse_directory::{AccountId, Actor, Directory, DomainId, Rights};
 use posthouse_store::Stores;
 
 use crate::AccountError;
@@ -30,6 +30,17 @@ pub struct Administrator {
 impl Administrator {
     pub(crate) fn can_see(&self, domain: DomainId) -> bool {
         self.domain_scope.is_none_or(|own| own == domain)
+    }
+
+    /// Fails if the administrator acts through an API token of `account`. The token could otherwise
+    /// be exchanged for credentials that outlive it.
+    pub(crate) fn check_not_token_owner(&self, account: AccountId) -> Result<(), AccountError> {
+        if matches!(self.actor, Actor::ApiToken { owner, .. } if owner == account) {
+            return Err(AccountError::forbidden(
+                "an API token cannot change the account of its owner or open its mailbox",
+            ));
+        }
+        Ok(())
     }
 
     /// Fails if `rights` exceed the administrator's own.

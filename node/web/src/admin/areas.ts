@@ -73,6 +73,7 @@ export const AREAS: Area[] = [
     { to: "/access", label: t("Access rules"), needs: "read" },
     { to: "/admin-access", label: t("Admin access"), needs: "read" },
     { to: "/service-accounts", label: t("Service accounts"), needs: "read" },
+    { to: "/api-tokens", label: t("API tokens"), needs: "seeAccounts" },
     { to: "/oidc", label: t("OpenID Connect"), needs: "read" },
     { to: "/membership", label: t("Active Directory join"), needs: "read" },
     { to: "/kerberos", label: t("Kerberos"), needs: "read" },

@@ -9,6 +9,7 @@ import { AlertsPage } from "./pages/alerts/alerts";
 import { OidcPage } from "./pages/oidc/oidc";
 import { TwoFactorPage } from "./pages/two-factor";
 import { AliasesPage } from "./pages/aliases";
+import { ApiTokensPage } from "./pages/api-tokens";
 import { AppearancePage } from "./pages/appearance/appearance";
 import { ArchiveRulesPage } from "./pages/archive/rules";
 import { ArchiveSearchPage } from "./pages/archive/search";
@@ -102,6 +103,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/kerberos", component: KerberosPage }),
   createRoute({ getParentRoute: () => shell, path: "/client-certificates", component: ClientCertificatesPage }),
   createRoute({ getParentRoute: () => shell, path: "/service-accounts", component: ServiceAccountsPage }),
+  createRoute({ getParentRoute: () => shell, path: "/api-tokens", component: ApiTokensPage }),
   createRoute({ getParentRoute: () => shell, path: "/failures", component: FailuresPage }),
   createRoute({ getParentRoute: () => shell, path: "/causes", component: CausesPage }),
   createRoute({ getParentRoute: () => shell, path: "/access", component: AccessPage }),

@@ -44,7 +44,7 @@ export function useSessionChange() {
 }
 
 export function rightsLabel(rights: WhoAmI["rights"]): string {
-  return { none: t("None|rights"), own_domain: t("Domain administrator"), read_only: t("Read-only administrator"), full: t("Full administrator") }[rights];
+  return { none: t("None|rights"), own_domain: t("Domain administrator"), help_desk: t("Help desk"), read_only: t("Read-only administrator"), full: t("Full administrator") }[rights];
 }
 
 export const RIGHTS = (["none", "own_domain", "read_only", "full"] as const).map((value) => ({ value, label: rightsLabel(value) }));

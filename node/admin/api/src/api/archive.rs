@@ -16,7 +16,7 @@ use posthouse_archive::{
     api::{ArchiveVolume, HoldInput, HoldView, SearcherInput, SearcherView},
     format_time,
 };
-use posthouse_directory::{AccountId, AccountKind, Actor};
+use posthouse_directory::{AccountId, AccountKind};
 use posthouse_store::MailboxId;
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -172,11 +172,10 @@ async fn place_hold(
         let mut kept = directory.retained_mailboxes().into_iter();
         kept.find(|(_, kept)| kept.addresses.iter().any(is_match)).map(|(id, _)| id)
     });
-    let by = match (&caller.account, &caller.actor) {
-        (Some(account), _) => accounts::qualified_name(&context, account),
-        (None, Actor::System(what)) => what.clone(),
-        (None, Actor::Account(id)) => id.0.to_string(),
-    };
+    let by = caller.actor.describe(|id| match &caller.account {
+        Some(account) => accounts::qualified_name(&context, account),
+        None => id.0.to_string(),
+    });
     let (id, at) = (Uuid::now_v7(), context.env.clock.now().0);
     let hold = Hold { account: account.map(|id| id.0), address, since, before, reason, by, at };
     let text = format!("placed a legal hold on {}", describe_hold(&hold));

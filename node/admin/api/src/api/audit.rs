@@ -53,7 +53,7 @@ async fn list_audit(
         let named = || actor_name(&shared_context, actor).to_lowercase().contains(search);
         match actor {
             Actor::Account(id) => *authors.borrow_mut().entry(*id).or_insert_with(named),
-            Actor::System(_) => named(),
+            Actor::System(_) | Actor::ApiToken { .. } => named(),
         }
     };
     let is_match = move |line: &AuditEntry| {
@@ -74,12 +74,9 @@ async fn list_audit(
 
 /// Returns the name of an actor as the audit log and the server log show it.
 pub(super) fn actor_name(context: &HttpContext, actor: &Actor) -> String {
-    match actor {
-        Actor::Account(id) => context
-            .directory
-            .account(*id)
-            .and_then(|account| context.directory.address_of(&account))
-            .unwrap_or_else(|| format!("deleted account {}", id.0)),
-        Actor::System(what) => what.clone(),
-    }
+    actor.describe(|id| {
+        let account = context.directory.account(id);
+        let address = account.and_then(|account| context.directory.address_of(&account));
+        address.unwrap_or_else(|| format!("deleted account {}", id.0))
+    })
 }

@@ -88,8 +88,8 @@ impl SortBy {
             (Self::LastLogin, _) => {
                 number(context.auth.last_login(account.id).map_or(0, |last| last.at.0))
             }
-            (Self::Rights, AccountKindView::Group(group)) => number(group.rights as u64),
-            (Self::Rights, _) => number(context.directory.rights(account.id) as u64),
+            (Self::Rights, AccountKindView::Group(group)) => number(group.rights.rank().into()),
+            (Self::Rights, _) => number(context.directory.rights(account.id).rank().into()),
             (Self::Members, _) => number(account.members().len() as u64),
             (Self::Targets, AccountKindView::Alias(alias)) => text(&alias.targets.join(", ")),
             (Self::Description, _) => text(account.description),

@@ -6,6 +6,7 @@ mod activesync_login;
 mod admin_networks;
 mod administration;
 mod alerts;
+mod api_tokens;
 mod calendars;
 mod certificates;
 mod client_host_name;

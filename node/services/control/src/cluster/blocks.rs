@@ -14,8 +14,8 @@ use posthouse_cluster::{
     network::{Network, Service},
 };
 use posthouse_directory::{
-    Account, AccountId, AccountOrigin, AccountState, Actor, Change, ChangeError,
-    ChangeRefusedError, Directory,
+    Account, AccountId, AccountOrigin, AccountState, Change, ChangeError, ChangeRefusedError,
+    Directory,
 };
 use posthouse_jobs::{Job, NodeState, fail_run};
 
@@ -144,8 +144,9 @@ pub fn describe_block(directory: &Directory, block: &Block) -> String {
     let text = format!("{} {action} at {} without a quorum", block.host, format_utc(block.at.0));
     match &block.lifted_by {
         None => text,
-        Some(Actor::Account(id)) => format!("{text}; lifted by {}", account_name(directory, *id)),
-        Some(Actor::System(actor)) => format!("{text}; lifted by {actor}"),
+        Some(actor) => {
+            format!("{text}; lifted by {}", actor.describe(|id| account_name(directory, id)))
+        }
     }
 }
 

@@ -5,7 +5,6 @@ use std::{
     time::Duration,
 };
 
-use posthouse_directory::Actor;
 use posthouse_store::{
     Email, Folder, FolderId, Item, ItemParts, MessageStructure, SharedMailboxAuditEntry, Uid,
     UidSet,
@@ -113,8 +112,8 @@ impl MailboxWriter<'_> {
     pub(super) async fn record(&self, entry: SharedMailboxAuditEntry) {
         if activity_log::is_enabled(&self.view.owner)
             && let MailboxBackend::Node { directory, stores } = self.backend
-            && let Actor::Account(id) = &self.actor
-            && let Some(user) = directory.account(*id)
+            && let Some(id) = self.actor.account()
+            && let Some(user) = directory.account(id)
         {
             let entry = activity_log::attribute_to(directory, &user, entry);
             let now = directory.environment().clock.now();

@@ -49,6 +49,7 @@ export const TOPICS: Record<string, string> = {
   "/passwords": "guide/passwords",
   "/client-certificates": "guide/single-sign-on#use-client-certificates",
   "/service-accounts": "guide/administrator-roles#add-a-service-account",
+  "/api-tokens": "guide/automation#create-an-api-token",
   "/access": "guide/passwords#access-rules",
   "/admin-access": "guide/administrator-roles#restrict-administration-to-networks",
   "/oidc": "guide/openid-connect",

@@ -239,6 +239,47 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api-tokens": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists API tokens, newest first. Read-only and full administrators see those of all owners, and
+         *     other callers their own.
+         */
+        get: operations["list_api_tokens"];
+        put?: never;
+        /** Creates an API token for the caller. A request with an API token is rejected. */
+        post: operations["create_api_token"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api-tokens/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Revokes an API token. Full administrators can revoke those of all owners, and other callers
+         *     their own. A request with an API token needs the role of a full administrator.
+         */
+        delete: operations["revoke_api_token"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/appearance": {
         parameters: {
             query?: never;
@@ -7247,6 +7288,65 @@ export interface components {
             /** @description The host names of the nodes that did not respond. */
             silent: string[];
         };
+        /** @description An API token to create. */
+        ApiTokenInput: {
+            /** @description The name, which must be unique among the owner's tokens. */
+            name: string;
+            /** @description The addresses and networks from which the token is accepted; empty for all. */
+            networks?: string[];
+            /**
+             * Format: uuid
+             * @description The ID of the owner. The local command line must specify it; other callers own their tokens.
+             */
+            owner?: string | null;
+            /** @description The role, which the owner's rights must include. */
+            role: components["schemas"]["RightsName"];
+            /**
+             * Format: int32
+             * @description The number of days until the token expires, up to 3650.
+             */
+            valid_days?: number;
+        };
+        /** @description An API token, without its secret. Times are in milliseconds since the Unix epoch. */
+        ApiTokenView: {
+            /**
+             * Format: int64
+             * @description The time of creation.
+             */
+            created: number;
+            /** @description The part of the role that the owner still has. */
+            effective_rights: components["schemas"]["RightsName"];
+            /**
+             * Format: int64
+             * @description The time from which the token is rejected.
+             */
+            expires: number;
+            /**
+             * Format: uuid
+             * @description The ID of the token.
+             */
+            id: string;
+            /** @description The client's IP address at that time. */
+            last_address?: string | null;
+            /**
+             * Format: int64
+             * @description The time of the last use, which is recorded at most once an hour; null if there was none.
+             */
+            last_used?: number | null;
+            /** @description The name, which the audit log shows. */
+            name: string;
+            /** @description The networks from which the token is accepted; empty for all. */
+            networks: string[];
+            /**
+             * Format: uuid
+             * @description The ID of the owner.
+             */
+            owner: string;
+            /** @description The owner's name and domain. */
+            owner_name: string;
+            /** @description The role with which the token was created. */
+            role: components["schemas"]["RightsName"];
+        };
         /** @description An app password to create. */
         AppPasswordInput: {
             /** @description A name, such as that of the device. */
@@ -9165,6 +9265,11 @@ export interface components {
             sources: number;
             /** @description Users. */
             users: number;
+        };
+        /** @description A new API token. */
+        CreatedApiToken: components["schemas"]["ApiTokenView"] & {
+            /** @description The value for the header `Authorization: Bearer`. It cannot be retrieved again. */
+            token: string;
         };
         /** @description A user's credentials other than the account password. */
         CredentialsView: {
@@ -13296,7 +13401,7 @@ export interface components {
          * @description The administrative rights of an account.
          * @enum {string}
          */
-        RightsName: "none" | "own_domain" | "read_only" | "full";
+        RightsName: "none" | "own_domain" | "help_desk" | "read_only" | "full";
         /** @description The result of changing the machine account's password. */
         RotatedView: {
             /**
@@ -15655,6 +15760,95 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["AntivirusStatus"];
                 };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_api_tokens: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ApiTokenView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    create_api_token: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ApiTokenInput"];
+            };
+        };
+        responses: {
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CreatedApiToken"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    revoke_api_token: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Revoked */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
