@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use posthouse_appliance::ApplianceCommand;
-use posthouse_cli::{ApiCommand, CliSession, ClusterUpdateCommand, say};
+use posthouse_cli::{ApiCommand, CliSession, ClusterUpdateCommand, Target, say};
 
 use crate::run::RunArguments;
 
@@ -28,9 +28,8 @@ Examples:
   posthouse resolve sales@example.test              show where mail for an address is delivered
   posthouse auth explain anna                       show why anna's recent sign-ins failed")]
 pub(crate) struct Arguments {
-    /// Data directory of the node.
-    #[arg(long, global = true, env = "POSTHOUSE_DATA", default_value = "/var/lib/posthouse")]
-    data: PathBuf,
+    #[command(flatten)]
+    target: Target,
     /// Print the JSON response of the API instead of a table, and errors as a JSON object on
     /// standard error.
     #[arg(long, global = true)]
@@ -46,9 +45,9 @@ impl Arguments {
         Self::from_arg_matches(&matches)
     }
 
-    /// Returns the data directory of the node.
-    pub(crate) fn data(&self) -> &Path {
-        &self.data
+    /// Returns the data directory of the node, unless the command addresses another machine.
+    pub(crate) fn data(&self) -> Option<&Path> {
+        self.target.local_data().ok()
     }
 
     /// Returns whether `--json` was given.
@@ -121,32 +120,35 @@ enum UpdateCommand {
 
 /// Runs the command given on the command line.
 pub(crate) async fn dispatch(arguments: Arguments) -> Result<()> {
-    let Arguments { data, json, command } = arguments;
+    let Arguments { target, json, command } = arguments;
+    let data = || target.local_data();
     match command {
         Command::Run(run) => {
+            let data = data()?;
             posthouse_logging::init(run.log_format, run.log_filter.as_deref())?;
-            let outcome = crate::run::run(&data, &run).await;
+            let outcome = crate::run::run(data, &run).await;
             posthouse_logging::finish(outcome.as_ref().err());
             outcome
         }
-        Command::Setup(setup) => setup::setup(&data, setup).await,
-        Command::Join(join) => crate::join::command(&data, join, json).await,
-        Command::Ports(ports) => ports::command(&data, &ports),
+        Command::Setup(setup) => setup::setup(data()?, setup).await,
+        Command::Join(join) => crate::join::command(data()?, join, json).await,
+        Command::Ports(ports) => ports::command(data()?, &ports),
         Command::AddressService { socket } => {
+            target.local_data()?;
             posthouse_logging::init(posthouse_logging::LogFormat::Text, None)?;
             posthouse_floating_address::serve(&socket).await
         }
-        Command::Backup(command) => backup::backup(&data, command, json).await,
+        Command::Backup(command) => backup::backup(&target, command, json).await,
         Command::Update(UpdateCommand::Machine(update)) => {
-            posthouse_appliance::update(&data, update, json).await
+            posthouse_appliance::update(data()?, update, json).await
         }
         Command::Update(UpdateCommand::Cluster(command)) => {
-            posthouse_cli::updates(&CliSession::new(&data, json)?, command).await
+            posthouse_cli::updates(&CliSession::new(&target, json)?, command).await
         }
-        Command::Console => posthouse_appliance::console(&data),
-        Command::Appliance(command) => posthouse_appliance::command(&data, &command),
+        Command::Console => posthouse_appliance::console(data()?),
+        Command::Appliance(command) => posthouse_appliance::command(data()?, &command),
         Command::ExtractText => crate::text_extraction::command(),
-        Command::Api(command) => posthouse_cli::dispatch(&data, command, json).await,
+        Command::Api(command) => posthouse_cli::dispatch(&target, command, json).await,
         Command::Openapi => {
             say!("{}", posthouse_api::openapi().trim_end());
             Ok(())

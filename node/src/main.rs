@@ -32,7 +32,9 @@ fn main() -> ExitCode {
             Err(error) => cli::errors::report(&error, json),
         };
     }
-    posthouse_auth::set_krb5_config_path(&posthouse_datadir::auth_folder(arguments.data()));
+    if let Some(data) = arguments.data() {
+        posthouse_auth::set_krb5_config_path(&posthouse_datadir::auth_folder(data));
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = match runtime.context("cannot start the runtime") {
         Ok(runtime) => runtime,

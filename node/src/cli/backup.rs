@@ -6,7 +6,7 @@ use anyhow::Result;
 use clap::Subcommand;
 use posthouse_backup::file::{BackupTotals, FullRestore};
 use posthouse_cli::{
-    TARGET_HELP,
+    TARGET_HELP, Target,
     backup::{BackupApiCommand, RepositoryArguments},
     format_utc, sanitize_char, say,
 };
@@ -52,17 +52,19 @@ pub(super) enum BackupCommand {
     },
 }
 
-pub(super) async fn backup(data: &Path, command: BackupCommand, json: bool) -> Result<()> {
+pub(super) async fn backup(target: &Target, command: BackupCommand, json: bool) -> Result<()> {
     match command {
-        BackupCommand::Api(command) => posthouse_cli::backup::backup(data, command, json).await,
+        BackupCommand::Api(command) => posthouse_cli::backup::backup(target, command, json).await,
         // Files that only root can read must be opened before `restore` switches to the owner of
         // the data directory.
         BackupCommand::Restore { file: Some(file), place, listen, .. } => {
+            let data = target.local_data()?;
             let file = place.for_file(file);
             let (passphrase, input) = (file.passphrase(false)?, file.open().await?);
             restore(data, FullRestore::open(input, &passphrase), listen, json).await
         }
         BackupCommand::Restore { file: None, place, point, listen } => {
+            let data = target.local_data()?;
             restore(data, FullRestore::from_point(&place.open().await?, point), listen, json).await
         }
     }

@@ -4,6 +4,7 @@ pub(crate) mod activesync;
 mod activesync_clients;
 mod addressbook;
 mod attacks;
+mod automation;
 mod calendars;
 mod cli;
 pub(crate) mod clock;

@@ -4,7 +4,7 @@ mod rules;
 mod search;
 mod verify;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
@@ -12,7 +12,7 @@ use posthouse_archive::api::{ArchiveVolume, HoldInput, HoldView, SearcherInput, 
 use posthouse_mime::utc;
 use serde_json::json;
 
-use super::{CliSession, format_utc, output::TableColumn};
+use super::{CliSession, Target, format_utc, output::TableColumn};
 
 const DIRECTIONS: [&str; 4] = ["in", "out", "internal", "relayed"];
 const MILLIS_PER_DAY: u64 = 24 * 3600 * 1000;
@@ -165,11 +165,11 @@ fn parse_date(text: &str) -> Result<u64, String> {
         .ok_or_else(|| "expected a date such as 2026-01-31".to_owned())
 }
 
-pub(super) async fn archive(data: &Path, command: ArchiveCommand, json: bool) -> Result<()> {
+pub(super) async fn archive(target: &Target, command: ArchiveCommand, json: bool) -> Result<()> {
     if let ArchiveCommand::Verify { export: Some(file), .. } = &command {
-        return verify::export(data, file, json).await;
+        return verify::export(target, file, json).await;
     }
-    let session = &CliSession::new(data, json)?;
+    let session = &CliSession::new(target, json)?;
     match command {
         ArchiveCommand::Rules => rules::show(session).await,
         ArchiveCommand::On { directions, domain } => {

@@ -24,7 +24,7 @@ use zeroize::Zeroizing;
 
 use self::plans::{PlanCommand, PlanSelector};
 use super::{
-    CliSession,
+    CliSession, Target,
     backup_target::{self, TargetSecret},
     format_utc,
 };
@@ -147,8 +147,8 @@ struct BackupSummary<'a> {
 }
 
 /// Runs a command of `posthouse backup`.
-pub async fn backup(data: &Path, command: BackupApiCommand, json: bool) -> Result<()> {
-    let session = || CliSession::new(data, json);
+pub async fn backup(target: &Target, command: BackupApiCommand, json: bool) -> Result<()> {
+    let session = || CliSession::new(target, json);
     match command {
         BackupApiCommand::Plan(command) => plans::plan(&session()?, command).await,
         BackupApiCommand::Parts(command) => granular_restore::command(&session()?, command).await,

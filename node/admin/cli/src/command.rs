@@ -1,13 +1,11 @@
 //! The top-level commands of this crate and their dispatch.
 
-use std::path::Path;
-
 use anyhow::Result;
 use clap::Subcommand;
 use posthouse_datadir::notice::SetupNotice;
 
 use crate::{
-    CliSession, alerts, aliases, api_tokens, appearance, archive, audit, auth, calendars,
+    CliSession, Target, alerts, aliases, api_tokens, appearance, archive, audit, auth, calendars,
     certificate, clock, cluster, connections, contacts, demo, devices, directory, disclaimers,
     domains, etrn, export, floating_address, groups, http_proxy, log, mail, mail_flow, migration,
     networks_and_times, newsgroups, notice_languages, outlook, quarantine, queue, recover,
@@ -218,16 +216,21 @@ pub enum ApiCommand {
     Demo(demo::DemoCommand),
 }
 
-/// Runs a command against the node whose data directory is `data`. With `json`, the command prints
-/// the response of the API instead of a table.
-pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()> {
-    let session = || CliSession::new(data, json);
+/// Runs a command against the node that `target` addresses. With `json`, the command prints the
+/// response of the API instead of a table.
+pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Result<()> {
+    let session = || CliSession::new(target, json);
     match command {
-        ApiCommand::Status => match SetupNotice::for_data_directory(data) {
-            Some(notice) => setup_notice::print(&notice, json),
-            None => status::status(&session()?).await,
-        },
-        ApiCommand::Check => selfcheck::check(&session()?, data).await,
+        ApiCommand::Status => {
+            match target.local_data().ok().and_then(SetupNotice::for_data_directory) {
+                Some(notice) => setup_notice::print(&notice, json),
+                None => status::status(&session()?).await,
+            }
+        }
+        ApiCommand::Check => {
+            let data = target.local_data()?;
+            selfcheck::check(&session()?, data).await
+        }
         ApiCommand::Domain(command) => domains::domain(&session()?, command).await,
         ApiCommand::User(command) => users::user(&session()?, command).await,
         ApiCommand::Kept(command) => retained_mailboxes::run(&session()?, command).await,
@@ -285,12 +288,13 @@ pub async fn dispatch(data: &Path, command: ApiCommand, json: bool) -> Result<()
         ApiCommand::Relay(command) => relay::relay(&session()?, command).await,
         ApiCommand::Setting(command) => settings::setting(&session()?, command).await,
         ApiCommand::Cluster(cluster::ClusterCommand::Recover(order)) => {
+            let data = target.local_data()?;
             recover::recover(&session()?, data, order).await
         }
         ApiCommand::Cluster(command) => cluster::cluster(&session()?, command).await,
         ApiCommand::FloatingAddress(command) => floating_address::run(&session()?, command).await,
         ApiCommand::Store(command) => stores::store(&session()?, command).await,
-        ApiCommand::Archive(command) => archive::archive(data, command, json).await,
+        ApiCommand::Archive(command) => archive::archive(target, command, json).await,
         ApiCommand::Log(arguments) => log::log(&session()?, arguments).await,
         ApiCommand::SupportBundle(arguments) => support_bundle::save(&session()?, arguments).await,
         ApiCommand::Audit { search, limit } => audit::audit(&session()?, &search, limit).await,

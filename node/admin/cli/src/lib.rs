@@ -94,6 +94,7 @@ mod spam_filter;
 mod status;
 mod stores;
 mod support_bundle;
+mod target;
 mod templates;
 mod time;
 mod units;
@@ -102,8 +103,6 @@ mod user_import;
 mod user_removal;
 mod users;
 
-use std::path::Path;
-
 use anyhow::Result;
 use posthouse_datadir::client::AdminClient;
 
@@ -111,6 +110,7 @@ pub use self::{
     backup_target::TARGET_HELP,
     command::{ApiCommand, dispatch},
     output::sanitize_char,
+    target::Target,
     time::format_utc,
     updates::{ClusterUpdateCommand, updates},
 };
@@ -122,8 +122,8 @@ pub struct CliSession {
 }
 
 impl CliSession {
-    /// Creates a session with the node whose data directory is `data`.
-    pub fn new(data: &Path, json: bool) -> Result<Self> {
-        Ok(Self { client: AdminClient::new(data)?, json })
+    /// Creates a session with the node that `target` addresses.
+    pub fn new(target: &Target, json: bool) -> Result<Self> {
+        Ok(Self { client: target.client()?, json })
     }
 }

@@ -1,4 +1,4 @@
-//! The client that the command line uses to call the admin API of the local node.
+//! The client that the command line uses to call the admin API of a node.
 
 use std::{collections::BTreeMap, fs, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
@@ -14,14 +14,24 @@ use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use serde_json::Value;
 
-use crate::{DataDirectory, Port, tls};
+use crate::{DataDirectory, Port, remote::RemoteNode, tls};
 
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
-/// A client for the node that runs on a data directory.
+/// A client for the admin API of one node.
 pub struct AdminClient {
-    address: SocketAddr,
+    node: Node,
     token: String,
+}
+
+enum Node {
+    Local(LocalNode),
+    Remote(RemoteNode),
+}
+
+/// The node that runs on a data directory of this machine.
+struct LocalNode {
+    address: SocketAddr,
     tls: Arc<ClientConfig>,
 }
 
@@ -41,7 +51,13 @@ impl AdminClient {
                 layout.data.display()
             )
         })?;
-        Ok(Self { address, token, tls: tls_client(&layout.tls())? })
+        let node = LocalNode { address, tls: tls_client(&layout.tls())? };
+        Ok(Self { node: Node::Local(node), token })
+    }
+
+    /// Creates a client that authenticates with an API token.
+    pub fn remote(node: RemoteNode, token: String) -> Self {
+        Self { node: Node::Remote(node), token }
     }
 
     /// Calls the API with JSON. `path` is relative to `/api/v1/`.
@@ -102,14 +118,27 @@ impl AdminClient {
         content_type: &str,
         body: Vec<u8>,
     ) -> Result<Response<Incoming>> {
+        let host = match &self.node {
+            Node::Local(node) => node.address.to_string(),
+            Node::Remote(node) => node.authority.to_string(),
+        };
         let request = Request::builder()
             .method(method)
             .uri(uri)
-            .header("host", self.address.to_string())
+            .header("host", host)
             .header("authorization", format!("Bearer {}", self.token))
             .header(CSRF_HEADER, "1")
             .header("content-type", content_type)
             .body(Full::new(Bytes::from(body)))?;
+        match &self.node {
+            Node::Local(node) => node.send(request).await,
+            Node::Remote(node) => node.send(request).await,
+        }
+    }
+}
+
+impl LocalNode {
+    async fn send(&self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>> {
         let endpoint = HttpEndpoint {
             addresses: &[self.address],
             connect_timeout: None,

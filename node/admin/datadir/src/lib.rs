@@ -16,6 +16,7 @@ pub mod format;
 mod layout;
 pub mod notice;
 pub mod ports;
+pub mod remote;
 pub mod tls;
 pub mod update_protocol;
 pub mod web_client;

@@ -8,12 +8,11 @@ use posthouse_archive::{
     EXPORT_AUDIT_PREFIX, ExportVerification, Seal, VerificationReport, api::ArchiveVolume,
     verify_export,
 };
-use posthouse_datadir::client::AdminClient;
 use posthouse_net::percent;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::CliSession;
+use super::{CliSession, Target};
 use crate::output::sanitized;
 
 pub(super) async fn read(file: &Path) -> Result<ExportVerification> {
@@ -57,9 +56,9 @@ pub(super) fn print_result(
     Ok(())
 }
 
-pub(super) async fn export(data: &Path, file: &Path, json: bool) -> Result<()> {
+pub(super) async fn export(target: &Target, file: &Path, json: bool) -> Result<()> {
     let checked = read(file).await?;
-    let Ok(client) = AdminClient::new(data) else { return print_result(&checked, None, json) };
+    let Ok(client) = target.client() else { return print_result(&checked, None, json) };
     let line = format!("{EXPORT_AUDIT_PREFIX}{}", checked.fingerprint);
     let path = format!("audit?search={}", percent::encode(&line));
     let lines = CliSession { client, json }.get_as::<Vec<AuditLine>>(&path).await;
