@@ -196,6 +196,11 @@ fn administrator_creates_and_revokes_an_api_token() -> Result<()> {
 }
 
 #[test]
+fn help_desk_sees_only_what_its_role_allows() -> Result<()> {
+    run_console_scenarios("help-desk.test.js")
+}
+
+#[test]
 fn user_manages_own_account_in_the_browser() -> Result<()> {
     run_console_scenarios("account.test.js")
 }

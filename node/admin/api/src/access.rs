@@ -17,6 +17,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     Caller, HttpContext, Operation, Permission, Problem, api, caller::session_token, csrf,
+    help_desk,
 };
 
 /// Authenticates and authorises a request before its handler runs. An operation that is not
@@ -78,6 +79,7 @@ async fn authorize(context: &HttpContext, request: &Parts) -> Result<Option<Call
         // The local command line has no account. It names a user in the request, and the handler
         // checks that user's right to search.
         (Permission::SearchArchive, None) => {}
+        _ if caller.rights == Rights::HelpDesk && help_desk::allows(operation) => {}
         _ => caller.require(permission)?,
     }
     if caller.uses_app_password && !request.method.is_safe() {

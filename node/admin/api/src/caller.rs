@@ -225,16 +225,16 @@ mod tests {
 
     #[test]
     fn rights_grant_the_expected_permissions_f8_1_3() {
-        use Rights::{Full, None, OwnDomain, ReadOnly};
+        use Rights::{Full, HelpDesk, None, OwnDomain, ReadOnly};
         for (permission, met_by) in [
-            (Permission::Anonymous, &[None, OwnDomain, ReadOnly, Full][..]),
-            (Permission::Authenticated, &[None, OwnDomain, ReadOnly, Full]),
+            (Permission::Anonymous, &[None, OwnDomain, HelpDesk, ReadOnly, Full][..]),
+            (Permission::Authenticated, &[None, OwnDomain, HelpDesk, ReadOnly, Full]),
             (Permission::SeeAccounts, &[OwnDomain, ReadOnly, Full]),
             (Permission::ChangeAccounts, &[OwnDomain, Full]),
             (Permission::Read, &[ReadOnly, Full]),
             (Permission::Full, &[Full]),
         ] {
-            for rights in [None, OwnDomain, ReadOnly, Full] {
+            for rights in [None, OwnDomain, HelpDesk, ReadOnly, Full] {
                 assert_eq!(
                     permission.is_granted_by(rights),
                     met_by.contains(&rights),

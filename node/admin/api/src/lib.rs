@@ -15,6 +15,7 @@ mod cookie;
 mod csrf;
 mod gauges;
 mod health;
+mod help_desk;
 mod ignored_fields;
 mod jmap;
 mod openapi;

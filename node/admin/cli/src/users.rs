@@ -185,7 +185,7 @@ pub struct AddUser {
     /// Domain. Defaults to the primary domain.
     #[arg(long)]
     domain: Option<String>,
-    /// Administrative rights: none, own_domain, read_only or full.
+    /// Administrative rights: none, own_domain, help_desk, read_only or full.
     #[arg(long, default_value = "none")]
     rights: String,
     /// Template that supplies the values not given here.

@@ -43,8 +43,14 @@ impl Administrator {
         Ok(())
     }
 
-    /// Fails if `rights` exceed the administrator's own.
+    /// Fails if `rights` exceed the administrator's own. For the help desk, every role does.
     pub fn check_can_grant(&self, rights: Rights) -> Result<(), AccountError> {
+        if self.rights == Rights::HelpDesk && rights != Rights::None {
+            return Err(AccountError::forbidden(
+                "the help desk cannot change administrators, service accounts or users who can \
+                 search the archive",
+            ));
+        }
         if rights > self.rights {
             return Err(AccountError::forbidden(
                 "domain administrators cannot modify or create administrators with more rights \

@@ -22,7 +22,7 @@ export interface Area {
 export const AREAS: Area[] = [
   { label: t("Dashboard"), icon: "dashboard", tabs: [{ to: "/", label: t("Dashboard") }] },
   { label: t("Accounts"), icon: "accounts", tabs: [
-    { to: "/users", label: t("Users"), needs: "seeAccounts", below: ["/import", "/templates"] },
+    { to: "/users", label: t("Users"), needs: "anyRole", below: ["/import", "/templates"] },
     { to: "/groups", label: t("Groups"), needs: "seeAccounts" },
     { to: "/aliases", label: t("Aliases"), needs: "seeAccounts" },
     { to: "/shared-mailboxes", label: t("Shared mailboxes"), needs: "seeAccounts" },
@@ -37,8 +37,8 @@ export const AREAS: Area[] = [
     { to: "/moving", label: t("Migration"), needs: "full" },
   ] },
   { label: t("Mail flow"), icon: "mail", tabs: [
-    { to: "/messages", label: t("Message tracking"), needs: "read" },
-    { to: "/queue", label: t("Queue"), needs: "read" },
+    { to: "/messages", label: t("Message tracking"), needs: "diagnose" },
+    { to: "/queue", label: t("Queue"), needs: "diagnose" },
     { to: "/quarantine", label: t("Quarantine"), needs: "changeAccounts" },
     { to: "/check", label: t("Address lookup"), needs: "seeAccounts" },
     { to: "/sender-lists", label: t("Allow and block lists"), needs: "read" },
@@ -66,14 +66,14 @@ export const AREAS: Area[] = [
     { to: "/sessions", label: t("Sessions and images"), needs: "read" },
   ] },
   { label: t("Authentication"), icon: "lock", tabs: [
-    { to: "/failures", label: t("Failed sign-ins"), needs: "read", below: ["/causes"] },
+    { to: "/failures", label: t("Failed sign-ins"), needs: "diagnose", below: ["/causes"] },
     { to: "/passwords", label: t("Passwords"), needs: "read" },
     { to: "/two-factor", label: t("Two-factor policy"), needs: "read" },
     { to: "/sources", label: t("Directories"), needs: "read" },
     { to: "/access", label: t("Access rules"), needs: "read" },
     { to: "/admin-access", label: t("Admin access"), needs: "read" },
     { to: "/service-accounts", label: t("Service accounts"), needs: "read" },
-    { to: "/api-tokens", label: t("API tokens"), needs: "seeAccounts" },
+    { to: "/api-tokens", label: t("API tokens"), needs: "anyRole" },
     { to: "/oidc", label: t("OpenID Connect"), needs: "read" },
     { to: "/membership", label: t("Active Directory join"), needs: "read" },
     { to: "/kerberos", label: t("Kerberos"), needs: "read" },

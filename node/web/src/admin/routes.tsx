@@ -68,9 +68,10 @@ import { StartPage } from "./pages/start";
 import { SupportPage } from "./pages/support";
 import { DisksPage } from "./pages/disks";
 import { UpdatesPage } from "./pages/updates";
+import { UserPageForRole } from "./pages/users/help-desk-user";
 import { ImportPage } from "./pages/users/import";
 import { TemplatesPage } from "./pages/users/templates";
-import { UserPage, userPageSearch } from "./pages/users/user-page";
+import { userPageSearch } from "./pages/users/user-page";
 import { UsersPage } from "./pages/users/users";
 
 const root = createRootRoute({ component: Outlet, notFoundComponent: NotFoundPage });
@@ -80,7 +81,7 @@ const shell = createRoute({ getParentRoute: () => root, id: "shell", component: 
 const inside = [
   createRoute({ getParentRoute: () => shell, path: "/", component: StartPage }),
   createRoute({ getParentRoute: () => shell, path: "/users", component: UsersPage }),
-  createRoute({ getParentRoute: () => shell, path: "/users/$id", component: UserPage, validateSearch: userPageSearch }),
+  createRoute({ getParentRoute: () => shell, path: "/users/$id", component: UserPageForRole, validateSearch: userPageSearch }),
   createRoute({ getParentRoute: () => shell, path: "/import", component: ImportPage }),
   createRoute({ getParentRoute: () => shell, path: "/templates", component: TemplatesPage }),
   createRoute({ getParentRoute: () => shell, path: "/groups", component: GroupsPage, validateSearch: groupsPageSearch }),

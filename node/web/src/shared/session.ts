@@ -26,7 +26,10 @@ export function useRights() {
   const session = useSession().data;
   const rights = session?.rights ?? "none";
   return {
-    seeAccounts: rights !== "none",
+    anyRole: rights !== "none",
+    seeAccounts: rights !== "none" && rights !== "help_desk",
+    /** Message tracking, the queue and failed sign-ins. */
+    diagnose: rights === "help_desk" || rights === "read_only" || rights === "full",
     changeAccounts: rights === "own_domain" || rights === "full",
     read: rights === "read_only" || rights === "full",
     full: rights === "full",
@@ -47,4 +50,4 @@ export function rightsLabel(rights: WhoAmI["rights"]): string {
   return { none: t("None|rights"), own_domain: t("Domain administrator"), help_desk: t("Help desk"), read_only: t("Read-only administrator"), full: t("Full administrator") }[rights];
 }
 
-export const RIGHTS = (["none", "own_domain", "read_only", "full"] as const).map((value) => ({ value, label: rightsLabel(value) }));
+export const RIGHTS = (["none", "own_domain", "help_desk", "read_only", "full"] as const).map((value) => ({ value, label: rightsLabel(value) }));

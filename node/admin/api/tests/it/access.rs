@@ -3,10 +3,14 @@
 use axum::http::StatusCode;
 use posthouse_api::{Operation, Permission, operations};
 use posthouse_api_types::{API_PREFIX, MAX_BODY};
-use posthouse_directory::Rights;
-use serde_json::Value;
+use posthouse_archive::SearchRight;
+use posthouse_directory::{Change, Rights};
+use serde_json::{Value, json};
 
-use crate::support::{Client, PASSWORD, TestNode};
+use crate::{
+    api_tokens::token_client,
+    support::{Client, PASSWORD, TestNode},
+};
 
 const UNKNOWN_ID: &str = "00000000-0000-7000-8000-000000000000";
 
@@ -134,6 +138,103 @@ async fn every_operation_enforces_its_permission() {
             );
             assert!(response.status.as_u16() != 500, "{operation:?}: {}", response.text());
         }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn help_desk_reaches_only_its_operations() {
+    let node = TestNode::start().await;
+    let id = node.user("desk", Rights::HelpDesk, node.domain).await;
+    let expected = [
+        "GET /api-tokens",
+        "GET /domains",
+        "GET /failures",
+        "GET /messages",
+        "GET /queue",
+        "GET /queue/scheduled",
+        "GET /queue/search",
+        "GET /queue/sending",
+        "GET /sites",
+        "GET /users",
+        "GET /users/{id}",
+        "PUT /users/{id}/must-change-password",
+        "PUT /users/{id}/password",
+        "POST /users/{id}/sign-out",
+        "POST /users/{id}/unlock",
+    ];
+    let mut with_session = expected.to_vec();
+    with_session.splice(1..1, ["POST /api-tokens", "DELETE /api-tokens/{id}"]);
+    for (mut client, expected) in [
+        (session(&node, "desk").await, with_session),
+        (token_client(&node, id, "help_desk").await, expected.to_vec()),
+    ] {
+        let mut allowed = Vec::new();
+        for operation in operations().iter().filter(|one| !one.need.is_granted_by(Rights::None)) {
+            let response = client.send(operation.method, &path(operation), None).await;
+            if response.status != StatusCode::FORBIDDEN {
+                allowed.push(format!("{} {}", operation.method, operation.path));
+            }
+        }
+        assert_eq!(allowed, expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn help_desk_changes_only_users_without_privileges() {
+    let node = TestNode::start().await;
+    let other = node.domain("other.test").await;
+    let own = node.user("desk", Rights::HelpDesk, node.domain).await;
+    let searcher = node.user("searcher", Rights::None, node.domain).await;
+    node.change(SearchRight::set(searcher, Some(&SearchRight { domains: None }))).await;
+    let member = node.user("member", Rights::None, node.domain).await;
+    let group = json!({"name": "desks", "rights": "help_desk", "members": [member.0]});
+    node.command_line().send("POST", "/api/v1/groups", Some(group)).await;
+    let mut desk = session(&node, "desk").await;
+    for (target, expected) in [
+        (node.user("anna", Rights::None, other).await, 204),
+        (node.user("clerk", Rights::OwnDomain, other).await, 403),
+        (node.user("reader", Rights::ReadOnly, other).await, 403),
+        (node.user("admin", Rights::Full, other).await, 403),
+        (own, 403),
+        (member, 403),
+        (searcher, 403),
+    ] {
+        for (method, action, body) in [
+            ("PUT", "password", Some(json!({"password": "another horse 8 staple"}))),
+            ("PUT", "must-change-password", Some(json!({"must_change": true}))),
+            ("POST", "unlock", None),
+            ("POST", "sign-out", None),
+        ] {
+            let path = format!("/api/v1/users/{}/{action}", target.0);
+            let response = desk.send(method, &path, body).await;
+            assert_eq!(response.status.as_u16(), expected, "{path}: {}", response.text());
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn domain_administrator_cannot_reach_other_domains_through_the_help_desk() {
+    let node = TestNode::start().await;
+    node.user("clerk", Rights::OwnDomain, node.domain).await;
+    let account = node.user("anna", Rights::None, node.domain).await;
+    let mut clerk = session(&node, "clerk").await;
+    let user = format!("/api/v1/users/{}", account.0);
+    let promoted = clerk.send("PATCH", &user, Some(json!({"rights": "help_desk"}))).await;
+    assert_eq!(promoted.status, StatusCode::FORBIDDEN);
+    node.change(Change::SetRights { account, rights: Rights::HelpDesk }).await;
+    let password = Some(json!({"password": "another horse 8 staple"}));
+    let reset = clerk.send("PUT", &format!("{user}/password"), password).await;
+    assert_eq!(reset.status, StatusCode::FORBIDDEN);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn help_desk_role_is_stored_only_from_its_level() {
+    let node = TestNode::start().await;
+    let account = node.user("desk", Rights::HelpDesk, node.domain).await;
+    let stored = (*node.context.directory.account(account).unwrap()).clone();
+    let promotion = Change::SetRights { account, rights: Rights::HelpDesk };
+    for change in [promotion, Change::PutAccount(Box::new(stored))] {
+        assert_eq!(change.level(), 49, "{change:?}");
     }
 }
 

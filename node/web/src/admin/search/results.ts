@@ -25,7 +25,7 @@ function pageTargets(areas: Area[], rights: Rights): Target[] {
   const withoutTab = [
     rights.changeAccounts && page("/import", t("Import users"), wayTo("/users"), "accounts"),
     rights.seeAccounts && page("/templates", t("Templates"), wayTo("/users"), "accounts"),
-    rights.read && page("/causes", t("Causes of failed sign-ins"), wayTo("/failures"), "lock"),
+    rights.diagnose && page("/causes", t("Causes of failed sign-ins"), wayTo("/failures"), "lock"),
     page("/account", t("Your account"), "", "user"),
     page("/sorting", t("Mail rules and out of office"), t("Your account"), "user"),
     page("/sharing", t("Sharing and delegates"), t("Your account"), "user"),
@@ -57,9 +57,9 @@ function groupTarget(group: Schemas["AccountView"]): Target {
   return { href: `/groups?open=${group.id}`, title: group.name, detail: [t("Group"), group.mail].filter(Boolean).join(" · "), icon: "accounts", keywords: [] };
 }
 
-async function findAccounts(search: string): Promise<Target[]> {
+async function findAccounts(search: string, seesGroups: boolean): Promise<Target[]> {
   const query = { search, limit: LIMITS.accounts };
-  const [users, groups] = await Promise.all([api("get", "/users", { query }), api("get", "/groups", { query })]);
+  const [users, groups] = await Promise.all([api("get", "/users", { query }), seesGroups ? api("get", "/groups", { query }) : { items: [] }]);
   return [...users.items.map(userTarget), ...groups.items.map(groupTarget)];
 }
 
@@ -75,10 +75,10 @@ export function useResults(text: string): Results {
   const pages = pageTargets(useAreas(), rights);
   const wanted = text.trim();
   const [search] = useDebouncedValue(wanted, DEBOUNCE_MS);
-  const searchesAccounts = rights.seeAccounts && wanted !== "";
+  const searchesAccounts = rights.anyRole && wanted !== "";
   const accounts = useQuery({
     queryKey: ["quick-find", wanted],
-    queryFn: () => findAccounts(wanted),
+    queryFn: () => findAccounts(wanted, rights.seeAccounts),
     enabled: searchesAccounts && search === wanted,
     gcTime: 0,
   });
