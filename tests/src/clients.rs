@@ -50,6 +50,15 @@ pub fn scenario_command(node: &TestNode, program: &Path) -> std::process::Comman
     command
 }
 
+/// Prepares PowerShell, which trusts the node's CA, to run a script.
+pub fn powershell_command(node: &TestNode, script: &str) -> Result<std::process::Command> {
+    let mut command = scenario_command(node, &installed("need-powershell", &[])?);
+    command.env("POWERSHELL_TELEMETRY_OPTOUT", "1").env("POWERSHELL_UPDATECHECK", "Off");
+    command.env("SSL_CERT_FILE", node.ca()).env("NO_COLOR", "1");
+    command.args(["-NoProfile", "-NonInteractive", "-File", script]);
+    Ok(command)
+}
+
 /// Runs a scenario, and fails with its output and the node's log unless it succeeds.
 pub fn run_scenario(node: &TestNode, command: &mut std::process::Command) -> Result<()> {
     let output = command.output()?;

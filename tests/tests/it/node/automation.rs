@@ -71,3 +71,42 @@ fn remote_command_line_uses_a_token_and_verifies_the_certificate() -> Result<()>
     assert!(!node.log().contains(token));
     Ok(())
 }
+
+mod powershell {
+    use posthouse_tests::{
+        clients::{powershell_command, run_scenario},
+        node::PASSWORD,
+    };
+
+    use super::*;
+
+    const MANUAL: &str = include_str!("../../../../docs/guide/automation.md");
+
+    /// Returns the manual's PowerShell blocks as one script for the node.
+    fn examples(node: &TestNode) -> String {
+        let blocks = MANUAL.split("```powershell").skip(1);
+        let script: String = blocks.filter_map(|block| block.split("```").next()).collect();
+        script
+            .replace("https://mail.example.com", &url(node))
+            .replace("example.com", "example.test")
+    }
+
+    #[test]
+    fn examples_in_the_manual_work() -> Result<()> {
+        let node = TestNode::start()?;
+        let folder = node.scratch();
+        fs::write(folder.join("examples.ps1"), examples(&node))?;
+        let users = format!("Name,FullName,Password\njorg,Jörg Weiß,{PASSWORD}\n");
+        fs::write(folder.join("new-users.csv"), users)?;
+        let mut powershell = powershell_command(&node, "examples.ps1")?;
+        powershell.env("POSTHOUSE_TOKEN", add_token(&node, "scripts", "own_domain")?);
+        run_scenario(&node, powershell.current_dir(folder))?;
+
+        assert!(node.json(["group", "show", "team"])?["members"].to_string().contains("jorg"));
+        assert_eq!(node.json(["user", "show", "anna"])?["quota_bytes"], 5_u64 << 30);
+        assert_eq!(node.json(["user", "show", "bob"])?["enabled"], false);
+        let report = fs::read_to_string(folder.join("mailboxes.csv"))?;
+        assert!(report.contains(r#""jorg@example.test","Jörg Weiß","True""#), "{report}");
+        Ok(())
+    }
+}

@@ -3,10 +3,7 @@
 use std::{fs::File, process::Command};
 
 use anyhow::Result;
-use posthouse_tests::{
-    clients::{installed, scenario_command},
-    node::TestNode,
-};
+use posthouse_tests::{clients::powershell_command, node::TestNode};
 use zip::ZipArchive;
 
 /// Unpacks the node's package for Outlook, and prepares a scenario whose first argument is its folder.
@@ -16,10 +13,8 @@ pub(crate) fn scenario(node: &TestNode, file: &str) -> Result<Command> {
     let package = node.scratch().join("package");
     ZipArchive::new(File::open(archive)?)?.extract(&package)?;
 
-    let mut powershell = scenario_command(node, &installed("need-powershell", &[])?);
-    powershell.env("POWERSHELL_TELEMETRY_OPTOUT", "1").env("POWERSHELL_UPDATECHECK", "Off");
-    powershell.env("SSL_CERT_FILE", node.ca()).env("NO_COLOR", "1");
-    powershell.args(["-NoProfile", "-NonInteractive", "-File", file]).arg(package);
+    let mut powershell = powershell_command(node, file)?;
+    powershell.arg(package);
     Ok(powershell)
 }
 
