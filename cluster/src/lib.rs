@@ -64,7 +64,8 @@
 /// 47. Blocks that a site without a quorum has imposed on accounts.
 /// 48. Documents in the store of their mailbox.
 /// 49. API tokens, and the help desk role.
-pub const LEVEL: u32 = 49;
+/// 50. TLS policies, mail flow rules with a scope, and journaling.
+pub const LEVEL: u32 = 50;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;

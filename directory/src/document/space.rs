@@ -221,6 +221,8 @@ document_spaces! {
     PendingAudit: "pending audit", "pending audit entry", 48, Account;
     /// API tokens. Key: the owner's account id, then the token id, 16 bytes each.
     ApiToken: "api token", "API token", 49, Account;
+    /// The TLS requirement for mail that is exchanged with a partner domain. Key: domain name.
+    TlsPolicy: "tls policy", "TLS policy", 50, Nothing;
 }
 
 impl DocumentSpace {

@@ -47,6 +47,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "mail-flow",
             "script",
             "relay",
+            "tls-policy",
             "etrn",
             "collection",
             "disclaimer",

@@ -137,6 +137,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::ListMember => vec![json::<directory::ListMember>("")],
         DocumentSpace::GroupFolder => vec![json::<directory::GroupFolder>("")],
         DocumentSpace::PushSubscription => vec![json::<posthouse_push::Subscription>("")],
+        DocumentSpace::TlsPolicy => vec![json::<posthouse_mta::PartnerTls>("")],
         DocumentSpace::OutboundPolicy => vec![json::<posthouse_mta::queue::OutboundPolicy>("")],
         DocumentSpace::DkimPublication => vec![json::<posthouse_mta::queue::DkimPublication>("")],
         DocumentSpace::ForwardingPolicy => vec![json::<posthouse_mta::queue::ForwardingPolicy>("")],

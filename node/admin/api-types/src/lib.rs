@@ -63,6 +63,7 @@ mod status;
 mod templates;
 mod time_ranges;
 mod tls;
+mod tls_policies;
 mod token;
 mod updates;
 mod users;
@@ -199,6 +200,7 @@ pub use tls::{
     HandshakeFailureView, OrdersView, Pkcs12Input, PresentedCertificate, SignedCertificateInput,
     SigningRequestInput, SigningRequestView, TlsInput, TlsKeyType, TlsView,
 };
+pub use tls_policies::{TlsPolicyInput, TlsPolicyLevel, TlsPolicyView};
 pub use token::LocalToken;
 pub use updates::{
     AvailableRelease, FetchInput, InstallReleaseInput, InstalledRelease, MANUAL_UPDATE_NOTE,

@@ -89,6 +89,7 @@ mod support_bundle;
 mod templates;
 mod time_ranges;
 mod tls;
+mod tls_policies;
 mod trusted_proxies;
 mod two_factor_policy;
 mod updates;

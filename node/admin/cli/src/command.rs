@@ -10,7 +10,8 @@ use crate::{
     domains, etrn, export, floating_address, groups, http_proxy, log, mail, mail_flow, migration,
     networks_and_times, newsgroups, notice_languages, outlook, quarantine, queue, recover,
     recoverable_items, relay, resolve, resources, retained_mailboxes, retention, selfcheck,
-    settings, setup_notice, sharing, sources, status, stores, support_bundle, templates, users,
+    settings, setup_notice, sharing, sources, status, stores, support_bundle, templates,
+    tls_policies, users,
 };
 
 // This is not a doc comment, because the binary flattens these subcommands into its top-level
@@ -163,6 +164,9 @@ pub enum ApiCommand {
     /// Collect mail from mailboxes at a provider, by POP3 or IMAP.
     #[command(subcommand)]
     Collection(crate::collection::CollectionCommand),
+    /// Require TLS for the mail of partner domains.
+    #[command(subcommand)]
+    TlsPolicy(tls_policies::TlsPolicyCommand),
     /// Poll other servers for queued mail (ETRN).
     #[command(subcommand)]
     #[command(name = "etrn", alias = "pickup")]
@@ -281,6 +285,7 @@ pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Resul
         ApiCommand::Collection(command) => {
             crate::collection::collection(&session()?, command).await
         }
+        ApiCommand::TlsPolicy(command) => tls_policies::tls_policy(&session()?, command).await,
         ApiCommand::Pickup(command) => etrn::etrn(&session()?, command).await,
         ApiCommand::Network(command) => networks_and_times::network(&session()?, command).await,
         ApiCommand::Time(command) => networks_and_times::time(&session()?, command).await,

@@ -97,6 +97,7 @@ mod support_bundle;
 mod target;
 mod templates;
 mod time;
+mod tls_policies;
 mod units;
 mod updates;
 mod user_import;

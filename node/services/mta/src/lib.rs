@@ -14,6 +14,7 @@ mod inbound;
 mod mailboxes;
 pub mod message;
 pub mod notices;
+mod partner_tls;
 pub mod queue;
 mod rate_limit;
 mod spool_flags;
@@ -31,6 +32,7 @@ pub use inbound::{
     PostTarget, Quarantine, QuarantineError, RecordState, Requester, ScannerStatistics, SenderKind,
     mta_sts_id,
 };
+pub use partner_tls::PartnerTls;
 pub use queue::{
     ConnectionTest, HttpClient, QueueContext, RecipientDescription, SRS_SECRET, SpoolDescription,
     describe, dkim_secret_name, run_queue,

@@ -49,6 +49,7 @@ export const AREAS: Area[] = [
     { to: "/domains", label: t("Domains"), needs: "seeAccounts" },
     { to: "/records", label: t("DNS records"), needs: "seeAccounts" },
     { to: "/sending", label: t("Outbound mail"), needs: "full" },
+    { to: "/tls-policies", label: t("Required TLS"), needs: "read" },
     { to: "/relay", label: t("SMTP relay"), needs: "read" },
     { to: "/disclaimers", label: t("Disclaimers"), needs: "seeAccounts" },
     { to: "/limits", label: t("Limits"), needs: "read" },

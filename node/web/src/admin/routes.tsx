@@ -33,6 +33,7 @@ import { FiguresPage } from "./pages/figures";
 import { AntivirusPage } from "./pages/antivirus";
 import { ForwardingPage } from "./pages/forwarding";
 import { MailFlowRulesPage } from "./pages/mail-flow-rules";
+import { TlsPoliciesPage } from "./pages/tls-policies";
 import { SenderListsPage } from "./pages/sender-lists";
 import { GroupsPage, groupsPageSearch } from "./pages/groups";
 import { JoinPage } from "./pages/join";
@@ -118,6 +119,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/filter", component: FilterPage }),
   createRoute({ getParentRoute: () => shell, path: "/sender-lists", component: SenderListsPage }),
   createRoute({ getParentRoute: () => shell, path: "/mail-flow-rules", component: MailFlowRulesPage }),
+  createRoute({ getParentRoute: () => shell, path: "/tls-policies", component: TlsPoliciesPage }),
   createRoute({ getParentRoute: () => shell, path: "/spam-filter", component: SpamFilterPage }),
   createRoute({ getParentRoute: () => shell, path: "/antivirus", component: AntivirusPage }),
   createRoute({ getParentRoute: () => shell, path: "/messages", component: MessagesPage }),

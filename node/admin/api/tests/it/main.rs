@@ -18,6 +18,7 @@ mod domain_isolation;
 mod forwards;
 mod jobs;
 mod limits;
+mod mail_flow;
 mod mail_settings;
 mod mobile_devices;
 mod outlook;

@@ -329,6 +329,7 @@ impl SmtpConnection {
         if self.mode == ListenerMode::Transfer
             && let Some(transaction) = self.session.resolving_transaction()
         {
+            mta.check_sender_tls(&self.peer, transaction)?;
             mta.check_client(client, transaction, &rcpt.path.address).await?;
         }
         let from = (client, SenderKind::new(self.session.user(), null_sender));

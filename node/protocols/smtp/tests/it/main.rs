@@ -22,6 +22,7 @@ mod log;
 mod mailing_lists;
 mod next_hops;
 mod notice_languages;
+mod partner_tls;
 mod queue;
 mod receiving;
 mod references;

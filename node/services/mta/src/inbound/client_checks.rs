@@ -9,7 +9,11 @@ use posthouse_smtp_proto::{Address, Reply};
 use tokio::time::timeout;
 
 use super::Mta;
-use crate::{mailboxes::is_local, transaction::Transaction};
+use crate::{
+    mailboxes::is_local,
+    partner_tls::PartnerPolicy,
+    transaction::{Peer, Transaction},
+};
 
 /// The timeout for the DNS lookups of one check.
 const DNS_TIMEOUT: Duration = Duration::from_secs(10);
@@ -44,6 +48,18 @@ impl Mta {
             self.check_sender_domain(sender.domain()).await?;
         }
         self.check_reverse_dns(client).await
+    }
+
+    /// Checks that the mail of a partner domain arrives over TLS, if its policy requires that.
+    pub fn check_sender_tls(&self, peer: &Peer, transaction: &Transaction) -> Result<(), Reply> {
+        let Some(sender) = transaction.sender().filter(|_| peer.tls.is_none()) else {
+            return Ok(());
+        };
+        match PartnerPolicy::find(&self.directory, sender.domain()) {
+            Ok(Some(partner)) if partner.tls.inbound => Err(Reply::TlsRequired),
+            Ok(_) => Ok(()),
+            Err(_) => Err(Reply::ConfigurationError),
+        }
     }
 
     /// Counts an accepted message against the hourly limit of its client.

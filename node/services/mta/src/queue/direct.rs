@@ -15,7 +15,10 @@ use super::{
     retry::DeliveryOutcome,
     tls_policy::TlsPolicy,
 };
-use crate::message::{Notification, strip_delivery_fields};
+use crate::{
+    message::{Notification, strip_delivery_fields},
+    partner_tls::PartnerPolicy,
+};
 
 /// The timeout for the session with one host. It is short because an administrator may be waiting.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(25);
@@ -34,7 +37,9 @@ impl QueueContext {
         let (_, domain) = to.rsplit_once('@').ok_or("the address is invalid")?;
         let from = &format!("postmaster@{}", self.directory.cluster_name());
         let relay = self.relay(domain, from).await;
-        let relay = relay.map_err(|error| format!("the smart host cannot be used: {error}"))?;
+        let mut relay = relay.map_err(|error| format!("the smart host cannot be used: {error}"))?;
+        let partner =
+            self.partner_policy(domain, relay.as_mut()).map_err(|error| error.to_string())?;
         let hosts = match &relay {
             Some(relay) => vec![relay.host.clone()],
             None => self.lookup_mx(domain).await.map_err(|outcome| match outcome {
@@ -57,7 +62,9 @@ impl QueueContext {
         for _ in 0..MAX_SESSIONS {
             let Some(candidate) = candidates.next().await else { break };
             let session = async {
-                let client = self.connect_directly(&candidate, domain, relay.as_ref()).await?;
+                let client = self
+                    .connect_directly(&candidate, domain, relay.as_ref(), partner.as_ref())
+                    .await?;
                 transact(client, from, to, &message).await
             };
             let reason = match timeout(SESSION_TIMEOUT, session).await {
@@ -76,10 +83,11 @@ impl QueueContext {
         candidate: &Candidate,
         domain: &str,
         relay: Option<&RelayTarget>,
+        partner: Option<&PartnerPolicy>,
     ) -> Result<SmtpClient, String> {
         let connected = match relay {
             Some(relay) => self.connect_relay(candidate.address, relay).await,
-            None => match self.tls_policy(domain, &candidate.host).await {
+            None => match self.tls_policy(domain, &candidate.host, partner).await {
                 TlsPolicy::Opportunistic => self.connect_opportunistic(candidate, false).await,
                 TlsPolicy::Required { tls, server_name } => {
                     self.connect_with_tls(candidate, tls, server_name).await

@@ -16,7 +16,7 @@ use super::{
     tls_policy::TlsPolicy,
     transaction::{DomainDelivery, run_transactions},
 };
-use crate::message::strip_delivery_fields;
+use crate::{message::strip_delivery_fields, partner_tls::PartnerPolicy};
 
 /// Maximum number of addresses tried in one attempt. Addresses without a route do not count.
 pub const MAX_ADDRESSES: usize = 16;
@@ -64,6 +64,7 @@ impl BestFailure {
 struct Attempt<'a> {
     hosts: &'a [String],
     relay: Option<&'a RelayTarget>,
+    partner: Option<&'a PartnerPolicy>,
     candidates: Candidates<'a>,
     cause: BestFailure,
     /// The count for [`MAX_ADDRESSES`].
@@ -79,12 +80,18 @@ struct Attempt<'a> {
 }
 
 impl<'a> Attempt<'a> {
-    fn new(context: &'a QueueContext, hosts: &'a [String], relay: Option<&'a RelayTarget>) -> Self {
+    fn new(
+        context: &'a QueueContext,
+        hosts: &'a [String],
+        relay: Option<&'a RelayTarget>,
+        partner: Option<&'a PartnerPolicy>,
+    ) -> Self {
         let failure =
             DeliveryFailure::local("4.4.1", "no mail server was available for a delivery attempt");
         Self {
             hosts,
             relay,
+            partner,
             candidates: Candidates::new(context, hosts, relay.map(|relay| relay.port)),
             cause: BestFailure(FailureRank::NoRoute, failure),
             tried: 0,
@@ -132,7 +139,11 @@ impl<'a> Attempt<'a> {
         let rank = FailureRank::from_error(error);
         self.tried += usize::from(rank > FailureRank::NoRoute);
         self.refused += usize::from(rank > FailureRank::Unreachable);
-        self.cause.add(rank, connect_failure(candidate, error));
+        let mut failure = connect_failure(candidate, error);
+        if let Some(partner) = self.partner.filter(|_| rank > FailureRank::Unreachable) {
+            failure.text = format!("{} ({partner})", failure.text);
+        }
+        self.cause.add(rank, failure);
     }
 }
 
@@ -154,12 +165,21 @@ impl QueueContext {
         statuses: &mut RecipientStatuses,
     ) -> DeliveryOutcome {
         let sender = &job.active.entry.envelope.sender;
-        let relay = match self.stop.run_until_cancelled(self.relay(job.domain, sender)).await {
+        let mut relay = match self.stop.run_until_cancelled(self.relay(job.domain, sender)).await {
             None => return DeliveryOutcome::NotAttempted,
             Some(Ok(relay)) => relay,
             Some(Err(text)) => {
                 let text = format!("the smart host cannot be used: {text}");
                 return DeliveryOutcome::Deferred(DeliveryFailure::local("4.3.5", text));
+            }
+        };
+        let partner = match self.partner_policy(job.domain, relay.as_mut()) {
+            Ok(partner) => partner,
+            Err(error) => {
+                return DeliveryOutcome::Deferred(DeliveryFailure::local(
+                    "4.3.5",
+                    error.to_string(),
+                ));
             }
         };
         let hosts = match &relay {
@@ -198,7 +218,7 @@ impl QueueContext {
                 // Internal header fields must not leave this server.
                 let own = auth_results::strip_internal(message);
                 let message = [signatures.as_bytes(), own.as_deref().unwrap_or(message)].concat();
-                let attempt = Attempt::new(self, &hosts, relay.as_ref());
+                let attempt = Attempt::new(self, &hosts, relay.as_ref(), partner.as_ref());
                 self.try_hosts(attempt, job, (&message, post.as_ref()), statuses).await
             }
             Err(error) => error.into(),
@@ -217,7 +237,7 @@ impl QueueContext {
             let host = candidate.host.clone();
             let connected = match attempt.relay {
                 Some(relay) => self.connect_relay(candidate.address, relay).await,
-                None => match self.tls_policy(job.domain, &candidate.host).await {
+                None => match self.tls_policy(job.domain, &candidate.host, attempt.partner).await {
                     TlsPolicy::Opportunistic => {
                         let is_first_attempt = job.states.iter().any(|state| state.attempts == 0);
                         self.connect_opportunistic(&candidate, is_first_attempt).await

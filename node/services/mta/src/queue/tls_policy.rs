@@ -1,8 +1,9 @@
-//! The TLS policy for a mail host: whether DANE or MTA-STS makes verified TLS mandatory.
+//! The TLS policy for a mail host: whether an administrator, DANE or MTA-STS makes TLS mandatory.
 
 use std::sync::Arc;
 
-use posthouse_directory::{RelayDkim, RelayTls};
+use posthouse_directory::{RelayDkim, RelayTls, UnreadableDocument};
+use posthouse_net::tls;
 
 use super::{
     QueueContext,
@@ -12,6 +13,7 @@ use super::{
     relay::RelayTarget,
     retry::DeliveryFailure,
 };
+use crate::partner_tls::PartnerPolicy;
 
 /// The TLS requirement for a connection.
 pub(super) enum TlsPolicy {
@@ -24,9 +26,51 @@ pub(super) enum TlsPolicy {
 }
 
 impl QueueContext {
-    /// Returns the TLS policy for a host of `domain`. DANE takes precedence over MTA-STS
+    /// Returns the TLS policy for a host of `domain`. The administrator's policy `partner` never
+    /// permits a host that the domain itself excludes.
+    pub(super) async fn tls_policy(
+        &self,
+        domain: &str,
+        host: &str,
+        partner: Option<&PartnerPolicy>,
+    ) -> TlsPolicy {
+        let published = self.published_policy(domain, host).await;
+        let Some(partner) = partner else { return published };
+        let tls = match published {
+            TlsPolicy::Defer(_) => return published,
+            TlsPolicy::Required { .. } if !partner.tls.verify => return published,
+            _ if !partner.tls.verify => Ok(self.tls.clone()),
+            _ if partner.tls.ca.is_empty() => self.sts.tls(),
+            _ => tls::verifying(&partner.tls.ca),
+        };
+        match tls {
+            Ok(tls) => TlsPolicy::Required { tls, server_name: host.to_owned() },
+            Err(text) => {
+                TlsPolicy::Defer(DeliveryFailure::local("4.7.5", format!("{partner}: {text}")))
+            }
+        }
+    }
+
+    /// Returns the administrator's policy for `domain`, and applies it to a relay host that is
+    /// configured without TLS. The other modes always verify the certificate.
+    pub(super) fn partner_policy(
+        &self,
+        domain: &str,
+        relay: Option<&mut RelayTarget>,
+    ) -> Result<Option<PartnerPolicy>, UnreadableDocument> {
+        let Some(partner) = PartnerPolicy::find(&self.directory, domain)? else { return Ok(None) };
+        if let Some(relay) = relay.filter(|relay| relay.tls_mode == RelayTls::None) {
+            relay.tls_mode = RelayTls::StartTls;
+            if !partner.tls.verify {
+                relay.tls = self.tls.clone();
+            }
+        }
+        Ok(Some(partner))
+    }
+
+    /// Returns the policy that `domain` publishes for a host. DANE takes precedence over MTA-STS
     /// (RFC 8461 §2).
-    pub(super) async fn tls_policy(&self, domain: &str, host: &str) -> TlsPolicy {
+    async fn published_policy(&self, domain: &str, host: &str) -> TlsPolicy {
         let required = |tls, server_name| TlsPolicy::Required { tls, server_name };
         let without_sts = match self.dane(domain, host).await {
             Ok(DaneResult::Required { tls, base_domain }) => return required(tls, base_domain),

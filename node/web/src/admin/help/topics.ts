@@ -39,6 +39,7 @@ export const TOPICS: Record<string, string> = {
   "/archive-rules": "guide/archive#enable-archiving",
   "/archive-volumes": "guide/archive#verify-the-archive",
   "/collection": "guide/mail-collection",
+  "/tls-policies": "guide/required-tls",
   "/disclaimers": "guide/disclaimers",
   "/notice-languages": "guide/notice-languages",
   "/appearance": "guide/webmail-administration#branding-and-defaults",
