@@ -38,6 +38,9 @@ pub enum HoldTarget {
     /// An address without a local mailbox. The mailbox only stores the message, and its owner
     /// never sees it.
     Remote(RelayRecipient),
+    /// All recipients of an outbound or internal message, which are released together. The mailbox
+    /// only stores the message. Requires cluster level 50.
+    Recipients(Vec<RelayRecipient>),
 }
 
 /// Everything besides the message that is needed to explain and to release one held copy.

@@ -51,7 +51,10 @@ const FIELDS: &[(DocumentSpace, &[&[Step]])] = &[
     ),
     (
         DocumentSpace::MailRules,
-        &[&[Each, Field("conditions"), Each, Where("field", "group"), Field("text")]],
+        &[
+            &[Each, Field("conditions"), Each, Where("field", "group"), Field("text")],
+            &[Each, Field("address")],
+        ],
     ),
 ];
 

@@ -29,7 +29,8 @@ const DOCUMENTS: [(DocumentSpace, &str); 6] = [
     (DocumentSpace::Identity, r#"{"replyTo":[{"email":"REF"}],"bcc":[{"email":"REF"}]}"#),
     (
         DocumentSpace::MailRules,
-        r#"[{"conditions":[{"field":"Group","text":"REF"},{"field":"to","text":"TEXT"}]}]"#,
+        r#"[{"conditions":[{"field":"Group","text":"REF"},{"field":"to","text":"TEXT"}],
+            "address":"REF"}]"#,
     ),
 ];
 

@@ -128,7 +128,7 @@ pub enum ApiCommand {
     /// Manage the sender allow list and block list.
     #[command(subcommand)]
     Sender(mail::SenderCommand),
-    /// Manage the mail flow rules, which filter incoming mail and attachments.
+    /// Manage the mail flow rules, which filter, hold, copy and redirect mail.
     #[command(subcommand)]
     MailFlow(mail_flow::MailFlowCommand),
     /// Manage the global or per-domain Sieve script, which runs before the users' own rules.

@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand};
 use posthouse_filter::{
     api::MailRuleUse,
-    rules::{Condition, Decision, MailRule},
+    rules::{Condition, Decision, MailRule, MailScope},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -13,22 +13,28 @@ use super::{CliSession, output::TableColumn, time::format_utc};
 
 const PATH: &str = "mail-rules";
 
-const ACTIONS: [(&str, Decision); 6] = [
+const ACTIONS: [(&str, Decision); 8] = [
     ("accept", Decision::Accept),
     ("junk", Decision::Junk),
     ("hold", Decision::Hold),
     ("reject", Decision::Reject),
     ("remove", Decision::Remove),
     ("score", Decision::Score),
+    ("copy", Decision::Copy),
+    ("redirect", Decision::Redirect),
 ];
 
 const COLUMNS: &[TableColumn<(MailRule, Option<u64>)>] = &[
     ("NAME", |(rule, _)| json!(rule.name)),
     ("CONDITIONS", |(rule, _)| json!(format_conditions(rule))),
     ("ACTION", |(rule, _)| json!(action_name(rule.decision))),
-    ("MAIL", |(rule, _)| json!(if rule.sent { "outgoing" } else { "incoming" })),
+    ("MAIL", |(rule, _)| match rule.scope {
+        Some(scope) => json!(scope),
+        None => json!(if rule.sent { "outgoing" } else { "incoming" }),
+    }),
     ("ENABLED", |(rule, _)| json!(!rule.disabled)),
     ("LAST USED", |(_, last_used)| json!(last_used.map(format_utc))),
+    ("TO", |(rule, _)| json!(rule.address)),
 ];
 
 #[derive(Serialize, Deserialize)]
@@ -48,12 +54,18 @@ pub struct MailFlowRuleArguments {
     /// Apply the rule if one condition is met, instead of all.
     #[arg(long)]
     any: bool,
-    /// The action: accept, junk, hold, reject, remove (the attachment) or score.
+    /// The action: accept, junk, hold, reject, remove (the attachment), score, copy or redirect.
     #[arg(long, value_parser = parse_action)]
     action: Decision,
     /// The amount that the action score adds to the spam score.
     #[arg(long, default_value_t = 0.0, allow_negative_numbers = true)]
     score: f32,
+    /// The address for the actions copy and redirect.
+    #[arg(long, value_name = "ADDRESS")]
+    to: Option<String>,
+    /// The mail to which the rule applies: inbound (the default), outbound or internal.
+    #[arg(long, value_parser = parse_scope, conflicts_with = "outgoing")]
+    scope: Option<MailScope>,
     /// Apply the rule to attachments that your users and devices send.
     #[arg(long)]
     outgoing: bool,
@@ -84,8 +96,17 @@ pub(super) async fn mail_flow(session: &CliSession, command: MailFlowCommand) ->
     let text = match command {
         MailFlowCommand::List => return list(session, &stored.json, rules).await,
         MailFlowCommand::Add(arguments) => {
-            let MailFlowRuleArguments { name, conditions, any, action, score, outgoing, position } =
-                arguments;
+            let MailFlowRuleArguments {
+                name,
+                conditions,
+                any,
+                action,
+                score,
+                to,
+                scope,
+                outgoing,
+                position,
+            } = arguments;
             ensure!(
                 rules.iter().all(|rule| rule.name != name),
                 "a rule named {name:?} exists already"
@@ -102,6 +123,8 @@ pub(super) async fn mail_flow(session: &CliSession, command: MailFlowCommand) ->
                 conditions,
                 decision: action,
                 points,
+                scope,
+                address: to.unwrap_or_default(),
             };
             rules.insert(index, rule);
             text
@@ -137,6 +160,10 @@ fn parse_condition(text: &str) -> Result<Condition, String> {
     let how =
         serde_json::from_value(json!(how)).map_err(|_| format!("{how:?} is not a comparison"))?;
     Ok(Condition { field, how, text: words.next().unwrap_or_default() })
+}
+
+pub(super) fn parse_scope(text: &str) -> Result<MailScope, &'static str> {
+    serde_json::from_value(json!(text)).map_err(|_| "expected inbound, outbound or internal")
 }
 
 fn parse_action(text: &str) -> Result<Decision, String> {

@@ -164,6 +164,7 @@ replies! {
     /// A virus scanner reported a virus.
     VirusFound = 550, "5.7.1", "message rejected: virus detected";
     /// The message has an attachment of a blocked type.
+    RuleRejected = 550, "5.7.1", "message rejected by a mail flow rule";
     AttachmentBlocked = 550, "5.7.1", "message rejected: attachment type not allowed";
     /// The address accepts only DMARC and TLS reports, and the message is neither.
     NotAReport = 550, "5.7.1", "this address accepts only DMARC and TLS reports";

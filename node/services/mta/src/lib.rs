@@ -5,6 +5,7 @@
 //! delivers spooled messages, retries them and sends DSNs. [`tracking`] records every decision.
 #![forbid(unsafe_code)]
 
+mod directive;
 pub mod disclaimer;
 mod dns_routing;
 mod folder_selector;

@@ -13,6 +13,7 @@ pub(crate) mod delivery_id;
 mod describe;
 mod destinations;
 mod direct;
+mod directives;
 mod disclaimer;
 mod dispatch;
 pub(crate) mod dkim;

@@ -2,6 +2,8 @@
 
 /// The SUCCESS bit of NOTIFY (RFC 3461 §4.1).
 pub(crate) const NOTIFY_SUCCESS: u8 = 1;
+/// The FAILURE bit of NOTIFY.
+pub(crate) const NOTIFY_FAILURE: u8 = 2;
 /// An internal flag stored with the NOTIFY bits in the spool: the recipient is the mailbox of the
 /// user with this address, and aliases were expanded at acceptance. Releases that do not know the
 /// flag expand them again.
@@ -15,3 +17,6 @@ pub(crate) const FLAG_ACCOUNT_ID: u8 = 0x20;
 /// Used with [`FLAG_MAILBOX`]: the message is a copy for the Sent folder of the account whose id is
 /// stored as the original recipient. Requires level 10.
 pub(crate) const FLAG_SENT_COPY: u8 = 0x10;
+/// The recipient is a [`crate::directive::Directive`], which is never bounced and never expires.
+/// Requires level 50.
+pub(crate) const FLAG_DIRECTIVE: u8 = 0x08;

@@ -13,6 +13,7 @@ use posthouse_filter::{
         self, MAX_RULES, MAX_SCRIPTS, MailRule, SenderList, StoredScript, UserRules, WEB_UI_SCRIPT,
     },
 };
+use posthouse_smtp_proto::Address;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -20,12 +21,13 @@ use uuid::Uuid;
 use super::{accounts, domains, networks};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
-/// The administrator's rules for inbound external mail.
+/// The administrator's mail flow rules.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct MailRules {
     /// The rules, in order. Evaluation stops at the first rule that accepts a message, files it as
-    /// junk, holds it or rejects it.
+    /// junk, holds it or rejects it. A request that removes or renames an outbound or internal rule
+    /// must state the scope of each new or changed rule.
     rules: Vec<MailRule>,
 }
 
@@ -128,7 +130,7 @@ async fn put_own_senders(
     Ok(Json(list))
 }
 
-/// Returns the administrator's rules for inbound external mail.
+/// Returns the administrator's mail flow rules.
 #[operation(GET "/mail-rules", Read, tag = "mail")]
 async fn get_mail_rules(
     State(context): State<Arc<HttpContext>>,
@@ -142,13 +144,20 @@ async fn get_mail_rule_use(State(context): State<Arc<HttpContext>>) -> Json<Mail
     Json(context.mail.rule_use().await)
 }
 
-/// Replaces the administrator's rules for inbound external mail.
+/// Replaces the administrator's mail flow rules.
 #[operation(PUT "/mail-rules", Full, tag = "mail")]
 async fn put_mail_rules(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
-    Input(MailRules { rules }): Input<MailRules>,
+    Input(MailRules { mut rules }): Input<MailRules>,
 ) -> Result<Json<MailRules>, Problem> {
+    check_scopes_are_kept(rules::mail_rules(&context.directory).unwrap_or_default(), &rules)?;
+    for rule in &mut rules {
+        rule.scope = rule.scope.filter(|_| !rule.is_inbound());
+        if !rule.address.is_empty() {
+            rule.address = rule_address(&context, &rule.address)?;
+        }
+    }
     if rules.len() > MAX_RULES {
         return Err(Problem::invalid("rules", format!("at most {MAX_RULES} rules are allowed")));
     }
@@ -175,10 +184,49 @@ async fn put_mail_rules(
         }
     }
     let names: Vec<&str> = rules.iter().map(|rule| rule.name.as_str()).take(20).collect();
-    let text = format!("set the rules for inbound mail: {}", names.join(", "));
+    let text = format!("set the mail flow rules: {}", names.join(", "));
     let changes = vec![rules::set_mail_rules(&rules), Change::Audit(text)];
     context.directory.change(caller.actor, Change::All(changes)).await?;
     Ok(Json(MailRules { rules }))
+}
+
+/// Refuses the list of a client that does not know scopes, because it would turn outbound and
+/// internal rules into inbound ones.
+fn check_scopes_are_kept(mut stored: Vec<MailRule>, wanted: &[MailRule]) -> Result<(), Problem> {
+    let mut has_unstated_scope = false;
+    for rule in wanted {
+        let is_same = |old: &MailRule| match rule.scope {
+            Some(_) => old.scope == rule.scope && old.name == rule.name,
+            None => old == rule,
+        };
+        match stored.iter().position(is_same) {
+            Some(index) => drop(stored.remove(index)),
+            None => has_unstated_scope |= rule.scope.is_none(),
+        }
+    }
+    match stored.iter().find(|old| has_unstated_scope && !old.is_inbound()) {
+        Some(lost) => {
+            let text = format!("the rule {:?} would lose its scope", lost.name);
+            let remedy = "Update your client, or state the scope of each new or changed rule.";
+            Err(Problem::invalid("rules", text).remedy(remedy))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Returns the address of a rule that copies or redirects mail, if mail can be sent to it.
+fn rule_address(context: &HttpContext, text: &str) -> Result<String, Problem> {
+    let address = Address::parse(text.trim()).map(|path| path.address.to_string());
+    let address = address
+        .ok_or_else(|| Problem::invalid("rules", format!("{text:?} is not an email address")))?;
+    let directory = &context.directory;
+    let domain = address.rsplit_once('@').and_then(|(_, host)| directory.domain_by_name(host));
+    if domain.is_some_and(|domain| !directory.is_split_domain(domain.id))
+        && directory.resolve(&address).targets.is_empty()
+    {
+        return Err(Problem::invalid("rules", format!("no recipient has the address {text:?}")));
+    }
+    Ok(address)
 }
 
 async fn rules_view(

@@ -26,3 +26,37 @@ async fn tls_policy_is_validated_and_stored_under_the_canonical_domain() {
         assert_eq!(response.status, status);
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rules_are_validated_and_never_lose_their_scope_silently() {
+    let node = TestNode::start().await;
+    let mut client = node.command_line();
+    let rule = |name: &str, mut fields: serde_json::Value| {
+        fields["name"] = json!(name);
+        fields["conditions"] = json!([{"field": "subject", "how": "contains", "text": "x"}]);
+        fields
+    };
+    let inbound = rule("in", json!({"decision": "hold"}));
+    let outbound = rule("out", json!({"decision": "hold", "scope": "outbound"}));
+    for (rules, error) in [
+        (json!([rule("r", json!({"decision": "copy"}))]), "must have an address"),
+        (json!([rule("r", json!({"decision": "copy", "address": "a b"}))]), "not an email address"),
+        (
+            json!([rule("r", json!({"decision": "copy", "address": "no@example.test"}))]),
+            "no recipient",
+        ),
+        (json!([rule("r", json!({"decision": "junk", "scope": "internal"}))]), "not for inbound"),
+        (json!([inbound, outbound]), ""),
+        (json!([inbound, rule("out", json!({"decision": "hold"}))]), "would lose its scope"),
+        (json!([inbound, rule("renamed", json!({"decision": "hold"}))]), "would lose its scope"),
+        (json!([inbound, outbound, rule("new", json!({"decision": "junk"}))]), ""),
+        (json!([inbound, rule("out", json!({"decision": "hold", "scope": "inbound"}))]), ""),
+        (json!([inbound, outbound]), ""),
+        (json!([inbound]), ""),
+    ] {
+        let response =
+            client.send("PUT", "/api/v1/mail-rules", Some(json!({"rules": rules}))).await;
+        assert_eq!(response.status.is_success(), error.is_empty(), "{rules}: {}", response.text());
+        assert!(response.text().contains(error), "{rules}: {}", response.text());
+    }
+}

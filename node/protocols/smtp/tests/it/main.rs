@@ -30,6 +30,7 @@ mod relay_hosts;
 mod relay_oauth;
 mod restrictions;
 mod retries;
+mod routing_rules;
 mod scanners;
 mod send_as;
 mod sender_records;

@@ -30,11 +30,11 @@ fn address(text: &str) -> EnvelopeAddress {
     EnvelopeAddress { address: text.into(), parameters: Vec::new() }
 }
 
-fn from_now(time: Duration) -> Option<Timestamp> {
+pub(crate) fn from_now(time: Duration) -> Option<Timestamp> {
     Some(Environment::real().clock.now().after(time))
 }
 
-fn submission(
+pub(crate) fn submission(
     site: &TestServer,
     key: u128,
     to: &[&str],

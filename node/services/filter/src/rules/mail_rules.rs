@@ -1,8 +1,9 @@
-//! Administrator rules for inbound mail. Evaluation stops at the first rule that accepts, junks or
-//! rejects the message, and continues after rules that only add points.
+//! The administrator's mail flow rules. Evaluation stops at the first rule that accepts, junks,
+//! holds or rejects the message, and continues after rules that add points, copy or redirect.
 //!
-//! A rule with a condition on the class, name or media type of an attachment applies only to the
-//! matching files, and the message is otherwise filtered as usual.
+//! The filter evaluates the rules that contribute to its verdict. If such a rule has a condition on
+//! the class, name or media type of an attachment, it applies only to the matching files. All other
+//! rules are routing rules, which the MTA applies to the whole message.
 
 use std::collections::HashMap;
 
@@ -12,7 +13,23 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::{AttachmentRules, Condition, MatchType, RuleInput};
-use crate::attachments::AttachmentKind;
+use crate::attachments::{Attachment, AttachmentKind};
+
+/// The minimum cluster level for routing rules.
+const ROUTING_LEVEL: u32 = 50;
+
+/// A class of mail, by the way in which it arrived and by its recipients.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum MailScope {
+    /// Mail from external senders.
+    #[default]
+    Inbound,
+    /// Mail from local users and devices for external recipients.
+    Outbound,
+    /// Mail from local users and devices for local recipients.
+    Internal,
+}
 
 /// The action of a mail rule.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -34,6 +51,17 @@ pub enum Decision {
     Hold,
     /// Replaces the matching attachment with a notice. Requires an attachment condition.
     Remove,
+    /// Sends a copy to `address`, without the sender's knowledge.
+    Copy,
+    /// Delivers the message to `address` instead of to its recipients in the rule's scope.
+    Redirect,
+}
+
+impl Decision {
+    /// Returns whether the action sends the message to the rule's address.
+    pub const fn has_address(self) -> bool {
+        matches!(self, Self::Copy | Self::Redirect)
+    }
 }
 
 /// An administrator's mail rule.
@@ -55,6 +83,12 @@ pub struct MailRule {
     pub decision: Decision,
     /// The amount that is added to the spam score, in tenths of a point.
     pub points: i32,
+    /// The mail to which the rule applies. The default is inbound mail.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scope: Option<MailScope>,
+    /// The address for the actions `copy` and `redirect`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub address: String,
 }
 
 /// Maximum number of rules.
@@ -80,6 +114,9 @@ impl MailRuleResult {
 impl MailRule {
     /// Returns the minimum cluster level at which the rule may be stored.
     pub fn level(&self) -> u32 {
+        if self.is_routing_rule() {
+            return ROUTING_LEVEL;
+        }
         let is_new = |one: &Condition| one.how == MatchType::Regex || one.tests_file_name_or_type();
         let has_new_action = matches!(self.decision, Decision::Hold | Decision::Remove);
         if has_new_action || self.conditions.iter().any(is_new) { 19 } else { 9 }
@@ -111,6 +148,9 @@ impl MailRule {
                 self.name
             ));
         }
+        if let Some(problem) = self.routing_error() {
+            return Some(format!("the rule {:?} {problem}", self.name));
+        }
         let only_attachments = self.conditions.iter().all(Condition::tests_file);
         if self.any && self.is_attachment_rule() && !only_attachments {
             return Some(format!(
@@ -121,6 +161,34 @@ impl MailRule {
         }
         let problem = self.conditions.iter().find_map(Condition::validation_error);
         problem.map(|problem| format!("the rule {:?}: {problem}", self.name))
+    }
+
+    fn routing_error(&self) -> Option<&'static str> {
+        match self.decision {
+            decision if decision.has_address() == self.address.is_empty() => {
+                Some("must have an address if, and only if, it copies or redirects mail")
+            }
+            _ if self.sent && self.is_routing_rule() => {
+                Some("has a scope, or copies or redirects mail, so it cannot have the option sent")
+            }
+            _ if self.is_inbound() => None,
+            Decision::Junk | Decision::Score | Decision::Remove => Some(
+                "is not for inbound mail, so it can only accept, hold, reject, copy or redirect",
+            ),
+            Decision::Accept if self.is_attachment_rule() => {
+                Some("accepts the whole message, so it cannot have an attachment condition")
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns whether the scope is inbound mail, explicitly or by default.
+    pub fn is_inbound(&self) -> bool {
+        self.scope.unwrap_or_default() == MailScope::Inbound
+    }
+
+    fn is_routing_rule(&self) -> bool {
+        !self.is_inbound() || self.decision.has_address()
     }
 
     fn is_attachment_rule(&self) -> bool {
@@ -145,6 +213,7 @@ impl MailRule {
             Decision::Accept => true,
             Decision::Score => self.is_attachment_rule() || self.points < 0,
             Decision::Junk | Decision::Hold | Decision::Remove | Decision::Reject => false,
+            Decision::Copy | Decision::Redirect => false,
         };
         let holds = |condition: &Condition| match condition {
             _ if condition.tests_file() => true,
@@ -172,7 +241,7 @@ pub struct ActiveMailRules {
 }
 
 impl ActiveMailRules {
-    /// Loads the rules for outbound mail if `sent` is true, and otherwise those for inbound mail.
+    /// Loads the filter's rules for sent mail if `sent` is true, and otherwise for inbound mail.
     /// `membership` returns whether a group contains all of the users concerned or only some, and
     /// `None` if it contains none.
     pub fn load(
@@ -181,7 +250,33 @@ impl ActiveMailRules {
         membership: impl Fn(&str) -> Option<bool>,
     ) -> Result<Self, UnreadableDocument> {
         let mut rules = mail_rules(directory)?;
-        rules.retain(|rule| rule.sent == sent && !rule.disabled);
+        rules.retain(|rule| rule.sent == sent && !rule.disabled && !rule.is_routing_rule());
+        Self::resolve(directory, rules, membership)
+    }
+
+    /// Loads the routing rules of a scope, and the filter's rules that can end their evaluation.
+    pub fn load_routing(
+        directory: &Directory,
+        scope: MailScope,
+        membership: impl Fn(&str) -> Option<bool>,
+    ) -> Result<Self, UnreadableDocument> {
+        let mut rules = mail_rules(directory)?;
+        rules.retain(|rule| {
+            let is_final = !rule.is_attachment_rule() && rule.decision != Decision::Score;
+            rule.scope.unwrap_or_default() == scope
+                && !rule.disabled
+                && (rule.is_routing_rule() || is_final)
+        });
+        rules
+            .truncate(rules.iter().rposition(MailRule::is_routing_rule).map_or(0, |last| last + 1));
+        Self::resolve(directory, rules, membership)
+    }
+
+    fn resolve(
+        directory: &Directory,
+        mut rules: Vec<MailRule>,
+        membership: impl Fn(&str) -> Option<bool>,
+    ) -> Result<Self, UnreadableDocument> {
         let mut groups = GroupMatches::new();
         for condition in rules.iter_mut().flat_map(|rule| &mut rule.conditions) {
             if condition.tests_field("client") {
@@ -212,6 +307,34 @@ impl ActiveMailRules {
             result.scores.push((rule.name.clone(), rule.points));
         }
         result
+    }
+
+    /// Returns the routing rules that apply to a message with these files, in order.
+    pub fn matching_routing_rules(
+        &self,
+        input: &RuleInput<'_>,
+        files: &[Attachment],
+    ) -> Vec<MailRule> {
+        let matches_a_file = |rule| {
+            let tests = AttachmentRules::new(std::iter::once(rule));
+            files.iter().any(|file| tests.for_name_or_type(file).or(tests.for_kind(file)).is_some())
+        };
+        let mut matching = Vec::new();
+        for rule in self.rules.iter().filter(|rule| rule.matches(input, &self.groups)) {
+            if rule.is_attachment_rule() && !matches_a_file(rule) {
+                continue;
+            }
+            matching.extend(rule.is_routing_rule().then(|| rule.clone()));
+            if !rule.decision.has_address() {
+                break;
+            }
+        }
+        matching
+    }
+
+    /// Returns whether a rule has a condition on attachments.
+    pub fn tests_files(&self) -> bool {
+        self.rules.iter().any(MailRule::is_attachment_rule)
     }
 
     /// Returns whether a rule tests the name or the media type of attachments.
@@ -250,7 +373,6 @@ pub fn set_mail_rules(rules: &[MailRule]) -> Change {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::attachments::Attachment;
 
     #[test]
     fn attachment_rule_applies_only_to_its_own_kind() {

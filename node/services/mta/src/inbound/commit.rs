@@ -24,6 +24,7 @@ use super::{
     recipient::store_error_reply,
 };
 use crate::{
+    directive::Directive,
     folder_selector::FolderSelector,
     mailboxes::{create_mailboxes, mailbox_quota, parse_remote},
     spool_flags::{FLAG_ACCOUNT_ID, FLAG_LEAVER_RESOLVED, FLAG_MAILBOX, NOTIFY_SUCCESS},
@@ -51,8 +52,11 @@ impl Mta {
         if let Some(reason) = mail.verdict.as_ref().and_then(hold_reason) {
             return self.hold(mail, reason, message).await.err().unwrap_or(Reply::Accepted);
         }
+        let mut plan = match self.plan_with_directives(mail) {
+            Ok(plan) => plan,
+            Err(reply) => return reply,
+        };
         let InboundMail { peer, user, delivery, ref transaction, .. } = *mail;
-        let mut plan = std::mem::take(&mut mail.plan);
         if let Some(user) = user {
             let author = self.author(user, &message);
             let filed_in = mail.submission.as_ref().and_then(|submission| submission.filed_in);
@@ -88,6 +92,19 @@ impl Mta {
                 self.deliver(&stores, transaction, plan, delivery, message).await
             }
         }
+    }
+
+    /// Takes the plan, and adds what the queue must do for the mail flow rules. The queue also
+    /// holds a message, so that scheduled mail keeps its time and can still be cancelled.
+    fn plan_with_directives(&self, mail: &mut InboundMail<'_>) -> Result<DeliveryPlan, Reply> {
+        let mut plan = std::mem::take(&mut mail.plan);
+        if let Some(rule) = mail.rules.held_by.clone().filter(|_| plan.len() > 0) {
+            let recipients = self.spool_all(std::mem::take(&mut plan))?;
+            plan.relay(Directive::Hold { rule, recipients }.into());
+        }
+        let copies = mail.rules.copies.clone();
+        plan.directives.extend((!copies.is_empty()).then(|| Directive::Copy(copies).into()));
+        Ok(plan)
     }
 
     /// Parses a DMARC or TLS report and records it for administrators. No mailbox receives the
@@ -146,7 +163,7 @@ impl Mta {
                 delivery,
                 envelope: envelope.clone(),
                 local,
-                relay: store_plan.relay.clone(),
+                relay: [&store_plan.relay[..], &plan.directives].concat(),
                 message: message.clone(),
             };
             match self.request_delivery(&stores, store, &store_plan, new).await {
@@ -344,7 +361,11 @@ impl Mta {
             let recipient = self.spool_recipient_in(&plan, mailbox, &rcpt);
             plan.relay(recipient.ok_or(Reply::StoreUnavailable)?);
         }
-        if plan.relay.is_empty() { Err(Reply::NotAReport) } else { Ok(plan.relay) }
+        if plan.relay.is_empty() {
+            Err(Reply::NotAReport)
+        } else {
+            Ok([plan.relay, plan.directives].concat())
+        }
     }
 
     /// Converts a mailbox into a spool recipient of `plan`. The addresses of a spool entry must be

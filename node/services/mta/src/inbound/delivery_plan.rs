@@ -29,6 +29,9 @@ pub(super) struct DeliveryPlan {
     pub(super) local: BTreeMap<MailboxId, MailboxRecipient>,
     pub(super) relay: Vec<RelayRecipient>,
     pub(super) relayed: HashSet<String>,
+    /// The spool entry's directives. They are kept apart from `relay`, because they must not affect
+    /// whether the message is accepted.
+    pub(super) directives: Vec<RelayRecipient>,
     /// The message has calendar content, which the queue applies to calendars at delivery.
     pub(super) is_meeting: bool,
     /// The only store that may accept the message, if the choice must not depend on the node.

@@ -3,7 +3,7 @@
 //! Mail from external senders undergoes all checks. Mail from local users and devices is checked
 //! only for its attachments and for viruses.
 
-mod attachment_policy;
+pub(super) mod attachment_policy;
 mod disinfection;
 mod external_filter;
 mod inbound;
@@ -202,8 +202,7 @@ impl Mta {
             Some(collected) => collected.original_client(message),
             None => user.is_none().then(|| self.original_client(peer, message)).flatten(),
         };
-        let is_device = || self.may_relay(peer.address) || !self.is_trusted_relay(peer.address);
-        if user.is_some() || origin.is_none() && collected.is_none() && is_device() {
+        if user.is_some() || collected.is_none() && self.is_device(peer, message) {
             let result = self.filter_outbound(peer, user, transaction, message).await;
             let result = result.map_err(|_| Reply::ConfigurationError)?;
             let result = self.score_internal(peer, transaction, message, result).await;
@@ -221,6 +220,13 @@ impl Mta {
         let handle = Handle::current();
         let result = self.env.blocking(move || handle.block_on(check.run(message))).await;
         result.map(Some).map_err(|_| Reply::FilterTimeout)
+    }
+
+    /// Returns whether an unauthenticated client is a local device, as opposed to an external
+    /// sender or a gateway that passes on external mail.
+    pub(super) fn is_device(&self, peer: &Peer, message: &[u8]) -> bool {
+        self.original_client(peer, message).is_none()
+            && (self.may_relay(peer.address) || !self.is_trusted_relay(peer.address))
     }
 
     /// Trains the Bayes filter if the class is certain. A rejected message is not stored, so its
@@ -276,11 +282,7 @@ impl Mta {
             let (bayes, senders) = (bayes.await, resolved_sender_list(&self.directory, id.0)?);
             domains.push(DomainPolicy { domain: Some((id, name)), senders, bayes });
         }
-        let has = |group: &str| {
-            let targets = || transaction.recipients.iter().flat_map(|to| &to.targets);
-            let is_in = |target: &DeliveryTarget| self.target_belongs_to(target, group);
-            targets().any(is_in).then(|| targets().all(is_in))
-        };
+        let has = |group: &str| self.recipients_in_group(transaction, group);
         let raters = ScannerAddress::parse_list(&self.directory.text(key::FILTER_EXTERNAL_SCORER))
             .unwrap_or_default();
         Ok(InboundCheck {
@@ -346,7 +348,7 @@ impl Mta {
 
     /// Returns the IP address and HELO name of the original client. For mail from a trusted relay
     /// they are taken from the Received fields.
-    fn original_client(&self, peer: &Peer, message: &[u8]) -> Option<(IpAddr, String)> {
+    pub(super) fn original_client(&self, peer: &Peer, message: &[u8]) -> Option<(IpAddr, String)> {
         if self.is_trusted_relay(peer.address) {
             let header = Header::parse(message);
             // A gateway may add several Received fields of its own, so internal and trusted
@@ -389,9 +391,20 @@ impl Mta {
         traps.split(',').any(|trap| trap.trim().eq_ignore_ascii_case(address))
     }
 
+    /// Returns whether a group contains all recipients or only some, and `None` if it contains none.
+    pub(super) fn recipients_in_group(
+        &self,
+        transaction: &Transaction,
+        group: &str,
+    ) -> Option<bool> {
+        let targets = || transaction.recipients.iter().flat_map(|to| &to.targets);
+        let is_in = |target: &DeliveryTarget| self.target_belongs_to(target, group);
+        targets().any(is_in).then(|| targets().all(is_in))
+    }
+
     /// Returns whether the target mailbox belongs to the account with this address, or to a member
     /// of the group with this address.
-    fn target_belongs_to(&self, target: &DeliveryTarget, address: &str) -> bool {
+    pub(super) fn target_belongs_to(&self, target: &DeliveryTarget, address: &str) -> bool {
         let DeliveryTarget::Mailbox(account) = target else { return false };
         let named = self.directory.accounts_by_address(address);
         let groups = self.directory.memberships(*account);

@@ -48,7 +48,7 @@ pub(super) fn deciding_check(decided_by: &DecidedBy, points: i32) -> HoldReason 
 }
 
 /// Derives a delivery id that has the same log id as `delivery`.
-pub(super) fn derive_id(delivery: DeliveryId, purpose: &str) -> DeliveryId {
+pub(crate) fn derive_id(delivery: DeliveryId, purpose: &str) -> DeliveryId {
     const LOW: u128 = u64::MAX as u128;
     let hash = blake3::hash(format!("{:032x} {purpose}", delivery.0).as_bytes());
     let low = hash.as_bytes().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes));
@@ -56,8 +56,8 @@ pub(super) fn derive_id(delivery: DeliveryId, purpose: &str) -> DeliveryId {
 }
 
 impl Mta {
-    /// Returns whether the quarantine can take the message. Mail from users is never held, because
-    /// a rejection tells them at once what is wrong.
+    /// Returns whether the quarantine can take the message. The filter never holds mail from users,
+    /// because a rejection tells them at once what is wrong.
     pub(super) fn can_hold(&self, user: Option<&AuthenticatedUser>, plan: &DeliveryPlan) -> bool {
         user.is_none()
             && self.stores.level() >= QUARANTINE_LEVEL
@@ -127,7 +127,7 @@ impl Mta {
 }
 
 /// Sends a request that holds a message, and creates its mailboxes if they are missing.
-pub(super) async fn request_hold(
+pub(crate) async fn request_hold(
     stores: &Stores,
     directory: &Directory,
     hold: QuarantineHold,

@@ -6,7 +6,9 @@ use posthouse_store::{
     DeliveryId, MailboxId, SharedMailboxAuditEntry, Submission, SubmissionOptions,
 };
 
-use super::{delivery_plan::DeliveryPlan, disclaimer::DisclaimerOutcome};
+use super::{
+    delivery_plan::DeliveryPlan, disclaimer::DisclaimerOutcome, routing_rules::RuleEffects,
+};
 use crate::{
     message::date_time,
     transaction::{AuthenticatedUser, Peer, Transaction},
@@ -33,6 +35,7 @@ pub(super) struct InboundMail<'a> {
     /// header fields.
     pub(super) fingerprint: Option<u64>,
     pub(super) verdict: Option<Verdict>,
+    pub(super) rules: RuleEffects,
     pub(super) disclaimer: Option<DisclaimerOutcome>,
     /// The entry for the audit log of a shared mailbox in whose name the user sends.
     pub(super) audit_entry: Option<(MailboxId, SharedMailboxAuditEntry)>,
@@ -58,6 +61,7 @@ impl<'a> InboundMail<'a> {
             held_forwards: Vec::new(),
             fingerprint: None,
             verdict: None,
+            rules: RuleEffects::default(),
             disclaimer: None,
             audit_entry: None,
         }
@@ -68,7 +72,10 @@ impl<'a> InboundMail<'a> {
         let hold = self.submission.as_ref().and_then(|submission| submission.hold_detail());
         let disclaimer = self.disclaimer.map(|outcome| outcome.to_string());
         let hold = hold.or(self.collected.map(super::CollectedMessage::tracking_detail));
-        hold.into_iter().chain(disclaimer).reduce(|all, next| format!("{all}; {next}"))
+        hold.into_iter()
+            .chain(self.rules.notes.clone())
+            .chain(disclaimer)
+            .reduce(|all, next| format!("{all}; {next}"))
     }
 }
 

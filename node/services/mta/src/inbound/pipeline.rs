@@ -37,7 +37,9 @@ impl Mta {
         self.resolve_recipients(mail)?;
         self.pin_collected(mail);
         self.untag_submission(mail);
+        let rules = self.match_routing_rules(mail).await?;
         self.filter(mail).await?;
+        self.apply_routing_rules(mail, &rules)?;
         self.tag_subject(mail);
         self.apply_rate_limit(mail).await?;
         let message = self.transform(mail).await?;

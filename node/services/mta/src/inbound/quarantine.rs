@@ -1,6 +1,7 @@
 //! The rules of the quarantine: who may preview, release and delete held mail, and when it expires.
 //! See `docs/decisions/0032-quarantine.md`.
 
+mod bounce;
 mod digest;
 mod link;
 mod preview;
@@ -27,6 +28,7 @@ pub use preview::HeldPreview;
 
 use super::{Mta, commit::STORE_TIMEOUT, delivery_plan::MailboxRecipient};
 use crate::{
+    directive::is_persistent,
     message::log_id,
     tracking::{DiscardReason, EventKind, TrackingEvent},
 };
@@ -168,16 +170,25 @@ impl Quarantine {
         }
     }
 
-    /// Returns the address to which the message goes when it is released.
+    /// Returns the addresses to which the message goes when it is released, separated by commas.
     pub fn recipient(&self, held: &HeldMessage) -> String {
+        self.recipients(held).join(", ")
+    }
+
+    fn recipients(&self, held: &HeldMessage) -> Vec<String> {
         let directory = &self.0.directory;
-        match (&held.record.target, directory.account(AccountId(held.mailbox.0))) {
+        let only = match (&held.record.target, directory.account(AccountId(held.mailbox.0))) {
+            (HoldTarget::Recipients(all), _) => {
+                let addressed = all.iter().filter(|to| !is_persistent(to));
+                return addressed.map(|to| to.address.clone()).collect();
+            }
             (HoldTarget::Remote(to), _) => to.address.clone(),
             (_, Some(owner)) => directory.address_of(&owner).unwrap_or_else(|| owner.name.clone()),
             (HoldTarget::Mailbox { delivered_to, .. }, None) => {
                 delivered_to.clone().unwrap_or_default()
             }
-        }
+        };
+        vec![only]
     }
 
     /// Returns the time at which the message is deleted.
@@ -216,10 +227,14 @@ impl Quarantine {
             delivery: held.record.release,
             envelope: held.record.envelope.clone(),
             local: Vec::new(),
-            relay: vec![self.spool_recipient(held)?],
+            relay: self.spool_recipients(held)?,
             message: Message(message.clone()),
         };
-        let stores = &self.0.stores;
+        let stores = match held.record.target {
+            // The archive received the message when it was accepted.
+            HoldTarget::Recipients(_) => self.0.stores.without_archiving(),
+            _ => self.0.stores.clone(),
+        };
         stores.in_store(stores.store_of(held.mailbox)).deliver_once(new).await?;
         if self.remove(held).await? {
             self.track(held, EventKind::Released, &format!("Released by {}.", by.name()));
@@ -234,7 +249,7 @@ impl Quarantine {
             client_name: None,
             helo: &self.0.host,
             sender: &held.record.envelope.sender,
-            recipients: &[self.recipient(held)],
+            recipients: &self.recipients(held),
             message,
         };
         match self.0.scanner_config().scan(&self.0.filter, &request).await {
@@ -250,13 +265,14 @@ impl Quarantine {
         }
     }
 
-    fn spool_recipient(&self, held: &HeldMessage) -> Result<RelayRecipient> {
+    fn spool_recipients(&self, held: &HeldMessage) -> Result<Vec<RelayRecipient>> {
         match held.record.target.clone() {
-            HoldTarget::Remote(recipient) => Ok(recipient),
+            HoldTarget::Recipients(all) => Ok(all),
+            HoldTarget::Remote(recipient) => Ok(vec![recipient]),
             HoldTarget::Mailbox { delivered_to, notify } => {
                 let to = MailboxRecipient { address: self.recipient(held), notify, delivered_to };
                 let missing = QuarantineError::Refused(Refusal::NoSuchMailbox(held.mailbox));
-                self.0.spool_recipient(held.mailbox, &to).ok_or(missing)
+                Ok(vec![self.0.spool_recipient(held.mailbox, &to).ok_or(missing)?])
             }
         }
     }
@@ -299,7 +315,11 @@ impl Quarantine {
         }
         let now = self.0.directory.clock_status().adjust_for(now, self.retention());
         for held in self.list(mailbox).await? {
-            if self.expiry(&held) <= now && self.remove(&held).await? {
+            if self.expiry(&held) > now {
+                continue;
+            }
+            self.bounce_expired(&held).await?;
+            if self.remove(&held).await? {
                 let reason = DiscardReason::QuarantineExpired;
                 self.track_discard(&held, reason, reason.explanation());
             }
@@ -327,14 +347,14 @@ impl Quarantine {
 
     /// Writes an event to the log and returns it.
     fn log_event(&self, held: &HeldMessage, what: EventKind, text: &str) -> TrackingEvent {
-        let (id, to) = (log_id(held.record.release), self.recipient(held));
+        let (id, to) = (log_id(held.record.release), self.recipients(held));
         tracing::info!(target: "mail", id, ?to, text, "quarantine: message {}", what.as_str());
         TrackingEvent {
             id,
             at: self.0.env.clock.now().0,
             what,
             from: held.record.envelope.sender.clone(),
-            to: vec![to],
+            to,
             subject: held.summary.subject.clone(),
             text: text.to_owned(),
             ..TrackingEvent::default()

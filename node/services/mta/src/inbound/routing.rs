@@ -50,6 +50,14 @@ impl Mta {
         Ok(allowed?)
     }
 
+    /// Plans the delivery again after the targets of the recipients have changed.
+    pub(super) fn replan(&self, mail: &mut InboundMail<'_>) {
+        mail.plan = self.plan(&mail.transaction);
+        self.assign_delivered_to(&mut mail.plan);
+        mail.external = self.external_recipients(&mail.plan);
+        self.pin_collected(mail);
+    }
+
     /// Builds the delivery plan. Mail for a user who has not been cut over goes to the old server,
     /// unless that server has sent it back. Such mail is delivered locally, so a forward that was
     /// set up there too early causes no loop.
@@ -152,7 +160,11 @@ impl Mta {
     pub(super) fn is_forwarding_loop(&self, transaction: &Transaction) -> bool {
         let mut targets = transaction.recipients.iter().flat_map(|recipient| &recipient.targets);
         targets.any(|target| matches!(target, DeliveryTarget::Remote(_)))
-            && self.count_own_hops(transaction) > MAX_RETURNS
+            && self.has_returned_too_often(transaction)
+    }
+
+    pub(super) fn has_returned_too_often(&self, transaction: &Transaction) -> bool {
+        self.count_own_hops(transaction) > MAX_RETURNS
     }
 
     /// Returns how often the message has passed through this cluster before.

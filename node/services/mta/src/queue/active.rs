@@ -316,7 +316,7 @@ impl<'a> ActiveEntry<'a> {
                 DeliveryOutcome::Discarded(_, text) => {
                     ("discarded", EventKind::Discarded, text.clone())
                 }
-                DeliveryOutcome::NotAttempted => continue,
+                DeliveryOutcome::NotAttempted | DeliveryOutcome::Executed => continue,
                 DeliveryOutcome::Deferred(failure) | DeliveryOutcome::StoreUnavailable(failure) => {
                     match failures.get(address) {
                         Some(expired) => {

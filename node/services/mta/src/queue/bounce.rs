@@ -7,7 +7,10 @@ use posthouse_cluster::{Timestamp, env::Random};
 use posthouse_store::{SpoolEntry, SpoolOutcome, SpoolRecipient};
 
 use super::retry::{DeliveryFailure, DeliveryOutcome, RetryLimits, retry_delay, short_retry_delay};
-use crate::message::{DsnAction, DsnRecipient};
+use crate::{
+    directive::is_persistent,
+    message::{DsnAction, DsnRecipient},
+};
 
 /// The NOTIFY bits (RFC 3461 §4.1).
 const SUCCESS: u8 = 1;
@@ -122,10 +125,10 @@ impl EntryUpdate {
                 self.bounce(state, failure);
                 SpoolOutcome::Done
             }
-            DeliveryOutcome::Discarded(..) => SpoolOutcome::Done,
+            DeliveryOutcome::Discarded(..) | DeliveryOutcome::Executed => SpoolOutcome::Done,
             DeliveryOutcome::NotAttempted => return,
             DeliveryOutcome::Deferred(failure) | DeliveryOutcome::StoreUnavailable(failure)
-                if expired =>
+                if expired && !is_persistent(&state.recipient) =>
             {
                 let text = format!(
                     "message expired after {} hours in the queue: {}",

@@ -17,13 +17,14 @@ use super::{
     sieve::srs_key,
     transaction::DomainDelivery,
 };
-use crate::{mailboxes::is_local, message::srs, spool_flags::FLAG_MAILBOX};
+use crate::{directive::Directive, mailboxes::is_local, message::srs, spool_flags::FLAG_MAILBOX};
 
 /// Recipients of one entry that are delivered together.
 enum RecipientGroup<'a> {
     Local(Vec<&'a SpoolRecipient>),
     Domain(String, Vec<&'a SpoolRecipient>),
     Malformed(&'a SpoolRecipient),
+    Directive(&'a SpoolRecipient, serde_json::Result<Directive>),
 }
 
 /// Attempts delivery to all recipients of an entry that the sending policy allows, and records each
@@ -45,6 +46,10 @@ fn groups<'a>(context: &QueueContext, states: Vec<&'a SpoolRecipient>) -> Vec<Re
     let mut domains: BTreeMap<String, Vec<&SpoolRecipient>> = BTreeMap::new();
     let (mut groups, mut local) = (Vec::new(), Vec::new());
     for state in states {
+        if let Some(directive) = Directive::decode(&state.recipient) {
+            groups.push(RecipientGroup::Directive(state, directive));
+            continue;
+        }
         match Address::parse(&state.recipient.address) {
             Some(path) if is_local(&context.directory, path.address.domain()) => {
                 match is_split_routed(&context.directory, &state.recipient) {
@@ -87,6 +92,16 @@ async fn run(active: &ActiveEntry<'_>, group: RecipientGroup<'_>) {
         RecipientGroup::Malformed(state) => {
             let failure = DeliveryFailure::local("5.1.3", "the address is malformed");
             active.record_outcomes(&vec![(state, DeliveryOutcome::Failed(failure))]).await;
+        }
+        RecipientGroup::Directive(state, directive) => {
+            let outcome = match directive {
+                Ok(directive) => active.execute(directive).await,
+                Err(error) => {
+                    let text = format!("the stored directive is unreadable: {error}");
+                    DeliveryOutcome::Deferred(DeliveryFailure::local("4.3.0", text))
+                }
+            };
+            active.record_outcomes(&vec![(state, outcome)]).await;
         }
         RecipientGroup::Domain(domain, states) => {
             let permit = Mutex::default();

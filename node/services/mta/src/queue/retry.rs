@@ -47,6 +47,8 @@ pub(crate) enum DeliveryOutcome {
         /// The next hop supports the DSN extension and sends the notifications itself.
         supports_dsn: bool,
     },
+    /// The recipient is a directive, which has been executed.
+    Executed,
     /// The message was deliberately not delivered. The text is for message tracking.
     Discarded(DiscardReason, String),
     /// Delivery failed permanently.

@@ -10,6 +10,7 @@ import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
+import { MAIL_SCOPES } from "../parts/mail-scopes";
 import { ScriptForm } from "../parts/script";
 import { useRights } from "../../shared/session";
 
@@ -22,11 +23,17 @@ const DECISIONS = [
   { value: "remove", label: t("Remove the attachment and leave a notice") },
   { value: "refuse", label: t("Reject (the sender is notified)") },
   { value: "rate", label: t("Adjust the spam score") },
+  { value: "copy", label: t("Send a copy to an address") },
+  { value: "redirect", label: t("Redirect to an address") },
 ];
+const ROUTING_DECISIONS = [{ value: "take", label: t("Accept and skip the following rules") }, ...DECISIONS.filter((one) => ["hold", "refuse", "copy", "redirect"].includes(one.value))];
 
 const OF_FILES: Record<string, string> = { take: t("Allow the attachment"), rate: t("Mark the message and adjust the spam score") };
 const decisions = (forFiles: boolean) => DECISIONS.filter((one) => forFiles || one.value !== "remove").map((one) => ({ ...one, label: (forFiles && OF_FILES[one.value]) || one.label }));
 const isAttachmentRule = (rule: Rule) => (rule.conditions ?? []).some((one) => ["attachment", "attachment-name", "attachment-type"].includes(one.field ?? ""));
+const isInbound = (rule: Rule) => (rule.scope ?? "inbound") === "inbound";
+const hasAddress = (rule: Rule) => rule.decision === "copy" || rule.decision === "redirect";
+const decisionsFor = (rule: Rule) => (isInbound(rule) ? decisions(isAttachmentRule(rule)) : ROUTING_DECISIONS);
 
 export function MailFlowRulesPage() {
   const readOnly = !useRights().full;
@@ -65,7 +72,7 @@ function Rules({ readOnly }: { readOnly: boolean }) {
           <Title order={2} size="h4">{t("Rules")}</Title>
           {!readOnly && <Button variant="default" onClick={() => setOpened(-1)}>{t("Add a rule")}</Button>}
         </Group>
-        <Text size="sm">{t("Rules apply to external mail, in order. Processing stops at the first rule that accepts, rejects, holds or delivers to Junk. A rule with an attachment condition affects only the matching files, and can also be set to apply to outgoing mail. Only a rule with the condition “Attachment is” overrides the attachment settings.")}</Text>
+        <Text size="sm">{t("The rules of each scope apply in order. Processing stops at the first rule that accepts, rejects, holds or delivers to Junk. In inbound mail, a rule that filters attachments affects only the matching files. Only a rule with the condition “Attachment is” overrides the attachment settings.")}</Text>
         <Loaded query={rules}>
           {(found) => {
             const all = found.rules;
@@ -79,6 +86,7 @@ function Rules({ readOnly }: { readOnly: boolean }) {
                   <Listing label={t("Rules")} rows={all.map((rule, at) => ({ rule, at }))} rowKey={({ at }) => at} onOpen={({ at }) => setOpened(at)}
                     columns={[
                       { title: t("Rule"), cell: ({ rule }) => rule.name },
+                      { title: t("Applies to"), cell: ({ rule }) => (rule.sent ? "—" : MAIL_SCOPES.find((one) => one.value === (rule.scope ?? "inbound"))?.label) },
                       { title: t("Conditions"), cell: ({ rule }) => conditionsOf(rule) },
                       { title: t("Action"), cell: ({ rule }) => <Then rule={rule} /> },
                       { title: t("Last used"), cell: ({ rule }) => lastUse(rule) },
@@ -135,28 +143,34 @@ function MoveButtons({ rules, at, onMove }: { rules: Rule[]; at: number; onMove:
 }
 
 function conditionsOf(rule: Rule): string {
-  const conditions = inWords(rule.conditions ?? [], rule.any ?? false);
+  const conditions = inWords(rule.conditions ?? [], rule.any ?? false, !isInbound(rule));
   return rule.sent ? t("Outgoing mail: {conditions}", { conditions }) : conditions;
 }
 
 function Then({ rule }: { rule: Rule }) {
   if (rule.disabled) return <Badge variant="light" color="gray">{t("disabled")}</Badge>;
   if (rule.decision === "rate") return <>{t("Adjust the spam score by {points}", { points: ((rule.points ?? 0) / 10).toLocaleString(locale, { minimumFractionDigits: 1 }) })}</>;
-  return <>{decisions(isAttachmentRule(rule)).find((one) => one.value === rule.decision)?.label}</>;
+  return <>{decisionsFor(rule).find((one) => one.value === rule.decision)?.label}{rule.address && `: ${rule.address}`}</>;
 }
 
 function RuleEditor(props: { before?: Rule; readOnly: boolean; busy: boolean; error: unknown; close: () => void; save: (rule: Rule | null) => void }) {
   const [rule, setRule] = useState<Rule>(props.before ?? { name: "", disabled: false, sent: false, any: false, conditions: [NEW_CONDITION], decision: "junk", points: 30 });
-  const forFiles = isAttachmentRule(rule);
+  const forFiles = isAttachmentRule(rule) && isInbound(rule) && !hasAddress(rule);
+  const setScope = (scope: Rule["scope"]) => {
+    const isOffered = decisionsFor({ ...rule, scope }).some((one) => one.value === rule.decision);
+    setRule({ ...rule, scope, decision: isOffered ? rule.decision : "hold" });
+  };
   return (
-    <Editor title={props.before?.name ?? t("Add a rule")} opened onClose={props.close} busy={props.busy} onSave={props.readOnly ? undefined : () => props.save({ ...rule, sent: forFiles && rule.sent })}
+    <Editor title={props.before?.name ?? t("Add a rule")} opened onClose={props.close} busy={props.busy} onSave={props.readOnly ? undefined : () => props.save({ ...rule, sent: forFiles && rule.sent, scope: rule.scope ?? "inbound", address: hasAddress(rule) ? rule.address : "" })}
       extra={props.before && !props.readOnly && <Button variant="default" color="red" onClick={() => props.save(null)}>{t("Delete rule")}</Button>}>
       <TextInput label={t("Name")} required value={rule.name ?? ""} readOnly={props.readOnly} onChange={(e) => setRule({ ...rule, name: e.currentTarget.value })} data-autofocus />
-      <Conditions administrator conditions={rule.conditions ?? []} any={rule.any ?? false} readOnly={props.readOnly} onChange={(conditions, any) => setRule({ ...rule, conditions, any })} />
+      <Select label={t("Applies to")} data={MAIL_SCOPES} value={rule.scope ?? "inbound"} allowDeselect={false} readOnly={props.readOnly} onChange={(value) => setScope(value as Rule["scope"])} />
+      <Conditions administrator groupOfSender={!isInbound(rule)} conditions={rule.conditions ?? []} any={rule.any ?? false} readOnly={props.readOnly} onChange={(conditions, any) => setRule({ ...rule, conditions, any })} />
       {forFiles && <Switch label={t("Apply to outgoing mail from your users and devices")} description={t("Sender conditions then refer to your users, and mail is marked instead of being delivered to Junk.")} checked={rule.sent ?? false}
         disabled={props.readOnly} onChange={(e) => setRule({ ...rule, sent: e.currentTarget.checked })} />}
-      <Select label={t("Action")} data={decisions(forFiles)} value={rule.decision ?? "take"} allowDeselect={false} readOnly={props.readOnly}
+      <Select label={t("Action")} data={decisionsFor(rule)} value={rule.decision ?? "take"} allowDeselect={false} readOnly={props.readOnly}
         onChange={(value) => setRule({ ...rule, decision: (value ?? "take") as Rule["decision"] })} />
+      {hasAddress(rule) && <TextInput label={t("Address")} type="email" required value={rule.address ?? ""} readOnly={props.readOnly} onChange={(e) => setRule({ ...rule, address: e.currentTarget.value })} />}
       {rule.decision === "rate" && (
         <NumberInput label={t("Score adjustment")} description={t("A negative value lowers the spam score. By default, a message with a score of 6 or more is delivered to Junk.")} min={-100} max={100} decimalScale={1} value={(rule.points ?? 0) / 10} readOnly={props.readOnly}
           onChange={(value) => setRule({ ...rule, points: Math.round(Number(value) * 10) })} />

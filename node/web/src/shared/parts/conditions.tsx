@@ -21,6 +21,7 @@ const OF_ADMINISTRATORS = [
   { value: "attachment-type", label: t("Attachment MIME type") },
   { value: "group", label: t("Local recipients") },
 ];
+const administratorFields = (groupOfSender?: boolean) => [...FIELDS, ...OF_ADMINISTRATORS].map((one) => (groupOfSender && one.value === "group" ? { ...one, label: t("Local senders") } : one));
 /** Fields that are compared in one way only. */
 const ONLY: Record<string, string> = { size: t("is more than"), client: t("is in"), attachment: t("is"), group: t("are in the group") };
 const HINTS: Record<string, string> = { client: "192.0.2.0/24, @partners", group: "sales@example.com", "attachment-name": "*.mp3", "attachment-type": "video/*" };
@@ -49,10 +50,12 @@ export function Conditions(props: {
   any: boolean;
   onChange: (conditions: Condition[], any: boolean) => void;
   administrator?: boolean;
+  /** The group condition tests the sender instead of the recipients. */
+  groupOfSender?: boolean;
   readOnly?: boolean;
 }) {
   const { conditions, any, onChange } = props;
-  const known = props.administrator ? [...FIELDS, ...OF_ADMINISTRATORS] : FIELDS;
+  const known = props.administrator ? administratorFields(props.groupOfSender) : FIELDS;
   const change = (at: number, next: Partial<Condition>) => onChange(conditions.map((one, index) => (index === at ? { ...one, ...next } : one)), any);
   return (
     <Stack gap="xs">
@@ -87,8 +90,8 @@ export function Conditions(props: {
 }
 
 /** A condition in words, for lists. */
-export function inWords(conditions: Condition[], any: boolean): string {
-  const label = (one: Condition) => [...FIELDS, ...OF_ADMINISTRATORS].find((known) => known.value === one.field?.toLowerCase())?.label ?? one.field;
+export function inWords(conditions: Condition[], any: boolean, groupOfSender?: boolean): string {
+  const label = (one: Condition) => administratorFields(groupOfSender).find((known) => known.value === one.field?.toLowerCase())?.label ?? one.field;
   const how = (one: Condition) => ONLY[one.field ?? ""] ?? ADMINISTRATOR_HOW.find((known) => known.value === one.how)?.label ?? t("contains");
   if (conditions.length === 0) return t("every message");
   return conditions.map((one) => `${label(one)} ${how(one)} ${one.text ?? ""}`.trim()).join(` ${any ? t("or") : t("and")} `);

@@ -61,7 +61,7 @@ fn may_have_attachments(message: &[u8]) -> bool {
 
 /// Lists the attachments on a blocking thread, because a small archive can expand to a large size.
 /// Harmless files are listed only if `all` is true.
-pub(super) async fn unpack(
+pub(in crate::inbound) async fn unpack(
     env: &Environment,
     message: &Arc<Vec<u8>>,
     all: bool,
@@ -159,7 +159,7 @@ impl AttachmentVerdict {
         }
         let name = &file.name;
         let action = match (decision, &file.part) {
-            (Decision::Accept, _) => return,
+            (Decision::Accept | Decision::Copy | Decision::Redirect, _) => return,
             (Decision::Score, _) => {
                 let text =
                     format!("The message has the attachment {name:?} ({}).", file.kind.as_str());

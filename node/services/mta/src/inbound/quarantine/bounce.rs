@@ -1,0 +1,70 @@
+//! Returns outbound and internal mail that nobody has released. Inbound mail is not returned, because
+//! its sender may be forged.
+
+use std::collections::BTreeSet;
+
+use posthouse_store::{HeldMessage, HoldTarget, NewDelivery, OutgoingMessage, RelayRecipient};
+
+use super::{Quarantine, Result};
+use crate::{
+    inbound::hold::derive_id,
+    message::{DsnAction, DsnRecipient, DsnSpec, ReturnedContent, build_dsn},
+    notices::Catalogue,
+    spool_flags::NOTIFY_FAILURE,
+};
+
+impl Quarantine {
+    /// Queues the bounce for an expired message. A repeated call has no effect.
+    pub(super) async fn bounce_expired(&self, held: &HeldMessage) -> Result<()> {
+        let HoldTarget::Recipients(all) = &held.record.target else { return Ok(()) };
+        let envelope = &held.record.envelope;
+        let recipients = failures(all);
+        if envelope.sender.is_empty() || recipients.is_empty() {
+            return Ok(());
+        }
+        let mta = &self.0;
+        let delivery = derive_id(held.record.release, "bounce");
+        let dsn = build_dsn(&DsnSpec {
+            host: &mta.host,
+            to: &envelope.sender,
+            texts: &Catalogue::for_address(&mta.directory, &envelope.sender),
+            envelope_id: envelope.envelope_id.as_deref(),
+            arrival: held.received,
+            expires: self.expiry(held),
+            at: mta.env.clock.now(),
+            id: &format!("{:032x}", delivery.0),
+            returned: ReturnedContent::requested(envelope.return_full),
+            original: &self.body(held).await?,
+            recipients: &recipients,
+        });
+        let relay =
+            vec![RelayRecipient { address: envelope.sender.clone(), original: None, notify: 0 }];
+        let OutgoingMessage { envelope, message, .. } =
+            OutgoingMessage::new(delivery.0, "", &[], dsn);
+        let new = NewDelivery { delivery, envelope, local: Vec::new(), relay, message };
+        mta.stores.in_store(mta.stores.store_of(held.mailbox)).deliver_once(new).await?;
+        Ok(())
+    }
+}
+
+/// Returns the recipients to report, under the addresses that the sender has used.
+fn failures(recipients: &[RelayRecipient]) -> Vec<DsnRecipient> {
+    let reported = recipients.iter().filter(|to| to.notify & NOTIFY_FAILURE != 0);
+    let addresses: BTreeSet<&str> = reported
+        .map(|to| {
+            to.original
+                .as_deref()
+                .and_then(|given| given.strip_prefix("rfc822;"))
+                .unwrap_or(&to.address)
+        })
+        .collect();
+    let failure = |address: &str| DsnRecipient {
+        address: address.to_owned(),
+        original: None,
+        action: DsnAction::Failed,
+        status: "5.7.1".to_owned(),
+        remote: None,
+        diagnostic: "a mail flow rule held the message, and it was not released".to_owned(),
+    };
+    addresses.into_iter().map(failure).collect()
+}

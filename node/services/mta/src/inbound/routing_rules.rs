@@ -1,0 +1,191 @@
+//! The mail flow rules that decide where a message goes: all rules for outbound and internal mail,
+//! and those that copy or redirect inbound mail.
+//!
+//! Rules run once, at acceptance. The queue evaluates none, so their results cannot trigger them.
+
+use std::sync::Arc;
+
+use posthouse_directory::DeliveryTarget;
+use posthouse_filter::{
+    rules::{
+        ActiveMailRules, Decision, MailRule, MailScope, RuleInput, is_external, reaches_external,
+    },
+    verdict::FilterAction,
+};
+use posthouse_smtp_proto::{Rejection, Reply};
+
+use super::{Mta, filter::attachment_policy::unpack, mail::InboundMail};
+use crate::{mailboxes::postmaster_account, spool_flags::NOTIFY_SUCCESS, transaction::Recipient};
+
+/// What the routing rules have decided about a message.
+#[derive(Default)]
+pub(super) struct RuleEffects {
+    /// The scopes to which the message belongs. It can be both outbound and internal.
+    pub(super) scopes: Vec<MailScope>,
+    /// The name of the rule that holds the message.
+    pub(super) held_by: Option<String>,
+    /// The addresses that get a copy.
+    pub(super) copies: Vec<String>,
+    /// The explanations for message tracking.
+    pub(super) notes: Vec<String>,
+}
+
+impl Mta {
+    /// Returns the rules that match the message as it was received. Each scope is evaluated on its
+    /// own, so that an exception for internal mail cannot exempt the external recipients.
+    pub(super) async fn match_routing_rules(
+        &self,
+        mail: &mut InboundMail<'_>,
+    ) -> Result<Vec<MailRule>, Reply> {
+        mail.rules.scopes = self.scopes(mail);
+        let mut matching = Vec::new();
+        for scope in &mail.rules.scopes {
+            matching.extend(self.match_in_scope(mail, *scope).await?);
+        }
+        if let Some(tracker) = &self.tracker {
+            tracker.record_rule_use(matching.iter().map(|rule| &rule.name), self.env.clock.now());
+        }
+        Ok(matching)
+    }
+
+    fn scopes(&self, mail: &InboundMail<'_>) -> Vec<MailScope> {
+        let is_local = mail.user.is_some()
+            || mail.collected.is_none() && self.is_device(mail.peer, &mail.transaction.message);
+        let mut scopes = match is_local {
+            true => vec![MailScope::Outbound, MailScope::Internal],
+            false => vec![MailScope::Inbound],
+        };
+        scopes
+            .retain(|scope| mail.transaction.recipients.iter().any(|to| self.reaches(to, *scope)));
+        scopes
+    }
+
+    fn reaches(&self, recipient: &Recipient, scope: MailScope) -> bool {
+        recipient.targets.iter().any(|target| self.is_in_scope(target, scope))
+    }
+
+    /// A mailing list is both outbound and internal, because its members are determined later.
+    fn is_in_scope(&self, target: &DeliveryTarget, scope: MailScope) -> bool {
+        match (scope, target) {
+            (MailScope::Inbound, _) | (MailScope::Internal, DeliveryTarget::Mailbox(_)) => true,
+            (MailScope::Outbound, DeliveryTarget::Mailbox(_)) => false,
+            (MailScope::Outbound, DeliveryTarget::Remote(to)) => {
+                reaches_external(&self.directory, to)
+            }
+            (MailScope::Internal, DeliveryTarget::Remote(to)) => !is_external(&self.directory, to),
+        }
+    }
+
+    async fn match_in_scope(
+        &self,
+        mail: &InboundMail<'_>,
+        scope: MailScope,
+    ) -> Result<Vec<MailRule>, Reply> {
+        let transaction = &mail.transaction;
+        let membership = |group: &str| match scope {
+            MailScope::Inbound => self.recipients_in_group(transaction, group),
+            MailScope::Outbound | MailScope::Internal => {
+                let sender = DeliveryTarget::Mailbox(mail.user?.account);
+                self.target_belongs_to(&sender, group).then_some(true)
+            }
+        };
+        let rules = ActiveMailRules::load_routing(&self.directory, scope, membership);
+        let rules = rules.map_err(|_| Reply::ConfigurationError)?;
+        if rules.is_empty() {
+            return Ok(Vec::new());
+        }
+        let message = Arc::new(transaction.message.clone());
+        let files = match rules.tests_files() {
+            true => unpack(&self.env, &message, true).await,
+            false => Vec::new(),
+        };
+        let client = self.original_client(mail.peer, &message).filter(|_| mail.user.is_none());
+        let client = mail.collected.map_or(client, |collected| collected.original_client(&message));
+        let client = client.map_or(mail.peer.address, |(address, _)| address);
+        let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
+        let recipients = transaction.recipients.iter().filter(|to| self.reaches(to, scope));
+        let recipients: Vec<_> = recipients.map(|to| to.address.to_string()).collect();
+        let evaluate = move || {
+            let input = RuleInput::new(&message, client, &sender, &recipients);
+            rules.matching_routing_rules(&input, &files)
+        };
+        self.env.blocking(evaluate).await.map_err(|_| Reply::FilterTimeout)
+    }
+
+    /// Applies the matching rules to a message that has passed the filter.
+    pub(super) fn apply_routing_rules(
+        &self,
+        mail: &mut InboundMail<'_>,
+        rules: &[MailRule],
+    ) -> Result<(), Rejection> {
+        // Message tracking must not attribute the rejection to the filter.
+        self.check_rejection(mail, rules).inspect_err(|_| mail.verdict = None)?;
+        let is_spam = mail.verdict.as_ref().is_some_and(|one| one.action != FilterAction::Accept);
+        let effects = &mut mail.rules;
+        for MailRule { name, decision, address, .. } in rules {
+            let action = match decision {
+                Decision::Copy if is_spam => "makes no copy of junk or held mail".to_owned(),
+                Decision::Copy => {
+                    effects
+                        .copies
+                        .extend((!effects.copies.contains(address)).then(|| address.clone()));
+                    format!("sends a copy to {address}")
+                }
+                Decision::Redirect => format!("redirects the message to {address}"),
+                Decision::Hold => {
+                    effects.held_by.get_or_insert_with(|| name.clone());
+                    "holds the message".to_owned()
+                }
+                _ => "accepts the message".to_owned(),
+            };
+            effects.notes.push(format!("the mail flow rule {name:?} {action}"));
+        }
+        let redirects: Vec<_> =
+            rules.iter().filter(|rule| rule.decision == Decision::Redirect).collect();
+        if !redirects.is_empty() {
+            mail.transaction.recipients.iter_mut().for_each(|to| self.redirect(to, &redirects));
+            self.replan(mail);
+        }
+        Ok(())
+    }
+
+    fn check_rejection(&self, mail: &InboundMail<'_>, rules: &[MailRule]) -> Result<(), Rejection> {
+        let rejects = |rule: &&MailRule| match rule.decision {
+            // The postmaster's mailbox stores the held message.
+            Decision::Hold => postmaster_account(&self.directory).is_none(),
+            decision => decision == Decision::Reject,
+        };
+        if let Some(rule) = rules.iter().find(rejects) {
+            return Err(Rejection::new(Reply::RuleRejected, rule.name.clone()));
+        }
+        // The other server may send the message back, and the rule would then match again.
+        let sends_on = rules.iter().any(|rule| rule.decision.has_address());
+        if sends_on && self.has_returned_too_often(&mail.transaction) {
+            return Err(Reply::Loop.into());
+        }
+        Ok(())
+    }
+
+    /// Replaces the targets that are in the scope of a rule, as if the recipient were an alias.
+    fn redirect(&self, recipient: &mut Recipient, rules: &[&MailRule]) {
+        let applies = |rule: &MailRule, target: &DeliveryTarget| {
+            self.is_in_scope(target, rule.scope.unwrap_or_default())
+        };
+        let applying =
+            rules.iter().filter(|rule| recipient.targets.iter().any(|one| applies(rule, one)));
+        let added: Vec<_> =
+            applying.flat_map(|rule| self.redirect_targets(&rule.address)).collect();
+        if !added.is_empty() {
+            recipient.targets.retain(|one| !rules.iter().any(|rule| applies(rule, one)));
+            recipient.targets.extend(added);
+            // To issue a success DSN, the queue would deliver to the original address.
+            recipient.notify &= !NOTIFY_SUCCESS;
+        }
+    }
+
+    /// An address without local targets is left to the queue, which sends or bounces the message.
+    fn redirect_targets(&self, address: &str) -> Vec<DeliveryTarget> {
+        let targets: Vec<_> = self.directory.resolve(address).targets.into_iter().collect();
+        if targets.is_empty() { vec![DeliveryTarget::Remote(address.to_owned())] } else { targets }
+    }
+}

@@ -1,0 +1,102 @@
+//! Executes the directives of a spool entry. Each uses a delivery id that derives from the entry, so
+//! repeating it after a crash has no effect.
+
+use posthouse_filter::verdict::DecidedBy;
+use posthouse_store::{
+    DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, NewDelivery,
+    QuarantineHold, RelayRecipient,
+};
+
+use super::{
+    active::ActiveEntry,
+    delivery_id::delivery,
+    local_delivery::STORE_TIMEOUT,
+    retry::{DeliveryFailure, DeliveryOutcome},
+};
+use crate::{
+    directive::{Directive, is_persistent},
+    inbound::hold::{derive_id, request_hold},
+    mailboxes::postmaster_account,
+    tracking::{EventKind, TrackingEvent},
+};
+
+impl ActiveEntry<'_> {
+    pub(super) async fn execute(&self, directive: Directive) -> DeliveryOutcome {
+        let _memory = self.context.reserve_memory(self.entry.size).await;
+        let message = match self.message().await {
+            Ok(message) => Message::clone(&message),
+            Err(error) => return error.into(),
+        };
+        let result = match directive {
+            Directive::Copy(addresses) => {
+                let recipient = |address| RelayRecipient { address, original: None, notify: 0 };
+                self.spool("copy", addresses.into_iter().map(recipient).collect(), message).await
+            }
+            Directive::Hold { rule, recipients } => self.hold(rule, recipients, message).await,
+        };
+        match result {
+            Ok(()) => DeliveryOutcome::Executed,
+            Err(text) => DeliveryOutcome::StoreUnavailable(DeliveryFailure::local("4.3.0", text)),
+        }
+    }
+
+    /// Returns an id that is unique to the entry, but has the log id of its message. Two entries
+    /// have the same delivery id if a user sends a message again.
+    fn derived_id(&self, purpose: &str) -> DeliveryId {
+        let entry = self.entry;
+        let purpose = format!("{purpose} {} {} {}", self.store.0, entry.id.0, entry.accepted.0);
+        derive_id(delivery(self.store, entry), &purpose)
+    }
+
+    /// Spools a message with the null sender, so that no server sends a bounce or an automatic
+    /// reply to the sender of the original.
+    async fn spool(
+        &self,
+        purpose: &str,
+        relay: Vec<RelayRecipient>,
+        message: Message,
+    ) -> Result<(), String> {
+        let envelope =
+            Envelope { sender: String::new(), envelope_id: None, ..self.entry.envelope.clone() };
+        let delivery = self.derived_id(purpose);
+        let new = NewDelivery { delivery, envelope, local: Vec::new(), relay, message };
+        let stores = self.context.stores.with_timeout(STORE_TIMEOUT).without_archiving();
+        stores.in_store(self.store).deliver_once(new).await.map_err(|error| error.to_string())
+    }
+
+    async fn hold(
+        &self,
+        rule: String,
+        recipients: Vec<RelayRecipient>,
+        message: Message,
+    ) -> Result<(), String> {
+        let context = self.context;
+        let custodian = postmaster_account(&context.directory)
+            .ok_or("there is no postmaster mailbox that could store the held message")?;
+        let decided_by = DecidedBy::Rule(rule.clone());
+        let addressed = recipients.iter().filter(|to| !is_persistent(to));
+        let event = TrackingEvent {
+            what: EventKind::Held,
+            to: addressed.map(|to| to.address.clone()).collect(),
+            text: decided_by.explanation(),
+            cause: decided_by.cause().to_owned(),
+            ..TrackingEvent::for_entry(self.entry, context.env.clock.now())
+        };
+        let record = HoldRecord {
+            release: self.derived_id("release"),
+            reason: HoldReason::MailRule(rule),
+            envelope: self.entry.envelope.clone(),
+            target: HoldTarget::Recipients(recipients),
+        };
+        let copies = vec![(MailboxId(custodian.0), record)];
+        let hold = QuarantineHold { delivery: self.derived_id("hold"), copies, message };
+        let held = request_hold(&context.stores, &context.directory, hold).await;
+        held.map_err(|reply| {
+            format!("the quarantine did not take the message: {}", reply.parts().2)
+        })?;
+        if let Some(tracker) = &context.tracker {
+            tracker.record(event);
+        }
+        Ok(())
+    }
+}
