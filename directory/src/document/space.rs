@@ -223,6 +223,8 @@ document_spaces! {
     ApiToken: "api token", "API token", 49, Account;
     /// The TLS requirement for mail that is exchanged with a partner domain. Key: domain name.
     TlsPolicy: "tls policy", "TLS policy", 50, Nothing;
+    /// The address and the scopes of journaling. Key: the nil UUID.
+    Journaling: "journaling", "journaling configuration", 50, Nothing;
 }
 
 impl DocumentSpace {

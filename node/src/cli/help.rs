@@ -56,7 +56,15 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Authentication", &["auth", "token", "source", "directory"]),
     (
         "Data protection",
-        &["backup", "archive", "retention", "recoverable-items", "retained-mailbox", "export"],
+        &[
+            "backup",
+            "archive",
+            "journaling",
+            "retention",
+            "recoverable-items",
+            "retained-mailbox",
+            "export",
+        ],
     ),
     ("Cluster", &["cluster", "floating-address", "join", "store"]),
     (

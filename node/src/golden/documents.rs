@@ -138,6 +138,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::GroupFolder => vec![json::<directory::GroupFolder>("")],
         DocumentSpace::PushSubscription => vec![json::<posthouse_push::Subscription>("")],
         DocumentSpace::TlsPolicy => vec![json::<posthouse_mta::PartnerTls>("")],
+        DocumentSpace::Journaling => vec![json::<posthouse_mta::Journaling>("")],
         DocumentSpace::OutboundPolicy => vec![json::<posthouse_mta::queue::OutboundPolicy>("")],
         DocumentSpace::DkimPublication => vec![json::<posthouse_mta::queue::DkimPublication>("")],
         DocumentSpace::ForwardingPolicy => vec![json::<posthouse_mta::queue::ForwardingPolicy>("")],

@@ -38,6 +38,7 @@ mod groups;
 mod http_proxy;
 mod imports;
 mod jobs;
+mod journaling;
 mod keytab;
 mod leavers;
 mod login_failures;

@@ -7,10 +7,10 @@ use posthouse_datadir::notice::SetupNotice;
 use crate::{
     CliSession, Target, alerts, aliases, api_tokens, appearance, archive, audit, auth, calendars,
     certificate, clock, cluster, connections, contacts, demo, devices, directory, disclaimers,
-    domains, etrn, export, floating_address, groups, http_proxy, log, mail, mail_flow, migration,
-    networks_and_times, newsgroups, notice_languages, outlook, quarantine, queue, recover,
-    recoverable_items, relay, resolve, resources, retained_mailboxes, retention, selfcheck,
-    settings, setup_notice, sharing, sources, status, stores, support_bundle, templates,
+    domains, etrn, export, floating_address, groups, http_proxy, journaling, log, mail, mail_flow,
+    migration, networks_and_times, newsgroups, notice_languages, outlook, quarantine, queue,
+    recover, recoverable_items, relay, resolve, resources, retained_mailboxes, retention,
+    selfcheck, settings, setup_notice, sharing, sources, status, stores, support_bundle, templates,
     tls_policies, users,
 };
 
@@ -167,6 +167,9 @@ pub enum ApiCommand {
     /// Require TLS for the mail of partner domains.
     #[command(subcommand)]
     TlsPolicy(tls_policies::TlsPolicyCommand),
+    /// Send journal reports to an external archive.
+    #[command(subcommand)]
+    Journaling(journaling::JournalingCommand),
     /// Poll other servers for queued mail (ETRN).
     #[command(subcommand)]
     #[command(name = "etrn", alias = "pickup")]
@@ -286,6 +289,7 @@ pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Resul
             crate::collection::collection(&session()?, command).await
         }
         ApiCommand::TlsPolicy(command) => tls_policies::tls_policy(&session()?, command).await,
+        ApiCommand::Journaling(command) => journaling::journaling(&session()?, command).await,
         ApiCommand::Pickup(command) => etrn::etrn(&session()?, command).await,
         ApiCommand::Network(command) => networks_and_times::network(&session()?, command).await,
         ApiCommand::Time(command) => networks_and_times::time(&session()?, command).await,

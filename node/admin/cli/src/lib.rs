@@ -58,6 +58,7 @@ mod groups;
 mod http_proxy;
 mod input_file;
 mod jobs;
+mod journaling;
 mod leavers;
 mod log;
 mod lookup;

@@ -164,8 +164,9 @@ replies! {
     /// A virus scanner reported a virus.
     VirusFound = 550, "5.7.1", "message rejected: virus detected";
     /// The message has an attachment of a blocked type.
-    RuleRejected = 550, "5.7.1", "message rejected by a mail flow rule";
     AttachmentBlocked = 550, "5.7.1", "message rejected: attachment type not allowed";
+    /// A mail flow rule for outbound or internal mail rejects the message. The reply names the rule.
+    RuleRejected = 550, "5.7.1", "message rejected by a mail flow rule";
     /// The address accepts only DMARC and TLS reports, and the message is neither.
     NotAReport = 550, "5.7.1", "this address accepts only DMARC and TLS reports";
     /// The account is locked for sending because it far exceeded its limit on external recipients.

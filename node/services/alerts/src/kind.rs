@@ -146,6 +146,8 @@ kinds! {
         Warning, Shared, QUARTER_HOUR, LOST_NODE;
     QUEUE_HELD: "queue_held", "Outbound mail is on hold", "/queue",
         Warning, Shared, HOUR, &[];
+    JOURNAL_UNDELIVERED: "journal_undelivered", "Journal reports cannot be delivered", "/queue",
+        Critical, Shared, QUARTER_HOUR, LOST_NODE;
     COLLECTION_FAILED: "collection_failed", "Mail collection failed", "/collection",
         Critical, Shared, QUARTER_HOUR, LOST_NODE;
     COLLECTION_SKIPPED: "collection_skipped", "Messages cannot be collected", "/collection",

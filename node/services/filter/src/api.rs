@@ -7,7 +7,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::{dnsbl::DnsblKind, rules::UserRules};
+use crate::{
+    dnsbl::DnsblKind,
+    rules::{MailScope, UserRules},
+};
 
 /// The configuration and training state of the spam filter.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -137,4 +140,14 @@ pub struct MailRuleUse {
     pub last_used: std::collections::BTreeMap<String, u64>,
     /// The nodes that did not respond, whose matches are missing.
     pub unresponsive: Vec<String>,
+}
+
+/// Journaling to an external archive.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct JournalingConfig {
+    /// The external address that receives the journal reports, including those that are queued.
+    pub address: String,
+    /// The mail that is journaled. An empty list turns journaling off.
+    pub scopes: Vec<MailScope>,
 }

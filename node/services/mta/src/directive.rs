@@ -16,6 +16,10 @@ pub(crate) enum Directive {
     Copy(Vec<String>),
     /// Moves the message to the quarantine, from where it can be released to `recipients`.
     Hold { rule: String, recipients: Vec<RelayRecipient> },
+    /// Spools a journal report for `to`, with these recipient lines.
+    Journal { to: String, recipients: Vec<String> },
+    /// Spools the message, which is a journal report, for a new journal address.
+    Readdress(String),
 }
 
 impl Directive {
@@ -29,6 +33,7 @@ impl Directive {
         match self {
             Self::Copy(_) => "(copy)",
             Self::Hold { .. } => "(quarantine)",
+            Self::Journal { .. } | Self::Readdress(_) => "(journal)",
         }
     }
 }
@@ -38,6 +43,16 @@ impl From<Directive> for RelayRecipient {
         let original = Some(serde_json::to_string(&directive).unwrap_or_default());
         Self { address: directive.label().to_owned(), original, notify: FLAG_DIRECTIVE }
     }
+}
+
+/// Returns the spool recipient for a journal report, which is a real address.
+pub fn journal_recipient(address: String) -> RelayRecipient {
+    RelayRecipient { address, original: None, notify: FLAG_DIRECTIVE }
+}
+
+/// Returns whether this is the recipient of a journal report.
+pub fn is_journal_report(recipient: &RelayRecipient) -> bool {
+    is_persistent(recipient) && recipient.original.is_none()
 }
 
 /// Returns whether the recipient stays in the queue until it succeeds.

@@ -16,6 +16,7 @@ mod harvest;
 mod hidden_proxies;
 pub(crate) mod hold;
 mod invitation_limits;
+mod journaling;
 mod mail;
 pub(crate) mod mailing_lists;
 mod networks;

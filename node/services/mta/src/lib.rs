@@ -12,6 +12,7 @@ mod folder_selector;
 #[doc(hidden)]
 pub mod fuzz;
 mod inbound;
+mod journal;
 mod mailboxes;
 pub mod message;
 pub mod notices;
@@ -25,6 +26,7 @@ pub mod tracking;
 mod transaction;
 mod unpack;
 
+pub use directive::{is_journal_report, journal_recipient};
 pub use dns_routing::{DnsRouter, ResolverOutage};
 pub use inbound::mailing_lists::{List, ListAction, ListError, ListRequest, MailingLists};
 pub use inbound::scheduled::{ScheduledListing, ScheduledMail};
@@ -33,6 +35,7 @@ pub use inbound::{
     PostTarget, Quarantine, QuarantineError, RecordState, Requester, ScannerStatistics, SenderKind,
     mta_sts_id,
 };
+pub use journal::Journaling;
 pub use partner_tls::PartnerTls;
 pub use queue::{
     ConnectionTest, HttpClient, QueueContext, RecipientDescription, SRS_SECRET, SpoolDescription,

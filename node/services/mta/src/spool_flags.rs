@@ -17,6 +17,6 @@ pub(crate) const FLAG_ACCOUNT_ID: u8 = 0x20;
 /// Used with [`FLAG_MAILBOX`]: the message is a copy for the Sent folder of the account whose id is
 /// stored as the original recipient. Requires level 10.
 pub(crate) const FLAG_SENT_COPY: u8 = 0x10;
-/// The recipient is a [`crate::directive::Directive`], which is never bounced and never expires.
-/// Requires level 50.
+/// The recipient is a [`crate::directive::Directive`] or the address of a journal report. It is
+/// never bounced and never expires. Requires level 50.
 pub(crate) const FLAG_DIRECTIVE: u8 = 0x08;

@@ -61,6 +61,7 @@ export const AREAS: Area[] = [
     { to: "/archive", label: t("Archive search"), needs: "searchArchive" },
     { to: "/archive-rules", label: t("Rules and legal holds"), needs: "read" },
     { to: "/archive-volumes", label: t("Volumes"), needs: "read" },
+    { to: "/journaling", label: t("Journaling"), needs: "read" },
   ] },
   { label: t("Webmail"), icon: "browser", tabs: [
     { to: "/appearance", label: t("Appearance"), needs: "seeAccounts" },

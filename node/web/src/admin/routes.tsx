@@ -32,6 +32,7 @@ import { FailuresPage } from "./pages/failures";
 import { FiguresPage } from "./pages/figures";
 import { AntivirusPage } from "./pages/antivirus";
 import { ForwardingPage } from "./pages/forwarding";
+import { JournalingPage } from "./pages/journaling";
 import { MailFlowRulesPage } from "./pages/mail-flow-rules";
 import { TlsPoliciesPage } from "./pages/tls-policies";
 import { SenderListsPage } from "./pages/sender-lists";
@@ -120,6 +121,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/sender-lists", component: SenderListsPage }),
   createRoute({ getParentRoute: () => shell, path: "/mail-flow-rules", component: MailFlowRulesPage }),
   createRoute({ getParentRoute: () => shell, path: "/tls-policies", component: TlsPoliciesPage }),
+  createRoute({ getParentRoute: () => shell, path: "/journaling", component: JournalingPage }),
   createRoute({ getParentRoute: () => shell, path: "/spam-filter", component: SpamFilterPage }),
   createRoute({ getParentRoute: () => shell, path: "/antivirus", component: AntivirusPage }),
   createRoute({ getParentRoute: () => shell, path: "/messages", component: MessagesPage }),

@@ -39,6 +39,7 @@ pub async fn findings(context: &HttpContext) -> Vec<Finding> {
     all.extend(super::collection::findings(context));
     all.extend(super::antivirus::findings(context));
     all.extend(context.queue_backlog.finding());
+    all.extend(context.queue_backlog.journal_finding());
     all.extend(super::queue::sending::hold_finding(context));
     all.extend(backups(context));
     all.extend(unreadable_documents(context));

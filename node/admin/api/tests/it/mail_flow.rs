@@ -60,3 +60,15 @@ async fn rules_are_validated_and_never_lose_their_scope_silently() {
         assert!(response.text().contains(error), "{rules}: {}", response.text());
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn journal_address_must_be_external() {
+    let node = TestNode::start().await;
+    let mut client = node.command_line();
+    for (address, is_accepted) in [("", false), ("a@example.test", false), ("a@archive.test", true)]
+    {
+        let body = json!({"address": address, "scopes": ["internal"]});
+        client.send("PUT", "/api/v1/journaling", Some(body.clone())).await;
+        assert_eq!(client.get("/api/v1/journaling").await.json() == body, is_accepted, "{address}");
+    }
+}

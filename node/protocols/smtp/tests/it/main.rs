@@ -16,6 +16,7 @@ mod filtering;
 mod forwarded_spam;
 mod hostile;
 mod imip;
+mod journaling;
 mod leavers;
 mod legacy_tls;
 mod log;

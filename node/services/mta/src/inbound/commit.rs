@@ -94,10 +94,12 @@ impl Mta {
         }
     }
 
-    /// Takes the plan, and adds what the queue must do for the mail flow rules. The queue also
-    /// holds a message, so that scheduled mail keeps its time and can still be cancelled.
+    /// Takes the plan, and adds what the queue must do for the mail flow rules and the journal.
+    /// The queue also holds a message, so that scheduled mail keeps its time and can still be
+    /// cancelled. A held message is journaled when it is released.
     fn plan_with_directives(&self, mail: &mut InboundMail<'_>) -> Result<DeliveryPlan, Reply> {
         let mut plan = std::mem::take(&mut mail.plan);
+        plan.directives.extend(self.journal_directive(mail)?);
         if let Some(rule) = mail.rules.held_by.clone().filter(|_| plan.len() > 0) {
             let recipients = self.spool_all(std::mem::take(&mut plan))?;
             plan.relay(Directive::Hold { rule, recipients }.into());

@@ -10,7 +10,7 @@ mod inbound;
 mod internal_score;
 pub(crate) mod received;
 mod reject;
-mod reputation;
+pub(super) mod reputation;
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 

@@ -15,12 +15,13 @@ use futures_util::future::join_all;
 use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, key};
 use posthouse_filter::{
+    rules::MailScope,
     scan::{ScanRequest, ScanResult},
     spam_score::format_points,
 };
 use posthouse_store::{
-    CallError, HeldMessage, HoldReason, HoldTarget, MailboxId, Message, NewDelivery,
-    QUARANTINE_LEVEL, Refusal, RelayRecipient, StoreError, Uid,
+    CallError, HeldMessage, HoldReason, HoldTarget, MailboxId, Message, NewDelivery, Provenance,
+    QUARANTINE_LEVEL, Refusal, RelayRecipient, ResolvedRecipient, StoreError, Uid,
 };
 
 pub(super) use digest::defang;
@@ -28,7 +29,8 @@ pub use preview::HeldPreview;
 
 use super::{Mta, commit::STORE_TIMEOUT, delivery_plan::MailboxRecipient};
 use crate::{
-    directive::is_persistent,
+    directive::{Directive, is_persistent},
+    journal::Journaling,
     message::log_id,
     tracking::{DiscardReason, EventKind, TrackingEvent},
 };
@@ -227,13 +229,28 @@ impl Quarantine {
             delivery: held.record.release,
             envelope: held.record.envelope.clone(),
             local: Vec::new(),
-            relay: self.spool_recipients(held)?,
+            relay: self
+                .spool_recipients(held)?
+                .into_iter()
+                .chain(self.journal_directive(held)?)
+                .collect(),
             message: Message(message.clone()),
         };
         let stores = match held.record.target {
             // The archive received the message when it was accepted.
             HoldTarget::Recipients(_) => self.0.stores.without_archiving(),
-            _ => self.0.stores.clone(),
+            // The archive must not take the journal directive for a recipient.
+            _ => self.0.stores.with_provenance(|| {
+                let recipient = |to: &RelayRecipient| ResolvedRecipient {
+                    address: to.address.clone(),
+                    targets: Vec::new(),
+                };
+                let addressed = new.relay.iter().filter(|to| !is_persistent(to));
+                Provenance {
+                    recipients: addressed.map(recipient).collect(),
+                    ..Provenance::default()
+                }
+            }),
         };
         stores.in_store(stores.store_of(held.mailbox)).deliver_once(new).await?;
         if self.remove(held).await? {
@@ -275,6 +292,21 @@ impl Quarantine {
                 Ok(vec![self.0.spool_recipient(held.mailbox, &to).ok_or(missing)?])
             }
         }
+    }
+
+    /// Returns the directive that journals released inbound mail. Other mail has its directive among
+    /// its recipients, or was journaled when it was accepted.
+    fn journal_directive(&self, held: &HeldMessage) -> Result<Option<RelayRecipient>> {
+        if matches!(held.record.target, HoldTarget::Recipients(_))
+            || matches!(held.record.reason, HoldReason::Moderation(_))
+        {
+            return Ok(None);
+        }
+        let journaling =
+            Journaling::load(&self.0.directory).map_err(|error| unavailable(&error.to_string()))?;
+        let recipients = vec![format!("Recipient: {}", self.recipient(held))];
+        let to = journaling.address_for(&[MailScope::Inbound]);
+        Ok(to.map(|to| Directive::Journal { to, recipients }.into()))
     }
 
     fn train_as_ham(&self, held: &HeldMessage, message: Bytes) {

@@ -29,6 +29,7 @@ use super::{
     retry::{DeliveryFailure, DeliveryOutcome},
 };
 use crate::{
+    directive::is_persistent,
     message::log_id,
     tracking::{EventKind, TrackingEvent},
 };
@@ -283,6 +284,7 @@ impl<'a> ActiveEntry<'a> {
             // are discarded, because the current leader repeats the whole delivery.
             return;
         }
+        let results = &defer_persistent(results);
         let (now, lifetime) = (self.now(), self.context.queue_lifetime());
         let random = self.context.env.random.as_ref();
         let update = EntryUpdate::from_outcomes(self.entry, results, lifetime, now, random);
@@ -350,4 +352,16 @@ impl<'a> ActiveEntry<'a> {
             metrics::counter!("posthouse_smtp_sent_total", "outcome" => label).increment(1);
         }
     }
+}
+
+/// Turns the permanent failures of journal reports into temporary ones, because nobody could take
+/// such a report back.
+fn defer_persistent<'a>(results: &RecipientOutcomes<'a>) -> RecipientOutcomes<'a> {
+    let defer = |(state, outcome): (&'a SpoolRecipient, DeliveryOutcome)| match outcome {
+        DeliveryOutcome::Failed(failure) if is_persistent(&state.recipient) => {
+            (state, DeliveryOutcome::Deferred(failure))
+        }
+        other => (state, other),
+    };
+    results.iter().cloned().map(defer).collect()
 }

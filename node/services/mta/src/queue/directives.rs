@@ -8,17 +8,36 @@ use posthouse_store::{
 };
 
 use super::{
+    QueueContext,
     active::ActiveEntry,
     delivery_id::delivery,
     local_delivery::STORE_TIMEOUT,
     retry::{DeliveryFailure, DeliveryOutcome},
+    srs_key,
 };
 use crate::{
-    directive::{Directive, is_persistent},
+    directive::{Directive, is_journal_report, is_persistent, journal_recipient},
     inbound::hold::{derive_id, request_hold},
+    journal::{JournalReport, Journaling},
     mailboxes::postmaster_account,
     tracking::{EventKind, TrackingEvent},
 };
+
+impl QueueContext {
+    /// Returns what to do instead of delivering to `recipient`, if anything. Waiting journal reports
+    /// follow the journal address, so that correcting a wrong address frees them.
+    pub(super) fn directive_for(
+        &self,
+        recipient: &RelayRecipient,
+    ) -> Option<serde_json::Result<Directive>> {
+        if !is_journal_report(recipient) {
+            return Directive::decode(recipient);
+        }
+        let Journaling { address, .. } = Journaling::load(&self.directory).ok()?;
+        (!address.is_empty() && address != recipient.address)
+            .then_some(Ok(Directive::Readdress(address)))
+    }
+}
 
 impl ActiveEntry<'_> {
     pub(super) async fn execute(&self, directive: Directive) -> DeliveryOutcome {
@@ -33,6 +52,10 @@ impl ActiveEntry<'_> {
                 self.spool("copy", addresses.into_iter().map(recipient).collect(), message).await
             }
             Directive::Hold { rule, recipients } => self.hold(rule, recipients, message).await,
+            Directive::Journal { to, recipients } => self.journal(to, recipients, message).await,
+            Directive::Readdress(to) => {
+                self.spool("journal", vec![journal_recipient(to)], message).await
+            }
         };
         match result {
             Ok(()) => DeliveryOutcome::Executed,
@@ -62,6 +85,28 @@ impl ActiveEntry<'_> {
         let new = NewDelivery { delivery, envelope, local: Vec::new(), relay, message };
         let stores = self.context.stores.with_timeout(STORE_TIMEOUT).without_archiving();
         stores.in_store(self.store).deliver_once(new).await.map_err(|error| error.to_string())
+    }
+
+    async fn journal(
+        &self,
+        to: String,
+        recipients: Vec<String>,
+        message: Message,
+    ) -> Result<(), String> {
+        let context = self.context;
+        let report = JournalReport {
+            host: &context.host,
+            id: self.derived_id("journal"),
+            at: self.entry.accepted,
+            from: &format!("postmaster@{}", context.directory.cluster_name()),
+            to: &to,
+            secret: context.auth.as_ref().and_then(srs_key),
+            sender: &self.entry.envelope.sender,
+            recipients: &recipients,
+            message: &message.0,
+        };
+        let report = Message(report.build().into());
+        self.spool("journal", vec![journal_recipient(to)], report).await
     }
 
     async fn hold(

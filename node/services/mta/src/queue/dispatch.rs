@@ -46,7 +46,7 @@ fn groups<'a>(context: &QueueContext, states: Vec<&'a SpoolRecipient>) -> Vec<Re
     let mut domains: BTreeMap<String, Vec<&SpoolRecipient>> = BTreeMap::new();
     let (mut groups, mut local) = (Vec::new(), Vec::new());
     for state in states {
-        if let Some(directive) = Directive::decode(&state.recipient) {
+        if let Some(directive) = context.directive_for(&state.recipient) {
             groups.push(RecipientGroup::Directive(state, directive));
             continue;
         }

@@ -40,6 +40,7 @@ export const TOPICS: Record<string, string> = {
   "/archive-volumes": "guide/archive#verify-the-archive",
   "/collection": "guide/mail-collection",
   "/tls-policies": "guide/required-tls",
+  "/journaling": "guide/journaling",
   "/disclaimers": "guide/disclaimers",
   "/notice-languages": "guide/notice-languages",
   "/appearance": "guide/webmail-administration#branding-and-defaults",

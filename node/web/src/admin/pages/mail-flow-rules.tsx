@@ -154,7 +154,7 @@ function Then({ rule }: { rule: Rule }) {
 }
 
 function RuleEditor(props: { before?: Rule; readOnly: boolean; busy: boolean; error: unknown; close: () => void; save: (rule: Rule | null) => void }) {
-  const [rule, setRule] = useState<Rule>(props.before ?? { name: "", disabled: false, sent: false, any: false, conditions: [NEW_CONDITION], decision: "junk", points: 30 });
+  const [rule, setRule] = useState<Rule>(props.before ?? { name: "", disabled: false, sent: false, any: false, conditions: [NEW_CONDITION], decision: "junk", points: 30, scope: "inbound", address: "" });
   const forFiles = isAttachmentRule(rule) && isInbound(rule) && !hasAddress(rule);
   const setScope = (scope: Rule["scope"]) => {
     const isOffered = decisionsFor({ ...rule, scope }).some((one) => one.value === rule.decision);

@@ -29,6 +29,7 @@ export const KEYWORDS: Record<string, string> = {
   "/filter": "spam filter, antispam, antivirus, malware, junk, Spamfilter, Virenschutz",
   "/sender-lists": "allow list, whitelist, safe senders, block list, blacklist, blocked senders, block a sender, Zulassungsliste, Positivliste, weiße Liste, Sperrliste, schwarze Liste, Absender blockieren",
   "/tls-policies": "forced TLS, TLS policy, partner connector, smtp_tls_policy_maps, TLS erzwingen, TLS-Richtlinie",
+  "/journaling": "journal rule, journal report, external archive, Journalregel, Journalbericht, externes Archiv",
   "/mail-flow-rules": "transport rule, mail flow rule, content filter, global Sieve script, Transportregel, Nachrichtenflussregel, globales Sieve-Skript",
   "/spam-filter": "Bayes, training, rule weights, Gewichtung",
   "/antivirus": "built-in antivirus, ClamAV, freshclam, virus definitions, signature updates, Virendefinitionen, Signaturen",

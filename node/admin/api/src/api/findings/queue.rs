@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use posthouse_alerts::{Finding, kind};
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::key;
+use posthouse_mta::is_journal_report;
 use posthouse_store::{SpoolEntry, SpoolId};
 
 use crate::{HttpContext, api::queue::sending};
@@ -17,17 +18,39 @@ const MAX_COUNTED_QUEUE: u32 = 1000;
 /// The age from which a message counts as delayed. Greylisting ends well before that.
 const DELAYED_AFTER: Duration = Duration::from_secs(3600);
 
-/// The number of delayed messages in each store at its last successful scan.
+/// What the last successful scan of each store has found.
 #[derive(Default)]
-pub struct QueueBacklog(Mutex<BTreeMap<GroupId, usize>>);
+pub struct QueueBacklog {
+    /// The number of delayed messages.
+    delayed: Mutex<BTreeMap<GroupId, usize>>,
+    /// The last error of the oldest journal report that could not be delivered.
+    journal_errors: Mutex<BTreeMap<GroupId, Option<String>>>,
+}
 
 impl QueueBacklog {
     fn record(&self, store: GroupId, accepted: impl Iterator<Item = Timestamp>, now: Timestamp) {
-        self.0.lock().insert(store, accepted.filter(|at| now.since(*at) > DELAYED_AFTER).count());
+        self.delayed
+            .lock()
+            .insert(store, accepted.filter(|at| now.since(*at) > DELAYED_AFTER).count());
+    }
+
+    fn record_journal_error(&self, store: GroupId, entries: &[SpoolEntry]) {
+        let recipients = entries.iter().flat_map(|entry| &entry.recipients);
+        let mut reports = recipients.filter(|state| is_journal_report(&state.recipient));
+        self.journal_errors
+            .lock()
+            .insert(store, reports.find_map(|state| state.last_error.clone()));
+    }
+
+    pub(super) fn journal_finding(&self) -> Option<Finding> {
+        let error = self.journal_errors.lock().values().flatten().next()?.clone();
+        let message = format!("Journal reports cannot be delivered and stay in the queue: {error}");
+        let remedy = "Check the archive and the address under Archive › Journaling.";
+        Some(Finding::new(kind::JOURNAL_UNDELIVERED, "", message, remedy))
     }
 
     pub(super) fn finding(&self) -> Option<Finding> {
-        let message = match self.0.lock().values().sum::<usize>() {
+        let message = match self.delayed.lock().values().sum::<usize>() {
             0 => return None,
             1 => "1 message has been queued for more than an hour".to_owned(),
             count => format!("{count} messages have been queued for more than an hour"),
@@ -57,7 +80,8 @@ pub async fn refresh_queue_backlog(context: &HttpContext) {
 pub(in crate::api) async fn queue_summary(context: &HttpContext) -> QueueSummary {
     let (stores, all) = (context.stores.with_timeout(QUEUE_TIMEOUT), context.stores.all());
     let (backlog, now) = (&context.queue_backlog, context.env.clock.now());
-    backlog.0.lock().retain(|store, _| all.contains(store));
+    backlog.delayed.lock().retain(|store, _| all.contains(store));
+    backlog.journal_errors.lock().retain(|store, _| all.contains(store));
     let gate = sending::gate(context);
     let lifetime = Duration::from_secs(context.directory.integer(key::QUEUE_LIFETIME_HOURS) * 3600);
     // Mail that waits by policy counts only after the queue lifetime, because it never expires.
@@ -70,6 +94,7 @@ pub(in crate::api) async fn queue_summary(context: &HttpContext) -> QueueSummary
             continue;
         };
         backlog.record(store, entries.iter().filter(counts).map(|entry| entry.accepted), now);
+        backlog.record_journal_error(store, &entries);
         summary.count = (summary.count + entries.len()).min(MAX_COUNTED_QUEUE as usize);
         summary.oldest = entries.iter().map(|entry| entry.accepted.0).chain(summary.oldest).min();
     }
@@ -78,7 +103,41 @@ pub(in crate::api) async fn queue_summary(context: &HttpContext) -> QueueSummary
 
 #[cfg(test)]
 mod tests {
+    use posthouse_store::{BodyHash, OutgoingMessage, RelayRecipient, SpoolRecipient};
+
     use super::*;
+
+    #[test]
+    fn only_a_failed_journal_report_raises_the_journal_finding() {
+        let backlog = QueueBacklog::default();
+        let report = posthouse_mta::journal_recipient("a@archive.test".into());
+        let other = RelayRecipient { notify: 0, ..report.clone() };
+        for (recipient, error, is_raised) in [
+            (&report, None, false),
+            (&report, Some("550 no"), true),
+            (&other, Some("550 no"), false),
+        ] {
+            let recipient = recipient.clone();
+            let last_error = error.map(str::to_owned);
+            let entry = SpoolEntry {
+                id: SpoolId(1),
+                accepted: Timestamp(0),
+                due: Timestamp(0),
+                envelope: OutgoingMessage::new(1, "", &[], Vec::new()).envelope,
+                recipients: vec![SpoolRecipient {
+                    recipient,
+                    attempts: 1,
+                    last_error,
+                    delay_reported: false,
+                }],
+                body: BodyHash([0; 32]),
+                size: 0,
+                delivery: None,
+            };
+            backlog.record_journal_error(GroupId(1), &[entry]);
+            assert_eq!(backlog.journal_finding().is_some(), is_raised);
+        }
+    }
 
     #[test]
     fn finding_counts_old_messages_of_all_stores_under_one_key() {

@@ -14,7 +14,7 @@ const MIN_NAME_LEN: usize = 5;
 const MAX_REPLY_TO: usize = 4;
 
 /// Formats an address as `local@domain` in lower case.
-pub(super) fn format_address(address: &MailAddress) -> Option<String> {
+pub(in crate::inbound) fn format_address(address: &MailAddress) -> Option<String> {
     Some(format!("{}@{}", address.mailbox.as_deref()?, address.host.as_deref()?).to_lowercase())
 }
 
