@@ -478,7 +478,7 @@ scenario("whoever has fewer rights sees fewer pages, and no rights only the own 
     if (rights !== "none") {
       await go(other.page, "Domains");
       const pages = areas.filter({ hasText: "Mail flow" }).getByRole("link");
-      await expect(pages).toHaveText(["Quarantine", "Address lookup", "Domains", "DNS records", "Disclaimers", "Retention"]);
+      await expect(pages).toHaveText(["Quarantine", "Address lookup", "Forwarding", "Domains", "DNS records", "Disclaimers", "Retention"]);
     }
     await shot(other.page, `rights-${rights}`);
     await other.page.goto(`${URL}/settings`);

@@ -41,6 +41,7 @@ export const AREAS: Area[] = [
     { to: "/queue", label: t("Queue"), needs: "diagnose" },
     { to: "/quarantine", label: t("Quarantine"), needs: "changeAccounts" },
     { to: "/check", label: t("Address lookup"), needs: "seeAccounts" },
+    { to: "/forwarding", label: t("Forwarding"), needs: "seeAccounts" },
     { to: "/sender-lists", label: t("Allow and block lists"), needs: "read" },
     { to: "/mail-flow-rules", label: t("Mail flow rules"), needs: "read" },
     { to: "/filter", label: t("Spam and antivirus"), needs: "read" },
