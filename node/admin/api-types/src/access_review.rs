@@ -20,6 +20,8 @@ pub enum Procedure {
 pub enum AccessKind {
     /// It is revoked.
     AppPassword,
+    /// It is revoked.
+    ApiToken,
     /// It is removed.
     Passkey,
     /// It is removed.

@@ -14,6 +14,8 @@ pub enum ForwardSource {
     SieveScript,
     /// The Sieve script of the domain, or the global one.
     AdministratorScript,
+    /// A mail flow rule that copies or redirects mail.
+    MailFlowRule,
     /// The policy for the mail of a disabled or expired user.
     Offboarding,
 }
@@ -21,9 +23,10 @@ pub enum ForwardSource {
 /// An address to which some or all of a mailbox's mail is forwarded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ForwardView {
-    /// The user or shared mailbox. It is null for a script that applies to all of them.
+    /// The user or shared mailbox. It is null for an administrator's script or rule.
     pub user: Option<Uuid>,
-    /// The address of the mailbox, `@domain` for a domain's script, or `*` for the global script.
+    /// The address of the mailbox, `@domain` for a domain's script, or `*` for the global script
+    /// and for mail flow rules.
     pub from: String,
     pub to: String,
     pub source: ForwardSource,

@@ -163,8 +163,8 @@ fn of_leaver(context: &AdminContext, user: &Account) -> Option<ForwardView> {
     Some(ForwardView { user: Some(user.id.0), suspended, ..view })
 }
 
-/// Returns the forwards of the scripts that apply to the mailboxes of these domains. A domain
-/// administrator cannot read the global script.
+/// Returns the forwards of the scripts and rules that apply to the mailboxes of these domains. A
+/// domain administrator cannot read the global ones.
 fn of_administrators(context: &AdminContext, domains: &BTreeSet<DomainId>) -> Vec<ForwardView> {
     let directory = &context.directory;
     let is_global_visible = context.caller.domain_scope.is_none() && !domains.is_empty();
@@ -177,5 +177,12 @@ fn of_administrators(context: &AdminContext, domains: &BTreeSet<DomainId>) -> Ve
             found.push(view(directory, &from, to, ForwardSource::AdministratorScript));
         }
     }
+    let all = rules::mail_rules(directory).unwrap_or_default().into_iter();
+    let sending =
+        all.filter(|rule| is_global_visible && !rule.disabled && rule.decision.has_address());
+    let addresses: BTreeSet<String> = sending.map(|rule| rule.address).collect();
+    found.extend(
+        addresses.into_iter().map(|to| view(directory, "*", to, ForwardSource::MailFlowRule)),
+    );
     found
 }

@@ -114,7 +114,7 @@ impl<'a> Case<'a> {
 
     /// Records the procedure before its first step, so that an interrupted one is on record too.
     async fn begin(&self, verb: &str) -> Result<(), AccountError> {
-        if self.actor() == Actor::Account(self.user.id) {
+        if self.actor().account() == Some(self.user.id) {
             return Err(AccountError::forbidden("this would sign you out of your own account"));
         }
         let entry = Change::Audit(format!("started {verb} {}", self.name()));

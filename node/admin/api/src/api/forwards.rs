@@ -32,8 +32,8 @@ pub(crate) struct ForwardFilter {
     limit: Option<usize>,
 }
 
-/// Lists the forwards in mail rules, Sieve scripts and the policies for offboarded users. Addresses
-/// that a script computes are not included.
+/// Lists the forwards in mail rules, Sieve scripts, mail flow rules and the policies for offboarded
+/// users. Addresses that a script computes are not included.
 #[operation(GET "/forwards", SeeAccounts, tag = "addresses")]
 async fn list_forwards(
     State(context): State<Arc<HttpContext>>,

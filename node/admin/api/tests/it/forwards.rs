@@ -45,16 +45,20 @@ async fn forwards_of_every_source_are_listed_and_followed() {
     forward(&mut admin, "ben", "pair@example.test").await;
     forward(&mut admin, "left", "home@remote.example").await;
     forward(&mut admin, "clerk@other.test", "clerk@remote.example").await;
+    let conditions = json!([{"field": "subject", "how": "contains", "text": "invoice"}]);
+    let copy = json!({"name": "Copy", "conditions": conditions, "decision": "copy", "address": "chen@example.test"});
     for (path, body) in [
         ("users/left/leaver-mail", json!({"mail": "forward", "to": "chen"})),
         ("users/chen/leaver-mail", json!({"mail": "forward", "to": "anna"})),
         ("domains/example.test/script", json!({"text": "redirect \"all@remote.example\";"})),
+        ("mail-rules", json!({"rules": [copy]})),
     ] {
         send(&mut admin, "PUT", path, body, 200).await;
     }
     send(&mut admin, "PATCH", "users/left", json!({"enabled": false}), 200).await;
 
     let all = [
+        "* chen@ mail_flow_rule",
         "@ all@remote.example administrator_script external",
         "anna@ ben@ mail_rule",
         "ben@ pair@ mail_rule external",
@@ -63,11 +67,11 @@ async fn forwards_of_every_source_are_listed_and_followed() {
         "left@ home@remote.example mail_rule external suspended",
     ];
     assert_eq!(lines(&mut admin, "forwards", "items").await, all);
-    assert_eq!(lines(&mut admin, "forwards?external=true&search=LEFT", "items").await, [all[5]]);
+    assert_eq!(lines(&mut admin, "forwards?external=true&search=LEFT", "items").await, [all[6]]);
     let lookup = lines(&mut admin, "resolve?address=anna@example.test", "forwards").await;
-    assert_eq!(lookup, [all[1], all[2], all[0]]);
+    assert_eq!(lookup, [all[2], all[3], all[1], all[0]]);
     let mut clerk = node.login("clerk@other.test").await;
-    assert_eq!(lines(&mut clerk, "forwards", "items").await, [all[3]]);
+    assert_eq!(lines(&mut clerk, "forwards", "items").await, [all[4]]);
 
     // So many mailboxes are read store by store.
     for number in 0..50 {

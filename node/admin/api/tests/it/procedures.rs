@@ -245,6 +245,8 @@ async fn offboarding_removes_rights_and_converts_the_mailbox() {
     office.post("groups", json!({"name": "sales", "members": [office.anna.0]}), 201).await;
     office.post("users/ben/delegates", json!({"who": "anna"}), 200).await;
     send(&mut office.admin, "PATCH", "users/anna", json!({"rights": "read_only"}), 200).await;
+    let token = json!({"name": "Report", "role": "read_only", "owner": office.anna.0});
+    send(&mut office.node.command_line(), "POST", "api-tokens", token, 201).await;
     let before = office.get("users/anna/memberships").await;
     assert_eq!(column(&before["groups"], "name"), ["sales"]);
     assert_eq!(before["mailboxes"][0]["acts_for"], true);
@@ -256,6 +258,7 @@ async fn offboarding_removes_rights_and_converts_the_mailbox() {
     assert_eq!(office.get("users/anna/memberships").await, json!({"groups": [], "mailboxes": []}));
     assert_eq!(office.get("users/anna/devices").await["items"][0]["wipe"]["kind"], "account");
     assert_eq!(office.get("users/anna").await["rights"], "none");
+    assert_eq!(office.get("api-tokens").await, json!([]));
     let shared = office.get("shared-mailboxes").await;
     assert_eq!(column(&shared["items"][0]["members"], "mail"), ["admin@example.test"]);
     assert!(!office.can_sign_in(PASSWORD).await);

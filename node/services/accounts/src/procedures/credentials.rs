@@ -19,6 +19,12 @@ impl Case<'_> {
             let found = found.used(last.map(|last| last.at), last.map(|last| last.address));
             all.push(found.named(one.name).created(one.created));
         }
+        for one in auth.api_tokens(user) {
+            let found = Found::new(AccessKind::ApiToken, one.id, Remedy::ApiToken(one.id));
+            let last = one.last_use.as_ref();
+            let found = found.used(last.map(|last| last.at), last.map(|last| last.address));
+            all.push(found.named(one.name).created(one.created));
+        }
         for (id, one) in auth.passkeys(user) {
             let remedy = Remedy::Directory(vec![Change::remove::<Passkey>((user.0, id))]);
             all.push(

@@ -16,6 +16,7 @@ pub(super) enum Remedy {
     /// Applies these changes to the directory.
     Directory(Vec<Change>),
     AppPassword(CredentialId),
+    ApiToken(CredentialId),
     AuthenticatorApp,
     Certificate(CredentialId),
     BlockDevice(DeviceKey),
@@ -76,6 +77,7 @@ fn audit_text(entry: &AccessEntry, user: &str) -> Option<String> {
         AccessKind::OtherMailbox => format!("revoked all access to {name} of"),
         AccessKind::FutureMeetings => format!("requested the cancellation of {count} meetings of"),
         AccessKind::AppPassword
+        | AccessKind::ApiToken
         | AccessKind::AuthenticatorApp
         | AccessKind::Certificate
         | AccessKind::MobileDevice
@@ -101,6 +103,9 @@ impl Case<'_> {
             Remedy::Directory(changes) => self.change_directory([changes, audit].concat()).await?,
             Remedy::AppPassword(id) => {
                 auth.revoke_app_password(self.actor(), user, id).await?;
+            }
+            Remedy::ApiToken(id) => {
+                auth.revoke_api_token(self.actor(), user, id).await?;
             }
             Remedy::AuthenticatorApp => {
                 auth.remove_totp(self.actor(), user).await?;

@@ -15,6 +15,7 @@ function source(forward: Forward): string {
     mail_rule: t("Mail rule"),
     sieve_script: t("Sieve script"),
     administrator_script: t("Administrator’s Sieve script"),
+    mail_flow_rule: t("Mail flow rule"),
     offboarding: t("Mail after offboarding"),
   }[forward.source];
 }
@@ -31,9 +32,9 @@ function Target({ forward }: { forward: Forward }): ReactElement {
 
 export function ForwardTable({ forwards }: { forwards: Forward[] }): ReactElement {
   const navigate = useNavigate();
-  const open = ({ user, source: from }: Forward): void => {
-    const tab = from === "offboarding" ? "sign-in" : "forwarding";
-    void (user ? navigate({ to: "/users/$id", params: { id: user }, search: { tab } }) : navigate({ to: "/domains" }));
+  const open = ({ user, from, source: cause }: Forward): void => {
+    const tab = cause === "offboarding" ? "sign-in" : "forwarding";
+    void (user ? navigate({ to: "/users/$id", params: { id: user }, search: { tab } }) : navigate({ to: from === "*" ? "/mail-flow-rules" : "/domains" }));
   };
   return (
     <Listing label={t("Forwarding")} rows={forwards} rowKey={(one) => `${one.from} ${one.to} ${one.source}`} onOpen={open}

@@ -15,6 +15,7 @@ export type Procedure = "secure" | "offboard";
 function kinds(procedure: Procedure): Record<Entry["kind"], [name: string, action: string]> {
   return {
     app_password: [t("App password"), t("Revoke")],
+    api_token: [t("API token"), t("Revoke")],
     passkey: [t("Passkey"), t("Remove")],
     authenticator_app: [t("Authenticator app"), t("Remove")],
     certificate: [t("Client certificate"), t("Remove")],
