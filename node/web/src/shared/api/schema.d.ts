@@ -1900,6 +1900,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/forwards": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists the forwards in mail rules, Sieve scripts, mail flow rules and the policies for offboarded
+         *     users. Addresses that a script computes are not included.
+         */
+        get: operations["list_forwards"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/groups": {
         parameters: {
             query?: never;
@@ -2006,6 +2026,24 @@ export interface paths {
         /** Lists the background jobs of all nodes with their last results. */
         get: operations["list_background_jobs"];
         put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/journaling": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the journaling configuration. */
+        get: operations["get_journaling"];
+        /** Sets the journal address and the mail that is journaled. */
+        put: operations["put_journaling"];
         post?: never;
         delete?: never;
         options?: never;
@@ -2359,9 +2397,9 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Returns the administrator's rules for inbound external mail. */
+        /** Returns the administrator's mail flow rules. */
         get: operations["get_mail_rules"];
-        /** Replaces the administrator's rules for inbound external mail. */
+        /** Replaces the administrator's mail flow rules. */
         put: operations["put_mail_rules"];
         post?: never;
         delete?: never;
@@ -5158,6 +5196,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/shared-mailboxes/{id}/convert": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Converts a local shared mailbox to a disabled user. Its members become delegates. */
+        post: operations["convert_shared_mailbox"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/sites": {
         parameters: {
             query?: never;
@@ -5628,6 +5683,41 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/tls-policies": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the partner domains for which TLS is required. */
+        get: operations["list_tls_policies"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/tls-policies/{domain}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Requires TLS for a partner domain. */
+        put: operations["put_tls_policy"];
+        post?: never;
+        /** Removes the TLS policy of a partner domain. */
+        delete: operations["remove_tls_policy"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/tls/authority": {
         parameters: {
             query?: never;
@@ -6037,6 +6127,23 @@ export interface paths {
          *     `enabled` and `because` also works without a quorum, like `PUT /users/{id}/state`.
          */
         patch: operations["change_user"];
+        trace?: never;
+    };
+    "/users/{id}/access-review": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists what gives access to an account or sends its mail elsewhere, and the recent sign-ins. */
+        get: operations["review_user_access"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
         trace?: never;
     };
     "/users/{id}/activesync": {
@@ -6637,6 +6744,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/users/{id}/memberships": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a user's groups, and the other mailboxes in which the user has rights. */
+        get: operations["get_user_memberships"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/must-change-password": {
         parameters: {
             query?: never;
@@ -6651,6 +6775,26 @@ export interface paths {
          */
         put: operations["set_must_change"];
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/users/{id}/offboard": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Offboards a user: disables the account, ends all sessions, deals with the entries of the review,
+         *     and optionally converts the mailbox to a shared mailbox.
+         */
+        post: operations["offboard_user"];
         delete?: never;
         options?: never;
         head?: never;
@@ -6861,6 +7005,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/users/{id}/secure": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Secures a compromised account: resets the password of a local user, ends all sessions, deals
+         *     with the entries of the review, and unlocks the account.
+         */
+        post: operations["secure_user"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/sign-out": {
         parameters: {
             query?: never;
@@ -6967,11 +7131,56 @@ export interface paths {
 export type webhooks = Record<string, never>;
 export interface components {
     schemas: {
+        /** @description One thing that gives access or sends mail elsewhere. */
+        AccessEntry: {
+            /** @description The addresses that receive mail or have access. */
+            addresses: string[];
+            /** @description The number of messages or meetings. */
+            count?: number | null;
+            /**
+             * Format: int64
+             * @description The time of creation, in milliseconds since the Unix epoch, if it is known.
+             */
+            created?: number | null;
+            /** @description Whether one of the addresses leads outside the local domains, or anybody has access. */
+            external: boolean;
+            /** @description Identifies the entry in `keep`. It changes when a rule, script, identity or share changes. */
+            id: string;
+            kind: components["schemas"]["AccessKind"];
+            /** @description The IP address of the last use, if it is known. */
+            last_address?: string | null;
+            /**
+             * Format: int64
+             * @description The time of the last use, if it is known.
+             */
+            last_used?: number | null;
+            /** @description The name of the credential, device, rule, folder or account; may be empty. */
+            name: string;
+        };
+        /** @description An entry that could not be dealt with. */
+        AccessFailure: {
+            entry: components["schemas"]["AccessEntry"];
+            error: string;
+        };
+        /**
+         * @description The type of an [`AccessEntry`], and what a procedure does with it.
+         * @enum {string}
+         */
+        AccessKind: "app_password" | "api_token" | "passkey" | "authenticator_app" | "certificate" | "mobile_device" | "delegate" | "share" | "published_calendar" | "mail_rule" | "sieve_script" | "automatic_reply" | "reply_to" | "automatic_bcc" | "scheduled_message" | "queued_mail" | "administrative_rights" | "group" | "other_mailbox" | "future_meetings";
         /**
          * @description The level of access to another user's folder.
          * @enum {string}
          */
         AccessLevel: "busy" | "read" | "write" | "own";
+        /** @description Everything that gives access to an account or sends its mail elsewhere. */
+        AccessReview: {
+            entries: components["schemas"]["AccessEntry"][];
+            /** @description The latest 2,000 sign-ins in the logs of the nodes, most recent first. */
+            sign_ins: components["schemas"]["SignInSummary"][];
+            /** @description The host names of the nodes whose logs could not be read. */
+            silent: string[];
+            unchecked: components["schemas"]["UncheckedPart"][];
+        };
         /**
          * @description Restricts the networks from which a service may be used. Rules for one of the user's groups take
          *     precedence over rules for all users. The client address must be in a network of at least one
@@ -9338,7 +9547,7 @@ export interface components {
          * @description The action of a mail rule.
          * @enum {string}
          */
-        Decision: "take" | "junk" | "refuse" | "rate" | "hold" | "remove";
+        Decision: "take" | "junk" | "refuse" | "rate" | "hold" | "remove" | "copy" | "redirect";
         /** @description The demo users to create. */
         DemoInput: {
             /**
@@ -9930,6 +10139,38 @@ export interface components {
             /** @description The number of messages in all portions. */
             total: number;
         };
+        /** @description A page of forwards, sorted by mailbox. */
+        ForwardList: {
+            /** @description Whether rules are missing because a store did not respond. */
+            incomplete: boolean;
+            items: components["schemas"]["ForwardView"][];
+            /** @description The number of all matching forwards. */
+            total: number;
+        };
+        /**
+         * @description What causes a forward.
+         * @enum {string}
+         */
+        ForwardSource: "mail_rule" | "sieve_script" | "administrator_script" | "mail_flow_rule" | "offboarding";
+        /** @description An address to which some or all of a mailbox's mail is forwarded. */
+        ForwardView: {
+            /** @description Whether the mail can leave the local domains, directly or through an alias or a group. */
+            external: boolean;
+            /**
+             * @description The address of the mailbox, `@domain` for a domain's script, or `*` for the global script
+             *     and for mail flow rules.
+             */
+            from: string;
+            source: components["schemas"]["ForwardSource"];
+            /** @description Whether a policy of the domain currently prevents the forward. */
+            suspended: boolean;
+            to: string;
+            /**
+             * Format: uuid
+             * @description The user or shared mailbox. It is null for an administrator's script or rule.
+             */
+            user?: string | null;
+        };
         /** @description The forwarding options of a split domain. */
         ForwardingForm: {
             /** @description Whether unknown recipients in an alias of the domain are rejected instead of being forwarded. */
@@ -10337,6 +10578,13 @@ export interface components {
             trusts: string[];
             /** @description Warnings for the administrator. */
             warnings: string[];
+        };
+        /** @description Journaling to an external archive. */
+        JournalingConfig: {
+            /** @description The external address that receives the journal reports, including those that are queued. */
+            address: string;
+            /** @description The mail that is journaled. An empty list turns journaling off. */
+            scopes: components["schemas"]["MailScope"][];
         };
         /**
          * @description Retention periods in days. An omitted value is inherited from the level above, and 0 disables
@@ -10799,6 +11047,11 @@ export interface components {
         /** @description An administrator's mail rule. */
         MailRule: {
             /**
+             * @description The address for the actions `copy` and `redirect`.
+             * @default
+             */
+            address: string;
+            /**
              * @description Whether one matching condition is enough. Otherwise all conditions must match.
              * @default false
              */
@@ -10829,6 +11082,8 @@ export interface components {
              * @default 0
              */
             points: number;
+            /** @default null */
+            scope: components["schemas"]["MailScope"] | null;
             /**
              * @description Whether the rule applies to attachments that your users and devices send, instead of to
              *     inbound mail.
@@ -10848,14 +11103,20 @@ export interface components {
             /** @description The nodes that did not respond, whose matches are missing. */
             unresponsive: string[];
         };
-        /** @description The administrator's rules for inbound external mail. */
+        /** @description The administrator's mail flow rules. */
         MailRules: {
             /**
              * @description The rules, in order. Evaluation stops at the first rule that accepts a message, files it as
-             *     junk, holds it or rejects it.
+             *     junk, holds it or rejects it. A request that removes or renames an outbound or internal rule
+             *     must state the scope of each new or changed rule.
              */
             rules: components["schemas"]["MailRule"][];
         };
+        /**
+         * @description A class of mail, by the way in which it arrived and by its recipients.
+         * @enum {string}
+         */
+        MailScope: "inbound" | "outbound" | "internal";
         /** @description A page of mailboxes. Those in the wrong site come first. */
         MailboxPlacementPage: {
             /** @description The mailboxes on this page. */
@@ -10899,6 +11160,23 @@ export interface components {
          * @enum {string}
          */
         MailboxPurpose: "person" | "shared" | "public";
+        /** @description Another mailbox in which a user has rights, directly or through a group. */
+        MailboxRightsView: {
+            /** @description Whether the user is a delegate, a member of the shared mailbox or a manager of the room. */
+            acts_for: boolean;
+            all_folders?: components["schemas"]["AccessLevel"] | null;
+            /** @description Whether the user has access to at least one folder. */
+            can_open: boolean;
+            /**
+             * Format: uuid
+             * @description The owner.
+             */
+            id: string;
+            /** @description The primary address; may be empty. */
+            mail: string;
+            /** @description The display name, or else the name. */
+            name: string;
+        };
         /** @description The sites in which mailboxes can be placed. */
         MailboxSites: {
             /** @description The site that receives the mailboxes of new synchronised accounts that have no site. */
@@ -11154,6 +11432,11 @@ export interface components {
             /** @description Kerberos realm. */
             realm: string;
         };
+        /** @description A user's groups and rights in other mailboxes, as far as the caller can see them. */
+        Memberships: {
+            groups: components["schemas"]["UserGroupView"][];
+            mailboxes: components["schemas"]["MailboxRightsView"][];
+        };
         /** @description A message tracking event. */
         MessageEvent: {
             /**
@@ -11203,6 +11486,12 @@ export interface components {
              * @default false
              */
             junk: boolean;
+            /**
+             * @description For `accepted`, the other mailboxes to which these recipients expand, such as the members
+             *     of a group.
+             * @default []
+             */
+            mailboxes: string[];
             /**
              * @description The host name of the node on which the event occurred.
              * @default
@@ -12087,6 +12376,20 @@ export interface components {
             /** @description The number of uploaded texts. They take precedence over built-in texts. */
             uploaded: number;
         };
+        /** @description The options for offboarding a user. */
+        OffboardInput: {
+            /**
+             * @description The IDs of the entries to leave as they are. All others are dealt with.
+             * @default []
+             */
+            keep: string[];
+            /**
+             * @description Converts the mailbox of a local user to a shared mailbox with these members, by address,
+             *     name or ID. Delegates that are kept become members too.
+             * @default null
+             */
+            shared_with: string[] | null;
+        };
         /** @description An update that was uploaded or fetched. */
         OfferedUpdate: {
             /** @description The reason why the update is unusable; empty if it is usable. */
@@ -12695,6 +12998,25 @@ export interface components {
              */
             status: number;
         };
+        /**
+         * @description The result of a procedure. It is complete if `failed` and `unchecked` are empty, and the request
+         *     can be repeated otherwise.
+         */
+        ProcedureResult: {
+            /** @description Whether the mailbox was converted to a shared mailbox, which needs a complete result. */
+            converted: boolean;
+            /** @description Whether the user is disabled now. */
+            disabled: boolean;
+            /** @description The entries that were dealt with. */
+            done: components["schemas"]["AccessEntry"][];
+            failed: components["schemas"]["AccessFailure"][];
+            /**
+             * Format: password
+             * @description The new password of a local user who was secured. It is shown only once.
+             */
+            password?: string | null;
+            unchecked: components["schemas"]["UncheckedPart"][];
+        };
         /** @description The account password and, if required, a second-factor code. */
         Proof: {
             /** @description Code of the second factor, or a recovery code. */
@@ -13067,6 +13389,10 @@ export interface components {
             accepted: boolean;
             /** @description The address. */
             address: string;
+            /** @description The forwards of the target mailboxes, and of the local mailboxes that they forward to. */
+            forwards?: components["schemas"]["ForwardView"][];
+            /** @description Whether forwards may be missing because a mailbox is unreachable. */
+            forwards_incomplete?: boolean;
             /** @description The limit that ended the resolution, if one did. */
             limit?: string | null;
             /** @description Whether the domain is local. */
@@ -13627,6 +13953,21 @@ export interface components {
             /** @description The user's name and domain. */
             user: string;
         };
+        /** @description The options for securing an account. */
+        SecureInput: {
+            /**
+             * @description Whether the account is disabled too. The default is true only for a synchronised user, whose
+             *     password cannot be reset here.
+             * @default null
+             */
+            disable: boolean | null;
+            /**
+             * @description The IDs of the entries to leave as they are. All others are dealt with, including those that
+             *     were added after the review.
+             * @default []
+             */
+            keep: string[];
+        };
         /**
          * @description An allow list and a block list. Entries are addresses, domains (including their subdomains),
          *     networks and network groups (`@name`).
@@ -13783,6 +14124,24 @@ export interface components {
             pem: string;
             /** @description The subject. */
             subject: string;
+        };
+        /** @description The successful sign-ins from one IP address to one service. */
+        SignInSummary: {
+            address: string;
+            count: number;
+            /**
+             * Format: int64
+             * @description The time of the first sign-in, in milliseconds since the Unix epoch.
+             */
+            first: number;
+            /**
+             * Format: int64
+             * @description The time of the last sign-in.
+             */
+            last: number;
+            mechanism: string;
+            /** @description The service, such as `imap` or `HTTP`. */
+            service: string;
         };
         /** @description A sign-in request. */
         SignOn: {
@@ -14478,6 +14837,26 @@ export interface components {
          * @enum {string}
          */
         TlsName: "ldaps" | "start_tls";
+        /** @description The TLS requirement for the mail of a partner domain. */
+        TlsPolicyInput: {
+            /** @description The CA certificates in PEM format that the level `verify` trusts instead of the public CAs. */
+            ca?: string;
+            /** @description Whether mail from the domain is rejected unless it arrives over TLS. */
+            inbound?: boolean;
+            level: components["schemas"]["TlsPolicyLevel"];
+            /** @description Whether the policy also covers the subdomains that have no policy of their own. */
+            subdomains?: boolean;
+        };
+        /**
+         * @description The security level that outbound connections must reach.
+         * @enum {string}
+         */
+        TlsPolicyLevel: "encrypt" | "verify";
+        /** @description A partner domain and its TLS policy. */
+        TlsPolicyView: {
+            domain: string;
+            policy?: components["schemas"]["TlsPolicyInput"] | null;
+        };
         /** @description The certificate that is presented to clients. */
         TlsView: {
             /**
@@ -14645,6 +15024,11 @@ export interface components {
             /** @description The suggested remedy. */
             remedy: string;
         };
+        /**
+         * @description A part of a review that could not be read.
+         * @enum {string}
+         */
+        UncheckedPart: "mailbox" | "queue";
         /** @description The sites of which no node responds. They may still be working. */
         UnreachableSites: {
             /**
@@ -14828,8 +15212,23 @@ export interface components {
              */
             trace_until?: number | null;
         };
+        /** @description A group that contains a user. */
+        UserGroupView: {
+            /** Format: uuid */
+            id: string;
+            /** @description The primary address; may be empty. */
+            mail: string;
+            /** @description The display name, or else the name. */
+            name: string;
+            /** @description Whether the user is a member only through another group. */
+            nested: boolean;
+            /** @description The administrative rights that the group confers. */
+            rights: components["schemas"]["RightsName"];
+        };
         /** @description A user to create or update. */
         UserInput: components["schemas"]["AccountInput"] & {
+            /** @description Whether the user can sign in; only on creation. The default is true. */
+            enabled?: boolean | null;
             /**
              * Format: int64
              * @description The maximum size in bytes of a message that the user sends. If omitted or 0, the global
@@ -14985,6 +15384,11 @@ export interface components {
              *     an hour, and is null if none is known.
              */
             last_sign_on?: number | null;
+            /**
+             * Format: int64
+             * @description The end of a lockout after failed sign-ins, in milliseconds since the Unix epoch.
+             */
+            locked_until?: number | null;
             /** @description Additional login names. */
             login_names: string[];
             /**
@@ -14995,6 +15399,13 @@ export interface components {
             max_message_bytes?: number | null;
             /** @description Whether the user must change the password at the next sign-in. */
             must_change_password: boolean;
+            /**
+             * @description In the response to restoring a user, the former addresses and groups that were not restored,
+             *     each with the reason. The field is omitted if there are none.
+             */
+            not_restored?: string[];
+            /** @description Whether a legal hold covers the mailbox. Present only when a single user is requested. */
+            on_hold?: boolean | null;
             /** @description Whether the user can exchange mail only within the user's own domain. */
             own_domain_only: boolean;
             /**
@@ -15026,6 +15437,8 @@ export interface components {
             removable: boolean;
             /** @description The rights assigned directly to the user. */
             rights: components["schemas"]["RightsName"];
+            /** @description Whether external mail is refused because the user far exceeded the sending limit. */
+            sending_locked?: boolean;
             /**
              * Format: int64
              * @description The store that holds the mailbox, if any.
@@ -19743,6 +20156,43 @@ export interface operations {
             };
         };
     };
+    list_forwards: {
+        parameters: {
+            query?: {
+                /** @description Matches text in the address of the mailbox or of the recipient, ignoring case. */
+                search?: string;
+                /** @description Matches only forwards that can leave the local domains. */
+                external?: boolean;
+                /** @description The number of items to skip. */
+                offset?: number;
+                /** @description The maximum number of items, up to 1,000. The default is 50. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ForwardList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_groups: {
         parameters: {
             query?: {
@@ -20095,6 +20545,66 @@ export interface operations {
             };
         };
     };
+    get_journaling: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["JournalingConfig"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_journaling: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["JournalingConfig"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["JournalingConfig"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_keeping: {
         parameters: {
             query?: never;
@@ -20417,7 +20927,13 @@ export interface operations {
     };
     revive_kept: {
         parameters: {
-            query?: never;
+            query?: {
+                /**
+                 * @description Whether the former addresses, local groups and contact details are restored. The default is
+                 *     true if the name and the domain stay the same.
+                 */
+                same_person?: boolean;
+            };
             header?: never;
             path: {
                 id: string;
@@ -24100,7 +24616,13 @@ export interface operations {
     };
     reconnect_retained_mailbox: {
         parameters: {
-            query?: never;
+            query?: {
+                /**
+                 * @description Whether the former addresses, local groups and contact details are restored. The default is
+                 *     true if the name and the domain stay the same.
+                 */
+                same_person?: boolean;
+            };
             header?: never;
             path: {
                 id: string;
@@ -26892,6 +27414,35 @@ export interface operations {
             };
         };
     };
+    convert_shared_mailbox: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Converted */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_mailbox_sites: {
         parameters: {
             query?: never;
@@ -28006,6 +28557,96 @@ export interface operations {
             };
         };
     };
+    list_tls_policies: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TlsPolicyView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    put_tls_policy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                domain: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TlsPolicyInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TlsPolicyView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_tls_policy: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                domain: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     get_tls_authority: {
         parameters: {
             query?: never;
@@ -28927,6 +29568,39 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["UserView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    review_user_access: {
+        parameters: {
+            query?: {
+                /** @description The procedure whose entries are listed. The default is `secure`. */
+                procedure?: "secure" | "offboard";
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AccessReview"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -30314,6 +30988,36 @@ export interface operations {
             };
         };
     };
+    get_user_memberships: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Memberships"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     set_must_change: {
         parameters: {
             query?: never;
@@ -30335,6 +31039,40 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    offboard_user: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["OffboardInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ProcedureResult"];
+                };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
@@ -30854,6 +31592,40 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["SortingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    secure_user: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SecureInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ProcedureResult"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
