@@ -1,7 +1,7 @@
 //! `posthouse resolve`: where mail for an address is delivered.
 
 use anyhow::Result;
-use posthouse_api_types::ResolutionView;
+use posthouse_api_types::{ForwardSource, ResolutionView};
 use posthouse_net::percent;
 
 use super::{CliSession, forwards, output::sanitized};
@@ -27,7 +27,14 @@ pub(super) async fn resolve(session: &CliSession, address: &str) -> Result<()> {
     }
     for forward in &resolution.forwards {
         let note = if forward.suspended { " (suspended by the domain's policy)" } else { "" };
-        say!("→ forward: {} to {}{note}", sanitized(&forward.from), sanitized(&forward.to));
+        let source = match forward.source {
+            ForwardSource::MailRule | ForwardSource::SieveScript => "the rules of",
+            ForwardSource::AdministratorScript => "the administrator's script for",
+            ForwardSource::MailFlowRule => "a mail flow rule for",
+            ForwardSource::Offboarding => "the offboarding policy of",
+        };
+        let from = if forward.from == "*" { "all mailboxes" } else { &forward.from };
+        say!("→ {source} {} can forward mail to {}{note}", sanitized(from), sanitized(&forward.to));
     }
     if resolution.forwards_incomplete {
         say!("{}", forwards::INCOMPLETE);

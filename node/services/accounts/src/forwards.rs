@@ -11,7 +11,7 @@ use posthouse_directory::{
     Account, AccountId, DeliveryTarget, Directory, DocumentSpace, DomainId, LeaverMail,
 };
 use posthouse_documents::{DocumentSet, MailboxDocuments};
-use posthouse_filter::rules::{self, StoredScript, UserRules};
+use posthouse_filter::rules::{self, MailScope, StoredScript, UserRules};
 use posthouse_store::Stores;
 use uuid::Uuid;
 
@@ -78,6 +78,8 @@ pub async fn all(context: &AdminContext) -> Forwards {
     let domains = context.directory.domains().into_iter().map(|domain| domain.id);
     let domains = domains.filter(|id| context.caller.can_see(*id)).collect();
     let mut items = of_administrators(context, &domains);
+    let scopes = [MailScope::Inbound, MailScope::Internal, MailScope::Outbound];
+    items.extend(of_mail_flow_rules(context, &scopes));
     for user in &users {
         items.extend(of_rules(context, user, &scripts));
         items.extend(of_leaver(context, user));
@@ -107,6 +109,9 @@ pub async fn reached_from(context: &AdminContext, targets: &[DeliveryTarget]) ->
         }
     }
     found.items.extend(of_administrators(context, &domains));
+    if !domains.is_empty() {
+        found.items.extend(of_mail_flow_rules(context, &[MailScope::Inbound, MailScope::Internal]));
+    }
     found
 }
 
@@ -163,8 +168,8 @@ fn of_leaver(context: &AdminContext, user: &Account) -> Option<ForwardView> {
     Some(ForwardView { user: Some(user.id.0), suspended, ..view })
 }
 
-/// Returns the forwards of the scripts and rules that apply to the mailboxes of these domains. A
-/// domain administrator cannot read the global ones.
+/// Returns the forwards of the scripts that apply to the mailboxes of these domains. A domain
+/// administrator cannot read the global script.
 fn of_administrators(context: &AdminContext, domains: &BTreeSet<DomainId>) -> Vec<ForwardView> {
     let directory = &context.directory;
     let is_global_visible = context.caller.domain_scope.is_none() && !domains.is_empty();
@@ -177,12 +182,19 @@ fn of_administrators(context: &AdminContext, domains: &BTreeSet<DomainId>) -> Ve
             found.push(view(directory, &from, to, ForwardSource::AdministratorScript));
         }
     }
-    let all = rules::mail_rules(directory).unwrap_or_default().into_iter();
-    let sending =
-        all.filter(|rule| is_global_visible && !rule.disabled && rule.decision.has_address());
-    let addresses: BTreeSet<String> = sending.map(|rule| rule.address).collect();
-    found.extend(
-        addresses.into_iter().map(|to| view(directory, "*", to, ForwardSource::MailFlowRule)),
-    );
     found
+}
+
+/// Returns the addresses to which the mail flow rules of these scopes copy or redirect mail.
+fn of_mail_flow_rules(context: &AdminContext, scopes: &[MailScope]) -> Vec<ForwardView> {
+    let directory = &context.directory;
+    let mut all = rules::mail_rules(directory).unwrap_or_default();
+    all.retain(|rule| {
+        context.caller.domain_scope.is_none()
+            && !rule.disabled
+            && rule.decision.has_address()
+            && scopes.contains(&rule.scope.unwrap_or_default())
+    });
+    let addresses: BTreeSet<String> = all.into_iter().map(|rule| rule.address).collect();
+    addresses.into_iter().map(|to| view(directory, "*", to, ForwardSource::MailFlowRule)).collect()
 }

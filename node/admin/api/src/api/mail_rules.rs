@@ -151,10 +151,12 @@ async fn put_mail_rules(
     caller: Caller,
     Input(MailRules { mut rules }): Input<MailRules>,
 ) -> Result<Json<MailRules>, Problem> {
-    check_scopes_are_kept(rules::mail_rules(&context.directory).unwrap_or_default(), &rules)?;
+    // An address in a stored rule may have been removed since, which must not block other changes.
+    let stored = rules::mail_rules(&context.directory).unwrap_or_default();
+    check_scopes_are_kept(stored.clone(), &rules)?;
     for rule in &mut rules {
         rule.scope = rule.scope.filter(|_| !rule.is_inbound());
-        if !rule.address.is_empty() {
+        if !rule.address.is_empty() && stored.iter().all(|old| old.address != rule.address) {
             rule.address = rule_address(&context, &rule.address)?;
         }
     }
@@ -175,6 +177,7 @@ async fn put_mail_rules(
             networks::check(&context, text).map_err(|problem| problem.field("rules"))?;
         }
         if condition.tests_field("group")
+            && !stored.iter().any(|old| old.conditions.contains(condition))
             && context.directory.accounts_by_address(text.trim()).is_empty()
         {
             return Err(Problem::invalid(

@@ -79,3 +79,26 @@ async fn forwards_of_every_source_are_listed_and_followed() {
     }
     assert_eq!(lines(&mut admin, "forwards", "items").await, all);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn mail_flow_rules_stay_editable_after_the_removal_of_a_user_whom_they_name() {
+    let node = TestNode::start().await;
+    node.user("dora", Rights::None, node.domain).await;
+    node.user("admin", Rights::Full, node.domain).await;
+    let mut admin = node.command_line();
+    let rule = |name: &str, address: &str| {
+        let conditions = json!([{"field": "group", "how": "is", "text": "dora@example.test"}]);
+        json!({"name": name, "scope": "outbound", "conditions": conditions, "decision": "copy", "address": address})
+    };
+    let both = json!({"rules": [rule("a", "dora@example.test"), rule("b", "dora@example.test")]});
+    send(&mut admin, "PUT", "mail-rules", both, 200).await;
+    assert_eq!(lines(&mut admin, "forwards", "items").await, ["* dora@ mail_flow_rule"]);
+    assert!(lines(&mut admin, "resolve?address=admin@example.test", "forwards").await.is_empty());
+
+    send(&mut admin, "DELETE", "users/dora", Value::Null, 204).await;
+    let mut stored = send(&mut admin, "GET", "mail-rules", Value::Null, 200).await;
+    stored["rules"].as_array_mut().unwrap().pop();
+    send(&mut admin, "PUT", "mail-rules", stored.clone(), 200).await;
+    stored["rules"][0]["address"] = json!("nobody@example.test");
+    send(&mut admin, "PUT", "mail-rules", stored, 422).await;
+}
