@@ -53,7 +53,7 @@ scenario("securing an account ends the intruder's access and forward, and keeps 
   await receives(anna, 2);
   await expect.poll(() => api("GET", "/queue")).toEqual([]);
   assert.equal(await messages(bob), 1);
-  assert.equal((await api("GET", `/users/${anna}/folders`)).delegates.length, 1);
+  assert.equal((await api("GET", `/users/${anna}/folders`)).deputies.length, 1);
 });
 
 scenario("offboarding takes a user out of a group and leaves a shared mailbox that receives mail", async () => {

@@ -36,12 +36,14 @@ pub enum AccessKind {
     Share,
     /// Its URL stops working.
     PublishedCalendar,
-    /// A rule that forwards, deletes or hides mail. It is disabled.
+    /// It is disabled. Offboarding concerns only rules that forward or delete mail.
     MailRule,
     /// A hand-written script, which is deactivated.
     SieveScript,
     /// The out-of-office reply, which is turned off. Only for securing.
     AutomaticReply,
+    /// The user's block list, which is cleared. Only for securing.
+    BlockedSenders,
     /// The Reply-To address of a sender identity, which is removed.
     ReplyTo,
     /// The automatic Bcc of a sender identity, which is removed.
@@ -69,7 +71,7 @@ pub struct AccessEntry {
     pub kind: AccessKind,
     /// The name of the credential, device, rule, folder or account; may be empty.
     pub name: String,
-    /// The addresses that receive mail or have access.
+    /// The addresses that receive mail, have access or are blocked.
     pub addresses: Vec<String>,
     /// Whether one of the addresses leads outside the local domains, or anybody has access.
     pub external: bool,
@@ -137,7 +139,7 @@ pub struct OffboardInput {
     /// The IDs of the entries to leave as they are. All others are dealt with.
     pub keep: Vec<String>,
     /// Converts the mailbox of a local user to a shared mailbox with these members, by address,
-    /// name or ID. Delegates that are kept become members too.
+    /// name or ID. They replace all delegates, including those in `keep`.
     pub shared_with: Option<Vec<String>>,
 }
 

@@ -170,7 +170,7 @@ pub enum SharedMailboxCommand {
         #[arg(long, default_value = "")]
         display_name: String,
     },
-    /// Convert a shared mailbox to a disabled user. Its members become delegates.
+    /// Convert a shared mailbox to a disabled user. Its members lose their access.
     Convert {
         /// Name or address of the mailbox.
         name: String,

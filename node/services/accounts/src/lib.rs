@@ -17,6 +17,7 @@ pub mod leavers;
 pub mod memberships;
 pub mod procedures;
 pub mod removal;
+mod resource_managers;
 pub mod restoration;
 mod rights;
 pub mod sign_ins;

@@ -175,7 +175,7 @@ impl<'a> Case<'a> {
         }
         removal::check_not_being_removed(self.admin, self.user.id)?;
         let directory = &self.admin.directory;
-        if names.len() + directory.delegates_of(self.user.id).len() > Delegate::MAX {
+        if names.len() > Delegate::MAX {
             return Err(invalid(format!(
                 "at most {} members are allowed: use a group",
                 Delegate::MAX
@@ -265,7 +265,7 @@ pub async fn offboard(
     Ok(result)
 }
 
-/// Converts a local shared mailbox to a disabled user. Its members become delegates.
+/// Converts a local shared mailbox to a disabled user. Its members lose their access.
 pub async fn convert_to_user(context: &AdminContext, id: Uuid) -> Result<(), AccountError> {
     let mailbox = account::find_modifiable(context, "user", id)?;
     if !mailbox.is_shared_mailbox() {

@@ -78,7 +78,7 @@ async fn offboard_user(
     Ok(Json(procedures::offboard(&services(&context, &caller), id, &input).await?))
 }
 
-/// Converts a local shared mailbox to a disabled user. Its members become delegates.
+/// Converts a local shared mailbox to a disabled user. Its members lose their access.
 #[operation(POST "/shared-mailboxes/{id}/convert", ChangeAccounts, tag = "users",
     responses((status = 204, description = "Converted")))]
 async fn convert_shared_mailbox(

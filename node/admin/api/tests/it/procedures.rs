@@ -68,14 +68,14 @@ impl Office {
             ("PUT", format!("{calendar}/publication"), json!({"busy_only": false})),
             ("POST", "session/folders/0/shares".into(), share),
             ("POST", "session/delegates".into(), json!({"who": "ben"})),
+            ("PUT", "session/senders".into(), json!({"allow": [], "block": ["@bank.example"]})),
         ] {
             send(&mut intruder, method, &path, body, 200).await;
         }
         self.set_rules(json!({"away": {"enabled": true, "text": "Pay here"}, "rules": [
             {"name": "forward", "actions": [{"do": "forward", "with": OUTSIDE}]},
             {"name": "delete", "actions": [{"do": "delete"}]},
-            {"name": "hide", "actions": [{"do": "read"}, {"do": "move", "with": "RSS"}]},
-            {"name": "sort", "actions": [{"do": "move", "with": "Invoices"}]},
+            {"name": "hide", "actions": [{"do": "move", "with": "RSS"}]},
         ]}))
         .await;
         let to = json!([{"email": OUTSIDE}]);
@@ -87,6 +87,11 @@ impl Office {
         connect(&self.node, self.anna, "Phone").await;
         let created = self.post("users/anna/app-passwords", json!({"name": "Tablet"}), 201).await;
         created["password"].as_str().unwrap().to_owned()
+    }
+
+    async fn add_room(&mut self) {
+        let room = json!({"name": "room", "room": true, "managers": [self.anna.0]});
+        self.post("resources", room, 201).await;
     }
 
     async fn add_credentials(&self) {
@@ -116,7 +121,7 @@ async fn securing_ends_everything_that_an_intruder_has_set_up() {
     let mut session = office.node.login("anna").await;
     let entries = office.entries("secure").await;
     let kinds = "app_password passkey certificate mobile_device delegate share published_calendar \
-        mail_rule mail_rule mail_rule automatic_reply reply_to automatic_bcc";
+        mail_rule mail_rule mail_rule automatic_reply blocked_senders reply_to automatic_bcc";
     assert_eq!(column(&entries, "kind").join(" "), kinds);
     assert_eq!(
         (&entries[7]["addresses"], &entries[7]["external"]),
@@ -132,7 +137,7 @@ async fn securing_ends_everything_that_an_intruder_has_set_up() {
 
     let rules = office.get("users/anna/rules").await["rules"]["rules"].take();
     let disabled: Vec<_> = rules.as_array().unwrap().iter().map(|one| &one["disabled"]).collect();
-    assert_eq!(disabled, [true, true, true, false]);
+    assert_eq!(disabled, [true; 3]);
     assert_eq!(office.get("users/anna/devices").await["items"][0]["access"], "blocked");
     assert_eq!(office.get("users/anna").await["must_change_password"], true);
     let audit = office.get("audit?limit=200").await.to_string();
@@ -243,6 +248,7 @@ async fn offboarding_removes_rights_and_converts_the_mailbox() {
     let mut office = Office::start().await;
     office.intrude().await;
     office.post("groups", json!({"name": "sales", "members": [office.anna.0]}), 201).await;
+    office.add_room().await;
     office.post("users/ben/delegates", json!({"who": "anna"}), 200).await;
     send(&mut office.admin, "PATCH", "users/anna", json!({"rights": "read_only"}), 200).await;
     let token = json!({"name": "Report", "role": "read_only", "owner": office.anna.0});
@@ -253,12 +259,16 @@ async fn offboarding_removes_rights_and_converts_the_mailbox() {
 
     let result = office.post("users/anna/offboard", json!({"shared_with": ["admin"]}), 200).await;
     let kinds = column(&result["done"], "kind");
-    assert!(kinds.ends_with(&["administrative_rights", "group", "other_mailbox"]), "{kinds:?}");
+    assert!(
+        kinds.ends_with(&["administrative_rights", "group", "other_mailbox", "other_mailbox"]),
+        "{kinds:?}"
+    );
     assert!(result["converted"] == true && result["password"].is_null(), "{result}");
     assert_eq!(office.get("users/anna/memberships").await, json!({"groups": [], "mailboxes": []}));
     assert_eq!(office.get("users/anna/devices").await["items"][0]["wipe"]["kind"], "account");
     assert_eq!(office.get("users/anna").await["rights"], "none");
     assert_eq!(office.get("api-tokens").await, json!([]));
+    assert_eq!(office.get("users/anna/rules").await["rules"]["rules"][2]["disabled"], false);
     let shared = office.get("shared-mailboxes").await;
     assert_eq!(column(&shared["items"][0]["members"], "mail"), ["admin@example.test"]);
     assert!(!office.can_sign_in(PASSWORD).await);
@@ -266,6 +276,7 @@ async fn offboarding_removes_rights_and_converts_the_mailbox() {
     office.post("shared-mailboxes/anna/convert", Value::Null, 204).await;
     let user = office.get("users/anna").await;
     assert_eq!((&user["purpose"], &user["enabled"]), (&json!("person"), &json!(false)));
+    assert_eq!(office.get("users/anna/folders").await["deputies"], json!([]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -284,6 +295,7 @@ async fn restored_user_gets_addresses_groups_and_details_back_unless_it_is_anoth
         office
             .post("groups", json!({"name": "admins", "members": [id], "rights": "full"}), 201)
             .await;
+        office.add_room().await;
         send(&mut office.admin, "DELETE", "users/anna", Value::Null, 204).await;
         office.post("users", json!({"name": "taken"}), 201).await;
 
@@ -297,6 +309,7 @@ async fn restored_user_gets_addresses_groups_and_details_back_unless_it_is_anoth
             false => json!([[], "", []]),
         };
         assert_eq!(found, expected, "{name}{query}");
+        assert_eq!(office.get("resources/room").await["managers"], json!([]));
         let omitted = user["not_restored"].to_string();
         assert_eq!(
             omitted.contains("address taken") && omitted.contains("group admins"),

@@ -2,7 +2,7 @@
 
 use posthouse_api_types::{AccessKind, Procedure};
 use posthouse_directory::{Change, DocumentSpace};
-use posthouse_filter::rules::{self, Action, StoredScript, UserRule, UserRules};
+use posthouse_filter::rules::{self, Action, SenderList, StoredScript, UserRule, UserRules};
 use posthouse_store::CallResult;
 use serde_json::{Map, Value};
 
@@ -12,11 +12,10 @@ use super::{Case, Found, Remedy, remedy::RemedyError};
 const IDENTITY_PROPERTIES: [(&str, AccessKind); 2] =
     [("replyTo", AccessKind::ReplyTo), ("bcc", AccessKind::AutomaticBcc)];
 
-/// Returns whether a rule forwards mail or keeps it from the user's attention.
-fn is_suspect(rule: &UserRule) -> bool {
-    let has = |wanted: fn(&Action) -> bool| rule.actions.iter().any(wanted);
-    let hides = has(|one| *one == Action::Read) && has(|one| matches!(one, Action::Move(_)));
-    !rule.disabled && (hides || has(|one| matches!(one, Action::Forward(_) | Action::Delete)))
+/// Returns whether a procedure deals with a rule. An intruder can hide mail with any action.
+fn is_affected(rule: &UserRule, procedure: Procedure) -> bool {
+    let loses_mail = |action: &Action| matches!(action, Action::Forward(_) | Action::Delete);
+    !rule.disabled && (procedure == Procedure::Secure || rule.actions.iter().any(loses_mail))
 }
 
 impl Case<'_> {
@@ -35,7 +34,23 @@ impl Case<'_> {
                 }
             }
         }
+        let blocked = self.sender_list().await?.block;
+        if !blocked.is_empty() && self.procedure == Procedure::Secure {
+            let mut found =
+                Found::new(AccessKind::BlockedSenders, &blocked, Remedy::BlockedSenders);
+            found.entry.addresses = blocked;
+            all.push(found);
+        }
         Ok(all)
+    }
+
+    async fn sender_list(&self) -> CallResult<SenderList> {
+        Ok(self.documents().get(self.user.id.0).await?.unwrap_or_default())
+    }
+
+    pub(super) async fn unblock_senders(&self) -> CallResult<Change> {
+        let list = SenderList { block: Vec::new(), ..self.sender_list().await? };
+        Ok(rules::set_sender_list(self.user.id.0, &list))
     }
 
     fn scripts(&self, scripts: &[StoredScript]) -> Vec<Found> {
@@ -47,7 +62,7 @@ impl Case<'_> {
             return vec![found.named(&active.name).sending_to(directory, rules::forwards(scripts))];
         };
         let mut all = Vec::new();
-        for rule in generated.rules.iter().filter(|rule| is_suspect(rule)) {
+        for rule in generated.rules.iter().filter(|rule| is_affected(rule, self.procedure)) {
             let only = UserRules { rules: vec![rule.clone()], ..UserRules::default() };
             let found = Found::new(AccessKind::MailRule, rule, Remedy::MailRule(rule.clone()));
             all.push(found.named(&rule.name).sending_to(directory, only.forwarding_addresses()));

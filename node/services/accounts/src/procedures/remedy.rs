@@ -24,6 +24,7 @@ pub(super) enum Remedy {
     MailRule(UserRule),
     AutomaticReply,
     SieveScript,
+    BlockedSenders,
     /// Removes a property from the sender identity with this key.
     IdentityProperty(Vec<u8>, &'static str),
     ScheduledMessage(GroupId, Box<Submission>),
@@ -67,6 +68,7 @@ fn audit_text(entry: &AccessEntry, user: &str) -> Option<String> {
         AccessKind::MailRule => format!("disabled the mail rule {name:?} of"),
         AccessKind::SieveScript => format!("deactivated the Sieve script {name:?} of"),
         AccessKind::AutomaticReply => "turned off the out-of-office reply of".to_owned(),
+        AccessKind::BlockedSenders => "cleared the blocked senders of".to_owned(),
         AccessKind::ReplyTo => "removed a Reply-To address of".to_owned(),
         AccessKind::AutomaticBcc => "removed an automatic Bcc of".to_owned(),
         AccessKind::ScheduledMessage => {
@@ -132,6 +134,9 @@ impl Case<'_> {
             }
             Remedy::SieveScript => {
                 self.change_mailbox(self.deactivate_scripts().await?, audit).await?
+            }
+            Remedy::BlockedSenders => {
+                self.change_mailbox(self.unblock_senders().await?, audit).await?
             }
             Remedy::IdentityProperty(key, property) => {
                 let change = self.remove_identity_property(key, property).await?;

@@ -11,7 +11,7 @@ use posthouse_store::{MailboxId, Property};
 use uuid::Uuid;
 
 use super::{Case, Found, Remedy};
-use crate::{account, removal::address_or_name};
+use crate::{account, removal::address_or_name, resource_managers};
 
 impl Case<'_> {
     /// Returns the user's delegates, shares and published calendars.
@@ -91,9 +91,9 @@ impl Case<'_> {
         all
     }
 
-    /// Returns the changes that revoke the shares and delegations that name the user.
+    /// Returns the changes that revoke the shares, delegations and manager roles that name the user.
     fn revocations_by_owner(&self) -> BTreeMap<AccountId, Vec<Change>> {
-        let mut all: BTreeMap<AccountId, Vec<Change>> = BTreeMap::new();
+        let mut all = BTreeMap::from_iter(resource_managers::revocations(self.admin, self.user.id));
         // The keys of both spaces begin with the owner and end with the grantee.
         for space in [DocumentSpace::Share, DocumentSpace::Delegate] {
             let keys = self.admin.directory.documents(space, &[]).into_iter().map(|(key, _)| key);

@@ -5205,7 +5205,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Converts a local shared mailbox to a disabled user. Its members become delegates. */
+        /** Converts a local shared mailbox to a disabled user. Its members lose their access. */
         post: operations["convert_shared_mailbox"];
         delete?: never;
         options?: never;
@@ -7133,7 +7133,7 @@ export interface components {
     schemas: {
         /** @description One thing that gives access or sends mail elsewhere. */
         AccessEntry: {
-            /** @description The addresses that receive mail or have access. */
+            /** @description The addresses that receive mail, have access or are blocked. */
             addresses: string[];
             /** @description The number of messages or meetings. */
             count?: number | null;
@@ -7166,7 +7166,7 @@ export interface components {
          * @description The type of an [`AccessEntry`], and what a procedure does with it.
          * @enum {string}
          */
-        AccessKind: "app_password" | "api_token" | "passkey" | "authenticator_app" | "certificate" | "mobile_device" | "delegate" | "share" | "published_calendar" | "mail_rule" | "sieve_script" | "automatic_reply" | "reply_to" | "automatic_bcc" | "scheduled_message" | "queued_mail" | "administrative_rights" | "group" | "other_mailbox" | "future_meetings";
+        AccessKind: "app_password" | "api_token" | "passkey" | "authenticator_app" | "certificate" | "mobile_device" | "delegate" | "share" | "published_calendar" | "mail_rule" | "sieve_script" | "automatic_reply" | "blocked_senders" | "reply_to" | "automatic_bcc" | "scheduled_message" | "queued_mail" | "administrative_rights" | "group" | "other_mailbox" | "future_meetings";
         /**
          * @description The level of access to another user's folder.
          * @enum {string}
@@ -12385,7 +12385,7 @@ export interface components {
             keep: string[];
             /**
              * @description Converts the mailbox of a local user to a shared mailbox with these members, by address,
-             *     name or ID. Delegates that are kept become members too.
+             *     name or ID. They replace all delegates, including those in `keep`.
              * @default null
              */
             shared_with: string[] | null;

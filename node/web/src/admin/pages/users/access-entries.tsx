@@ -26,6 +26,7 @@ function kinds(procedure: Procedure): Record<Entry["kind"], [name: string, actio
     mail_rule: [t("Mail rule"), t("Disable")],
     sieve_script: [t("Sieve script"), t("Deactivate")],
     automatic_reply: [t("Out-of-office reply"), t("Disable")],
+    blocked_senders: [t("Blocked senders"), t("Remove")],
     reply_to: [t("Reply-To address"), t("Remove")],
     automatic_bcc: [t("Automatic Bcc"), t("Remove")],
     scheduled_message: [t("Scheduled message"), t("Do not send")],

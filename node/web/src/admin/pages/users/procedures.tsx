@@ -33,7 +33,7 @@ export function ProcedureButtons({ user }: { user: User }): ReactNode {
       {user.purpose === "shared" && !user.mapped && (
         <RemoveButton label={t("Convert to a user")} what={user.mail} title={t("Convert {name} to a user?", { name: user.mail })} onRemoved={close}
           remove={() => api("post", "/shared-mailboxes/{id}/convert", { at: { id: user.id } })}
-          consequence={t("The user stays disabled until you enable the account. The members become delegates, and can open only the folders that are shared with them.")} />
+          consequence={t("The user stays disabled until you enable the account. The members lose their access.")} />
       )}
       {opened === "secure" && <SecureDialog user={user} onClose={close} />}
       {opened === "offboard" && <OffboardDialog user={user} onClose={close} />}
@@ -60,7 +60,7 @@ function OffboardDialog({ user, onClose }: DialogProps): ReactElement {
   const options = (error: unknown): ReactNode => !user.mapped && (
     <>
       <Checkbox label={t("Convert to a shared mailbox")} checked={convert} onChange={(event) => setConvert(event.currentTarget.checked)}
-        description={t("It keeps receiving mail, and its members can read and answer it. Delegates that you keep become members too.")} />
+        description={t("It keeps receiving mail, and its members can read and answer it. The members replace all delegates.")} />
       {convert && (
         <People title={t("Members")} add={t("Add a member")} none={t("No members")} kinds={["user", "group"]} self={user.id}
           people={members} set={setMembers} readOnly={false} error={fieldError(error, "shared_with")} />
