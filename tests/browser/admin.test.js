@@ -473,7 +473,7 @@ scenario("whoever has fewer rights sees fewer pages, and no rights only the own 
     await signOn(other.page, URL, name, "a test password 5");
     await other.page.getByText("You are signed in as").waitFor();
     const areas = other.page.getByRole("navigation").getByRole("listitem");
-    const expected = rights === "none" ? ["Dashboard", "Open webmail"] : ["Dashboard", "Accounts", "Mail flow", "Webmail", "System", "Open webmail"];
+    const expected = rights === "none" ? ["Dashboard", "Open webmail"] : ["Dashboard", "Accounts", "Mail flow", "Webmail", "Authentication", "System", "Open webmail"];
     await expect(areas).toHaveText(expected);
     if (rights !== "none") {
       await go(other.page, "Domains");

@@ -186,7 +186,7 @@ scenario("sections of the manual are found by their headings and synonyms", asyn
   const { page } = await openConsole(browser);
   await page.keyboard.press("Control+k");
   await expect(await find(page, "phishing")).toContainText(["Configure the spam filter", "Mark external mail", "An account is compromised"]);
-  await expect(await find(page, "PowerShell")).toContainText(["The API", "Add a user from PowerShell"]);
+  await expect(await find(page, "PowerShell")).toContainText(["API tokens", "The API", "Use PowerShell"]);
   await expect((await find(page, "compromised")).first()).toHaveText("An account is compromised");
   await page.keyboard.press("Enter");
   await expect(page.getByRole("heading", { name: "An account is compromised" })).toBeFocused();
