@@ -139,7 +139,9 @@ impl<'a> Case<'a> {
             user_state::sign_out(self.admin, self.user.id.0).await?;
             let review = self.review().await;
             result.unchecked = review.unchecked.into_iter().collect();
-            result.failed.clear();
+            // A failure that cannot be retried, such as a message that was sent, stays reported.
+            let is_retried = |id: &String| review.found.iter().any(|one| one.entry.id == *id);
+            result.failed.retain(|failure| !is_retried(&failure.entry.id));
             for Found { entry, remedy } in review.found {
                 if keep.contains(&entry.id) {
                     continue;
