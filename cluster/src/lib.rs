@@ -65,7 +65,16 @@
 /// 48. Documents in the store of their mailbox.
 /// 49. API tokens, and the help desk role.
 /// 50. TLS policies, mail flow rules with a scope, and journaling.
-pub const LEVEL: u32 = 50;
+/// 51. Removal of a message from all mailboxes.
+/// 52. Audit entries with values.
+/// 53. Named senders of groups, and dynamic groups.
+/// 54. Rules and journaling for mail that the server generates.
+/// 55. Services and ports that are set in the admin console.
+/// 56. Restrictions for single users and rooms, the default calendar permission, and quota warnings.
+/// 57. Options for backups, logs, block lists and old devices.
+/// 58. Recurring bookings with conflicts, and senders without a disclaimer.
+/// 59. The administrators' quarantine summary.
+pub const LEVEL: u32 = 59;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
