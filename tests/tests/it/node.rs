@@ -6,6 +6,7 @@ mod addressbook;
 mod attacks;
 mod automation;
 mod calendars;
+mod certificate_export;
 mod cli;
 pub(crate) mod clock;
 pub(crate) mod compatibility;

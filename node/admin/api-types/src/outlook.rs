@@ -22,4 +22,7 @@ pub struct ClientSetupView {
     pub ews_url: Option<String>,
     /// The Internet free/busy URL for Outlook; null while publishing is off.
     pub free_busy_url: Option<String>,
+    /// Whether the server's certificate is issued by the internal CA, which clients must then trust.
+    #[serde(default)]
+    pub uses_internal_ca: bool,
 }

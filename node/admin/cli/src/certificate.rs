@@ -1,6 +1,11 @@
 //! `posthouse certificate`: the TLS certificate that all nodes present to clients.
 
-use std::path::{Path, PathBuf};
+use std::{
+    fs::OpenOptions,
+    io::Write,
+    os::unix::fs::OpenOptionsExt,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Context, Result};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -10,7 +15,7 @@ use posthouse_api_types::{
     Pkcs12Input, SignedCertificateInput, SigningRequestInput, SigningRequestView, TlsInput,
     TlsKeyType, TlsView,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{CliSession, client::ApiResponse, relay};
 
@@ -45,6 +50,14 @@ To obtain and renew certificates automatically (ACME):
         #[arg(long)]
         password_stdin: bool,
     },
+    /// Save the uploaded or ACME certificate with its private key, such as for a reverse proxy.
+    Export {
+        /// The PEM file to create. It contains the chain and the unencrypted key.
+        file: PathBuf,
+        /// Export the second certificate, which has the other key type.
+        #[arg(long)]
+        second: bool,
+    },
     /// Obtain a certificate with a certificate signing request (CSR).
     #[command(subcommand)]
     Request(RequestCommand),
@@ -53,7 +66,11 @@ To obtain and renew certificates automatically (ACME):
     /// Print the certificate of the built-in CA, for clients to trust.
     #[command(after_help = "Example:\n  posthouse certificate ca > posthouse-ca.pem")]
     #[command(name = "ca", alias = "authority")]
-    Authority,
+    Authority {
+        /// Write DER instead of PEM.
+        #[arg(long)]
+        der: bool,
+    },
 }
 
 #[derive(Debug, Subcommand)]
@@ -132,12 +149,35 @@ pub(super) async fn certificate(session: &CliSession, command: CertificateComman
                 &Value::Null,
             )
         }
-        CertificateCommand::Authority => {
+        CertificateCommand::Export { file, second } => export(session, &file, second).await,
+        CertificateCommand::Authority { der: true } => {
+            let der = session.client.send(Method::GET, "tls/ca/der", "", Vec::new()).await?;
+            Ok(std::io::stdout().write_all(&der)?)
+        }
+        CertificateCommand::Authority { der: false } => {
             let pem = session.client.send(Method::GET, "tls/authority", "", Vec::new());
             say!("{}", String::from_utf8_lossy(&pem.await?).trim_end());
             Ok(())
         }
     }
+}
+
+async fn export(session: &CliSession, file: &Path, second: bool) -> Result<()> {
+    let pairs = session.post_as::<TlsInput>("tls/export", &json!({})).await?.body;
+    let (chain, key) = match second {
+        true => pairs
+            .second_certificate
+            .zip(pairs.second_key)
+            .context("no second certificate is installed")?,
+        false => (pairs.certificate, pairs.key),
+    };
+    let name = file.display().to_string();
+    let created = OpenOptions::new().write(true).create_new(true).mode(0o600).open(file);
+    created
+        .and_then(|mut out| writeln!(out, "{}\n{}", chain.trim_end(), key.trim_end()))
+        .with_context(|| format!("cannot create {name}"))?;
+    let text = format!("The certificate and its private key were saved in {name}.");
+    session.print_success(&text, &json!({ "file": name }))
 }
 
 async fn request(session: &CliSession, command: RequestCommand) -> Result<()> {

@@ -12,7 +12,7 @@ use posthouse_api_types::{
 };
 use posthouse_auth::{Authenticator, CertificateInfo, HandshakeFailure, ServerTls, key_type};
 use posthouse_cluster::Environment;
-use posthouse_directory::{Actor, Directory, NodeInfo, key};
+use posthouse_directory::{Actor, Change, Directory, NodeInfo, key};
 use rustls_pki_types::{CertificateDer, pem::PemObject};
 use zeroize::Zeroizing;
 
@@ -86,6 +86,21 @@ pub async fn reset(context: &CertificateContext, actor: Actor) -> Result<(), Cer
     Ok(())
 }
 
+/// Returns the installed certificates and their private keys, once the audit entry is stored.
+pub async fn export(
+    context: &CertificateContext,
+    actor: Actor,
+) -> Result<TlsInput, CertificateError> {
+    let pair = secret(context, SERVER_CERTIFICATE_SECRET).ok_or(CertificateError::NotInstalled)?;
+    let info = CertificateInfo::from_pem(pair.certificate.as_bytes())
+        .map_err(CertificateError::internal)?;
+    let text = format!("exported the TLS certificate {} with its private key", info.fingerprint);
+    context.directory.change(actor, Change::Audit(text)).await?;
+    let (second_certificate, second_key) =
+        pair.second.map(|second| (second.certificate, second.key)).unzip();
+    Ok(TlsInput { certificate: pair.certificate, key: pair.key, second_certificate, second_key })
+}
+
 /// Parses arbitrary bytes as a PFX file and as a certificate or PKCS #7 bundle, for fuzzing.
 #[doc(hidden)]
 pub fn fuzz_certificate_file(bytes: &[u8]) {
@@ -138,6 +153,11 @@ pub fn internal_ca(context: &CertificateContext) -> Option<CertificateDer<'stati
     if secret(context, SERVER_CERTIFICATE_SECRET).is_some() {
         return None;
     }
+    internal_ca_der(context)
+}
+
+/// Returns the certificate of the internal CA in DER.
+pub fn internal_ca_der(context: &CertificateContext) -> Option<CertificateDer<'static>> {
     let ca = secret(context, INTERNAL_CA_SECRET)?;
     CertificateDer::from_pem_slice(ca.certificate.as_bytes()).ok()
 }

@@ -12,6 +12,8 @@ pub enum CertificateError {
     RequestPending,
     #[error("no certificate signing request is pending")]
     NoRequest,
+    #[error("only an uploaded or ACME certificate can be exported")]
+    NotInstalled,
     /// A failure that the input did not cause. The text is meant for the log.
     #[error("{0}")]
     Internal(String),

@@ -225,5 +225,7 @@ async fn client_setup(
         activesync_url: settings.activesync_url,
         ews_url: settings.ews_url,
         free_busy_url: free_busy_url(&context, account.domain).await?,
+        uses_internal_ca: posthouse_certificates::admin::internal_ca(&context.certificates())
+            .is_some(),
     }))
 }

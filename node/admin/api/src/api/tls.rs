@@ -25,6 +25,10 @@ impl From<CertificateError> for Problem {
                 .remedy(format!("Set {} to false first.", key::ACME)),
             CertificateError::RequestPending => Self::new(StatusCode::CONFLICT, "exists", message)
                 .remedy("Complete or delete that request first."),
+            CertificateError::NotInstalled => {
+                Self::new(StatusCode::CONFLICT, "not_installed", message)
+                    .remedy("Upload a certificate or enable ACME first.")
+            }
             CertificateError::NoRequest => Self::not_found("certificate signing request"),
             CertificateError::Internal(cause) => Self::internal(&cause),
             CertificateError::Invalid(error) => error.into(),
@@ -79,6 +83,31 @@ async fn get_tls_authority(
         (header::CONTENT_DISPOSITION, disposition),
     ];
     Ok((headers, ca))
+}
+
+/// Downloads the certificate of the internal CA in DER, which some phones require.
+#[operation(GET "/tls/ca/der", Authenticated, tag = "settings",
+    responses((status = 200, content_type = "application/pkix-cert", body = Vec<u8>)))]
+async fn get_tls_ca_der(
+    State(context): State<Arc<HttpContext>>,
+) -> Result<impl IntoResponse, Problem> {
+    let ca = admin::internal_ca_der(&context.certificates());
+    let ca = ca.ok_or_else(|| Problem::not_found("certificate authority"))?;
+    let headers = [
+        (header::CONTENT_TYPE, "application/pkix-cert"),
+        (header::CONTENT_DISPOSITION, "attachment; filename=\"posthouse-ca.cer\""),
+    ];
+    Ok((headers, ca.to_vec()))
+}
+
+/// Returns the uploaded or ACME certificate with its unencrypted private key, in the form that
+/// `PUT /tls` accepts. The export is recorded in the audit log.
+#[operation(POST "/tls/export", Full, tag = "settings")]
+async fn export_tls(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+) -> Result<Json<TlsInput>, Problem> {
+    Ok(Json(admin::export(&context.certificates(), caller.actor).await?))
 }
 
 /// Installs the certificate, chain and private key from a PFX (PKCS #12) file. All nodes use it

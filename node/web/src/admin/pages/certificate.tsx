@@ -10,6 +10,7 @@ import { Listing } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 import { WithElements } from "../parts/with-elements";
+import { ExportCertificate } from "./certificate-export";
 import { PemDialog, PfxDialog } from "./certificate-import";
 import { CompleteDialog, PendingRequest, RequestDialog } from "./certificate-request";
 
@@ -107,6 +108,7 @@ function Shown({ tls }: { tls: Tls }) {
         )}
         <Group>
           <Button component="a" variant="default" href="/api/v1/tls/authority" download="posthouse-ca.pem" h="auto" py={10} styles={{ label: { whiteSpace: "normal", overflow: "visible" } }}>{t("Download the built-in CA certificate")}</Button>
+          {rights.full && tls.given && <ExportCertificate />}
           {rights.full && !tls.orders.agreed && <Button variant="default" loading={reset.isPending} onClick={() => reset.mutate()}>{tls.given ? t("Revert to the built-in CA") : t("Issue new certificates")}</Button>}
         </Group>
         {!tls.given && (

@@ -1,4 +1,4 @@
-import { Button, Group, Paper, Stack, Text, Title } from "@mantine/core";
+import { Anchor, Button, Group, Paper, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import type { ReactElement } from "react";
 
@@ -29,6 +29,13 @@ export function ClientSetup({ address }: { address: string }): ReactElement | nu
             <Text size="sm">{t("On other phones, add an Exchange account with your email address. If the phone asks for more details, enter these and leave the domain empty.")}</Text>
             <Facts facts={[[t("ActiveSync server"), new URL(activeSyncUrl).host], [t("User name"), address]]} />
           </>
+        )}
+        {setup.data?.uses_internal_ca && (
+          <Text size="sm">
+            {t("If a device does not trust this server, install the CA certificate on it:")}{" "}
+            <Anchor href="/api/v1/tls/ca/der" underline="always" inherit>posthouse-ca.cer (DER)</Anchor>{", "}
+            <Anchor href="/api/v1/tls/ca" underline="always" inherit>posthouse-ca.pem (PEM)</Anchor>
+          </Text>
         )}
         {setup.data?.free_busy_url && <Facts facts={[[t("Internet free/busy URL for Outlook"), setup.data.free_busy_url]]} />}
       </Stack>
