@@ -104,7 +104,7 @@ impl Authenticator {
     /// necessarily advertised; see [`Authenticator::offered_mechanisms`].
     fn is_available(&self, spec: &MechanismSpec, origin: &LoginOrigin) -> bool {
         spec.services.contains(&origin.service)
-            && (origin.tls || !self.needs_tls(spec))
+            && (origin.tls || !self.needs_tls(spec, origin))
             && match spec.mechanism {
                 Mechanism::ScramSha256 => self.inner.scram.is_offered(),
                 Mechanism::ScramSha256Plus => {
@@ -122,10 +122,21 @@ impl Authenticator {
             }
     }
 
-    fn needs_tls(&self, spec: &MechanismSpec) -> bool {
-        // Only the Kerberos mechanisms can work without TLS, and a setting can require TLS for them
-        // too.
-        spec.needs_tls || self.inner.directory.flag(key::KERBEROS_TLS)
+    fn needs_tls(&self, spec: &MechanismSpec, origin: &LoginOrigin) -> bool {
+        match spec.mechanism {
+            Mechanism::Plain | Mechanism::Login => !self.allows_plaintext_password(origin),
+            // The Kerberos mechanisms work without TLS, unless a setting requires it.
+            _ => spec.needs_tls || self.inner.directory.flag(key::KERBEROS_TLS),
+        }
+    }
+
+    /// Returns whether the client is a device that may submit mail with a password but without TLS.
+    fn allows_plaintext_password(&self, origin: &LoginOrigin) -> bool {
+        origin.service == crate::Service::Submission
+            && crate::verify::ntlm::contains(
+                &self.inner.directory.text(key::SMTP_PLAINTEXT_AUTH_NETWORKS),
+                origin.address,
+            )
     }
 
     /// Starts a SASL or HTTP Negotiate exchange. The mechanism name is case-insensitive. Returns
@@ -182,13 +193,13 @@ impl Authenticator {
     }
 
     /// Verifies a password login. Without TLS, the login is rejected before the password is
-    /// examined.
+    /// examined, unless the client's network is exempt.
     pub(crate) async fn verify_credentials(
         &self,
         attempt: PasswordAttempt,
         code: Option<String>,
     ) -> Result<Identity, AuthError> {
-        if !attempt.origin.tls {
+        if !attempt.origin.tls && !self.allows_plaintext_password(&attempt.origin) {
             let reason = AuthError::NotAvailable("password authentication without TLS".to_owned());
             let failure = LoginFailure::new(reason, &attempt.name, None);
             return Err(self.inner.record_failure(failure, Mechanism::Password, &attempt.origin));

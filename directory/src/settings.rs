@@ -525,6 +525,9 @@ settings! {
     /// Comma-separated networks of devices and applications that may relay mail to external
     /// recipients without authentication, such as scanners and telephone systems.
     SMTP_SENDING_NETWORKS = "smtp.sending_networks" alias "smtp.relay_networks", SettingType::Networks { max: 4096 }, "\"\"", since 9;
+    /// Comma-separated networks of old devices, such as scanners, that may authenticate for SMTP
+    /// submission without TLS. Their passwords can be read on the network.
+    SMTP_PLAINTEXT_AUTH_NETWORKS = "smtp.plaintext_auth_networks", SettingType::Networks { max: 4096 }, "\"\"", since 57;
     /// Maximum number of external recipients per user per hour. 0 means unlimited. This limit
     /// reduces the damage from a compromised account.
     EXTERNAL_RECIPIENTS_HOURLY = "smtp.outside_recipients_hourly" alias "smtp.external_recipients_hourly", integer(0, 1_000_000), "500", since 9;

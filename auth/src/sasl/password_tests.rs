@@ -101,6 +101,27 @@ async fn passwords_require_tls() {
     }
 }
 
+#[tokio::test]
+async fn only_submission_from_exempt_networks_accepts_a_password_without_tls() {
+    let (fake, auth, _folder) = with_ada().await;
+    for (networks, service, is_accepted) in [
+        ("", Service::Submission, false),
+        ("198.51.100.0/24", Service::Submission, false),
+        ("not a network", Service::Submission, false),
+        ("192.0.2.0/24", Service::Submission, true),
+        ("192.0.2.0/24", Service::Imap, false),
+        ("192.0.2.0/24", Service::Ldap, false),
+        ("192.0.2.0/24", Service::Http, false),
+    ] {
+        fake.texts.lock().insert(key::SMTP_PLAINTEXT_AUTH_NETWORKS, networks.to_owned());
+        let origin = origin(service, false);
+        let offered: &[&str] = if is_accepted { &["PLAIN", "LOGIN"] } else { &[] };
+        assert_eq!(auth.offered_mechanisms(&origin), offered, "{networks} {service:?}");
+        let login = auth.verify_password("ada", "correct horse", &origin).await;
+        assert_eq!(login.is_ok(), is_accepted, "{networks} {service:?}");
+    }
+}
+
 /// Each case holds the mechanism, the client's messages and the expected final step.
 #[tokio::test]
 async fn plain_and_login_exchanges() {

@@ -54,3 +54,17 @@ async fn starttls_is_not_offered_after_an_incompatible_handshake() {
     let mut client = Client::connect(site.submission).await;
     assert!(client.expect("EHLO pc.test", 250).await.contains("STARTTLS"));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn listed_device_submits_mail_without_tls() {
+    let site = TestServer::new().await;
+    site.set(posthouse_directory::key::SMTP_PLAINTEXT_AUTH_NETWORKS, "\"127.0.0.1\"").await;
+    let mut client = Client::connect(site.submission).await;
+    let ehlo = client.expect("EHLO scanner.test", 250).await;
+    assert!(ehlo.contains("STARTTLS") && ehlo.contains("AUTH PLAIN LOGIN"), "{ehlo}");
+    client.expect("MAIL FROM:<anna@example.test>", 530).await;
+    client.authenticate("anna", crate::support::PASSWORD).await;
+    let message = "From: anna@example.test\r\nSubject: Scan\r\n\r\nText\r\n";
+    let reply = client.transaction("anna@example.test", &["ben@example.test"], message).await;
+    assert!(reply.starts_with("250"), "{reply}");
+}

@@ -132,6 +132,7 @@ export const SECTIONS: Section[] = [
   } },
   { at: "/relay", title: t("Devices and applications"), settings: {
     "smtp.sending_networks": [t("Relay for trusted networks"), t("Devices and applications in these networks, such as scanners, may send mail to external recipients without authentication.")],
+    "smtp.plaintext_auth_networks": [t("Allow authentication without TLS from"), t("Old devices in these networks may send their password unencrypted on port 587. Give each device an app password that can only send mail.")],
     "smtp.hide_relay_clients": [t("Hide relay clients in the Received header"), t("Recipients then see neither the name nor the IP address of these devices.")],
   } },
   { at: "/limits", title: t("Messages and mailboxes"), settings: {
