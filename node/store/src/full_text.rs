@@ -163,6 +163,17 @@ impl FullTextIndexes {
         Ok(next)
     }
 
+    /// Deletes the index of a mailbox, and requests that it is built again.
+    pub(crate) fn rebuild(&self, mailbox: MailboxId) -> std::io::Result<()> {
+        let shared = self.slot(mailbox, None);
+        // The lock is held until the files are gone, so that no query reopens them.
+        let mut open = shared.lock();
+        *open = None;
+        database::remove(&self.path(mailbox))?;
+        self.requested.lock().insert(mailbox);
+        Ok(())
+    }
+
     /// Removes and returns a mailbox that a query is waiting for.
     pub(crate) fn take_requested(&self) -> Option<MailboxId> {
         self.requested.lock().pop_first()

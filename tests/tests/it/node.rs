@@ -31,6 +31,7 @@ mod pop3_clients;
 mod protocol_trace;
 mod recoverable_items;
 mod scheduling_model;
+mod search_index;
 mod server;
 mod smtp_clients;
 mod spam_filter;

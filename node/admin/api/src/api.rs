@@ -74,6 +74,7 @@ mod restores;
 mod retained_mailboxes;
 mod retention;
 pub(crate) mod schema_limits;
+mod search_index;
 mod second_step;
 mod services;
 mod session;

@@ -4,8 +4,8 @@ use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use hyper::Method;
 use posthouse_api_types::{
-    AccountInput, MustChange, NewPassword, NewState, PendingAccessChange, RightsName, UserInput,
-    UserPage, UserView,
+    AccountInput, MustChange, NewPassword, NewState, PendingAccessChange, RightsName,
+    SearchIndexRebuild, UserInput, UserPage, UserView,
 };
 use serde_json::{Value, json};
 
@@ -150,6 +150,11 @@ Examples:
         /// Login name or address.
         name: String,
     },
+    /// Rebuild the search index of a mailbox on all replicas, in the background.
+    Reindex {
+        /// Login name or address.
+        name: String,
+    },
     /// Show a user's groups, and the other mailboxes in which the user has rights.
     Memberships {
         /// Login name or address.
@@ -247,6 +252,7 @@ pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<(
             session.post(&format!("users/{id}/unlock"), &json!({})).await?;
             session.print_success(&format!("{name} is not locked out."), &Value::Null)
         }
+        UserCommand::Reindex { name } => reindex(session, &name).await,
         UserCommand::Memberships { name } => {
             let id = session.id("users", &name).await?;
             session.print_object(&session.get(&format!("users/{id}/memberships")).await?)
@@ -352,4 +358,16 @@ async fn add_user(session: &CliSession, add: AddUser) -> Result<()> {
         &format!("The user {} was added.", add.name),
         generated.then_some(&password),
     )
+}
+
+async fn reindex(session: &CliSession, name: &str) -> Result<()> {
+    let path = format!("users/{}/search-index/rebuild", session.id("users", name).await?);
+    let response = session.post_as::<SearchIndexRebuild>(&path, &json!({})).await?;
+    anyhow::ensure!(
+        response.failed.is_empty(),
+        "the index is not being rebuilt on {}: check these nodes and repeat the command",
+        response.failed.join(", ")
+    );
+    let text = format!("The search index is being rebuilt on {}.", response.nodes.join(", "));
+    session.print_success(&text, &response.json)
 }

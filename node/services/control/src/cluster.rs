@@ -34,6 +34,7 @@ mod request_handler;
 mod requests;
 mod reseed;
 mod retention;
+mod search_index;
 mod secure_channel;
 mod snapshot_health;
 mod snapshot_jobs;

@@ -10,12 +10,14 @@ use parking_lot::Mutex;
 use posthouse_api_types::{
     AntivirusStatus, Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines,
     LogSearch, MailCount, MailReport, MessageList, MessageSearch, NodeAntivirus, RelayTest,
+    SearchIndexRebuild,
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{Domain, DomainId, EtrnServer, Relay};
 use posthouse_filter::api::MailRuleUse;
 use posthouse_jobs::Job;
 use posthouse_mta::{DnsRecord, RecordState};
+use posthouse_store::MailboxId;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
@@ -223,6 +225,11 @@ impl MailControl for MailService {
     fn log(&self, search: LogSearch) -> BoxFuture<LogLines> {
         let cluster = self.cluster.clone();
         Box::pin(async move { cluster.search_logs(search).await })
+    }
+
+    fn rebuild_search_index(&self, mailbox: MailboxId) -> BoxFuture<SearchIndexRebuild> {
+        let cluster = self.cluster.clone();
+        Box::pin(async move { cluster.rebuild_search_index(mailbox).await })
     }
 
     fn debug_logging(&self, change: Option<DebugLoggingInput>) -> BoxFuture<DebugLogging> {

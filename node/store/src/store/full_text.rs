@@ -84,6 +84,14 @@ impl Store {
         self.query_index(mailbox, move |indexes, context| indexes.matches(context, &query)).await
     }
 
+    /// Discards this replica's search index of a mailbox, which is then rebuilt in the background.
+    pub async fn rebuild_search_index(&self, mailbox: MailboxId) -> Result<(), StoreError> {
+        let removed = self.with_indexes(move |indexes| indexes.rebuild(mailbox)).await?;
+        removed.map_err(|error| {
+            StoreError::Unavailable(format!("cannot remove the search index: {error}"))
+        })
+    }
+
     /// Evaluates folded BODY and TEXT criteria in the index. If the index is unavailable, the result
     /// is empty and the caller reads the messages.
     pub(super) async fn match_substrings(

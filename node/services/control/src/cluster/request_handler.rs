@@ -70,6 +70,12 @@ impl RequestHandler for NodeRequestHandler {
                 NodeRequest::DebugLogging(change) => message_tracking::encode_response(&[
                     cluster.local_debug_logging(change.as_ref())
                 ]),
+                NodeRequest::RebuildSearchIndex(mailbox) => {
+                    let host = cluster.rebuild_local_search_index(mailbox).await;
+                    message_tracking::encode_response(
+                        &host.map_err(|error| error.to_string())?.as_slice(),
+                    )
+                }
                 NodeRequest::Jobs => message_tracking::encode_response(
                     &crate::diagnostics::local_jobs(&cluster.parts.env.jobs, &cluster.config.host),
                 ),

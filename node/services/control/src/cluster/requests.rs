@@ -78,6 +78,8 @@ pub(super) enum NodeRequest {
     },
     /// Returns when each mail rule last matched on the node.
     MailRuleUse,
+    /// Rebuilds the node's search index of a mailbox, if the node has a replica.
+    RebuildSearchIndex(posthouse_store::MailboxId),
     /// Returns the node's background jobs.
     Jobs,
     /// Acts on a diverged replica that the node keeps.

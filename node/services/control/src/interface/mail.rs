@@ -5,10 +5,12 @@ use std::future::ready;
 use posthouse_api_types::{
     AntivirusStatus, Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines,
     LogSearch, MailCount, MailReport, MessageList, MessageSearch, NodeAntivirus, RelayTest,
+    SearchIndexRebuild,
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{DomainId, EtrnServer, Relay};
 use posthouse_filter::api::MailRuleUse;
+use posthouse_store::MailboxId;
 
 /// The operations of the mail service.
 pub trait MailControl: Send + Sync {
@@ -59,6 +61,8 @@ pub trait MailControl: Send + Sync {
     fn mailing_lists(&self) -> Option<posthouse_mta::MailingLists> {
         None
     }
+    /// Makes each replica of a mailbox discard and rebuild its search index.
+    fn rebuild_search_index(&self, mailbox: MailboxId) -> BoxFuture<SearchIndexRebuild>;
     /// Returns the newest log lines of all nodes.
     fn log(&self, search: LogSearch) -> BoxFuture<LogLines>;
     /// Applies `change`, if there is one, on all nodes and returns their debug topics.
@@ -134,6 +138,10 @@ impl MailControl for NoMail {
 
     fn log(&self, _: LogSearch) -> BoxFuture<LogLines> {
         Box::pin(ready(LogLines::default()))
+    }
+
+    fn rebuild_search_index(&self, _: MailboxId) -> BoxFuture<SearchIndexRebuild> {
+        Box::pin(ready(SearchIndexRebuild::default()))
     }
 
     fn debug_logging(&self, _: Option<DebugLoggingInput>) -> BoxFuture<DebugLogging> {

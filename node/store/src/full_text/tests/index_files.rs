@@ -177,3 +177,20 @@ fn open_indexes_are_limited_and_orphaned_ones_are_deleted() {
     indexes.close_idle(2 * IDLE_TIMEOUT);
     assert!(files("-wal") == 0 && indexes.slots.lock().is_empty());
 }
+
+#[test]
+fn rebuild_repairs_damage_that_sqlite_does_not_detect() {
+    let mut bench = TestBench::with_ada();
+    append(&mut bench, ["first"]);
+    let indexes = indexes(&bench);
+    run_maintenance(&indexes, bench.now);
+    Connection::open(indexes.path(ADA))
+        .unwrap()
+        .execute("DELETE FROM words WHERE rowid IN (SELECT id FROM documents)", [])
+        .unwrap();
+    assert_eq!(find(&bench, &indexes, WITH_UPDATE, (Any, "first")), (vec![], true));
+    indexes.rebuild(ADA).unwrap();
+    assert_eq!(indexes.take_requested(), Some(ADA));
+    run_maintenance(&indexes, bench.now);
+    assert_eq!(find(&bench, &indexes, READ_ONLY, (Any, "first")), (vec![1], true));
+}

@@ -28,6 +28,7 @@ import { Photo } from "./photo";
 import { ProcedureButtons } from "./procedures";
 import { LimitFields, NameFields, SiteField, useProfileSection } from "./profile";
 import { RemoveUser, Successor } from "./remove";
+import { SearchIndex } from "./search-index";
 import { SignOn } from "./sign-on";
 import { StateBadge } from "./state-badge";
 import { QuotaUsage } from "./usage";
@@ -156,7 +157,7 @@ function useTabs(user: User): UserTab[] {
     { id: "sharing", label: t("Sharing"), content: <Sharing user={user} />, hidden: readOnly },
     { id: "recoverable-items", label: t("Recoverable items"), content: <Card><Bin home={home} /></Card>, hidden: readOnly, transient: true },
     { id: "retention", label: t("Retention"), content: <Card><Keeping at={home} readOnly={readOnly} /></Card> },
-    { id: "mailbox", label: t("Mailbox"), content: <Card><MailboxPlace user={user} /></Card>, hidden: !rights.full },
+    { id: "mailbox", label: t("Mailbox"), content: <Card><MailboxPlace user={user} /><SearchIndex id={user.id} /></Card>, hidden: !rights.full },
   ];
   return tabs.filter((tab) => !tab.hidden);
 }
