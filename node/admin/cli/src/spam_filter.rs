@@ -42,6 +42,9 @@ pub enum SpamCommand {
         /// Keep the list, but do not query it.
         #[arg(long)]
         disable: bool,
+        /// A description for administrators. An empty text removes it.
+        #[arg(long)]
+        description: Option<String>,
     },
     /// Complete the go-live task for DNS block lists without adding a list.
     NoDnsbl,
@@ -76,14 +79,14 @@ pub(super) async fn spam(session: &CliSession, command: SpamCommand) -> Result<(
         SpamCommand::Train { domain } => return train(session, &domain).await,
         SpamCommand::Score { rule, score } => patch.rules = [(rule, score)].into(),
         SpamCommand::NoDnsbl => patch.lists_declined = Some(true),
-        SpamCommand::Dnsbl { zone, uribl, score, default_score, disable } => {
+        SpamCommand::Dnsbl { zone, uribl, score, default_score, disable, description } => {
             let lists = view.lists.iter().map(|list| (&list.zone, list.kind));
             let mut known = lists.chain(view.suggested_lists.iter().map(|it| (&it.zone, it.kind)));
             let given = if uribl { DnsblKind::Domains } else { DnsblKind::Addresses };
             let kind = known.find(|it| it.0.eq_ignore_ascii_case(&zone)).map_or(given, |it| it.1);
             let stored = view.lists.iter().find(|list| list.zone.eq_ignore_ascii_case(&zone));
             let score = score.or(stored.and_then(|list| list.score)).filter(|_| !default_score);
-            patch.lists.push(DnsblEntry { zone, kind, enabled: !disable, score });
+            patch.lists.push(DnsblEntry { zone, kind, enabled: !disable, score, description });
         }
     }
     session
@@ -101,6 +104,9 @@ fn print_status(view: &SpamFilterView) {
         let score = list.score.map_or("default".to_owned(), format_points);
         let state = if list.enabled { "enabled" } else { "disabled" };
         say!("{}: {state}, score {score}", list.zone);
+        if let Some(description) = &list.description {
+            say!("  {}", crate::output::sanitized(description));
+        }
     }
     for list in &view.suggested_lists {
         say!("{}: not added; terms of use at {}", list.zone, list.website);

@@ -50,6 +50,9 @@ pub struct DnsblEntry {
     /// The score of a listing in tenths of a point. Without it, the rules `listed`, `listed-twice`
     /// and `link-listed` apply.
     pub score: Option<i32>,
+    /// A description for administrators. If omitted, it is unchanged. An empty text removes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub description: Option<String>,
 }
 
 /// A public DNS block list.

@@ -24,6 +24,14 @@ fn lists_need_consent_and_scores_are_validated() -> Result<()> {
     assert_eq!(node.json(disable)?["lists"], json!([list]), "the score is kept");
     let view = node.json(disable.into_iter().chain(["--default-score"]))?;
     assert_eq!(view["lists"][0]["score"], Value::Null);
+    for (arguments, expected) in [
+        (&["--description", "Paid until May"][..], json!("Paid until May")),
+        (&[], json!("Paid until May")),
+        (&["--description", ""], Value::Null),
+    ] {
+        let view = node.json(disable.iter().chain(arguments))?;
+        assert_eq!(view["lists"][0]["description"], expected, "{arguments:?}");
+    }
     node.json(["spam", "no-dnsbl"])?;
     assert_eq!(task()?, "done");
 

@@ -23,6 +23,7 @@ use super::domains;
 use crate::{
     Caller, HttpContext, Input, Problem,
     problem::{Params, PathParams},
+    validate,
 };
 
 /// The number of messages in one portion of the training, which must end before the HTTP timeout.
@@ -120,24 +121,37 @@ fn set_lists(
     lists: Vec<DnsblEntry>,
 ) -> Result<Vec<Change>, Problem> {
     let mut zones = HashMap::from(DnsblKind::ALL.map(|kind| (kind, kind.zones(directory))));
-    for DnsblEntry { zone, kind, enabled, score } in lists {
+    for DnsblEntry { zone, kind, enabled, score, description } in lists {
         let zone = name::domain(&zone).ok_or_else(|| {
             Problem::invalid("lists", "the zone must be a host name such as zen.spamhaus.org")
         })?;
         let options = ListOptions { disabled: !enabled, score: check_score("lists", score)? };
         config.lists.insert(zone.clone(), options);
+        if let Some(text) = description {
+            config.list_descriptions.insert(zone.clone(), check_description(directory, &text)?);
+        }
         let known = zones.entry(kind).or_default();
         if !known.contains(&zone) {
             known.push(zone);
         }
     }
     config.lists.retain(|zone, _| zones.values().any(|known| known.contains(zone)));
+    config
+        .list_descriptions
+        .retain(|zone, text| !text.is_empty() && config.lists.contains_key(zone));
     let changed = zones.into_iter().filter(|(kind, zones)| *zones != kind.zones(directory));
     let to_change = |(kind, zones): (DnsblKind, Vec<String>)| {
         let value = Some(serde_json::Value::from(zones.join(", ")).to_string());
         Change::Set(SettingChange { name: kind.setting().to_owned(), value })
     };
     Ok(changed.map(to_change).collect())
+}
+
+fn check_description(directory: &Directory, text: &str) -> Result<String, Problem> {
+    if !directory.supports_level(ScoringConfig::DESCRIPTIONS_LEVEL) {
+        return Err(Problem::invalid("lists", "update all nodes before you describe a list"));
+    }
+    Ok(validate::line("lists", text)?)
 }
 
 fn check_score(field: &'static str, score: Option<i32>) -> Result<Option<i32>, Problem> {
@@ -160,7 +174,8 @@ async fn view(directory: &Directory) -> Result<SpamFilterView, Problem> {
     for kind in DnsblKind::ALL {
         for zone in kind.zones(directory) {
             let ListOptions { disabled, score } = config.options(&zone);
-            lists.push(DnsblEntry { zone, kind, enabled: !disabled, score });
+            let description = config.list_descriptions.get(&zone).cloned();
+            lists.push(DnsblEntry { zone, kind, enabled: !disabled, score, description });
         }
     }
     let suggested_lists = SUGGESTED_LISTS

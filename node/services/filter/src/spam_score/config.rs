@@ -24,6 +24,9 @@ pub struct ScoringConfig {
     pub lists: BTreeMap<String, ListOptions>,
     /// Whether the administrator has decided to use no list, which completes the checklist task.
     pub lists_declined: bool,
+    /// The administrator's descriptions of the lists, by zone.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub list_descriptions: BTreeMap<String, String>,
 }
 
 /// The options of one DNS block list.
@@ -43,6 +46,8 @@ impl Document for ScoringConfig {
 impl ScoringConfig {
     /// The largest magnitude of a score.
     pub const MAX_SCORE: Points = 1_000;
+    /// The cluster level from which lists have descriptions.
+    pub const DESCRIPTIONS_LEVEL: u32 = 57;
 
     pub fn load(directory: &Directory) -> Result<Self, UnreadableDocument> {
         Ok(directory.get(Uuid::nil())?.unwrap_or_default())
@@ -129,7 +134,7 @@ mod tests {
         let config = ScoringConfig {
             rules: [("no-date".to_owned(), 0), ("no-id".to_owned(), 25)].into(),
             lists: [(zone.to_owned(), ListOptions { disabled: false, score: Some(20) })].into(),
-            lists_declined: false,
+            ..ScoringConfig::default()
         };
         let listings = [zone, "bl.test"].map(|zone| Listing {
             kind: DnsblKind::Addresses,

@@ -1,6 +1,6 @@
 // The training state of the Bayes classifier, the DNS block lists and the scores of the built-in rules.
 
-import { Alert, Anchor, Button, Checkbox, Group, NumberInput, Switch, Table, Text } from "@mantine/core";
+import { Alert, Anchor, Button, Checkbox, Group, NumberInput, Switch, Table, Text, TextInput } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { type ReactElement, useState } from "react";
 
@@ -85,20 +85,21 @@ function BlockLists({ view, save }: SectionProps): ReactElement {
   return (
     <Panel title={t("DNS block lists")} link={{ to: "/filter", label: t("Add or remove other lists") }}>
       <Text size="sm">{t("A list's operator sees the IP addresses or link domains of your incoming mail. Many operators limit free use, and commercial use may require a subscription. By adding a list, you accept its terms of use.")}</Text>
-      <Grid headings={[t("DNS zone"), t("Type"), t("Status"), t("Own score")]}>
+      <Grid headings={[t("DNS zone"), t("Type"), t("Status"), t("Own score"), t("Description")]}>
         {view.lists.map((list) => (
           <Table.Tr key={list.kind + list.zone}>
             <Table.Td className="wrap">{list.zone}</Table.Td>
             <Table.Td>{kinds[list.kind]}</Table.Td>
             <Table.Td><Switch aria-label={t("Query {name}", { name: list.zone })} checked={list.enabled} disabled={!mayChange} onChange={(event) => save({ lists: [{ ...list, enabled: event.currentTarget.checked }] })} /></Table.Td>
             <Table.Td><ScoreInput name={list.zone} score={list.score ?? null} placeholder={t("By rule")} save={(score) => save({ lists: [{ ...list, score }] })} /></Table.Td>
+            <Table.Td><DescriptionInput name={list.zone} text={list.description ?? ""} save={(description) => save({ lists: [{ ...list, description }] })} /></Table.Td>
           </Table.Tr>
         ))}
         {view.suggested_lists.map(({ zone, kind, website }) => (
           <Table.Tr key={zone}>
             <Table.Td>{zone}</Table.Td>
             <Table.Td>{kinds[kind]}</Table.Td>
-            <Table.Td colSpan={2}>
+            <Table.Td colSpan={3}>
               <Group gap="sm">
                 <Anchor size="sm" href={website} target="_blank" rel="noreferrer">{t("Operator and terms of use")}</Anchor>
                 {mayChange && <Button size="xs" variant="default" onClick={() => save({ lists: [{ zone, kind, enabled: true }] })}>{t("Accept terms and add")}</Button>}
@@ -138,6 +139,14 @@ function Grid({ headings, children }: { headings: string[]; children: ReactEleme
       </Table>
     </Table.ScrollContainer>
   );
+}
+
+/** Edits the description of a list, and saves it when the field loses the focus. */
+function DescriptionInput({ name, text, save }: { name: string; text: string; save: (text: string) => void }): ReactElement {
+  const finish = (entered: string): void => {
+    if (entered !== text) save(entered);
+  };
+  return <TextInput key={text} aria-label={t("Description of {name}", { name })} size="xs" miw={160} disabled={!useRights().full} defaultValue={text} onBlur={(event) => finish(event.currentTarget.value.trim())} />;
 }
 
 /** Edits a score that the API gives in tenths of a point, and saves it when the field loses the focus. */
