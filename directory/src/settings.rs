@@ -556,6 +556,12 @@ settings! {
     /// Syslog server that receives the logs, as `host` or `host:port` (UDP, RFC 5424), or
     /// `tcp://host:port`. If empty, no logs are sent.
     SYSLOG = "log.syslog", SettingType::Text { max: 512 }, "\"\"", since 9;
+    /// Days after which each node deletes its log entries. With 0, they are kept until the log
+    /// reaches `log.max_bytes`.
+    LOG_RETENTION_DAYS = "log.retention_days", integer(0, 3650), "0", since 57;
+    /// Maximum size of a node's log files, in bytes. The security log has a separate limit of the
+    /// same size. When a log is full, its oldest entries are deleted, whatever their age.
+    LOG_MAX_BYTES = "log.max_bytes", integer(16 << 20, 1 << 30), "67108864", since 57;
     /// Seconds for which a node must be unreachable before an alert is sent. A shorter restart raises
     /// no alert.
     ALERT_NODE_DOWN = "alerts.node_down_seconds", integer(5, 3_600), "60", since 16;

@@ -18,7 +18,10 @@ use tracing::{
 };
 use tracing_subscriber::{Layer, layer::Context};
 
-use super::{files, writer::LogWriter};
+use super::{
+    stored::{self, LogRetention},
+    writer::LogWriter,
+};
 
 const MAX_BUFFERED_LINES: usize = 10_000;
 const MAX_LINE_CHARS: usize = 2_000;
@@ -84,6 +87,13 @@ impl LogBuffer {
         }
     }
 
+    /// Applies limits to the buffer and the files. Returns false if the call must be repeated,
+    /// because the files are not open or their writer is behind.
+    pub fn retain(&self, retention: LogRetention) -> bool {
+        self.lines.lock().retain(|line| line.at >= retention.expired_before);
+        self.writer.get().is_some_and(|writer| writer.retain(retention))
+    }
+
     pub(super) fn flush(&self) {
         if let Some(writer) = self.writer.get() {
             writer.flush();
@@ -135,7 +145,7 @@ impl LogBuffer {
             matches.take(search.limit).map(|line| LogLine::clone(line)).collect();
         let oldest = recent.front().map_or(u64::MAX, |line| line.at);
         if let Some(writer) = self.writer.get().filter(|_| range.start <= oldest) {
-            let older = files::read(&writer.folder).filter(|line| precedes(line, &recent));
+            let older = stored::read(&writer.folder).filter(|line| precedes(line, &recent));
             let missing = search.limit - found.len();
             found.extend(older.filter(is_match).take(missing));
         }
@@ -190,7 +200,7 @@ pub(super) mod tests {
     fn find_joins_files_and_buffer_without_duplicates() {
         let data = tempfile::tempdir().unwrap();
         let at = |at: u64| LogLine { at, ..line("mail", &format!("at {at}")) };
-        let mut stored = files::LogFiles::new(data.path().to_owned());
+        let mut stored = stored::StoredLog::new(data.path());
         for time in [1, 2, 3] {
             stored.append(&at(time)).unwrap();
         }
@@ -205,5 +215,8 @@ pub(super) mod tests {
         };
         assert_eq!(times(None, None), [4, 3, 2, 1]);
         assert_eq!(times(Some(2), Some(4)), [3, 2]);
+        assert!(recent.retain(LogRetention { max_bytes: 1 << 20, expired_before: 4 }));
+        recent.flush();
+        assert_eq!(times(None, None), [4]);
     }
 }

@@ -9,23 +9,44 @@ use std::{
 
 use posthouse_api_types::LogLine;
 
+use crate::LogRetention;
+
 /// The size at which the next file is started.
 const MAX_FILE_BYTES: u64 = 4 << 20;
-/// The number of files that are kept, including the current one.
+/// The default number of files that are kept, including the current one.
 const MAX_FILES: usize = 16;
 
-/// Appends to the newest file of a folder. Files are never renamed, so a concurrent reader sees no
+/// Appends to the newest file of a folder. Files keep their numbers, so a concurrent reader sees no
 /// line twice.
 pub(super) struct LogFiles {
     folder: PathBuf,
     max_file_bytes: u64,
+    max_files: usize,
     /// The current file and its size. It is `None` after an error, so that the file is reopened.
     current: Option<(File, u64)>,
 }
 
 impl LogFiles {
     pub(super) fn new(folder: PathBuf) -> Self {
-        Self { folder, max_file_bytes: MAX_FILE_BYTES, current: None }
+        // The configured limit is not known yet, and may be higher than the default.
+        let max_files = numbers(&folder).len().max(MAX_FILES);
+        Self { folder, max_file_bytes: MAX_FILE_BYTES, max_files, current: None }
+    }
+
+    /// Deletes the files beyond the size limit, and the expired lines.
+    pub(super) fn apply(&mut self, retention: LogRetention) -> io::Result<()> {
+        let max_files = retention.max_bytes.div_ceil(self.max_file_bytes).max(1);
+        self.max_files = usize::try_from(max_files).unwrap_or(usize::MAX);
+        // The current file may be replaced or deleted.
+        self.current = None;
+        for (position, number) in numbers(&self.folder).into_iter().enumerate().rev() {
+            let file = path(&self.folder, number);
+            if position < self.max_files && remove_lines_before(&file, retention.expired_before)? {
+                break;
+            }
+            fs::remove_file(file)?;
+        }
+        Ok(())
     }
 
     /// Appends a line. It is not synced, because that would compete with the writes of mail.
@@ -43,7 +64,7 @@ impl LogFiles {
     /// Opens the newest file, or starts the next one and deletes the oldest.
     fn open(&self) -> io::Result<(File, u64)> {
         if !self.folder.is_dir() {
-            DirBuilder::new().mode(0o700).create(&self.folder)?;
+            DirBuilder::new().recursive(true).mode(0o700).create(&self.folder)?;
         }
         let mut numbers = numbers(&self.folder);
         let newest = numbers.first().copied().unwrap_or(0);
@@ -52,7 +73,7 @@ impl LogFiles {
         if !has_room {
             numbers.insert(0, newest.saturating_add(1));
         }
-        for number in numbers.iter().skip(MAX_FILES) {
+        for number in numbers.iter().skip(self.max_files) {
             fs::remove_file(path(&self.folder, *number))?;
         }
         let current = path(&self.folder, numbers.first().copied().unwrap_or(newest));
@@ -62,6 +83,30 @@ impl LogFiles {
         let size = file.metadata()?.len();
         Ok((file, size))
     }
+}
+
+/// Removes the lines that precede the first one logged at or after `time`. Returns false, and
+/// leaves the file unchanged, if there is no such line.
+fn remove_lines_before(file: &Path, time: u64) -> io::Result<bool> {
+    let bytes = fs::read(file)?;
+    let is_kept =
+        |line: &[u8]| decode(&String::from_utf8_lossy(line)).is_some_and(|line| line.at >= time);
+    let lines = bytes.split_inclusive(|byte| *byte == b'\n');
+    let expired: usize = lines.take_while(|line| !is_kept(line)).map(<[u8]>::len).sum();
+    let kept = &bytes[expired..];
+    if expired > 0 && !kept.is_empty() {
+        let temporary = file.with_file_name("expiry.tmp");
+        let mut copy = OpenOptions::new()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(0o600)
+            .open(&temporary)?;
+        copy.write_all(kept)?;
+        copy.sync_data()?;
+        fs::rename(temporary, file)?;
+    }
+    Ok(!kept.is_empty())
 }
 
 /// Terminates a line that a crash or a full disk cut short, so that it does not swallow the next.
@@ -106,9 +151,10 @@ fn decode(stored: &str) -> Option<LogLine> {
 
 /// Returns the stored lines, newest first, and skips damaged ones. Each file is read only when the
 /// iterator reaches it, which blocks.
-pub(super) fn read(folder: &Path) -> impl Iterator<Item = LogLine> {
-    numbers(folder).into_iter().flat_map(move |number| {
-        let bytes = fs::read(path(folder, number)).unwrap_or_default();
+pub(super) fn read(folder: &Path) -> impl Iterator<Item = LogLine> + use<> {
+    let folder = folder.to_owned();
+    numbers(&folder).into_iter().flat_map(move |number| {
+        let bytes = fs::read(path(&folder, number)).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
         let lines: Vec<LogLine> = text.split_inclusive('\n').rev().filter_map(decode).collect();
         lines
@@ -137,6 +183,38 @@ mod tests {
         assert_eq!(texts(&folder), expected);
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!((mode(&folder), mode(&path(&folder, 4))), (0o700, 0o600));
+    }
+
+    #[test]
+    fn retention_removes_lines_by_age_and_by_size() {
+        // Each file takes two lines.
+        for (files, expired_before, expected) in [
+            (9, 0, &[7, 5, 4, 3, 2, 1][..]),
+            (9, 2, &[7, 5, 4, 3, 2]),
+            (9, 4, &[7, 5, 4]),
+            (9, 6, &[7]),
+            (2, 0, &[7, 5, 4, 3]),
+        ] {
+            let data = tempfile::tempdir().unwrap();
+            let entry = |at: u64| LogLine { at, ..line("mail", "text") };
+            let max_file_bytes = 2 * encode(&entry(1)).len() as u64;
+            let mut log = LogFiles { max_file_bytes, ..LogFiles::new(data.path().to_owned()) };
+            (1..=5).for_each(|at| log.append(&entry(at)).unwrap());
+            log.apply(LogRetention { max_bytes: files * max_file_bytes, expired_before }).unwrap();
+            log.append(&entry(7)).unwrap();
+            assert_eq!(read(data.path()).map(|line| line.at).collect::<Vec<_>>(), expected);
+        }
+    }
+
+    #[test]
+    fn restart_does_not_cut_the_log_to_the_default_size() {
+        let data = tempfile::tempdir().unwrap();
+        let open = || LogFiles { max_file_bytes: 1, ..LogFiles::new(data.path().to_owned()) };
+        let mut files = open();
+        files.apply(LogRetention { max_bytes: 30, expired_before: 0 }).unwrap();
+        (0..30).for_each(|_| files.append(&line("mail", "before")).unwrap());
+        open().append(&line("mail", "after")).unwrap();
+        assert_eq!(texts(data.path()).len(), 30);
     }
 
     #[test]

@@ -5,11 +5,13 @@
 mod buffer;
 mod debug;
 mod files;
+mod stored;
 mod syslog;
 mod writer;
 
 pub use buffer::{LOG_BUFFER, LogBuffer};
 pub use debug::{debug_topics, set_debug_topics};
+pub use stored::LogRetention;
 pub use syslog::forward_to_syslog;
 use tracing_subscriber::{EnvFilter, fmt, layer::SubscriberExt, util::SubscriberInitExt};
 

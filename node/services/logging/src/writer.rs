@@ -14,7 +14,7 @@ use std::{
 
 use posthouse_api_types::LogLine;
 
-use super::files::LogFiles;
+use super::stored::{LogRetention, StoredLog};
 
 /// The number of lines by which the disk may fall behind before lines are dropped.
 const MAX_BACKLOG: usize = 10_000;
@@ -30,6 +30,7 @@ enum WriteRequest {
     Line(Arc<LogLine>),
     /// Requests a reply when all earlier lines have been handled.
     Flush(SyncSender<()>),
+    Retain(LogRetention),
 }
 
 /// The handle of the writer thread.
@@ -44,7 +45,7 @@ impl LogWriter {
     pub(super) fn start(folder: PathBuf) -> io::Result<Self> {
         let (requests, received) = mpsc::sync_channel(MAX_BACKLOG);
         let dropped = Arc::new(AtomicU64::new(0));
-        let (files, counter) = (LogFiles::new(folder.clone()), dropped.clone());
+        let (files, counter) = (StoredLog::new(&folder), dropped.clone());
         std::thread::Builder::new()
             .name("log-writer".to_owned())
             .spawn(move || write_lines(files, received, &counter))?;
@@ -58,6 +59,11 @@ impl LogWriter {
         }
     }
 
+    /// Queues a change of the limits. Returns false if the queue is full.
+    pub(super) fn retain(&self, retention: LogRetention) -> bool {
+        self.requests.try_send(WriteRequest::Retain(retention)).is_ok()
+    }
+
     /// Waits for the queued lines to be written, for at most [`FLUSH_TIMEOUT`].
     pub(super) fn flush(&self) {
         let (reply, done) = mpsc::sync_channel(1);
@@ -67,7 +73,7 @@ impl LogWriter {
     }
 }
 
-fn write_lines(mut files: LogFiles, requests: Receiver<WriteRequest>, dropped: &AtomicU64) {
+fn write_lines(mut files: StoredLog, requests: Receiver<WriteRequest>, dropped: &AtomicU64) {
     let (mut is_failing, mut next_report) = (false, Instant::now());
     let next_request = || {
         requests.try_recv().ok().or_else(|| {
@@ -78,6 +84,12 @@ fn write_lines(mut files: LogFiles, requests: Receiver<WriteRequest>, dropped: &
     for request in std::iter::from_fn(next_request) {
         let outcome = match request {
             WriteRequest::Line(line) => files.append(&line),
+            WriteRequest::Retain(retention) => {
+                if let Err(error) = files.apply(retention) {
+                    tracing::warn!(target: "warning", %error, "cannot delete old log lines");
+                }
+                continue;
+            }
             WriteRequest::Flush(reply) => {
                 let _ = reply.send(());
                 continue;

@@ -244,6 +244,10 @@ export const SECTIONS: Section[] = [
     "tls.acme.authorities": [t("Trusted CAs for the ACME server"), t("Paste certificates in PEM format. If empty, the system’s trust store is used.")],
   } },
   { at: "/alerts", title: t("Alert delay"), settings: { "alerts.node_down_seconds": [t("Report an unreachable node after"), t("A shorter restart raises no alert.")] } },
+  { at: "/log", title: t("Log retention"), settings: {
+    "log.retention_days": [t("Delete log entries after"), t("With 0, entries are kept until the log is full.")],
+    "log.max_bytes": [t("Maximum log size per node"), t("The security log has a separate limit of the same size. When a log is full, its oldest entries are deleted.")],
+  } },
   { at: "/log", title: t("Remote logging"), settings: { "log.syslog": [t("Syslog server"), t("Enter host or host:port for UDP (RFC 5424), or tcp://host:port. If empty, no logs are sent.")] } },
 ];
 
