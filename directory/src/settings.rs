@@ -565,6 +565,8 @@ settings! {
     /// Seconds for which a node must be unreachable before an alert is sent. A shorter restart raises
     /// no alert.
     ALERT_NODE_DOWN = "alerts.node_down_seconds", integer(5, 3_600), "60", since 16;
+    /// Whether the email alert channels receive a message after each successful run of a backup job.
+    BACKUP_REPORT_SUCCESS = "backup.report_success", SettingType::Bool, "false", since 57;
     /// Separator for subaddresses. With `+`, mail for `anna+shop` reaches `anna`, unless an account
     /// has exactly that address. This also applies to groups, aliases and rooms.
     SUBADDRESS_SEPARATOR = "smtp.subaddress_sign", SettingType::Choice { of: &["+", "-", "=", "_", ""] }, "\"+\"", since 7;

@@ -3,6 +3,7 @@
 use std::{fs, sync::Arc};
 
 use anyhow::Result;
+use posthouse_alerts::Alerts;
 use posthouse_api::{BackupBytes, BackupControl, BackupRequest};
 use posthouse_backup::{
     BackupError, BackupPlans, BackupRunner, Repository, RestorePointInfo,
@@ -41,12 +42,14 @@ impl BackupService {
     }
 
     /// Starts the jobs that run scheduled backups and requested restores.
-    pub(super) fn start(self, tasks: &mut ServiceTasks) {
+    pub(super) fn start(self, alerts: Alerts, tasks: &mut ServiceTasks) {
         let NodeState { directory, auth, env, .. } = self.parts.clone();
         let plans = BackupPlans::new(directory, auth, env.clone());
         let service = self.clone();
         tasks.spawn_job("restores", &plans, move |plans| service.clone().run_restores(plans));
-        let backups = env.supervise("backups", plans, move |plans| self.clone().run_plans(plans));
+        let backups = env.supervise("backups", plans, move |plans| {
+            self.clone().run_plans(plans, alerts.clone())
+        });
         tasks.spawn_interruptible(low_priority::run("backup", backups));
     }
 
@@ -55,11 +58,16 @@ impl BackupService {
         restore::run(restores, self.parts.node, self.layout.data.join("restore-scratch")).await;
     }
 
-    async fn run_plans(self, plans: BackupPlans) {
+    async fn run_plans(self, plans: BackupPlans, alerts: Alerts) {
         let parts = self.parts.clone();
         let folder = self.layout.data.join("backups");
         let header = Arc::new(move |at| self.backup_header(at));
-        BackupRunner::new(parts, plans, folder, header).run().await;
+        let mut runner = BackupRunner::new(parts, plans, folder, header);
+        runner.set_report_sender(Arc::new(move |report| {
+            let alerts = alerts.clone();
+            Box::pin(async move { alerts.send_report(&report.subject, &report.text).await })
+        }));
+        runner.run().await;
     }
 
     async fn export_restore_point(

@@ -189,7 +189,7 @@ fn start_jobs(
     let id = parts.node;
     tasks.spawn_job("collection", &mail.collector, move |collector| collector.run_schedules(id));
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
-    backups.start(tasks);
+    backups.start(api.alerts.clone(), tasks);
     tasks.spawn_interruptible(components.devices.clone().run_maintenance());
     cluster.start(tasks);
     updates.start(tasks);

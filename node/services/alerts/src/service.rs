@@ -1,6 +1,6 @@
 //! Reads channels and silences, and sends one message to one destination.
 
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use posthouse_auth::Authenticator;
@@ -110,6 +110,21 @@ impl Alerts {
         let errors: Vec<String> = errors.map(|error| error.reason).collect();
         self.ledger.flush().await;
         DeliveryResult { at: self.now().0, accepted: errors.is_empty(), error: errors.join("; ") }
+    }
+
+    /// Sends a message that is not an alert to the enabled email channels, once per address. A
+    /// failure is logged and not retried.
+    pub async fn send_report(&self, subject: &str, text: &str) {
+        let mut channels = self.channels();
+        channels.retain(|(_, channel)| channel.kind == ChannelKind::Mail && !channel.disabled);
+        let destinations = channels.iter().flat_map(|(id, channel)| channel.destinations(*id));
+        let recipients: BTreeSet<_> = destinations.map(|one| one.address).collect();
+        for to in recipients {
+            let mail = AlertMail { to, subject: subject.to_owned(), text: text.to_owned() };
+            if let Err(error) = (self.context.mailer)(mail).await {
+                tracing::warn!(target: "warning", subject, error, "cannot send a report");
+            }
+        }
     }
 
     /// Sends alerts or a heartbeat, and records in the ledger what the destination has accepted.

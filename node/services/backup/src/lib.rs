@@ -21,6 +21,7 @@ mod run;
 mod runner;
 mod schedule;
 mod scheduled;
+mod success_report;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
@@ -38,6 +39,7 @@ pub use retention::BackupRetention;
 pub use runner::{BackupRunner, HeaderFactory};
 pub use schedule::BackupSchedule;
 pub use scheduled::ScheduledMessages;
+pub use success_report::{ReportSender, SuccessReport};
 pub use views::{
     BackupAlert, BackupJob, BackupProgress, BackupReport, PlanInput, PlanView, RestoreTestReport,
 };

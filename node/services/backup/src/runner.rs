@@ -5,11 +5,12 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use posthouse_cluster::Timestamp;
+use posthouse_directory::key;
 use posthouse_jobs::{Job, Leadership};
 
 use crate::{
-    BackupError, BackupJob, BackupPlans, BackupProgress, BackupReport, NodeState,
-    RestoreTestReport, Result, blocking,
+    BackupError, BackupJob, BackupPlans, BackupProgress, BackupReport, NodeState, ReportSender,
+    RestoreTestReport, Result, SuccessReport, blocking,
     file::BackupHeader,
     plans::{BackupPlan, PlanState},
     restore_test::{self, RestoreTest},
@@ -32,6 +33,7 @@ pub struct BackupRunner {
     pub(crate) plans: BackupPlans,
     pub(crate) folder: PathBuf,
     make_header: HeaderFactory,
+    report_sender: Option<ReportSender>,
     /// The pack size and the restore test batch size; see [`run::PACK_SIZE`] and
     /// [`restore_test::BATCH_BYTES`].
     pub(crate) sizes: (usize, u64),
@@ -51,8 +53,14 @@ impl BackupRunner {
             plans,
             folder,
             make_header,
+            report_sender: None,
             sizes: (run::PACK_SIZE, restore_test::BATCH_BYTES),
         }
+    }
+
+    /// Sets the sender of the messages that `backup.report_success` enables.
+    pub fn set_report_sender(&mut self, sender: ReportSender) {
+        self.report_sender = Some(sender);
     }
 
     fn is_leader(&self) -> bool {
@@ -119,6 +127,18 @@ impl BackupRunner {
             tracing::warn!(target: "warning", plan = plan.name, %error, "cannot save the result of the backup job");
             // Without a delay, the job would be repeated immediately.
             self.parts.env.clock.sleep(POLL_INTERVAL * 20).await;
+        } else if is_finished && job == BackupJob::Backup {
+            self.report_success(plan, &state).await;
+        }
+    }
+
+    async fn report_success(&self, plan: &BackupPlan, state: &PlanState) {
+        if self.parts.directory.flag(key::BACKUP_REPORT_SUCCESS)
+            && let Some(send) = &self.report_sender
+            && let Some(report) =
+                state.last.as_ref().and_then(|run| SuccessReport::new(&plan.name, run))
+        {
+            send(report).await;
         }
     }
 

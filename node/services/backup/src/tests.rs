@@ -5,6 +5,7 @@ mod compression;
 mod faults;
 mod points;
 mod pruning;
+mod reports;
 mod scheduling;
 mod stores;
 

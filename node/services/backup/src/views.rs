@@ -82,6 +82,9 @@ pub struct PlanView {
     pub asked: Vec<BackupJob>,
     /// The progress of the running job.
     pub progress: Option<BackupProgress>,
+    /// The estimated remaining time of the running job, from the share of mailboxes that are done.
+    #[serde(default)]
+    pub remaining_seconds: Option<u64>,
     /// The last backup run, whether or not it succeeded.
     pub last: Option<BackupReport>,
     /// The last complete restore point.
@@ -127,6 +130,14 @@ pub struct BackupProgress {
     pub mailboxes: u64,
     /// The number of message bytes read.
     pub bytes: u64,
+}
+
+impl BackupProgress {
+    /// Estimates the remaining time, unless no mailbox or every mailbox is done.
+    pub(crate) fn remaining_seconds(&self, now: Timestamp) -> Option<u64> {
+        let remaining = self.mailboxes.checked_sub(self.done).filter(|count| *count > 0)?;
+        now.since(self.began).as_secs().saturating_mul(remaining).checked_div(self.done)
+    }
 }
 
 /// The result of a backup run.

@@ -181,6 +181,9 @@ fn print_plan(plan: &PlanView) {
     if let Some(progress) = &plan.progress {
         say!("  running: {}, {} of {} mailboxes", progress.step, progress.done, progress.mailboxes);
     }
+    if let Some(seconds) = plan.remaining_seconds {
+        say!("  time left: about {} min", seconds.div_ceil(60).max(1));
+    }
     for problem in &plan.alerts {
         print_sanitized(&format!("  ! {}. {}", problem.message, problem.remedy));
     }

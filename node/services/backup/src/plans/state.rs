@@ -195,6 +195,9 @@ impl BackupPlans {
             next: self.next_run(&plan, &state),
             asked: self.pending_jobs(plan.id, &state),
             alerts: self.plan_alerts(&plan, &state, progress.as_ref()),
+            remaining_seconds: progress
+                .as_ref()
+                .and_then(|it| it.remaining_seconds(self.env.clock.now())),
             progress,
             id: plan.id,
             name: plan.name,

@@ -243,6 +243,7 @@ export const SECTIONS: Section[] = [
     "tls.acme.contact": [t("ACME contact address"), ""],
     "tls.acme.authorities": [t("Trusted CAs for the ACME server"), t("Paste certificates in PEM format. If empty, the system’s trust store is used.")],
   } },
+  { at: "/alerts", title: t("Backup reports"), settings: { "backup.report_success": [t("Send a message after each successful backup"), t("It goes to the email alert channels. Failures always raise an alert.")] } },
   { at: "/alerts", title: t("Alert delay"), settings: { "alerts.node_down_seconds": [t("Report an unreachable node after"), t("A shorter restart raises no alert.")] } },
   { at: "/log", title: t("Log retention"), settings: {
     "log.retention_days": [t("Delete log entries after"), t("With 0, entries are kept until the log is full.")],

@@ -5,7 +5,7 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { type ReactNode, useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
-import { bytes, when } from "../../../shared/format";
+import { bytes, span, when } from "../../../shared/format";
 import { plural, said, t } from "../../../shared/language";
 import { Confirm, ProblemAlert } from "../../../shared/parts/feedback";
 import { useRights } from "../../../shared/session";
@@ -56,6 +56,7 @@ export function PlanCard({ plan, onEdit, onBrowse }: { plan: Plan; onEdit: () =>
                   { job: progress.job === "backup" ? t("Backup") : t("Restore test"), step: said(progress.step), done: progress.done, size: bytes(progress.bytes) })}
               </Text>
               <Progress aria-label={t("Progress")} value={(100 * progress.done) / Math.max(progress.mailboxes, 1)} />
+              {plan.remaining_seconds != null && <Text size="sm" c="dimmed">{t("About {time} left", { time: span(Math.max(plan.remaining_seconds, 60) * 1000) })}</Text>}
             </Stack>
           ) : plan.asked.length > 0 && <Text size="sm">{t("The job will start shortly.")}</Text>}
         </div>
