@@ -235,7 +235,7 @@ impl DocumentSpace {
 
     /// Returns whether keys start with an account id, in which case the documents are removed with
     /// the account.
-    pub(crate) const fn is_keyed_by_account(self) -> bool {
+    pub const fn is_keyed_by_account(self) -> bool {
         matches!(self.removed_with(), RemovedWith::Account)
     }
 

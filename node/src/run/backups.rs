@@ -55,7 +55,8 @@ impl BackupService {
 
     async fn run_restores(self, plans: BackupPlans) {
         let restores = RestoreService::new(self.parts.directory, self.parts.stores, plans);
-        restore::run(restores, self.parts.node, self.layout.data.join("restore-scratch")).await;
+        restore::run(restores, self.parts.node, self.layout.data.join(restore::SCRATCH_FOLDER))
+            .await;
     }
 
     async fn run_plans(self, plans: BackupPlans, alerts: Alerts) {

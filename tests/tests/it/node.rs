@@ -12,6 +12,7 @@ pub(crate) mod clock;
 pub(crate) mod compatibility;
 mod compromised_account;
 mod conversations;
+mod deleted_groups;
 mod diagnostics;
 mod disclaimers;
 pub(crate) mod ews;

@@ -1,6 +1,7 @@
 //! `posthouse backup`: creates backups of the running cluster, inspects them and restores items
 //! from them.
 
+mod deleted_groups;
 mod granular_restore;
 pub(super) mod plans;
 mod restore_jobs;

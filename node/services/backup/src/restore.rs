@@ -7,6 +7,7 @@
 
 pub mod browse;
 mod compare;
+pub mod deleted_groups;
 pub mod diverged;
 mod execution;
 mod folder_kind;
@@ -41,6 +42,8 @@ pub use self::{
 };
 use crate::{BackupError, BackupPlans, Result};
 
+/// The folder in the data directory for temporary files. It is emptied at each start.
+pub const SCRATCH_FOLDER: &str = "restore-scratch";
 /// The maximum number of restores that may be queued or running.
 const MAX_ACTIVE_JOBS: usize = 50;
 /// The maximum number of individually selected items in a request.

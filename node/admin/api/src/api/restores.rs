@@ -7,8 +7,9 @@ use posthouse_api_macros::operation;
 use posthouse_backup::{
     api::{RestoreList, SavedFolders},
     restore::{
-        RestoreChangePage, RestoreRequest, RestoreService, RestoreView,
+        RestoreChangePage, RestoreRequest, RestoreService, RestoreView, SCRATCH_FOLDER,
         browse::{self, SavedItemPage, SavedMailboxPage},
+        deleted_groups::{DeletedGroup, DeletedGroupList, DeletedGroups},
     },
 };
 use posthouse_directory::Change;
@@ -117,6 +118,41 @@ async fn saved_items(
     let (filter, range) =
         ((folder.as_deref(), page.search.as_str()), range(page.offset, page.limit));
     Ok(Json(browse::items(&repository, mailbox, filter, range).await?))
+}
+
+async fn deleted_groups(
+    context: &HttpContext,
+    plan: Uuid,
+    point: u64,
+) -> Result<DeletedGroups, Problem> {
+    let repository = context.plans().repository(plan)?;
+    let point = repository.point(point).await?;
+    let scratch = context.data_dir.join(SCRATCH_FOLDER);
+    Ok(DeletedGroups::load(&context.directory, &repository, &point, &scratch).await?)
+}
+
+/// Lists the local groups, mailing lists and aliases that were deleted after a restore point, each
+/// as it would be restored.
+#[operation(GET "/backup-plans/{id}/points/{point}/deleted-groups", Full, tag = "backups")]
+async fn list_deleted_groups(
+    State(context): State<Arc<HttpContext>>,
+    PathParams((plan, point)): PathParams<(Uuid, u64)>,
+) -> Result<Json<DeletedGroupList>, Problem> {
+    Ok(Json(deleted_groups(&context, plan, point).await?.list()))
+}
+
+/// Restores a deleted group, mailing list or alias. Its administrative rights, the folders shared
+/// with it and its memberships in other groups are not restored.
+#[operation(POST "/backup-plans/{id}/points/{point}/deleted-groups/{group}/restore", Full,
+    tag = "backups")]
+async fn restore_deleted_group(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    PathParams((plan, point, group)): PathParams<(Uuid, u64, Uuid)>,
+) -> Result<Json<DeletedGroup>, Problem> {
+    let (change, restored) = deleted_groups(&context, plan, point).await?.restore(group)?;
+    context.directory.change(caller.actor, change).await?;
+    Ok(Json(restored))
 }
 
 /// Lists the restores of the last 30 days, without their preview rows.

@@ -18,7 +18,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 use super::{
-    plans,
+    deleted_groups, plans,
     restore_jobs::{self, RestoreJobCommand, print_report, print_result, start, wait_until_idle},
 };
 use crate::{
@@ -73,6 +73,18 @@ pub enum GranularRestoreCommand {
     /// Preview and restore a message, folder, mailbox or domain into the running cluster.
     #[command(name = "restore-items", alias = "bring")]
     Bring(RestoreArguments),
+    /// List the groups, mailing lists and aliases that were deleted after a restore point.
+    DeletedGroups(RestorePointSelector),
+    /// Preview and restore a deleted group, mailing list or alias.
+    RestoreGroup {
+        /// Name or id, as listed by `posthouse backup deleted-groups`.
+        name: String,
+        /// Do not ask for confirmation.
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        from: RestorePointSelector,
+    },
     /// List, inspect, start or cancel restore jobs.
     #[command(subcommand)]
     Restores(RestoreJobCommand),
@@ -134,7 +146,11 @@ pub struct RestoreArguments {
 
 /// Returns the only key in `matches`. Fails with the message `none` if there is no key, or with
 /// `many` if there are several.
-fn unique<K: ToString>(matches: impl Iterator<Item = K>, none: String, many: String) -> Result<K> {
+pub(super) fn unique<K: ToString>(
+    matches: impl Iterator<Item = K>,
+    none: String,
+    many: String,
+) -> Result<K> {
     let mut keys: Vec<K> = matches.collect();
     if keys.len() > 1 {
         let names: Vec<_> = keys.iter().map(|key| sanitized(&key.to_string())).collect();
@@ -165,10 +181,12 @@ impl<'a> RestorePoint<'a> {
         Ok(Self { session, plan, id })
     }
 
+    fn path(&self) -> String {
+        format!("backup-plans/{}/points/{}", self.plan, self.id)
+    }
+
     async fn get<T: DeserializeOwned>(&self, rest: &str) -> Result<ApiResponse<T>> {
-        self.session
-            .get_as(&format!("backup-plans/{}/points/{}/mailboxes{rest}", self.plan, self.id))
-            .await
+        self.session.get_as(&format!("{}/mailboxes{rest}", self.path())).await
     }
 
     /// Looks up the id of a mailbox by the address that it had at the restore point, or by the
@@ -224,6 +242,14 @@ impl<'a> RestorePoint<'a> {
 
 pub(super) async fn command(session: &CliSession, command: GranularRestoreCommand) -> Result<()> {
     match command {
+        GranularRestoreCommand::DeletedGroups(from) => {
+            deleted_groups::list(session, &RestorePoint::resolve(session, &from).await?.path())
+                .await
+        }
+        GranularRestoreCommand::RestoreGroup { name, yes, from } => {
+            let point = RestorePoint::resolve(session, &from).await?.path();
+            deleted_groups::restore(session, &point, &name, yes).await
+        }
         GranularRestoreCommand::Browse { mailbox, folder, search, limit, offset, from } => {
             let point = RestorePoint::resolve(session, &from).await?;
             let words = percent::encode(search.as_deref().unwrap_or_default());

@@ -18,7 +18,8 @@ use crate::{
     restore_test::remove_dir,
 };
 
-/// The spaces that a restore may read. Credentials and publication tokens are deliberately absent.
+/// The spaces that the restore of a mailbox may read. Credentials and publication tokens are
+/// deliberately absent.
 const SPACES: [DocumentSpace; 5] = [
     DocumentSpace::Share,
     DocumentSpace::Delegate,
@@ -40,6 +41,28 @@ fn upper_bound(prefix: &[u8]) -> Vec<u8> {
     [prefix, &[0xff; 64]].concat()
 }
 
+/// Writes the directory database of a restore point to the folder `scratch`, calls `read` with its
+/// path, and removes the folder.
+pub(super) async fn read_database(
+    repository: &Repository,
+    point: &RestorePoint,
+    scratch: &Path,
+    read: impl FnOnce(&Path) -> rusqlite::Result<SavedDirectory> + Send + 'static,
+) -> Result<SavedDirectory> {
+    let loaded = async {
+        let path = scratch.join(BACKUP_FILE);
+        tokio::fs::create_dir_all(scratch).await?;
+        let mut file = tokio::fs::File::create(&path).await?;
+        for chunk in &point.directory {
+            file.write_all(&repository.read_manifest::<Bytes>(*chunk).await?).await?;
+        }
+        file.flush().await?;
+        crate::blocking(move || read(&path).map_err(BackupError::storage)).await
+    };
+    let loaded = loaded.await;
+    remove_dir(scratch).await.and(loaded)
+}
+
 impl SavedDirectory {
     /// Loads the documents of one mailbox, or only the shares of all mailboxes. The database is
     /// written to the folder `scratch`, which is removed afterwards.
@@ -49,18 +72,9 @@ impl SavedDirectory {
         mailbox: Option<Uuid>,
         scratch: &Path,
     ) -> Result<Self> {
-        let loaded = async {
-            let path = scratch.join(BACKUP_FILE);
-            tokio::fs::create_dir_all(scratch).await?;
-            let mut file = tokio::fs::File::create(&path).await?;
-            for chunk in &point.directory {
-                file.write_all(&repository.read_manifest::<Bytes>(*chunk).await?).await?;
-            }
-            file.flush().await?;
-            crate::blocking(move || Self::read(&path, mailbox).map_err(BackupError::storage)).await
-        };
-        let loaded = loaded.await;
-        let mut saved = remove_dir(scratch).await.and(loaded)?;
+        let mut saved =
+            read_database(repository, point, scratch, move |path| Self::read(path, mailbox))
+                .await?;
         if let Some(mailbox) = mailbox.and_then(|id| point.mailbox(MailboxId(id))) {
             let manifest: MailboxManifest = repository.read_manifest(mailbox.manifest).await?;
             for part in manifest.documents {
@@ -84,7 +98,35 @@ impl SavedDirectory {
     }
 
     pub(super) fn read(path: &Path, mailbox: Option<Uuid>) -> rusqlite::Result<Self> {
-        let (db, mut saved) = (Connection::open(path)?, Self::default());
+        let db = Connection::open(path)?;
+        let mut saved = Self::read_accounts(&db)?;
+        let prefix = mailbox.map(|id| id.as_bytes().to_vec()).unwrap_or_default();
+        for space in SPACES.into_iter().filter(|s| mailbox.is_some() || *s == DocumentSpace::Share)
+        {
+            saved.read_documents(&db, space, &prefix)?;
+        }
+        Ok(saved)
+    }
+
+    /// Reads all accounts, and all documents of those that `is_wanted` selects.
+    pub(super) fn read_selected(
+        path: &Path,
+        is_wanted: impl Fn(&Account) -> bool,
+    ) -> rusqlite::Result<Self> {
+        let db = Connection::open(path)?;
+        let mut saved = Self::read_accounts(&db)?;
+        let wanted: Vec<_> =
+            saved.accounts.values().filter(|one| is_wanted(one)).map(|one| one.id).collect();
+        for id in wanted {
+            for space in DocumentSpace::ALL.iter().filter(|space| space.is_keyed_by_account()) {
+                saved.read_documents(&db, *space, id.0.as_bytes())?;
+            }
+        }
+        Ok(saved)
+    }
+
+    fn read_accounts(db: &Connection) -> rusqlite::Result<Self> {
+        let mut saved = Self::default();
         let mut accounts = db.prepare("select data from account")?;
         for row in accounts.query_map([], |row| row.get::<_, Vec<u8>>(0))? {
             // An unreadable account counts as absent, so it is granted nothing.
@@ -94,17 +136,22 @@ impl SavedDirectory {
                 saved.accounts.insert(account.id, account);
             }
         }
-        let prefix = mailbox.map(|id| id.as_bytes().to_vec()).unwrap_or_default();
+        Ok(saved)
+    }
+
+    fn read_documents(
+        &mut self,
+        db: &Connection,
+        space: DocumentSpace,
+        prefix: &[u8],
+    ) -> rusqlite::Result<()> {
         let sql = "select key, value from document where space = ? and key between ? and ?";
         let mut documents = db.prepare(sql)?;
-        for space in SPACES.into_iter().filter(|s| mailbox.is_some() || *s == DocumentSpace::Share)
-        {
-            let mut rows = documents.query(params![space.key(), prefix, upper_bound(&prefix)])?;
-            while let Some(row) = rows.next()? {
-                saved.documents.insert((space, row.get(0)?), row.get(1)?);
-            }
+        let mut rows = documents.query(params![space.key(), prefix, upper_bound(prefix)])?;
+        while let Some(row) = rows.next()? {
+            self.documents.insert((space, row.get(0)?), row.get(1)?);
         }
-        Ok(saved)
+        Ok(())
     }
 
     /// Returns the documents whose keys start with `prefix`, each with the rest of its key.

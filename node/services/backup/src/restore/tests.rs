@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)] // A test fails by panicking.
 
 mod conflicts;
+mod deleted_groups;
 mod diverged;
 mod faults;
 mod mail;

@@ -10,6 +10,7 @@ import { bytes, when } from "../../../shared/format";
 import { locale, t } from "../../../shared/language";
 import { Empty, Loaded } from "../../../shared/parts/feedback";
 import { Listing, Pages } from "../../../shared/parts/listing";
+import { DeletedGroups } from "./deleted-groups";
 import { OrderDialog, type Wish } from "./order";
 import { messageCount } from "./plan";
 import { Take } from "./take";
@@ -50,6 +51,7 @@ export function Browse({ plan, onRestore }: { plan: string; onRestore: (id: stri
             ) : (
               <>
                 <Mailboxes key={point} at={at} onOpen={setMailbox} onWish={setWish} />
+                <DeletedGroups at={at} />
                 <Take of={{ plan, point }} />
               </>
             )}
