@@ -115,6 +115,9 @@ pub enum AuthError {
     /// This node's replica of the configuration is out of date or cannot be written in time.
     #[error("the configuration database is not available: {0}")]
     ConfigurationUnavailable(String),
+    /// An administrator has turned off the named service for this user.
+    #[error("{0} is turned off for this user")]
+    ProtocolDisabled(String),
 }
 
 impl AuthError {
@@ -180,6 +183,7 @@ impl AuthError {
             Self::NotKept(_) => "not_kept",
             Self::NotAuthorized(_) => "not_authorized",
             Self::NotAllowedHere(_) => "not_allowed_here",
+            Self::ProtocolDisabled(_) => "protocol_disabled",
             Self::SecondFactorWanted => "second_factor_wanted",
             Self::SecondFactorWrong => "second_factor_wrong",
             Self::AppPasswordNeeded => "app_password_needed",

@@ -51,6 +51,16 @@ impl<K: Eq + Hash> HourlyThrottle<K> {
         self.is_due_after(if is_sync { SYNC_INTERVAL } else { INTERVAL }, key, now, stored)
     }
 
+    /// Works like [`Self::is_due`] with an interval of a day.
+    pub(crate) fn is_due_daily(
+        &self,
+        key: K,
+        now: Timestamp,
+        stored: impl FnOnce() -> Option<Timestamp>,
+    ) -> bool {
+        self.is_due_after(SYNC_INTERVAL, key, now, stored)
+    }
+
     fn is_due_after(
         &self,
         interval: Duration,

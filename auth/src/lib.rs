@@ -79,6 +79,7 @@ pub use password_generator::generate_password;
 pub use password_policy::{MIN_PASSWORD_CHARS, PasswordPolicy, password_problem};
 pub use policy::{
     access::{AccessRule, Network},
+    disabled_services::DisabledServices,
     proxy_authz::ProxyGrant,
     session_monitor::{SessionEndReason, SessionWatch},
     two_factor::{TwoFactorPolicy, TwoFactorRequirement, TwoFactorScope},

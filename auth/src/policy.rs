@@ -14,6 +14,7 @@
 pub(crate) mod access;
 pub(crate) mod admission;
 pub(crate) mod delegates;
+pub(crate) mod disabled_services;
 pub(crate) mod lockout;
 pub(crate) mod proxy_authz;
 pub(crate) mod scram_availability;

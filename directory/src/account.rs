@@ -220,7 +220,7 @@ pub struct User {
     pub login_names: Vec<String>,
     /// The password verifier of a local user.
     pub password: Option<PasswordVerifier>,
-    /// The expiry time of a mapped account.
+    /// The time from which the user cannot sign in and counts as a leaver.
     pub expires: Option<Timestamp>,
     /// The rights assigned directly. The effective rights are the strongest of these and the rights
     /// of the user's groups.

@@ -6,7 +6,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, Actor, ChangeError};
 
 use crate::{
-    Authenticator, LastLogin, LoginOrigin, ProxyGrant,
+    Authenticator, DisabledServices, LastLogin, LoginOrigin, ProxyGrant, Service,
     policy::{lockout::LockoutSubject, proxy_authz},
     state::last_login,
 };
@@ -22,6 +22,17 @@ impl Authenticator {
     /// years.
     pub fn last_login(&self, account: AccountId) -> Option<LastLogin> {
         last_login::get(&*self.inner.directory, account)
+    }
+
+    /// Returns the time of the user's last login to a service. The actual last login may be up to a
+    /// day later.
+    pub fn last_login_to(&self, account: AccountId, service: Service) -> Option<Timestamp> {
+        last_login::for_service(&*self.inner.directory, account, service)
+    }
+
+    /// Returns the services that are turned off for a user.
+    pub fn disabled_services(&self, account: AccountId) -> DisabledServices {
+        DisabledServices::of(&*self.inner.directory, account)
     }
 
     /// Returns the end of the lockout that wrong passwords or second-factor codes have caused.

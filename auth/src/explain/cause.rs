@@ -56,6 +56,7 @@ pub(crate) enum FailureCause {
     NotKept,
     NotAuthorized,
     NotAllowedHere,
+    ProtocolDisabled,
     SecondFactorWanted,
     SecondFactorWrong,
     AppPasswordNeeded,
@@ -120,6 +121,7 @@ impl FailureCause {
         Self::NotKept,
         Self::NotAuthorized,
         Self::NotAllowedHere,
+        Self::ProtocolDisabled,
         Self::SecondFactorWanted,
         Self::SecondFactorWrong,
         Self::AppPasswordNeeded,
@@ -180,7 +182,8 @@ impl FailureCause {
             ),
             Self::Expired => (
                 "The account has expired.",
-                "Set a new expiry date in the directory (accountExpires).",
+                "Change or remove the expiry date (posthouse user set NAME expires=never). For a \
+                 synchronised user, change it in the directory (accountExpires).",
             ),
             Self::PasswordExpired => (
                 "The password has expired or must be changed at the next sign-in.",
@@ -413,6 +416,11 @@ impl FailureCause {
                 "Check the access rules (posthouse auth access list). Have the user connect from \
                  an allowed network, or change the rule.",
             ),
+            Self::ProtocolDisabled => (
+                "This protocol is turned off for the user.",
+                "Have the user connect with another protocol, or turn it on (for example, \
+                 posthouse user set NAME protocols.pop3=true).",
+            ),
             Self::SecondFactorWanted => (
                 "The password is correct, but no two-factor authentication code was sent.",
                 "No action is needed. The sign-in page prompts for the code next.",
@@ -485,6 +493,7 @@ impl FailureCause {
             AuthError::NotKept(_) => Self::NotKept,
             AuthError::NotAuthorized(_) => Self::NotAuthorized,
             AuthError::NotAllowedHere(_) => Self::NotAllowedHere,
+            AuthError::ProtocolDisabled(_) => Self::ProtocolDisabled,
             AuthError::SecondFactorWanted => Self::SecondFactorWanted,
             AuthError::SecondFactorWrong => Self::SecondFactorWrong,
             AuthError::AppPasswordNeeded => Self::AppPasswordNeeded,

@@ -10,7 +10,7 @@ use posthouse_directory::{
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{AuthError, Service, directory_access::DirectoryAccess};
+use crate::{AuthError, DisabledServices, Service, directory_access::DirectoryAccess};
 
 /// A rule that restricts services to certain networks, for one group or for all users.
 ///
@@ -147,6 +147,7 @@ impl AccessRules {
         service: Service,
         address: IpAddr,
     ) -> Result<(), AuthError> {
+        DisabledServices::of(directory, account).check(service)?;
         let by = |service| self.check_service(directory, account, service, address);
         if !matches!(service, Service::Jmap | Service::ActiveSync | Service::Ews) {
             return by(service);
@@ -248,6 +249,27 @@ mod tests {
             let got = network.map(|network| network.contains(address.parse().unwrap()));
             assert_eq!(got, inside, "{text} {address}");
         }
+    }
+
+    #[tokio::test]
+    async fn disabled_service_is_denied_only_to_its_user() {
+        let fake = MemoryDirectory::new();
+        let [anna, ben] = [AccountId(new_id()), AccountId(new_id())];
+        let address = "192.0.2.1".parse().unwrap();
+        let denied = |user| -> Vec<Service> {
+            let rules = AccessRules::default();
+            let all = Service::ALL.iter().copied();
+            all.filter(|service| rules.check(&*fake, user, *service, address).is_err()).collect()
+        };
+        for &service in Service::ALL {
+            let mut disabled = DisabledServices::default();
+            disabled.set_enabled(service, false);
+            fake.change(Actor::System("test".into()), disabled.put(anna)).await.unwrap();
+            assert_eq!((denied(anna), denied(ben)), (vec![service], Vec::new()));
+        }
+        let key = (DocumentSpace::DisabledServices, anna.0.as_bytes().to_vec());
+        fake.documents.lock().insert(key, "{".into());
+        assert_eq!(denied(anna), Service::ALL);
     }
 
     #[tokio::test]

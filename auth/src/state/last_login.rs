@@ -1,4 +1,5 @@
-//! Records each user's last login on any node, so that administrators can find unused accounts.
+//! Records each user's last login on any node, overall and by service, so that administrators can
+//! find unused accounts and protocols.
 
 use std::{collections::HashSet, sync::Arc, time::Duration};
 
@@ -16,6 +17,8 @@ use crate::{
 
 /// The ephemeral space that maps each account to its encoded [`LastLogin`].
 const SPACE: &str = "signed-on";
+/// Like [`SPACE`], for each service. The key is the account id, followed by the service's keyword.
+const SERVICE_SPACE: &str = "last-login-by-service";
 /// A login is retained for two years.
 const RETENTION: Duration = Duration::from_secs(2 * 365 * 24 * 3_600);
 /// The maximum number of queued logins. Further ones are dropped, and a later login is recorded
@@ -49,12 +52,48 @@ impl LastLogin {
     }
 }
 
-type LoginEvent = (AccountId, Timestamp, Service);
+struct LoginEvent {
+    account: AccountId,
+    at: Timestamp,
+    service: Service,
+    /// Whether the user's overall record is due, and not only that of the service.
+    is_overall_due: bool,
+}
+
+impl LoginEvent {
+    /// Returns the changes that record this login. The record of the service is always renewed,
+    /// because that costs no further write.
+    fn changes(&self, directory: &dyn DirectoryAccess, now: Timestamp) -> Vec<Change> {
+        let overall = self.is_overall_due.then(|| (SPACE, self.account.0.as_bytes().to_vec()));
+        let own = (SERVICE_SPACE, service_key(self.account, self.service));
+        // Another node may have recorded a later login while this one had no quorum.
+        let is_newer = |(space, key): &(&str, Vec<u8>)| {
+            read(directory, space, key).is_none_or(|last| last.at < self.at || last.at > now)
+        };
+        let put = |(space, key): (&str, Vec<u8>)| Change::PutEphemeral {
+            space: space.to_owned(),
+            key,
+            value: Some(LastLogin::encode(self.at, self.service)),
+            expires: self.at.after(RETENTION),
+            only_new: false,
+        };
+        overall.into_iter().chain([own]).filter(is_newer).map(put).collect()
+    }
+}
+
+fn service_key(account: AccountId, service: Service) -> Vec<u8> {
+    [account.0.as_bytes().as_slice(), service.keyword().as_bytes()].concat()
+}
+
+fn read(directory: &dyn DirectoryAccess, space: &str, key: &[u8]) -> Option<LastLogin> {
+    LastLogin::decode(&directory.ephemeral(space, key)?)
+}
 
 /// Records the logins on this node.
 pub(crate) struct LastLoginRecorder {
     directory: Arc<dyn DirectoryAccess>,
     throttle: HourlyThrottle<AccountId>,
+    service_throttle: HourlyThrottle<(AccountId, Service)>,
     queue: mpsc::Sender<LoginEvent>,
 }
 
@@ -63,17 +102,24 @@ impl LastLoginRecorder {
     pub(crate) fn new(directory: Arc<dyn DirectoryAccess>) -> Self {
         let (queue, receiver) = mpsc::channel(MAX_QUEUED);
         spawn_consumer(&*directory, "last-logins", directory.clone(), receiver, write_loop);
-        Self { directory, throttle: HourlyThrottle::default(), queue }
+        Self {
+            directory,
+            throttle: HourlyThrottle::default(),
+            service_throttle: HourlyThrottle::default(),
+            queue,
+        }
     }
 
-    /// Records a login, unless a recent one of the account is recorded.
+    /// Records a login, unless recent ones of the account and of this service are recorded.
     pub(crate) fn record(&self, account: AccountId, service: Service, now: Timestamp) {
-        let stored = || {
-            let value = self.directory.ephemeral(SPACE, account.0.as_bytes())?;
-            LastLogin::decode(&value).map(|last| last.at)
-        };
-        if self.throttle.is_login_due(account, service, now, stored) {
-            let _ = self.queue.try_send((account, now, service));
+        let directory = &*self.directory;
+        let overall = || get(directory, account).map(|last| last.at);
+        let own =
+            || read(directory, SERVICE_SPACE, &service_key(account, service)).map(|last| last.at);
+        let is_overall_due = self.throttle.is_login_due(account, service, now, overall);
+        let is_service_due = self.service_throttle.is_due_daily((account, service), now, own);
+        if is_overall_due || is_service_due {
+            let _ = self.queue.try_send(LoginEvent { account, at: now, service, is_overall_due });
         }
     }
 }
@@ -93,22 +139,12 @@ async fn write_loop(
         {
             batch.push(next);
         }
-        // Another node may have recorded a later login while this one had no quorum.
         let now = directory.environment().clock.now();
-        batch.retain(|(account, at, _)| {
-            get(&*directory, *account).is_none_or(|last| last.at < *at || last.at > now)
-        });
-        if batch.is_empty() {
+        let changes: Vec<Change> =
+            batch.drain(..).flat_map(|event| event.changes(&*directory, now)).collect();
+        if changes.is_empty() {
             continue;
         }
-        let put = |(account, at, service): LoginEvent| Change::PutEphemeral {
-            space: SPACE.to_owned(),
-            key: account.0.as_bytes().to_vec(),
-            value: Some(LastLogin::encode(at, service)),
-            expires: at.after(RETENTION),
-            only_new: false,
-        };
-        let changes = batch.drain(..).map(put).collect();
         let written =
             directory.change(Actor::System("authentication".to_owned()), Change::All(changes));
         if let Err(error) = written.await {
@@ -119,7 +155,19 @@ async fn write_loop(
 
 /// Returns a user's last login.
 pub(crate) fn get(directory: &dyn DirectoryAccess, account: AccountId) -> Option<LastLogin> {
-    LastLogin::decode(&directory.ephemeral(SPACE, account.0.as_bytes())?)
+    read(directory, SPACE, account.0.as_bytes())
+}
+
+/// Returns the time of a user's last login to a service.
+pub(crate) fn for_service(
+    directory: &dyn DirectoryAccess,
+    account: AccountId,
+    service: Service,
+) -> Option<Timestamp> {
+    // Earlier releases write only the overall record.
+    let overall = get(directory, account).filter(|last| last.service == Some(service));
+    let own = read(directory, SERVICE_SPACE, &service_key(account, service));
+    overall.into_iter().chain(own).map(|last| last.at).max()
 }
 
 /// Returns the accounts that have logged in since the given time.
@@ -174,6 +222,25 @@ mod tests {
             tokio::time::sleep(BATCH_DELAY * 2).await;
         }
         assert_eq!(*fake.writes.lock(), 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn second_protocol_is_recorded_with_one_more_write_a_day() {
+        let fake = MemoryDirectory::new();
+        let anna = user("anna", None).id;
+        let node = LastLoginRecorder::new(fake.clone());
+        let start = fake.environment().clock.now();
+        let hours = |hours| start.after(Duration::from_hours(hours));
+        for hour in 0..48 {
+            for service in [Service::Imap, Service::Pop3] {
+                node.record(anna, service, hours(hour));
+                tokio::time::sleep(BATCH_DELAY * 2).await;
+            }
+        }
+        assert_eq!(*fake.writes.lock(), 48 + 2);
+        let services = [Service::Imap, Service::Pop3, Service::Dav];
+        let last = services.map(|service| for_service(&*fake, anna, service));
+        assert_eq!(last, [Some(hours(47)), Some(hours(24)), None]);
     }
 
     #[tokio::test(start_paused = true)]

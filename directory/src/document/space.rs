@@ -225,6 +225,8 @@ document_spaces! {
     TlsPolicy: "tls policy", "TLS policy", 50, Nothing;
     /// The address and the scopes of journaling. Key: the nil UUID.
     Journaling: "journaling", "journaling configuration", 50, Nothing;
+    /// The services to which a user cannot sign in. Key: account.
+    DisabledServices: "disabled services", "list of disabled protocols", 56, Account;
 }
 
 impl DocumentSpace {

@@ -123,6 +123,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
             json::<posthouse_ews::stored::UserConfiguration>("/user configuration"),
         ],
         DocumentSpace::DomainLimits => vec![json::<directory::DomainLimits>("")],
+        DocumentSpace::DisabledServices => vec![json::<posthouse_auth::DisabledServices>("")],
         DocumentSpace::GuardedTime => vec![json::<directory::GuardedTime>("")],
         DocumentSpace::HttpProxy => vec![json::<directory::HttpProxyConfig>("")],
         DocumentSpace::UpdateConfig => vec![json::<directory::UpdateConfig>("")],

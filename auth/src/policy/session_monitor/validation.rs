@@ -6,7 +6,7 @@ use std::{net::IpAddr, sync::Arc};
 use posthouse_directory::{Account, AccountId, AccountState, Change, DocumentSpace};
 
 use crate::{
-    Passkey, Service,
+    AuthError, Passkey, Service,
     context::AuthContext,
     credential::{document_key, fixed, put_credential, verifier_hash},
     grant::{SessionEpoch, SessionGrant},
@@ -38,6 +38,9 @@ pub enum SessionEndReason {
     /// An access rule denies the service from this address.
     #[error("the service is no longer allowed from this address")]
     NotAllowedHere,
+    /// An administrator has turned off the service for this user.
+    #[error("the protocol was turned off for this user")]
+    ProtocolDisabled,
     /// The proxy user has lost the right to act as this user, or its own credentials have become
     /// invalid.
     #[error("the service account is no longer authorised to act as this user")]
@@ -65,6 +68,7 @@ impl SessionEndReason {
             Self::CredentialRevoked => "the app password was revoked",
             Self::SignedOut => "all sessions of the account were ended, sign in again",
             Self::NotAllowedHere => "the service is no longer allowed from this address",
+            Self::ProtocolDisabled => "the protocol was turned off for this account",
             Self::ProxyRevoked => "the right to act as another user was revoked",
             Self::PasskeyRemoved => "the passkey was removed",
             Self::SecondFactorRequired => "two-factor authentication is now required",
@@ -106,7 +110,10 @@ impl AuthContext {
             return Err(SessionEndReason::SecondFactorRequired);
         }
         let allowed = rules.check(&*self.directory, grant.account, service, address);
-        allowed.map_err(|_| SessionEndReason::NotAllowedHere)?;
+        allowed.map_err(|error| match error {
+            AuthError::ProtocolDisabled(_) => SessionEndReason::ProtocolDisabled,
+            _ => SessionEndReason::NotAllowedHere,
+        })?;
         Ok(account)
     }
 

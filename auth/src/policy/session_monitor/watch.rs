@@ -200,7 +200,10 @@ fn update_scope(update: Result<DirectoryUpdate, RecvError>) -> Option<UpdateScop
     Some(match update {
         Ok(DirectoryUpdate::Account(account)) => UpdateScope::One(account),
         Ok(DirectoryUpdate::Document(
-            DocumentSpace::Credential | DocumentSpace::AccessRule | DocumentSpace::Proxy,
+            DocumentSpace::Credential
+            | DocumentSpace::AccessRule
+            | DocumentSpace::DisabledServices
+            | DocumentSpace::Proxy,
         ))
         | Err(RecvError::Lagged(_)) => UpdateScope::All,
         Ok(_) => UpdateScope::Unaffected,

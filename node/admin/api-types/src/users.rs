@@ -1,5 +1,7 @@
 //! Users, their passwords and their removal.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use uuid::Uuid;
@@ -49,6 +51,13 @@ pub struct UserView {
     pub last_login: Option<u64>,
     /// The service of the last sign-in: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`.
     pub last_service: Option<String>,
+    /// The last sign-in by protocol, for those that the user has used. It can lag by up to a day.
+    #[serde(default)]
+    pub last_sign_ins: BTreeMap<String, u64>,
+    /// Whether the user may sign in, by protocol: `imap`, `pop3`, `smtp`, `ldap`, `http`, `dav`,
+    /// `jmap`, `activesync`, `ews` and `nntp`. Access rules apply in addition.
+    #[serde(default)]
+    pub protocols: BTreeMap<String, bool>,
     /// The end of a lockout after failed sign-ins, in milliseconds since the Unix epoch.
     pub locked_until: Option<u64>,
     /// Whether external mail is refused because the user far exceeded the sending limit.
@@ -148,6 +157,14 @@ pub struct UserInput {
     /// limit applies.
     #[serde(default)]
     pub max_message_bytes: Option<u64>,
+    /// The protocols to turn on or off for the user, such as `{"pop3": false}`. Those that are
+    /// omitted are unchanged, and are on for a new user.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub protocols: BTreeMap<String, bool>,
+    /// When a local user expires, in milliseconds since the Unix epoch; 0 means never. If omitted,
+    /// it is unchanged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires: Option<u64>,
     /// The template that supplies omitted values; only on creation.
     #[serde(default)]
     pub template: Option<Uuid>,

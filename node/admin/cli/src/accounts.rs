@@ -6,7 +6,7 @@ use clap::Args;
 use posthouse_net::percent;
 use serde_json::{Value, json};
 
-use super::{CliSession, lookup::to_writable, units::parse_value};
+use super::{CliSession, lookup::to_writable, time::parse_expiry, units::parse_value};
 
 /// The objects and fields to change.
 #[derive(Debug, Args)]
@@ -56,7 +56,11 @@ fn parse_field(field: &str) -> Result<(String, Value)> {
     let (name, value) = field
         .split_once('=')
         .with_context(|| format!("{field:?} is not of the form name=value"))?;
-    Ok((name.to_owned(), parse_value(name, value)?))
+    let value = match name {
+        "expires" => json!(parse_expiry(value).map_err(anyhow::Error::msg)?),
+        _ => parse_value(name, value)?,
+    };
+    Ok((name.to_owned(), value))
 }
 
 /// Sets a field by its dotted path, such as `person.phone`. Fails if the parent object does not
@@ -215,7 +219,7 @@ fn read_only_field_hint(kind: &str, field: &str, name: &str) -> String {
             "Set `own_domain_only` of the user, or of a group that the user is in.".to_owned()
         }
         ("groups", "member_count") => format!("Use `posthouse group members {name}`."),
-        ("users", "login_names" | "principals" | "expires") | (_, "dn" | "mapped") => {
+        ("users", "login_names" | "principals") | (_, "dn" | "mapped") => {
             "This field is synchronised from the external directory; change it there.".to_owned()
         }
         (_, "mail") => {

@@ -19,6 +19,7 @@ pub mod procedures;
 pub mod removal;
 mod resource_managers;
 pub mod restoration;
+pub mod restrictions;
 mod rights;
 pub mod sign_ins;
 pub mod sites;

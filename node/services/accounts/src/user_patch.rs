@@ -11,7 +11,9 @@ use serde_json::Value;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, account, groups, removal, sites, user_state, users};
+use crate::{
+    AccountError, AdminContext, account, groups, removal, restrictions, sites, user_state, users,
+};
 
 /// The number of attempts when an update conflicts with a concurrent one.
 const MAX_ATTEMPTS: usize = 4;
@@ -44,6 +46,10 @@ pub struct UserChange {
     leave: Vec<Uuid>,
     /// The site in which the mailbox belongs; empty for none. The mailbox is not moved.
     site: Option<String>,
+    /// The protocols to turn on or off, such as `{"pop3": false}`.
+    protocols: BTreeMap<String, bool>,
+    /// When a local user expires, in milliseconds since the Unix epoch; 0 means never.
+    expires: Option<u64>,
 }
 
 impl UserChange {
@@ -68,6 +74,7 @@ impl UserChange {
         if let AccountKind::User(user) = &mut account.kind {
             self.apply_to(context, user)?;
         }
+        restrictions::set_expiry(context, &mut account, self.expires)?;
         account::check_mapped_fields_unchanged(before, &account)?;
         Ok(account)
     }
@@ -98,6 +105,7 @@ impl UserChange {
         }
         let mut changes = account::guarded_changes(context, before, self.apply(context, before)?);
         changes.extend(sites::changes(context, before, self.site.as_deref())?);
+        changes.extend(restrictions::protocol_changes(context, before, &self.protocols)?);
         if let Some(must_change) = self.must_change_password {
             let change = context.auth.must_change_password_change(before, must_change);
             changes.push(change.ok_or_else(user_state::external_password_error)?);

@@ -1,7 +1,7 @@
 //! Creates and updates users and their mailboxes.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
 };
 
@@ -14,7 +14,7 @@ use posthouse_directory::{
 use posthouse_store::{MailboxId, Quota};
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, account, sites, templates, user_state};
+use crate::{AccountError, AdminContext, account, restrictions, sites, templates, user_state};
 
 fn mail_limits(input: &UserInput) -> MailLimits {
     MailLimits {
@@ -128,6 +128,7 @@ pub struct PlannedUser {
     account: Account,
     join: Vec<Arc<Account>>,
     limits: MailLimits,
+    protocols: BTreeMap<String, bool>,
     site: Option<String>,
     password: Option<String>,
     must_change_password: bool,
@@ -172,10 +173,17 @@ pub async fn plan(
     };
     let mut account = account::build(context, None, &input.account, AccountKind::User(user))?;
     account.state = user_state::state(&account, input.enabled.unwrap_or(true), "")?;
+    restrictions::set_expiry(context, &mut account, input.expires)?;
     let addresses = context.directory.validate_new_account(&account)?;
     let limits = mail_limits(&input);
+    let protocols = input.protocols.clone();
+    // The result is not kept, because a restored user gets another id.
+    restrictions::protocol_changes(context, &account, &protocols)?;
     let UserInput { site, password, must_change_password, .. } = input;
-    Ok((PlannedUser { account, join, limits, site, password, must_change_password }, addresses))
+    Ok((
+        PlannedUser { account, join, limits, protocols, site, password, must_change_password },
+        addresses,
+    ))
 }
 
 /// Creates a local user with a mailbox, and adds the user to the named local groups and those of
@@ -211,7 +219,8 @@ async fn finalise(
     context: &AdminContext,
     planned: PlannedUser,
 ) -> Result<(Account, Vec<Change>), AccountError> {
-    let PlannedUser { mut account, join, limits, site, password, must_change_password } = planned;
+    let PlannedUser { mut account, join, limits, protocols, site, password, must_change_password } =
+        planned;
     let mut changes = Vec::new();
     if let Some(password) = password {
         let password = context.auth.new_password(&password).await;
@@ -219,6 +228,7 @@ async fn finalise(
     }
     changes.extend(membership_changes(context, &join, account.id));
     changes.extend(account::mail_limit_changes(context, &account, limits));
+    changes.extend(restrictions::protocol_changes(context, &account, &protocols)?);
     changes.extend(sites::changes(context, &account, site.as_deref())?);
     Ok((account, changes))
 }
@@ -277,8 +287,11 @@ pub async fn update(
         quota_items: input.quota_items.filter(|items| *items > 0),
         ..known
     };
-    let account = account::build(context, Some(&before), &input.account, AccountKind::User(user))?;
+    let mut account =
+        account::build(context, Some(&before), &input.account, AccountKind::User(user))?;
+    restrictions::set_expiry(context, &mut account, input.expires)?;
     let mut changes = account::mail_limit_changes(context, &account, mail_limits(input));
+    changes.extend(restrictions::protocol_changes(context, &account, &input.protocols)?);
     changes.extend(sites::changes(context, &account, input.site.as_deref())?);
     let account = account::replace_with(context, &before, account, changes).await?;
     create_mailbox(context, &account).await?;

@@ -11,7 +11,7 @@ use axum::{
 use posthouse_accounts::{
     memberships,
     removal::{self, RemovalParams},
-    sites,
+    restrictions, sites,
     user_patch::{self, UserChange},
     user_state::{self, Applied},
     users,
@@ -72,6 +72,8 @@ pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
         last_service: last
             .and_then(|last| last.service)
             .map(|service| service.keyword().to_owned()),
+        last_sign_ins: restrictions::last_sign_ins(&context.auth, account.id),
+        protocols: restrictions::protocols(&context.auth, account.id),
         locked_until: context.auth.locked_until(account.id).map(|until| until.0),
         sending_locked: sending_lock::is_locked(&context.directory, account.id),
         on_hold: None,

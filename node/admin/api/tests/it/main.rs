@@ -33,5 +33,6 @@ mod status;
 mod support;
 mod table_imports;
 mod update_settings;
+mod user_restrictions;
 mod users;
 mod webmail;

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support::TestNode;
 
-async fn add_source(node: &TestNode) -> (SourceSpec, String) {
+pub(crate) async fn add_source(node: &TestNode) -> (SourceSpec, String) {
     let body = json!({"directory_domain": "ad.example.test", "bind_name": "P$@ad.example.test",
         "bind_password": "secret", "controllers": ["dc1.ad.example.test", "dc2.ad.example.test"]});
     let created = node.command_line().send("POST", "/api/v1/sources", Some(body)).await;
@@ -55,7 +55,11 @@ async fn joined_source_never_asks_for_the_machine_password() {
 }
 
 /// Synchronises a new user named `leaver`, and disables the user's predecessor.
-async fn sync_leaver(node: &TestNode, source: SourceId, former: Option<AccountId>) -> AccountId {
+pub(crate) async fn sync_leaver(
+    node: &TestNode,
+    source: SourceId,
+    former: Option<AccountId>,
+) -> AccountId {
     let (id, now) = (AccountId(new_id()), node.context.env.clock.now());
     let account = Account {
         id,

@@ -367,6 +367,7 @@ fn revocation_reply(cause: &SessionEndReason) -> Reply {
         | SessionEndReason::SignedOut
         | SessionEndReason::StaleConfiguration
         | SessionEndReason::NotAllowedHere
+        | SessionEndReason::ProtocolDisabled
         | SessionEndReason::ProxyRevoked => Reply::AuthRevoked,
     }
 }

@@ -29,6 +29,9 @@ export interface Profile {
   maxMessageMib: Amount;
   ownDomainOnly: boolean;
   site: string;
+  protocols: Record<string, boolean>;
+  /** 0 means never. */
+  expires: number;
 }
 
 export interface ProfileForm {
@@ -37,7 +40,7 @@ export interface ProfileForm {
   error: unknown;
 }
 
-export const newProfile: Profile = { account: newAccount, person: newPerson, rights: "none", quotaMib: "", quotaItems: "", maxMessageMib: "", ownDomainOnly: false, site: "" };
+export const newProfile: Profile = { account: newAccount, person: newPerson, rights: "none", quotaMib: "", quotaItems: "", maxMessageMib: "", ownDomainOnly: false, site: "", protocols: {}, expires: 0 };
 
 function profileOf(user: User): Profile {
   return {
@@ -49,6 +52,8 @@ function profileOf(user: User): Profile {
     maxMessageMib: user.max_message_bytes ? user.max_message_bytes / MIB : "",
     ownDomainOnly: user.own_domain_only,
     site: user.site,
+    protocols: user.protocols ?? {},
+    expires: user.expires ?? 0,
   };
 }
 
@@ -70,6 +75,8 @@ export function profileInput(profile: Profile): Schemas["UserInput"] {
     max_message_bytes: scaled(profile.maxMessageMib, MIB),
     own_domain_only: profile.ownDomainOnly,
     site: profile.site,
+    protocols: profile.protocols,
+    expires: profile.expires,
   };
 }
 

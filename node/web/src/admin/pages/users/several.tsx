@@ -8,6 +8,7 @@ import { type Chosen, People } from "../../parts/people";
 import { RIGHTS } from "../../../shared/session";
 import { SiteSelect } from "../sites/site-select";
 import { BulkStatus, useBulkAction } from "./bulk";
+import { ProtocolChanges, type Protocols } from "./protocols";
 
 type User = Schemas["UserView"];
 type Change = Schemas["UserChange"];
@@ -33,10 +34,11 @@ interface Form {
   join: Chosen[];
   leave: Chosen[];
   site: string;
+  protocols: Protocols;
 }
 
 const UNTOUCHED: Form = {
-  enabled: null, because: "", published: null, mustChange: null, rights: null, quota: "", items: "", description: "", person: {}, join: [], leave: [], site: "",
+  enabled: null, because: "", published: null, mustChange: null, rights: null, quota: "", items: "", description: "", person: {}, join: [], leave: [], site: "", protocols: {},
 };
 
 function changeOf(form: Form): Partial<Change> {
@@ -56,6 +58,7 @@ function changeOf(form: Form): Partial<Change> {
     join: ids(form.join),
     leave: ids(form.leave),
     site: form.site || undefined,
+    protocols: Object.keys(form.protocols).length ? form.protocols : undefined,
   };
   return Object.fromEntries(Object.entries(change).filter(([, value]) => value !== undefined));
 }
@@ -95,6 +98,7 @@ export function SeveralEditor({ users, close, done }: { users: User[]; close: ()
         ))}
         <TextInput label={t("Description")} placeholder={SAME} value={form.description} onChange={(e) => set({ description: e.currentTarget.value })} />
         <SiteSelect placeholder={SAME} value={form.site} onChange={(site) => set({ site })} />
+        <ProtocolChanges value={form.protocols} set={(protocols) => set({ protocols })} />
       </SimpleGrid>
       <Stack>
         <People title={t("Groups to join")} add={t("Add to a group")} none={t("No groups selected")} kinds={["group"]} people={form.join} set={(join) => set({ join })} readOnly={busy} />

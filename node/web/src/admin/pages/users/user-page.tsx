@@ -27,6 +27,7 @@ import { Memberships } from "./memberships";
 import { Photo } from "./photo";
 import { ProcedureButtons } from "./procedures";
 import { LimitFields, NameFields, SiteField, useProfileSection } from "./profile";
+import { ExpiryField, ProtocolFields } from "./protocols";
 import { RemoveUser, Successor } from "./remove";
 import { SearchIndex } from "./search-index";
 import { SignOn } from "./sign-on";
@@ -135,6 +136,7 @@ function useTabs(user: User): UserTab[] {
     <Card>
       <NameFields form={form} user={user} readOnly={readOnly} />
       <SiteField form={form} user={user} readOnly={readOnly} />
+      {user.purpose === "person" && <ExpiryField form={form} user={user} readOnly={readOnly} />}
       <PublishedSwitch form={form.profile.account} set={(next) => form.change({ account: next })} readOnly={readOnly} />
       {rights.read && <AuditLink user={user} />}
     </Card>
@@ -152,6 +154,7 @@ function useTabs(user: User): UserTab[] {
     { id: "memberships", label: t("Groups and access"), content: <Card><Memberships id={user.id} /></Card>, transient: true },
     { id: "forwarding", label: t("Forwarding and out of office"), content: <MailRules id={user.id} readOnly={readOnly} /> },
     { id: "sign-in", label: t("Sign-in"), content: <Card><SignOn user={user} /></Card>, hidden: readOnly },
+    { id: "protocols", label: t("Protocols"), content: <Card><ProtocolFields form={form} user={user} readOnly={readOnly} /></Card>, hidden: user.purpose !== "person" },
     { id: "sessions", label: t("Sessions"), content: <UserConnections user={user} />, hidden: user.purpose !== "person", transient: true },
     { id: "devices", label: t("Mobile devices"), content: <UserDevices user={user} />, hidden: user.purpose !== "person", transient: true },
     { id: "sharing", label: t("Sharing"), content: <Sharing user={user} />, hidden: readOnly },

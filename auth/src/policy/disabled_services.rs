@@ -1,0 +1,59 @@
+//! The services that an administrator has turned off for a single user.
+
+use std::collections::BTreeSet;
+
+use posthouse_directory::{AccountId, Change, Document, DocumentSpace};
+use serde::{Deserialize, Serialize};
+
+use crate::{AuthError, Service, directory_access::DirectoryAccess};
+
+/// The services to which a user cannot sign in, whatever the access rules allow.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DisabledServices {
+    /// By [`Service::keyword`], so that the services of a newer release are kept.
+    services: BTreeSet<String>,
+}
+
+impl Document for DisabledServices {
+    const SPACE: DocumentSpace = DocumentSpace::DisabledServices;
+    type Key = AccountId;
+}
+
+impl DisabledServices {
+    /// Returns the services of a user. An unreadable record disables all of them.
+    pub(crate) fn of(directory: &dyn DirectoryAccess, user: AccountId) -> Self {
+        match directory.get::<Self>(user) {
+            Ok(stored) => stored.unwrap_or_default(),
+            Err(_) => {
+                Self { services: Service::ALL.iter().map(|one| one.keyword().to_owned()).collect() }
+            }
+        }
+    }
+
+    /// Returns whether the service is disabled.
+    pub fn contains(&self, service: Service) -> bool {
+        self.services.contains(service.keyword())
+    }
+
+    /// Enables or disables a service.
+    pub fn set_enabled(&mut self, service: Service, is_enabled: bool) {
+        if is_enabled {
+            self.services.remove(service.keyword());
+        } else {
+            self.services.insert(service.keyword().to_owned());
+        }
+    }
+
+    /// Returns the change that stores this record.
+    pub fn put(&self, user: AccountId) -> Change {
+        Change::put_unless_default(user, self)
+    }
+
+    pub(crate) fn check(&self, service: Service) -> Result<(), AuthError> {
+        if self.contains(service) {
+            return Err(AuthError::ProtocolDisabled(service.title().to_owned()));
+        }
+        Ok(())
+    }
+}
