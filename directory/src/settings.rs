@@ -813,6 +813,12 @@ settings! {
     /// Default mailbox quota in bytes, for users who have no quota of their own. 0 means unlimited.
     /// New users receive this value as their own quota.
     QUOTA_BYTES = "mailbox.quota_bytes", integer(0, 1 << 50), "0";
+    /// Percentage of a quota from which the user is warned by email.
+    QUOTA_WARNING_PERCENT = "mailbox.quota_warning_percent", integer(1, 99), "90", since 56;
+    /// Days after which a quota warning is repeated.
+    QUOTA_WARNING_DAYS = "mailbox.quota_warning_days", integer(1, 365), "7", since 56;
+    /// Local address that receives a copy of each quota warning. If empty, no copy is sent.
+    QUOTA_WARNING_COPY = "mailbox.quota_warning_copy", SettingType::Text { max: 254 }, "\"\"", since 56;
     /// Seconds for which a node may be unreachable before its replicas are reassigned to another
     /// node.
     CLUSTER_REPLACE_AFTER = "cluster.replace_after_seconds", integer(30, 604_800), "600", since 2;

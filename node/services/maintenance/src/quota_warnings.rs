@@ -1,13 +1,13 @@
 //! Warns users by email when their mailbox is almost full. Each node checks the mailboxes of the
 //! stores that it leads.
 //!
-//! An expiring directory entry spaces the warnings a week apart. If a node fails between the
+//! An expiring directory entry records the time of the last warning. If a node fails between the
 //! delivery and that entry, the store discards the repeated warning by its delivery id.
 
 use std::{sync::Arc, time::Duration};
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Account, Actor, Change};
+use posthouse_directory::{Account, Actor, Change, Directory, key};
 use posthouse_jobs::{Job, NodeState, fail_run};
 use posthouse_mta::{
     Mta,
@@ -18,8 +18,8 @@ use ring::digest::{SHA256, digest};
 
 const FIRST_CHECK_DELAY: Duration = Duration::from_secs(60);
 const CHECK_INTERVAL: Duration = Duration::from_secs(10 * 60);
-const WARNING_INTERVAL: Duration = Duration::from_secs(7 * 24 * 3600);
-const THRESHOLD_PERCENT: u64 = 90;
+/// The longest interval that can be set, so that a longer one also applies to earlier warnings.
+const RECORD_LIFETIME: Duration = Duration::from_hours(365 * 24);
 /// The ephemeral space in the directory that records who was warned recently.
 const WARNED_SPACE: &str = "quota-warning";
 
@@ -39,13 +39,28 @@ async fn check_mailboxes(parts: &NodeState, mail: &Mta, now: Timestamp) {
         let is_due = account.state.is_in_use()
             && parts.directory.quota(&account) != (None, None)
             && led.contains(&parts.stores.store_of(MailboxId(account.id.0)))
-            && parts.directory.ephemeral(WARNED_SPACE, account.id.0.as_bytes()).is_none();
+            && !was_warned_recently(&parts.directory, &account, now);
         if is_due && let Err(error) = check_mailbox(parts, mail, &account, now).await {
             tracing::info!(target: "operation", user = ?account.name, %error,
-                "cannot complete the quota check; will retry");
+                "cannot complete the quota check");
             fail_run(error);
         }
     }
+}
+
+fn warning_interval(directory: &Directory) -> Duration {
+    Duration::from_hours(24 * directory.integer(key::QUOTA_WARNING_DAYS).max(1))
+}
+
+fn was_warned_recently(directory: &Directory, account: &Account, now: Timestamp) -> bool {
+    let Some(record) = directory.ephemeral(WARNED_SPACE, account.id.0.as_bytes()) else {
+        return false;
+    };
+    // The record of an earlier release has no time, and expires after a week.
+    let warned = record.first_chunk().map(|time| Timestamp(u64::from_be_bytes(*time)));
+    let interval = warning_interval(directory);
+    // A time far in the future comes from a wrong clock, and must not suppress warnings.
+    warned.is_none_or(|at| now < at.after(interval) && at < now.after(interval))
 }
 
 async fn check_mailbox(
@@ -62,34 +77,56 @@ async fn check_mailbox(
             Err(error) => return Err(error.to_string()),
         };
     let texts = Catalogue::for_account(&parts.directory, account.id);
-    let Some(text) = warning_text(&texts, quota, usage) else { return Ok(()) };
-    mail.notify_user(account, delivery_id(account, now), texts.get(Text::QuotaSubject), &text)
-        .await?;
+    let threshold = parts.directory.integer(key::QUOTA_WARNING_PERCENT);
+    let Some(text) = warning_text(&texts, quota, usage, threshold) else { return Ok(()) };
+    let subject = texts.get(Text::QuotaSubject);
+    let delivery = delivery_id(account, now, warning_interval(&parts.directory));
+    mail.notify_user(account, delivery, subject, &text).await?;
     tracing::info!(target: "operation", user = ?account.name, "quota warning sent");
     let change = Change::PutEphemeral {
         space: WARNED_SPACE.to_owned(),
         key: account.id.0.as_bytes().to_vec(),
-        value: Some(Vec::new()),
-        expires: now.after(WARNING_INTERVAL),
+        value: Some(now.0.to_be_bytes().to_vec()),
+        expires: now.after(RECORD_LIFETIME),
         only_new: false,
     };
     let recorded = parts.directory.change(Actor::System("quota warnings".into()), change).await;
-    recorded.map_err(|error| error.to_string())
+    recorded.map_err(|error| error.to_string())?;
+    // Nothing discards a repeated copy, so it is sent only after the warning is on record.
+    send_copy(&parts.directory, mail, account, subject, &text).await
 }
 
-/// Returns an id that every node derives for the same user and week.
-fn delivery_id(account: &Account, now: Timestamp) -> DeliveryId {
-    let week = now.0 / 1000 / WARNING_INTERVAL.as_secs();
-    let hash = digest(&SHA256, format!("quota warning {} {week}", account.id.0).as_bytes());
+async fn send_copy(
+    directory: &Directory,
+    mail: &Mta,
+    account: &Account,
+    subject: &str,
+    text: &str,
+) -> Result<(), String> {
+    let to = directory.text(key::QUOTA_WARNING_COPY);
+    if to.trim().is_empty() {
+        return Ok(());
+    }
+    let user = directory.address_of(account).unwrap_or_else(|| account.name.clone());
+    mail.notify(Some(to.trim()), &format!("{user}: {subject}"), text).await.map_err(|error| {
+        let setting = key::QUOTA_WARNING_COPY;
+        format!("no copy of the warning for {user} was sent to {to}: {error}; check {setting}")
+    })
+}
+
+/// Returns an id that every node derives for the same user and interval.
+fn delivery_id(account: &Account, now: Timestamp, interval: Duration) -> DeliveryId {
+    let period = now.0 / 1000 / interval.as_secs();
+    let hash = digest(&SHA256, format!("quota warning {} {period}", account.id.0).as_bytes());
     DeliveryId(hash.as_ref().iter().take(16).fold(0_u128, |id, byte| (id << 8) | u128::from(*byte)))
 }
 
 /// Returns the warning, or `None` if the mailbox is below the threshold or has no room for it.
-fn warning_text(texts: &Catalogue, quota: Quota, usage: Usage) -> Option<String> {
+fn warning_text(texts: &Catalogue, quota: Quota, usage: Usage, threshold: u64) -> Option<String> {
     let percent = |used: u64, limit: Option<u64>| used.saturating_mul(100).checked_div(limit?);
     let (by_size, by_count) =
         (percent(usage.bytes, quota.bytes), percent(usage.items, quota.items));
-    let full = by_size.max(by_count).filter(|full| (THRESHOLD_PERCENT..100).contains(full))?;
+    let full = by_size.max(by_count).filter(|full| (threshold..100).contains(full))?;
     let (unit, used, limit) = if by_size >= by_count {
         let mebibytes = |bytes: u64| format!("{:.1}", bytes as f64 / f64::from(1 << 20));
         (Text::QuotaSize, mebibytes(usage.bytes), mebibytes(quota.bytes?))
@@ -103,7 +140,7 @@ fn warning_text(texts: &Catalogue, quota: Quota, usage: Usage) -> Option<String>
 #[cfg(test)]
 mod tests {
     use posthouse_auth::ServerTls;
-    use posthouse_directory::AccountKind;
+    use posthouse_directory::{AccountKind, SettingChange};
     use posthouse_store::{Flags, Message, NewItem, Request, Response};
     use posthouse_testkit::TestNode;
 
@@ -113,13 +150,13 @@ mod tests {
     fn warning_starts_at_90_percent_of_either_limit() {
         let quota = Quota { bytes: Some(100 << 20), items: Some(1000) };
         let texts = Catalogue::default();
-        let text = |bytes, items| warning_text(&texts, quota, Usage { bytes, items });
+        let text = |bytes, items| warning_text(&texts, quota, Usage { bytes, items }, 90);
         assert_eq!(text((90 << 20) - 1, 899), None);
         assert!(text(90 << 20, 1).unwrap().contains("90% full (90.0 of 100.0 MiB)"));
         assert!(text(1, 950).unwrap().contains("95% full (950 of 1000 items)"));
         assert_eq!(text(100 << 20, 1), None, "a full mailbox would reject the warning");
         assert_eq!(
-            warning_text(&texts, Quota::default(), Usage { bytes: 1 << 40, items: 1 }),
+            warning_text(&texts, Quota::default(), Usage { bytes: 1 << 40, items: 1 }, 90),
             None
         );
     }
@@ -167,6 +204,30 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn threshold_interval_and_copy_follow_the_settings() {
+        let node = TestNode::builder().users(&["anna", "ben"]).start().await;
+        let parts = &node.state();
+        let [anna, ben] = ["anna", "ben"].map(|name| parts.directory.user_by_login(name).unwrap());
+        let mailbox = MailboxId(anna.id.0);
+        set_quota(parts, &anna, 100_000).await;
+        append(parts, mailbox, 60_000).await;
+        for (name, value) in [
+            (key::QUOTA_WARNING_PERCENT, "50"),
+            (key::QUOTA_WARNING_DAYS, "2"),
+            (key::QUOTA_WARNING_COPY, "\"ben@example.test\""),
+        ] {
+            let setting = SettingChange { name: name.into(), value: Some(value.into()) };
+            change(parts, Change::Set(setting)).await;
+        }
+        let start = parts.env.clock.now();
+        for (day, warnings) in [(0, 1), (1, 1), (2, 2)] {
+            let now = start.after(Duration::from_hours(24 * day));
+            assert_eq!(check(parts, mailbox, now).await, 1 + warnings, "day {day}");
+            assert_eq!(check(parts, MailboxId(ben.id.0), now).await, warnings, "day {day}");
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn user_is_warned_once_a_week_even_after_a_restart() {
         let mut node = TestNode::builder().users(&["anna"]).start().await;
         let (mailbox, now) = {
@@ -181,11 +242,11 @@ mod tests {
             (mailbox, now)
         };
 
-        let next_week = now.after(WARNING_INTERVAL);
+        let next_week = now.after(Duration::from_hours(7 * 24));
         node.restart().await;
         let parts = &node.state();
         let _ = parts.directory.group().read_barrier().await;
-        assert_eq!(check(parts, mailbox, next_week).await, 3, "the entry has not expired");
+        assert_eq!(check(parts, mailbox, Timestamp(next_week.0 - 1)).await, 3, "it is not due");
         let remove_entry = || Change::PutEphemeral {
             space: WARNED_SPACE.to_owned(),
             key: mailbox.0.as_bytes().to_vec(),

@@ -67,6 +67,17 @@ fn without_trailing_dots(list: &str) -> String {
     names.collect::<Vec<_>>().join(",")
 }
 
+/// Fails unless the text is empty or an address in a local domain that receives mail.
+fn check_local_recipient(context: &HttpContext, address: &str) -> Result<(), Problem> {
+    let directory = &context.directory;
+    let domain = address.rsplit_once('@').and_then(|(_, host)| directory.domain_by_name(host));
+    if address.is_empty() || (domain.is_some() && !directory.resolve(address).targets.is_empty()) {
+        return Ok(());
+    }
+    let text = format!("{address:?} is not the address of a local user, group or alias");
+    Err(Problem::invalid("value", text))
+}
+
 /// Lists all settings.
 #[operation(GET "/settings", Read, tag = "settings")]
 async fn list_settings(State(context): State<Arc<HttpContext>>) -> Json<Vec<SettingView>> {
@@ -96,6 +107,9 @@ async fn set_setting(
         let list = input.value.as_str().unwrap_or_default();
         super::networks::check(&context, list).map_err(|problem| problem.field("value"))?;
         admin_networks::check_new_list(&context.directory, &caller, list)?;
+    }
+    if spec.name == key::QUOTA_WARNING_COPY {
+        check_local_recipient(&context, input.value.as_str().unwrap_or_default().trim())?;
     }
     if spec.name == key::ANTIVIRUS_ENABLED && input.value == true {
         super::antivirus::check_requirements(context.mail.antivirus(false).await)?;

@@ -1,4 +1,4 @@
-//! Tests the protocol switches and the expiry date of a user.
+//! Tests the protocol switches and the expiry date of a user, and the copy of quota warnings.
 
 use posthouse_auth::{AuthError, Identity, LoginOrigin, Service, SessionEndReason, TlsSessionInfo};
 use posthouse_directory::Rights;
@@ -81,5 +81,20 @@ async fn invalid_restrictions_and_those_of_the_last_administrator_are_refused() 
         ("admin", json!({"protocols": {"imap": false}}), 200),
     ] {
         send(&mut admin, "PATCH", &format!("users/{user}"), body, status).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn copy_of_quota_warnings_needs_a_local_recipient() {
+    let (_node, mut admin) = start().await;
+    for (address, status) in [
+        ("admin@example.test", 200),
+        ("", 200),
+        ("admin", 422),
+        ("nobody@example.test", 422),
+        ("admin@remote.example", 422),
+    ] {
+        let body = json!({ "value": address });
+        send(&mut admin, "PUT", "settings/mailbox.quota_warning_copy", body, status).await;
     }
 }

@@ -141,6 +141,11 @@ export const SECTIONS: Section[] = [
     "smtp.max_hops": [t("Maximum hop count"), t("A message with more Received header fields is treated as a mail loop.")],
     "mailbox.quota_bytes": [t("Default mailbox quota"), t("This quota applies to users without an individual quota. New users receive it as their individual quota. 0 means unlimited.")],
   } },
+  { at: "/limits", title: t("Quota warnings"), settings: {
+    "mailbox.quota_warning_percent": [t("Warning threshold (%)"), t("Users are warned by email when their mailbox reaches this share of its quota.")],
+    "mailbox.quota_warning_days": [t("Repeat the warning after"), ""],
+    "mailbox.quota_warning_copy": [t("Send a copy to"), t("Enter the address of a local user, group or alias. If this is empty, no copy is sent.")],
+  } },
   { at: "/limits", title: t("Sending limits"), settings: {
     "smtp.outside_recipients_hourly": [t("External recipients per user per hour"), t("This limit reduces the damage from a compromised account. 0 means unlimited.")],
     "smtp.outside_recipients_daily": [t("External recipients per user per day"), t("0 means unlimited.")],
