@@ -17,6 +17,10 @@ pub struct BookingPolicy {
     /// Whether requests from other users or beyond the booking window go to the managers for
     /// approval instead of being declined.
     pub ask_managers: bool,
+    /// Whether the resource declines all new bookings. Requires [`Self::UNAVAILABLE_LEVEL`].
+    pub is_unavailable: bool,
+    /// What organisers are told while the resource is unavailable; may be empty.
+    pub unavailable_reason: String,
 }
 
 impl Document for BookingPolicy {
@@ -25,6 +29,9 @@ impl Document for BookingPolicy {
 }
 
 impl BookingPolicy {
+    /// The minimum cluster level for [`Self::is_unavailable`], which earlier releases ignore.
+    pub const UNAVAILABLE_LEVEL: u32 = 56;
+
     /// Returns the change that stores this policy. Requires [`crate::Share::LEVEL`].
     pub fn set(&self, room: AccountId) -> Change {
         Change::put_unless_default(room, self)

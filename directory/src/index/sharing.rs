@@ -194,9 +194,11 @@ impl Index {
     pub(crate) fn booking_policy(&self, room: AccountId) -> BookingPolicy {
         match self.get(room) {
             Ok(policy) => policy.unwrap_or_default(),
-            Err(_) => {
-                BookingPolicy { window_days: None, bookers: Some(Vec::new()), ask_managers: true }
-            }
+            Err(_) => BookingPolicy {
+                bookers: Some(Vec::new()),
+                ask_managers: true,
+                ..BookingPolicy::default()
+            },
         }
     }
 

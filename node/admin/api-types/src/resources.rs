@@ -33,6 +33,12 @@ pub struct ResourceView {
     /// Whether the managers decide on requests from other users or beyond the booking window.
     /// Otherwise such requests are declined.
     pub ask_managers: bool,
+    /// Whether the resource declines all new bookings. It keeps the existing ones.
+    #[serde(default)]
+    pub unavailable: bool,
+    /// What organisers are told while the resource is unavailable.
+    #[serde(default)]
+    pub unavailable_reason: String,
     #[serde(flatten)]
     pub site: crate::AccountSiteView,
 }
@@ -78,6 +84,12 @@ pub struct ResourceInput {
     /// Otherwise such requests are declined.
     #[serde(default)]
     pub ask_managers: Option<bool>,
+    /// Whether the resource declines all new bookings. If omitted, it is unchanged.
+    #[serde(default)]
+    pub unavailable: Option<bool>,
+    /// What organisers are told while the resource is unavailable. If omitted, it is unchanged.
+    #[serde(default)]
+    pub unavailable_reason: Option<String>,
     /// The site in which the mailbox belongs; empty for none. If omitted, it is unchanged. A new
     /// mailbox is created in this site, but an existing one is not moved.
     #[serde(default)]

@@ -20,6 +20,7 @@ const RESOURCES: &[TableColumn<ResourceView>] = &[
     ("CAPACITY", |resource| json!(resource.capacity)),
     ("MANAGERS", |resource| json!(resource.manager_names)),
     ("SITE", |resource| json!(describe_site(&resource.site))),
+    ("AVAILABLE", |resource| json!(!resource.unavailable)),
 ];
 
 #[derive(Debug, Subcommand)]

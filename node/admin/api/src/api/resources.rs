@@ -67,7 +67,17 @@ fn booking_changes(
         (false, None) => Some(known.to_vec()),
     };
     let ask_managers = input.ask_managers.unwrap_or(before.ask_managers);
-    let after = BookingPolicy { window_days, bookers, ask_managers };
+    let is_unavailable = input.unavailable.unwrap_or(before.is_unavailable);
+    if is_unavailable && !context.directory.supports_level(BookingPolicy::UNAVAILABLE_LEVEL) {
+        return Err(Problem::invalid(
+            "unavailable",
+            "some nodes would still accept bookings: update all nodes first",
+        ));
+    }
+    let reason = input.unavailable_reason.as_ref().unwrap_or(&before.unavailable_reason);
+    let unavailable_reason = validate::line("unavailable_reason", reason)?;
+    let after =
+        BookingPolicy { window_days, bookers, ask_managers, is_unavailable, unavailable_reason };
     let is_unreadable = context.directory.get::<BookingPolicy>(room).is_err();
     Ok((after != before || is_unreadable).then(|| after.set(room)).into_iter().collect())
 }
@@ -97,6 +107,8 @@ fn resource_view(context: &HttpContext, caller: &Caller, account: &Account) -> R
         bookers,
         booker_names,
         ask_managers: terms.ask_managers,
+        unavailable: terms.is_unavailable,
+        unavailable_reason: terms.unavailable_reason,
         site: sites::view(&context.directory, account),
     }
 }

@@ -346,8 +346,11 @@ async fn room_follows_booking_policy_and_is_never_double_booked() {
     assert!(answer.contains("DECLINED") && answer.contains("is already booked on"), "{answer}");
     assert_eq!(stored_event(&site, room, "b").await, "");
 
-    let policy =
-        BookingPolicy { window_days: Some(10), bookers: Some(vec![anna]), ask_managers: false };
+    let policy = BookingPolicy {
+        window_days: Some(10),
+        bookers: Some(vec![anna]),
+        ..BookingPolicy::default()
+    };
     site.change(policy.set(room)).await;
     assert!(book(&site, "anna", "c", &day(20)).await.contains("10 days in advance"));
     assert!(book(&site, "ben", "d", &day(5)).await.contains("Booking is restricted"));
@@ -378,14 +381,39 @@ async fn room_follows_booking_policy_and_is_never_double_booked() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unavailable_room_declines_new_bookings_and_keeps_existing_ones() {
+    let site = TestServer::new().await;
+    let room = add(&site, "room", Some(AccountKind::Resource(ResourceInfo::default()))).await;
+    assert!(book(&site, "anna", "a", &day(2)).await.contains("ACCEPTED"));
+    let unavailable_reason = "Repairs".to_owned();
+    let policy =
+        BookingPolicy { is_unavailable: true, unavailable_reason, ..BookingPolicy::default() };
+    site.change(policy.set(room)).await;
+    let answer = book(&site, "ben", "b", &day(3)).await;
+    assert!(answer.contains("DECLINED") && answer.contains("not available. Repairs"), "{answer}");
+    assert_eq!(stored_event(&site, room, "b").await, "");
+    book(&site, "anna", "a", &format!("{}\nSEQUENCE:1\nSUMMARY:Other", day(2))).await;
+    let text = stored_event(&site, room, "a").await;
+    assert!(text.contains("Other") && text.contains("ACCEPTED"), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn out_of_policy_booking_is_tentative_and_goes_to_managers() {
     let site = TestServer::new().await;
     let chen = add(&site, "chen", None).await;
     let room = ResourceInfo { managers: vec![chen], ..ResourceInfo::default() };
     let room = add(&site, "room", Some(AccountKind::Resource(room))).await;
     let bookers = Some(vec![id(&site, "anna")]);
-    site.change(BookingPolicy { window_days: Some(10), bookers, ask_managers: true }.set(room))
-        .await;
+    site.change(
+        BookingPolicy {
+            window_days: Some(10),
+            bookers,
+            ask_managers: true,
+            ..BookingPolicy::default()
+        }
+        .set(room),
+    )
+    .await;
     for (who, uid, days) in [("ben", "other", 3), ("anna", "far", 20)] {
         assert!(book(&site, who, uid, &day(days)).await.contains("PARTSTAT=TENTATIVE"));
         let held = stored_event(&site, room, uid).await;

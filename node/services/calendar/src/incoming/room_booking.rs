@@ -217,6 +217,10 @@ impl ItipProcessor {
         let has_recipients = |address: &String| !directory.resolve(address).targets.is_empty();
         let can_ask = policy.ask_managers && room.addresses.iter().any(has_recipients);
         let is_granted = stored.is_some_and(|stored| room.has_accepted(requested, stored));
+        if policy.is_unavailable && !is_granted {
+            let reason = format!("{} is not available. {}", room.name, policy.unavailable_reason);
+            return (ParticipationStatus::Declined, reason.trim_end().to_owned());
+        }
         let writers = request.invitation.responsible_accounts(directory, sender);
         let is_allowed = is_granted
             || policy.bookers.is_none()

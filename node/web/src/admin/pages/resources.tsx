@@ -29,7 +29,7 @@ export function ResourcesPage() {
       columns={[
         { title: t("Name"), cell: (resource) => resource.display_name || resource.name, by: "display_name" },
         { title: t("Address"), cell: (resource) => resource.mail || "—", by: "mail" },
-        { title: t("Type"), cell: kind },
+        { title: t("Type"), cell: (resource) => (resource.unavailable ? t("{kind} (not available)", { kind: kind(resource) }) : kind(resource)) },
         { title: t("Location"), cell: (resource) => resource.place || "—", by: "place" },
         ...siteColumns,
         { title: t("Booking delegates"), cell: (resource) => resource.manager_names.join(", ") || t("None") },
@@ -64,11 +64,13 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
   const [open, setOpen] = useState(before?.open_to_all ?? true);
   const [bookers, setBookers] = useState((before?.bookers ?? []).map((id, at) => ({ id, name: before?.booker_names[at] ?? "" })));
   const [ask, setAsk] = useState(before?.ask_managers ?? false);
+  const [unavailable, setUnavailable] = useState(before?.unavailable ?? false);
+  const [reason, setReason] = useState(before?.unavailable_reason ?? "");
   const [site, setSite] = useState(before?.site ?? "");
   const save = useMutation({
     mutationFn: () => {
       const about = { room, capacity: room && capacity !== "" ? Number(capacity) : null, place, site, managers: managers.map((one) => one.id) };
-      const terms = { window_days: days === "" ? null : Number(days), open_to_all: open, bookers: bookers.map((one) => one.id), ask_managers: ask };
+      const terms = { window_days: days === "" ? null : Number(days), open_to_all: open, bookers: bookers.map((one) => one.id), ask_managers: ask, unavailable, unavailable_reason: reason };
       const body = { ...accountInput(account, before), addresses: addresses.addresses, ...about, ...terms };
       return before ? api("put", "/resources/{id}", { at: { id: before.id }, body }) : api("post", "/resources", { body });
     },
@@ -101,6 +103,9 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
         <Text size="sm">{t("Ordinary mail to the resource is delivered to its booking delegates, or rejected if it has none. Meeting requests are answered in either case.")}</Text>
         <People title={t("Booking delegates")} add={t("Add a booking delegate")} description={t("Select users or groups.")} none={t("None (ordinary mail is rejected)")} kinds={["user", "group"]}
           people={managers} set={setManagers} readOnly={readOnly} error={fieldError(save.error, "managers")} />
+        <Switch label={t("Not available for booking")} description={t("New bookings are declined. Existing bookings are kept.")} checked={unavailable}
+          disabled={readOnly} onChange={(e) => setUnavailable(e.currentTarget.checked)} />
+        {unavailable && <TextInput label={t("Reason that organisers are given")} value={reason} readOnly={readOnly} error={fieldError(save.error, "unavailable_reason")} onChange={(e) => setReason(e.currentTarget.value)} />}
         <NumberInput label={t("Booking window (days)")} placeholder="180" value={days} onChange={setDays} min={1} max={1080} allowDecimal={false}
           readOnly={readOnly} error={fieldError(save.error, "window_days")} />
         <Switch label={t("Allow all users to book")} checked={open} disabled={readOnly} onChange={(e) => setOpen(e.currentTarget.checked)} />
