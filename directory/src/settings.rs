@@ -760,6 +760,9 @@ settings! {
     /// the owner's reminders. After a change, their clients download those calendars again. Setup
     /// turns this on.
     DELEGATE_REMINDERS = "calendar.delegate_reminders", SettingType::Bool, "false", since 44;
+    /// What all users see of each colleague's default calendar: `busy` (free/busy times only) or
+    /// `read` (the details of all events that are not private).
+    CALENDAR_DEFAULT_PERMISSION = "calendar.default_permission", SettingType::Choice { of: &["busy", "read"] }, "\"busy\"", since 56;
     /// Maximum number of entries that one LDAP search of the global address list returns.
     LDAP_SIZE_LIMIT = "ldap.size_limit", integer(10, 1_000_000), "5000";
     /// Time limit of one LDAP search of the global address list, in seconds.

@@ -68,7 +68,8 @@ impl Share {
     }
 
     /// Returns the change that sets whether `viewer` subscribes to a shared folder. With `None`,
-    /// the folder is subscribed unless it belongs to a room.
+    /// the folder is subscribed unless it belongs to a room or only the default calendar permission
+    /// opens it. Those are subscribed to as [`Share::ALL`].
     pub fn subscribe(
         viewer: AccountId,
         owner: AccountId,
@@ -109,6 +110,7 @@ pub struct MailboxAccess {
     pub(crate) folders: BTreeMap<u64, ShareAccess>,
     pub(crate) unsubscribed: BTreeSet<u64>,
     pub(crate) sees_private: bool,
+    pub(crate) reads_default_calendar: bool,
 }
 
 impl MailboxAccess {
@@ -116,6 +118,12 @@ impl MailboxAccess {
     /// applies to all folders.
     pub fn access(&self, folder: u64) -> Option<ShareAccess> {
         self.folders.get(&folder).max(self.folders.get(&Share::ALL)).copied()
+    }
+
+    /// Returns whether the default calendar permission lets the user read the owner's default
+    /// calendar. [`Self::access`] does not include this, because only the store knows that folder.
+    pub fn reads_default_calendar(&self) -> bool {
+        self.reads_default_calendar
     }
 
     /// See [`crate::Directory::sees_private_items`].

@@ -9,7 +9,7 @@ use uuid::Uuid;
 use super::Index;
 use crate::{
     AccountId, AccountKindView, AccountState, AccountStateView, BookingPolicy, Delegate,
-    DocumentSpace, MailboxAccess, Share, ShareAccess, shares::parse_key,
+    DocumentSpace, MailboxAccess, Share, ShareAccess, key, shares::parse_key,
 };
 
 const MIN_ID: AccountId = AccountId(Uuid::nil());
@@ -121,13 +121,21 @@ impl Index {
             all.for_each(|(_, owner)| grant(*owner, Share::ALL, ShareAccess::Own));
         }
         let mut unsubscribed = Vec::new();
+        // A colleague is listed only after a subscription, or clients would show all of them.
+        let mut colleagues = Vec::from_iter(only);
         for (key, text) in self.documents(DocumentSpace::Subscription, user.0.as_bytes()) {
             let Some((_, folder, owner)) = parse_key(&key) else { continue };
             if &*text != "true" {
                 unsubscribed.push((owner, folder));
             } else if (first..=last).contains(&owner) && self.may_book(&principals, owner) {
                 grant(owner, Share::ALL, ShareAccess::Read);
+            } else if only.is_none() {
+                colleagues.push(owner);
             }
+        }
+        for owner in colleagues.into_iter().filter(|one| self.reads_default_calendar(user, *one)) {
+            let new = || MailboxAccess { owner, ..MailboxAccess::default() };
+            found.entry(owner).or_insert_with(new).reads_default_calendar = true;
         }
         for (owner, folder) in unsubscribed {
             if let Some(mailbox) = found.get_mut(&owner) {
@@ -139,6 +147,21 @@ impl Index {
             mailbox.sees_private = principals.iter().any(|one| self.permits_private(*owner, *one));
         }
         found.into_values().collect()
+    }
+
+    /// Returns whether the default calendar permission opens the calendar of `owner` to `user`. It
+    /// covers the enabled users whom `user` finds in the address book.
+    fn reads_default_calendar(&self, user: AccountId, owner: AccountId) -> bool {
+        if self.configuration.text(key::CALENDAR_DEFAULT_PERMISSION) != "read" {
+            return false;
+        }
+        let (Some(user), Some(owner)) = (self.view(user), self.view(owner)) else { return false };
+        let sees_all_domains =
+            self.configuration.setting(key::LDAP_OWN_DOMAIN_ONLY).as_deref() == Some("false");
+        owner.user().is_some()
+            && owner.state == AccountStateView::Enabled
+            && owner.is_in_address_book()
+            && (sees_all_domains || owner.domain == user.domain)
     }
 
     /// Returns whether `owner` has permitted exactly this user or group to see private items.

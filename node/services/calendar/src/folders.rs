@@ -11,7 +11,10 @@ use posthouse_store::{
     CallError, FolderUse, MailboxId, ObjectFolder, Property, Quota, Refusal, Stores,
 };
 
-use crate::{CalendarError, CalendarService, CollectionView, SHARED_PREFIX};
+use crate::{
+    CalendarError, CalendarService, CollectionView, SHARED_PREFIX, granted_access,
+    view::is_open_by_default,
+};
 
 pub(crate) fn is_resource(account: &Account) -> bool {
     matches!(account.kind, AccountKind::Resource(_))
@@ -68,7 +71,7 @@ impl CalendarService {
         folder: &ObjectFolder,
         all: &[ObjectFolder],
     ) -> Option<CollectionView> {
-        let access = opened.access(folder.id.0)?;
+        let access = granted_access(opened, folder)?;
         let only_calendars = access == ShareAccess::Busy
             || is_resource(owner) && !opened.has_explicit_share(folder.id.0);
         if only_calendars && folder.purpose != FolderUse::Calendar {
@@ -127,9 +130,10 @@ impl CalendarService {
         if self.directory.folder_shares(owner, folder).iter().any(|share| share.grantee == me) {
             change(Share::set(owner, folder, me, None)).await?;
         }
-        if opened().is_some_and(|one| one.access(Share::ALL) == Some(ShareAccess::Read))
-            && self.directory.may_book(me, owner)
-        {
+        let is_room = opened().is_some_and(|one| one.access(Share::ALL) == Some(ShareAccess::Read))
+            && self.directory.may_book(me, owner);
+        let access = self.directory.mailbox_access(me, owner);
+        if is_room || access.is_some_and(|one| is_open_by_default(&one, &view.folder)) {
             change(Share::subscribe(me, owner, Share::ALL, None)).await?;
         }
         if opened().is_some() {
@@ -164,7 +168,9 @@ impl CalendarService {
         // A shared folder is subscribed by default, so only the deviation is stored.
         let setting = (!is_subscribed).then_some(false);
         let mut changes = vec![Share::subscribe(viewer, view.owner, view.folder.id.0, setting)];
-        if is_subscribed && !opened.is_subscribed(Share::ALL) {
+        let needs_listing =
+            !opened.is_subscribed(Share::ALL) || is_open_by_default(&opened, &view.folder);
+        if is_subscribed && needs_listing {
             changes.push(Share::subscribe(viewer, view.owner, Share::ALL, Some(true)));
         }
         Ok(self.directory.change(Actor::Account(viewer), Change::All(changes)).await?)

@@ -63,7 +63,7 @@ pub use scheduling::SchedulingAgent;
 pub use stamps::modified;
 pub use transfer::{ImportedObject, OnCollision, Transfer};
 pub use update::{NewContent, PutRequest, Update, WriteTarget};
-pub use view::{CollectionView, SHARED_PREFIX};
+pub use view::{CollectionView, SHARED_PREFIX, granted_access};
 pub use workers::{MAX_INLINE_BYTES, are_cheap, is_cheap_data};
 pub use write::{NotifyScope, PutResult};
 

@@ -1,9 +1,9 @@
-//! Subscriptions to rooms and to shared folders that the caller identifies only by id.
+//! Subscriptions to rooms, colleagues' calendars and shared folders, by their ids.
 
 use posthouse_directory::{Account, AccountId, Actor, Share};
 use posthouse_store::{MailboxId, Refusal};
 
-use crate::{CalendarError, CalendarService};
+use crate::{CalendarError, CalendarService, granted_access};
 
 impl CalendarService {
     /// Returns whether the user can see the room in the address book and may book it.
@@ -16,7 +16,8 @@ impl CalendarService {
         is_visible && self.directory.may_book(user.id, room)
     }
 
-    /// Shows or hides a shared folder of any kind, or a room's calendar for [`Share::ALL`].
+    /// Shows or hides a shared folder of any kind, or for [`Share::ALL`] the calendar of a room or
+    /// the default calendar of a colleague.
     pub async fn set_subscribed_by_id(
         &self,
         user: &Account,
@@ -27,7 +28,11 @@ impl CalendarService {
         // Shared folders are subscribed by default, and rooms are not. Store only deviations from
         // these defaults, and only for folders that exist.
         let (setting, is_allowed) = match (folder, is_subscribed) {
-            (Share::ALL, true) => (Some(true), self.is_bookable(user, owner)),
+            (Share::ALL, true) => {
+                let opened = self.directory.mailbox_access(user.id, owner);
+                let is_colleague = opened.is_some_and(|one| one.reads_default_calendar());
+                (Some(true), is_colleague || self.is_bookable(user, owner))
+            }
             (Share::ALL, false) | (_, true) => (None, true),
             (_, false) => (Some(false), self.is_shared_folder(user.id, owner, folder).await?),
         };
@@ -43,12 +48,15 @@ impl CalendarService {
         owner: AccountId,
         id: u64,
     ) -> Result<bool, CalendarError> {
-        if self.directory.mailbox_access(user, owner).and_then(|one| one.access(id)).is_none() {
-            return Ok(false);
-        }
+        let opened = self.directory.mailbox_access(user, owner);
+        let opened = opened.filter(|one| one.access(id).is_some() || one.reads_default_calendar());
+        let Some(opened) = opened else { return Ok(false) };
         let store = self.stores.mailbox(MailboxId(owner.0));
-        if store.object_folders(None).await?.iter().any(|folder| folder.id.0 == id) {
-            return Ok(true);
+        if let Some(folder) = store.object_folders(None).await?.iter().find(|one| one.id.0 == id) {
+            return Ok(granted_access(&opened, folder).is_some());
+        }
+        if opened.access(id).is_none() {
+            return Ok(false);
         }
         Ok(store.folders().await?.iter().any(|folder| folder.id.0 == id && folder.is_present()))
     }

@@ -1,7 +1,7 @@
 //! A calendar or address book as a particular user sees it.
 
 use bytes::Bytes;
-use posthouse_directory::{AccountId, ShareAccess};
+use posthouse_directory::{AccountId, MailboxAccess, ShareAccess};
 use posthouse_groupware::{Calendar, sharing};
 use posthouse_store::{
     DEFAULT_OBJECT_FOLDERS, FolderId, FolderUse, MailboxId, Object, ObjectFolder, ObjectKind,
@@ -48,14 +48,27 @@ pub struct CollectionView {
     pub(crate) owner_addresses: Vec<String>,
 }
 
+fn is_initial(folder: &ObjectFolder) -> bool {
+    DEFAULT_OBJECT_FOLDERS
+        .iter()
+        .any(|(purpose, slug, _)| *purpose == folder.purpose && *slug == folder.slug)
+}
+
+/// Returns whether the default calendar permission opens a folder. It applies only to the calendar
+/// that the mailbox started with, so that deleting that calendar discloses no other.
+pub(crate) fn is_open_by_default(opened: &MailboxAccess, folder: &ObjectFolder) -> bool {
+    opened.reads_default_calendar() && folder.purpose == FolderUse::Calendar && is_initial(folder)
+}
+
+/// Returns the access to another account's folder that shares and the default calendar permission
+/// grant.
+pub fn granted_access(opened: &MailboxAccess, folder: &ObjectFolder) -> Option<ShareAccess> {
+    opened.access(folder.id.0).max(is_open_by_default(opened, folder).then_some(ShareAccess::Read))
+}
+
 /// Returns whether `folder` is the one that the mailbox started with. If that calendar has been
 /// deleted, invitations arrive in the first one that the store lists.
 fn is_default(folder: &ObjectFolder, all: &[ObjectFolder]) -> bool {
-    let is_initial = |one: &ObjectFolder| {
-        DEFAULT_OBJECT_FOLDERS
-            .iter()
-            .any(|(purpose, slug, _)| *purpose == one.purpose && *slug == one.slug)
-    };
     let calendars = all.iter().filter(|one| one.purpose == FolderUse::Calendar);
     let default_calendar = calendars.min_by_key(|one| !is_initial(one));
     is_initial(folder) || default_calendar.is_some_and(|one| one.id == folder.id)

@@ -14,7 +14,7 @@ use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{CalendarInput, CalendarList, CalendarView, OthersCalendarView};
 use posthouse_calendar::{
-    CalendarError, CollectionView, FolderActor, NewFolder, NotifyScope, property,
+    CalendarError, CollectionView, FolderActor, NewFolder, NotifyScope, granted_access, property,
 };
 use posthouse_directory::ShareAccess;
 use posthouse_store::{FolderUse, MailboxId, ObjectFolder, Property, Refusal};
@@ -117,7 +117,7 @@ async fn list(context: &HttpContext, home: &MailboxAccess) -> Result<Json<Calend
             let shows = |access: &ShareAccess| {
                 *access > ShareAccess::Busy || folder.purpose == FolderUse::Calendar
             };
-            let Some(access) = opened.access(folder.id.0).filter(shows) else { continue };
+            let Some(access) = granted_access(&opened, &folder).filter(shows) else { continue };
             let slug = url::shared_slug(folder.id);
             others.push(OthersCalendarView {
                 id: folder.id.0.to_string(),

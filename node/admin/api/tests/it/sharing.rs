@@ -171,6 +171,12 @@ async fn domain_admin_manages_shared_mailboxes_public_folders_and_rooms() {
         .await;
     send(&mut client, &show, json!({"subscribed": true}), 204).await;
     assert_eq!(get(&mut client, "session/rooms").await[0]["subscribed"], true);
+    for mut body in [json!({"unavailable": true, "unavailable_reason": "Repairs"}), json!({})] {
+        body["name"] = json!("boardroom");
+        body["room"] = json!(true);
+        let room = send(&mut admin, &put, body, 200).await;
+        assert!(room["unavailable"] == true && room["unavailable_reason"] == "Repairs", "{room}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -189,4 +195,24 @@ async fn request_without_private_items_keeps_the_permission() {
         send(&mut anna, &format!("POST session/{route}"), body, 200).await;
         assert_eq!(get(&mut anna, "session/folders").await["private_item_delegates"], permitted);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn user_adds_a_colleagues_calendar_if_the_default_permission_allows_it() {
+    let node = TestNode::start().await;
+    node.user("anna", Rights::None, node.domain).await;
+    let berta = node.user("berta", Rights::None, node.domain).await;
+    let mut client = node.login("anna").await;
+    let path = "session/colleague-calendars";
+    let add = format!("POST {path}");
+    send(&mut client, &add, json!({"who": "berta"}), 422).await;
+    let set = "PUT settings/calendar.default_permission";
+    send(&mut node.command_line(), set, json!({"value": "read"}), 200).await;
+    for (who, status) in [("nobody", 422), ("anna", 422), ("anyone", 422), ("berta", 204)] {
+        send(&mut client, &add, json!({ "who": who }), status).await;
+    }
+    assert_eq!(get(&mut client, path).await["items"][0]["mail"], "berta@example.test");
+    let hide = format!("PUT session/subscriptions/{}/0", berta.0);
+    send(&mut client, &hide, json!({"subscribed": false}), 204).await;
+    assert_eq!(get(&mut client, path).await, json!({"available": true, "items": []}));
 }

@@ -103,7 +103,7 @@ impl DavContext {
         folder_id: u64,
     ) -> Result<Option<CollectionView>, DavError> {
         let mut all = self.directory.shared_with(viewer.account.id);
-        all.retain(|opened| opened.access(folder_id).is_some());
+        all.retain(|opened| opened.access(folder_id).is_some() || opened.reads_default_calendar());
         // A folder ID does not identify its owner, so each candidate's mailbox is queried. Owners
         // who have explicitly shared this ID, or for whom it is cached, are tried first.
         all.sort_by_cached_key(|opened| {

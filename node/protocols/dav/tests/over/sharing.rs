@@ -2,7 +2,7 @@
 
 use posthouse_directory::{
     Account, AccountKind, AccountState, AliasInfo, Change, Delegate, Publication, ResourceInfo,
-    Share, ShareAccess, User,
+    SettingChange, Share, ShareAccess, User, key,
 };
 use posthouse_store::{FolderUse, MailboxId, ObjectChange, Property, Request, Response};
 
@@ -410,4 +410,21 @@ async fn copy_from_before_reminders_were_shared_fails_its_precondition() {
             assert_eq!(response.status, status, "{condition}");
         }
     }
+}
+
+#[tokio::test]
+async fn default_permission_mounts_a_subscribed_calendar_for_reading() {
+    let site = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &site;
+    anna.put_event("a", "SUMMARY:Budget").await;
+    let name = key::CALENDAR_DEFAULT_PERMISSION.into();
+    site.change(Change::Set(SettingChange { name, value: Some("\"read\"".into()) })).await;
+    assert_eq!(ben.calendar_names().await.len(), 2);
+    site.change(Share::subscribe(ben.id, anna.id, Share::ALL, Some(true))).await;
+    assert_eq!(ben.calendar_names().await.len(), 3);
+    let path = ben.path(&format!("shared-{}/", site.folder_id(anna.id, FolderUse::Calendar).await));
+    assert!(ben.get(&format!("{path}a.ics")).await.text.contains("Budget"));
+    assert_eq!(ben.put(&format!("{path}b.ics"), &event("b", "SUMMARY:b")).await.status, 403);
+    assert_eq!(ben.send("DELETE", &path, &[], "").await.status, 204);
+    assert_eq!(ben.calendar_names().await.len(), 2);
 }

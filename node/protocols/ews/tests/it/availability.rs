@@ -2,7 +2,7 @@
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_calendar::PutRequest;
-use posthouse_directory::{Account, ResourceKind, Share, ShareAccess};
+use posthouse_directory::{Account, Change, ResourceKind, SettingChange, Share, ShareAccess, key};
 use posthouse_filter::rules::{OutOfOffice, out_of_office, set_out_of_office};
 use posthouse_items::{Class, folders};
 use posthouse_mailbox::MailboxView;
@@ -119,6 +119,16 @@ async fn each_view_shows_what_the_user_may_read() {
         assert_eq!([response.texts("Subject"), response.texts("IsPrivate")], [subjects, private]);
         assert!(!response.to_xml().contains("Clinic"));
     }
+}
+
+#[tokio::test]
+async fn default_permission_shows_details_except_those_of_private_events() {
+    let server = server_with_events().await;
+    let name = key::CALENDAR_DEFAULT_PERMISSION.into();
+    server.change(Change::Set(SettingChange { name, value: Some("\"read\"".into()) })).await;
+    let response = server.ben.ok(&availability("", &["anna"], MORNING, "Detailed")).await;
+    assert_eq!(response.texts("Subject"), ["Review"]);
+    assert_eq!(response.texts("IsPrivate"), ["false", "true"]);
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
 
 mod concurrent;
+mod default_permission;
 mod delegates;
 mod folders;
 mod incoming_files;

@@ -151,6 +151,7 @@ export const SECTIONS: Section[] = [
     "smtp.outside_recipients_daily": [t("External recipients per user per day"), t("0 means unlimited.")],
   } },
   { at: "/limits", title: t("Shared calendars and task lists"), settings: {
+    "calendar.default_permission": [t("Default calendar permission"), t("This is what all users see of each colleague’s default calendar. Private events appear only as busy time.")],
     "calendar.delegate_reminders": [t("Delegates can see and set reminders"), t("This also applies to members of shared mailboxes and to room managers. After a change, their clients download those calendars again.")],
   } },
   { at: "/limits", title: t("Connections"), settings: {

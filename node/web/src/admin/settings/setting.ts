@@ -34,6 +34,7 @@ const CHOICES: Record<string, Record<string, string>> = {
   "clients.autoconfig_kerberos": { first: t("Kerberos first"), last: t("Password first"), off: t("Password only") },
   "quarantine.user_release": { none: t("None|quarantine"), spam: t("Spam, including DMARC and SPF failures"), all: t("Everything except viruses") },
   "activesync.new_devices": { allow: t("Allow|device"), quarantine: t("Quarantine|device"), block: t("Block|device") },
+  "calendar.default_permission": { busy: t("Free/busy times only"), read: t("Event details") },
   "tls.acme.challenge": { "tls-alpn-01": t("TLS-ALPN-01 (port 443)"), "http-01": t("HTTP-01 (port 80)") },
   "auth.scram": { auto: t("If it works for all users"), always: t("Always"), never: t("Never") },
 };

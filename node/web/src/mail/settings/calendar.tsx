@@ -1,6 +1,7 @@
 import { NativeSelect, Paper, SimpleGrid, Stack } from "@mantine/core";
 import type { ReactElement } from "react";
 
+import { ColleagueCalendars } from "../../shared/account/colleague-calendars";
 import { Rooms } from "../../shared/account/rooms";
 import { t } from "../../shared/language";
 import { Page } from "../../shared/parts/page";
@@ -25,6 +26,7 @@ export default function CalendarSettings(): ReactElement {
           <NotificationsSwitch name="reminderNotifications" label={t("Also show reminders as desktop notifications")} />
         </Stack>
       </Paper>
+      <ColleagueCalendars />
       <Rooms />
     </Page>
   );

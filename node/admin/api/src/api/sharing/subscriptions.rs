@@ -6,7 +6,7 @@ use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_api_types::ColleagueView;
 use posthouse_calendar::CalendarError;
-use posthouse_directory::{AccountId, Share, ShareAccess};
+use posthouse_directory::{AccountId, Share, ShareAccess, key};
 use posthouse_store::Refusal;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -57,9 +57,62 @@ async fn own_rooms(
     Ok(Json(colleague_views(&context, rooms).into_iter().map(view).collect()))
 }
 
+/// The colleagues' calendars that the default calendar permission opens.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ColleagueCalendars {
+    /// Whether users may read their colleagues' default calendars.
+    available: bool,
+    /// The colleagues to whose calendars the caller subscribes.
+    items: Vec<ColleagueView>,
+}
+
+/// The colleague whose calendar is to be shown.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ColleagueCalendarInput {
+    /// The colleague's address, name or ID.
+    who: String,
+}
+
+/// Lists the colleagues whose default calendars the caller's clients show.
+#[operation(GET "/session/colleague-calendars", Authenticated, tag = "session")]
+async fn own_colleague_calendars(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+) -> Result<Json<ColleagueCalendars>, Problem> {
+    let user = MailboxAccess::for_owner(&context, &caller)?.owner;
+    let opened = context.directory.shared_with(user.id).into_iter();
+    let owners = opened.filter(|one| one.reads_default_calendar()).map(|one| one.owner);
+    Ok(Json(ColleagueCalendars {
+        available: context.directory.text(key::CALENDAR_DEFAULT_PERMISSION) == "read",
+        items: colleague_views(&context, owners),
+    }))
+}
+
+/// Subscribes to a colleague's default calendar, if the default calendar permission opens it.
+#[operation(POST "/session/colleague-calendars", Authenticated, tag = "session",
+    responses((status = 204, description = "Subscribed")))]
+async fn add_colleague_calendar(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Input(ColleagueCalendarInput { who }): Input<ColleagueCalendarInput>,
+) -> Result<StatusCode, Problem> {
+    let user = MailboxAccess::for_owner(&context, &caller)?.owner;
+    let owner = context.directory.resolve_sharee(&who, context.directory.sharee_scope(user.domain));
+    let owner = owner.map_err(|error| Problem::invalid("who", error.to_string()))?;
+    let actor = caller.actor.clone();
+    match context.calendar.set_subscribed_by_id(&user, actor, (owner, Share::ALL), true).await {
+        Ok(()) => Ok(StatusCode::NO_CONTENT),
+        Err(CalendarError::Refused(Refusal::NoSuchFolder)) => {
+            Err(Problem::invalid("who", format!("{who} has no calendar that all users may read")))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
 /// Subscribes to or unsubscribes from a shared folder or a room's calendar.
 ///
-/// For a room, give 0 as the folder.
+/// For a room or a colleague's default calendar, give 0 as the folder.
 #[operation(PUT "/session/subscriptions/{owner}/{folder}", Authenticated, tag = "session",
     responses((status = 204, description = "Set")))]
 async fn subscribe(
