@@ -44,6 +44,10 @@ pub enum AccessKind {
     AutomaticReply,
     /// The user's block list, which is cleared. Only for securing.
     BlockedSenders,
+    /// The user's allow list, which is cleared. Only for securing.
+    AllowedSenders,
+    /// The signature of a sender identity, which is removed. Only for securing.
+    Signature,
     /// The Reply-To address of a sender identity, which is removed.
     ReplyTo,
     /// The automatic Bcc of a sender identity, which is removed.
@@ -53,6 +57,9 @@ pub enum AccessKind {
     /// The queued messages with one of the user's sender addresses, which are deleted. Only for
     /// securing.
     QueuedMail,
+    /// A message of the user that awaits release from the quarantine or by a moderator, which is
+    /// deleted. Only for securing.
+    HeldMessage,
     /// The user's own administrative rights, which are removed. Only for offboarding.
     AdministrativeRights,
     /// A local group, from which the user is removed. Only for offboarding.
@@ -71,7 +78,7 @@ pub struct AccessEntry {
     pub kind: AccessKind,
     /// The name of the credential, device, rule, folder or account; may be empty.
     pub name: String,
-    /// The addresses that receive mail, have access or are blocked.
+    /// The addresses that receive mail, have access, or are allowed or blocked.
     pub addresses: Vec<String>,
     /// Whether one of the addresses leads outside the local domains, or anybody has access.
     pub external: bool,
@@ -91,7 +98,7 @@ pub struct AccessEntry {
 pub enum UncheckedPart {
     /// The rules, sender identities and meetings, because the mailbox is unreachable.
     Mailbox,
-    /// The queued and scheduled messages of a store that is unreachable.
+    /// The queued, held and scheduled messages of a store that is unreachable.
     Queue,
 }
 
@@ -141,6 +148,9 @@ pub struct OffboardInput {
     /// Converts the mailbox of a local user to a shared mailbox with these members, by address,
     /// name or ID. They replace all delegates, including those in `keep`.
     pub shared_with: Option<Vec<String>>,
+    /// Only validates the request, and returns an empty result.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
 }
 
 /// An entry that could not be dealt with.

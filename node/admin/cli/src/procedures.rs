@@ -41,7 +41,7 @@ struct ProcedureArguments {
     /// Leave the entry with this ID as it is. Can be repeated.
     #[arg(long, value_name = "ID")]
     keep: Vec<String>,
-    /// Only show the entries and the recent sign-ins.
+    /// Only check the arguments, and show the entries and the recent sign-ins.
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
     /// Do not ask for confirmation.
@@ -91,8 +91,13 @@ pub(super) async fn secure(session: &CliSession, arguments: SecureArguments) -> 
 pub(super) async fn offboard(session: &CliSession, arguments: OffboardArguments) -> Result<()> {
     let OffboardArguments { common, share_with } = arguments;
     let shared_with = (!share_with.is_empty()).then_some(share_with);
-    run(session, "offboard", &common, &OffboardInput { keep: common.keep.clone(), shared_with })
-        .await
+    let mut input = OffboardInput { keep: common.keep.clone(), shared_with, dry_run: true };
+    if input.shared_with.is_some() {
+        let id = session.id("users", &common.name).await?;
+        session.post(&format!("users/{id}/offboard"), &input).await?;
+    }
+    input.dry_run = false;
+    run(session, "offboard", &common, &input).await
 }
 
 /// Shows the review, and returns whether the procedure is to run.

@@ -23,12 +23,12 @@ use posthouse_directory::{
     Account, AccountId, AccountOrigin, AccountState, Actor, Change, Delegate, ShareeScope,
 };
 use posthouse_documents::MailboxDocuments;
-use posthouse_mta::{ScheduledMail, tracking::MessageTracker};
+use posthouse_mta::{Quarantine, ScheduledMail, tracking::MessageTracker};
 use posthouse_store::Stores;
 use uuid::Uuid;
 
 use self::{entry::Found, remedy::Remedy};
-use crate::{AccountError, AdminContext, account, removal, user_state};
+use crate::{AccountError, AdminContext, account, removal, restrictions, user_state};
 
 /// How long a store is waited for. It may be in a site that is cut off.
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -38,8 +38,9 @@ pub struct ProcedureContext<'a> {
     pub admin: AdminContext,
     pub calendar: &'a Arc<CalendarService>,
     pub devices: &'a DeviceService,
-    /// This and `tracker` are `None` on a node without a mail service.
+    /// This, `quarantine` and `tracker` are `None` on a node without a mail service.
     pub scheduled: Option<ScheduledMail>,
+    pub quarantine: Option<Quarantine>,
     pub tracker: Option<&'a MessageTracker>,
 }
 
@@ -112,11 +113,15 @@ impl<'a> Case<'a> {
         review
     }
 
-    /// Records the procedure before its first step, so that an interrupted one is on record too.
-    async fn begin(&self, verb: &str) -> Result<(), AccountError> {
+    fn check_not_caller(&self) -> Result<(), AccountError> {
         if self.actor().account() == Some(self.user.id) {
             return Err(AccountError::forbidden("this would sign you out of your own account"));
         }
+        Ok(())
+    }
+
+    /// Records the procedure before its first step, so that an interrupted one is on record too.
+    async fn begin(&self, verb: &str) -> Result<(), AccountError> {
         let entry = Change::Audit(format!("started {verb} {}", self.name()));
         Ok(self.admin.directory.change(self.actor(), entry).await?)
     }
@@ -160,15 +165,6 @@ impl<'a> Case<'a> {
         Ok(result)
     }
 
-    /// Replaces the password with a random one, which is returned.
-    async fn reset_password(&self) -> Result<String, AccountError> {
-        let auth = &self.admin.auth;
-        let password = posthouse_auth::generate_password();
-        let stored = auth.new_password(&password).await.must_change(true);
-        auth.put_password(self.actor(), &self.user, &stored).await?;
-        Ok(password)
-    }
-
     /// Resolves the members of the shared mailbox that the user's mailbox is to become.
     fn resolve_members(&self, names: &[String]) -> Result<Vec<AccountId>, AccountError> {
         let invalid = |text: String| AccountError::invalid("shared_with", text);
@@ -194,16 +190,42 @@ impl<'a> Case<'a> {
         names.iter().map(resolve).collect()
     }
 
+    /// Returns the changes that remove the expiry date. An expired shared mailbox would count as a
+    /// leaver's, for which nobody may send.
+    fn remove_expiry(&self) -> Result<Vec<Change>, AccountError> {
+        let before = account::find(self.admin, "user", self.user.id.0)?;
+        let mut after = (*before).clone();
+        restrictions::set_expiry(self.admin, &mut after, Some(0))?;
+        if after == *before {
+            return Ok(Vec::new());
+        }
+        Ok(account::guarded_changes(self.admin, &before, after))
+    }
+
     async fn convert(&self, members: Vec<AccountId>) -> Result<(), AccountError> {
         let owner = self.user.id;
         let state = AccountState::Disabled(AccountState::SHARED.to_owned());
-        let mut changes = vec![
-            Change::SetState { account: owner, state },
-            Change::Audit(format!("converted {} to a shared mailbox", self.name())),
-        ];
+        let mut changes = self.remove_expiry()?;
+        changes.push(Change::SetState { account: owner, state });
+        changes.push(Change::Audit(format!("converted {} to a shared mailbox", self.name())));
         changes.extend(members.into_iter().map(|delegate| Delegate { owner, delegate }.set(true)));
         Ok(self.admin.directory.change(self.actor(), Change::All(changes)).await?)
     }
+}
+
+/// Replaces the password of a local user with a random one, which is returned. A user without a
+/// password signs in by other means, and must not gain one.
+async fn reset_password(
+    context: &AdminContext,
+    user: &Account,
+) -> Result<Option<String>, AccountError> {
+    if user.origin != AccountOrigin::Local || user.user().is_none_or(|one| one.password.is_none()) {
+        return Ok(None);
+    }
+    let password = posthouse_auth::generate_password();
+    let stored = context.auth.new_password(&password).await.must_change(true);
+    context.auth.put_password(context.caller.actor.clone(), user, &stored).await?;
+    Ok(Some(password))
 }
 
 fn meetings(count: usize) -> Vec<Found> {
@@ -230,13 +252,10 @@ pub async fn secure(
     input: &SecureInput,
 ) -> Result<ProcedureResult, AccountError> {
     let case = Case::open(context, id, Procedure::Secure)?;
+    case.check_not_caller()?;
     case.begin("securing the account").await?;
     let is_local = case.user.origin == AccountOrigin::Local;
-    let mut password = None;
-    // A user without a password signs in by other means, and must not gain one.
-    if is_local && case.user.user().is_some_and(|user| user.password.is_some()) {
-        password = Some(case.reset_password().await?);
-    }
+    let password = reset_password(case.admin, &case.user).await?;
     if input.disable.unwrap_or(!is_local) {
         case.disable("possibly compromised").await?;
     }
@@ -256,6 +275,10 @@ pub async fn offboard(
     let case = Case::open(context, id, Procedure::Offboard)?;
     let members =
         input.shared_with.as_deref().map(|names| case.resolve_members(names)).transpose()?;
+    case.check_not_caller()?;
+    if input.dry_run {
+        return Ok(ProcedureResult::default());
+    }
     case.begin("offboarding").await?;
     case.disable("offboarded").await?;
     let mut result = case.clear(&input.keep).await?;
@@ -267,7 +290,8 @@ pub async fn offboard(
     Ok(result)
 }
 
-/// Converts a local shared mailbox to a disabled user. Its members lose their access.
+/// Converts a local shared mailbox to a disabled user. Its members lose their access, and a
+/// password from an earlier time as a user stops working.
 pub async fn convert_to_user(context: &AdminContext, id: Uuid) -> Result<(), AccountError> {
     let mailbox = account::find_modifiable(context, "user", id)?;
     if !mailbox.is_shared_mailbox() {
@@ -276,6 +300,7 @@ pub async fn convert_to_user(context: &AdminContext, id: Uuid) -> Result<(), Acc
     if mailbox.origin != AccountOrigin::Local {
         return Err(account::mapped_error("the mailbox type"));
     }
+    reset_password(context, &mailbox).await?;
     let state = AccountState::Disabled("converted from a shared mailbox".to_owned());
     let name = account::qualified_name(&context.directory, &mailbox);
     let changes = vec![

@@ -47,7 +47,11 @@ impl CalendarService {
     }
 
     async fn calendars_of(&self, owner: AccountId) -> Result<Vec<CollectionView>, CalendarError> {
-        let all = self.folders(MailboxId(owner.0), None).await?;
+        let all = match self.folders(MailboxId(owner.0), None).await {
+            // The mailbox of a synchronised user may not have been created yet.
+            Err(CalendarError::Refused(Refusal::NoSuchMailbox(_))) => Vec::new(),
+            found => found?,
+        };
         let calendars = all.iter().filter(|folder| folder.purpose == FolderUse::Calendar);
         Ok(calendars.map(|folder| CollectionView::for_owner(owner, folder, &all)).collect())
     }

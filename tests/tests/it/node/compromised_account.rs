@@ -91,3 +91,65 @@ fn one_command_stops_scheduled_and_queued_mail_and_shows_the_sign_ins() -> Resul
     assert_eq!((&queue[0]["sender"], &queue[1]), (&json!("chen@example.test"), &json!(null)));
     Ok(())
 }
+
+#[test]
+fn securing_deletes_only_the_held_mail_of_that_user() -> Result<()> {
+    let node = TestNode::start()?;
+    let anna = Client::new(&node, "anna", "example.test")?;
+    let chen = Client::new(&node, "chen", "example.test")?;
+    let condition = "subject is Invoice";
+    node.json([
+        "mail-flow",
+        "add",
+        "Hold",
+        "--if",
+        condition,
+        "--action",
+        "hold",
+        "--scope",
+        "outbound",
+    ])?;
+    for user in [&anna, &chen] {
+        user.schedule_to(user.name, "victim@remote.example", "Invoice", 0)?;
+    }
+    let entries = |user: &Client<'_>| {
+        Ok::<_, anyhow::Error>(user.cli("user secure USER --dry-run")?["entries"].take())
+    };
+    wait(TIMEOUT, || {
+        for user in [&anna, &chen] {
+            let entries = entries(user)?;
+            ensure!(entries[0]["kind"] == "held_message" && entries[1].is_null(), "{entries}");
+        }
+        Ok(())
+    })?;
+    let done = anna.cli("user secure USER --yes")?["done"][0].take();
+    assert_eq!(
+        json!([done["name"], done["addresses"]]),
+        json!(["Invoice", ["victim@remote.example"]])
+    );
+    assert_eq!(entries(&anna)?, json!([]));
+    assert_eq!(entries(&chen)?[0]["kind"], "held_message");
+    Ok(())
+}
+
+#[test]
+fn commands_restrict_a_user_and_check_an_offboarding() -> Result<()> {
+    let node = TestNode::start()?;
+    let anna = Client::new(&node, "anna", "example.test")?;
+    for (fields, can_sign_in) in [
+        ("protocols.imap=false", false),
+        ("protocols.imap=true expires=2020-01-31", false),
+        ("expires=never", true),
+    ] {
+        anna.cli(&format!("user set USER {fields}"))?;
+        assert_eq!(anna.imap(&["NOOP"]).is_ok(), can_sign_in, "{fields}");
+    }
+    wait(TIMEOUT, || {
+        let used = anna.cli("user show USER")?["last_sign_ins"].take();
+        ensure!(used["imap"].is_u64() && used["pop3"].is_null(), "{used}");
+        Ok(())
+    })?;
+    assert!(anna.cli("user offboard USER --dry-run --share-with nobody").is_err());
+    anna.cli("user offboard USER --dry-run --share-with chen")?;
+    anna.imap(&["NOOP"]).map(drop)
+}

@@ -35,6 +35,7 @@ fn services<'a>(context: &'a HttpContext, caller: &Caller) -> ProcedureContext<'
         devices: &context.devices,
         scheduled: context.mail.scheduled(),
         tracker: context.mail.tracker(),
+        quarantine: context.mail.quarantine(),
     }
 }
 

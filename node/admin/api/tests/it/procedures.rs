@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use crate::{
     calendars::{import, own, send},
     mobile_devices::connect,
+    sources::{add_source, sync_leaver},
     support::{Client, PASSWORD, TestNode},
 };
 
@@ -68,7 +69,11 @@ impl Office {
             ("PUT", format!("{calendar}/publication"), json!({"busy_only": false})),
             ("POST", "session/folders/0/shares".into(), share),
             ("POST", "session/delegates".into(), json!({"who": "ben"})),
-            ("PUT", "session/senders".into(), json!({"allow": [], "block": ["@bank.example"]})),
+            (
+                "PUT",
+                "session/senders".into(),
+                json!({"allow": ["@remote.example"], "block": ["@bank.example"]}),
+            ),
         ] {
             send(&mut intruder, method, &path, body, 200).await;
         }
@@ -79,7 +84,9 @@ impl Office {
         ]}))
         .await;
         let to = json!([{"email": OUTSIDE}]);
-        let identity = json!({"replyTo": to, "bcc": to, "textSignature": "Anna"}).to_string();
+        let identity = json!({"replyTo": to, "bcc": to, "textSignature": "Anna",
+            "htmlSignature": "<a href=\"https://remote.example/pay\">Anna</a>"})
+        .to_string();
         let key = [self.anna.0.into_bytes(), [1; 16]].concat();
         let space = DocumentSpace::Identity;
         self.put_in_mailbox(Change::PutDocument { space, key, value: Some(identity) }).await;
@@ -121,12 +128,13 @@ async fn securing_ends_everything_that_an_intruder_has_set_up() {
     let mut session = office.node.login("anna").await;
     let entries = office.entries("secure").await;
     let kinds = "app_password passkey certificate mobile_device delegate share published_calendar \
-        mail_rule mail_rule mail_rule automatic_reply blocked_senders reply_to automatic_bcc";
+        mail_rule mail_rule mail_rule automatic_reply blocked_senders allowed_senders signature reply_to automatic_bcc";
     assert_eq!(column(&entries, "kind").join(" "), kinds);
     assert_eq!(
         (&entries[7]["addresses"], &entries[7]["external"]),
         (&json!([OUTSIDE]), &json!(true))
     );
+    assert!(column(&entries, "name")[13].contains("https://remote.example/pay"), "{entries}");
 
     let result = office.post("users/anna/secure", json!({}), 200).await;
     assert_eq!(column(&result["done"], "id"), column(&entries, "id"));
@@ -250,7 +258,8 @@ async fn offboarding_removes_rights_and_converts_the_mailbox() {
     office.post("groups", json!({"name": "sales", "members": [office.anna.0]}), 201).await;
     office.add_room().await;
     office.post("users/ben/delegates", json!({"who": "anna"}), 200).await;
-    send(&mut office.admin, "PATCH", "users/anna", json!({"rights": "read_only"}), 200).await;
+    let change = json!({"rights": "read_only", "expires": 4_000_000_000_000_u64});
+    send(&mut office.admin, "PATCH", "users/anna", change, 200).await;
     let token = json!({"name": "Report", "role": "read_only", "owner": office.anna.0});
     send(&mut office.node.command_line(), "POST", "api-tokens", token, 201).await;
     let before = office.get("users/anna/memberships").await;
@@ -268,6 +277,7 @@ async fn offboarding_removes_rights_and_converts_the_mailbox() {
     assert_eq!(office.get("users/anna/devices").await["items"][0]["wipe"]["kind"], "account");
     assert_eq!(office.get("users/anna").await["rights"], "none");
     assert_eq!(office.get("api-tokens").await, json!([]));
+    assert_eq!(office.get("users/anna").await["expires"], Value::Null);
     assert_eq!(office.get("users/anna/rules").await["rules"]["rules"][2]["disabled"], false);
     let shared = office.get("shared-mailboxes").await;
     assert_eq!(column(&shared["items"][0]["members"], "mail"), ["admin@example.test"]);
@@ -277,6 +287,63 @@ async fn offboarding_removes_rights_and_converts_the_mailbox() {
     let user = office.get("users/anna").await;
     assert_eq!((&user["purpose"], &user["enabled"]), (&json!("person"), &json!(false)));
     assert_eq!(office.get("users/anna/folders").await["deputies"], json!([]));
+    let change = json!({"enabled": true, "must_change_password": false});
+    send(&mut office.admin, "PATCH", "users/anna", change, 200).await;
+    assert!(!office.can_sign_in(PASSWORD).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn dry_run_validates_the_members_and_changes_nothing() {
+    let mut office = Office::start().await;
+    for (member, status) in [("nobody", 422), ("anna", 422), ("ben", 200)] {
+        let body = json!({"shared_with": [member], "dry_run": true});
+        office.post("users/anna/offboard", body, status).await;
+    }
+    assert!(office.can_sign_in(PASSWORD).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn synchronised_user_stays_disabled_and_gets_no_password() {
+    for procedure in ["secure", "offboard"] {
+        let mut office = Office::start().await;
+        let source = add_source(&office.node).await.0.id;
+        let id = sync_leaver(&office.node, source, None).await;
+        let directory = office.node.context.directory.clone();
+        office.post("users/leaver/app-passwords", json!({"name": "Tablet"}), 201).await;
+        office.post("users/leaver/offboard", json!({"shared_with": ["ben"]}), 409).await;
+
+        let result = office.post(&format!("users/leaver/{procedure}"), json!({}), 200).await;
+        assert_eq!(column(&result["done"], "kind"), ["app_password"]);
+        let outcome = ["password", "disabled", "failed", "unchecked"].map(|field| &result[field]);
+        assert_eq!(json!(outcome), json!([null, true, [], []]), "{procedure}");
+        let user = office.get("users/leaver").await;
+        assert_eq!(json!([user["enabled"], user["has_password"]]), json!([false, false]));
+        let state = directory.account(id).unwrap().state.clone();
+        assert!(state.is_disabled_locally(&[]), "{state:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn unreachable_mailbox_is_reported_and_access_still_ends() {
+    for (procedure, body) in [("secure", json!({})), ("offboard", json!({"shared_with": ["ben"]}))]
+    {
+        let mut office = Office::start().await;
+        let app_password = office.intrude().await;
+        office.node.node.stop_group(GroupId(1)).await.unwrap();
+
+        let result = office.post(&format!("users/anna/{procedure}"), body, 200).await;
+        assert_eq!(
+            (&result["unchecked"][0], &result["converted"]),
+            (&json!("mailbox"), &json!(false))
+        );
+        let done = column(&result["done"], "kind");
+        for kind in
+            ["app_password", "passkey", "mobile_device", "delegate", "share", "published_calendar"]
+        {
+            assert!(done.contains(&kind), "{procedure} {kind}: {result}");
+        }
+        assert!(!office.can_sign_in(PASSWORD).await && !office.can_sign_in(&app_password).await);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -12,6 +12,37 @@ use super::{Case, Found, Remedy, remedy::RemedyError};
 const IDENTITY_PROPERTIES: [(&str, AccessKind); 2] =
     [("replyTo", AccessKind::ReplyTo), ("bcc", AccessKind::AutomaticBcc)];
 
+const SIGNATURE_PROPERTIES: &[&str] = &["textSignature", "htmlSignature"];
+
+/// The number of characters of a signature that a review and the audit log show.
+const MAX_SIGNATURE_CHARS: usize = 500;
+
+/// Returns the entry for the signature of a sender identity, with the targets of its links.
+fn signature(key: &[u8], identity: &Value) -> Option<Found> {
+    let plain = identity["textSignature"].as_str().unwrap_or_default().trim();
+    let html = identity["htmlSignature"].as_str().unwrap_or_default().trim();
+    if plain.is_empty() && html.is_empty() {
+        return None;
+    }
+    let converted = posthouse_mime::html::to_text(html);
+    let mut forms = [converted.as_str(), plain]
+        .map(|text| text.split_whitespace().collect::<Vec<_>>().join(" "))
+        .to_vec();
+    forms.retain(|text| !text.is_empty());
+    forms.dedup();
+    let text = forms.join(" / ");
+    let mut shown: String = text.chars().take(MAX_SIGNATURE_CHARS).collect();
+    shown.extend((shown.len() < text.len()).then_some('…'));
+    let remedy = Remedy::IdentityProperties(key.to_vec(), SIGNATURE_PROPERTIES.to_vec());
+    Some(Found::new(AccessKind::Signature, (key, plain, html), remedy).named(shown))
+}
+
+fn senders(kind: AccessKind, addresses: Vec<String>, remedy: Remedy) -> Option<Found> {
+    let mut found = Found::new(kind, &addresses, remedy);
+    found.entry.addresses = addresses;
+    (!found.entry.addresses.is_empty()).then_some(found)
+}
+
 /// Returns whether a procedure deals with a rule. An intruder can hide mail with any action.
 fn is_affected(rule: &UserRule, procedure: Procedure) -> bool {
     let loses_mail = |action: &Action| matches!(action, Action::Forward(_) | Action::Delete);
@@ -23,23 +54,24 @@ impl Case<'_> {
         let mut all = self.scripts(&rules::user_scripts(self.documents()).await?);
         for (key, stored) in self.documents().load(DocumentSpace::Identity).await?.iter() {
             let identity: Value = serde_json::from_str(&stored.text).unwrap_or_default();
+            if self.procedure == Procedure::Secure {
+                all.extend(signature(key, &identity));
+            }
             for (property, kind) in IDENTITY_PROPERTIES {
                 let listed = identity[property].as_array().into_iter().flatten();
                 let to: Vec<String> =
                     listed.filter_map(|one| one["email"].as_str()).map(str::to_owned).collect();
                 if !to.is_empty() {
-                    let remedy = Remedy::IdentityProperty(key.clone(), property);
+                    let remedy = Remedy::IdentityProperties(key.clone(), vec![property]);
                     let found = Found::new(kind, (key, &to), remedy);
                     all.push(found.sending_to(&self.admin.directory, to));
                 }
             }
         }
-        let blocked = self.sender_list().await?.block;
-        if !blocked.is_empty() && self.procedure == Procedure::Secure {
-            let mut found =
-                Found::new(AccessKind::BlockedSenders, &blocked, Remedy::BlockedSenders);
-            found.entry.addresses = blocked;
-            all.push(found);
+        if self.procedure == Procedure::Secure {
+            let SenderList { allow, block } = self.sender_list().await?;
+            all.extend(senders(AccessKind::BlockedSenders, block, Remedy::BlockedSenders));
+            all.extend(senders(AccessKind::AllowedSenders, allow, Remedy::AllowedSenders));
         }
         Ok(all)
     }
@@ -48,8 +80,12 @@ impl Case<'_> {
         Ok(self.documents().get(self.user.id.0).await?.unwrap_or_default())
     }
 
-    pub(super) async fn unblock_senders(&self) -> CallResult<Change> {
-        let list = SenderList { block: Vec::new(), ..self.sender_list().await? };
+    pub(super) async fn edit_senders(
+        &self,
+        edit: impl FnOnce(&mut SenderList),
+    ) -> CallResult<Change> {
+        let mut list = self.sender_list().await?;
+        edit(&mut list);
         Ok(rules::set_sender_list(self.user.id.0, &list))
     }
 
@@ -95,17 +131,17 @@ impl Case<'_> {
         rules::activate_script(self.user.id.0, scripts, "").ok_or(RemedyError::Changed)
     }
 
-    pub(super) async fn remove_identity_property(
+    pub(super) async fn remove_identity_properties(
         &self,
         key: Vec<u8>,
-        property: &str,
+        properties: &[&str],
     ) -> Result<Change, RemedyError> {
         let space = DocumentSpace::Identity;
         let all = self.documents().load(space).await?;
         let stored = all.iter().find(|(known, _)| **known == key).ok_or(RemedyError::Changed)?.1;
         let mut identity: Map<String, Value> =
             serde_json::from_str(&stored.text).map_err(|_| RemedyError::Changed)?;
-        identity.remove(property);
+        identity.retain(|name, _| !properties.contains(&name.as_str()));
         Ok(Change::PutDocument { space, key, value: Some(Value::from(identity).to_string()) })
     }
 }

@@ -4,11 +4,17 @@ use std::collections::HashSet;
 
 use posthouse_api_types::{AccessKind, Procedure, UncheckedPart};
 use posthouse_cluster::GroupId;
-use posthouse_mta::tracking::{DiscardReason, TrackingEvent};
-use posthouse_store::{CallError, CallResult, HeldSubmission, Refusal, SpoolEntry, SpoolId};
+use posthouse_mta::{
+    Requester,
+    tracking::{DiscardReason, TrackingEvent},
+};
+use posthouse_store::{
+    CallError, CallResult, HeldMessage, HeldSubmission, HoldReason, HoldTarget, QUARANTINE_LEVEL,
+    Refusal, SpoolEntry, SpoolId,
+};
 use serde_json::Value;
 
-use super::{Case, Found, Remedy, Review};
+use super::{Case, Found, Remedy, Review, remedy::RemedyError};
 
 /// The number of queue entries that are read at a time.
 const PAGE_SIZE: u32 = 1_000;
@@ -29,7 +35,10 @@ impl Case<'_> {
         let mut queued = Vec::new();
         for store in self.stores.all() {
             match self.queued_in(store).await {
-                Ok(entries) => queued.extend(entries),
+                Ok(entries) => {
+                    queued.extend(entries);
+                    review.add(UncheckedPart::Queue, self.held_in(store).await);
+                }
                 Err(_) => review.unchecked.extend([UncheckedPart::Queue]),
             }
         }
@@ -52,9 +61,54 @@ impl Case<'_> {
             .sending_to(&self.admin.directory, to)
     }
 
-    async fn queued_in(&self, store: GroupId) -> CallResult<Vec<SpoolEntry>> {
+    fn sender_addresses(&self) -> HashSet<String> {
         let addresses = self.admin.directory.own_addresses(self.user.id);
-        let own: HashSet<String> = addresses.iter().map(|one| one.to_lowercase()).collect();
+        addresses.iter().map(|one| one.to_lowercase()).collect()
+    }
+
+    /// Returns the user's messages that a release would send. They are stored in the mailboxes of
+    /// the postmaster and of moderators.
+    async fn held_in(&self, store: GroupId) -> CallResult<Vec<Found>> {
+        let mut found = Vec::new();
+        if self.stores.level() < QUARANTINE_LEVEL {
+            return Ok(found);
+        }
+        let own = self.sender_addresses();
+        for mailbox in self.stores.in_store(store).quarantine_mailboxes().await? {
+            let all = self.stores.mailbox(mailbox).held_messages(None).await?.into_iter();
+            let sent = all.filter(|held| own.contains(&held.record.envelope.sender.to_lowercase()));
+            found.extend(sent.filter_map(|held| self.held_message(held)));
+        }
+        Ok(found)
+    }
+
+    /// Returns `None` for inbound mail, whose sender may be forged.
+    fn held_message(&self, held: HeldMessage) -> Option<Found> {
+        let to = match (&held.record.target, &held.record.reason) {
+            (_, HoldReason::Moderation(_)) => Vec::new(),
+            (HoldTarget::Recipients(all), _) => {
+                // The others stand for later steps, such as journaling.
+                let addresses = all.iter().filter(|to| to.address.contains('@'));
+                addresses.map(|to| to.address.clone()).collect()
+            }
+            _ => return None,
+        };
+        let identity = (held.mailbox, held.uid);
+        let received = held.received;
+        let subject = held.summary.subject.clone();
+        let found =
+            Found::new(AccessKind::HeldMessage, identity, Remedy::HeldMessage(Box::new(held)));
+        Some(found.named(subject).created(received).sending_to(&self.admin.directory, to))
+    }
+
+    pub(super) async fn delete_held(&self, held: &HeldMessage) -> Result<(), RemedyError> {
+        let quarantine = self.context.quarantine.as_ref().ok_or(RemedyError::NoMailService)?;
+        let by = Requester::Administrator(format!("an administrator who secured {}", self.name()));
+        Ok(quarantine.delete(held, &by).await?)
+    }
+
+    async fn queued_in(&self, store: GroupId) -> CallResult<Vec<SpoolEntry>> {
+        let own = self.sender_addresses();
         let mut found = Vec::new();
         let mut after = SpoolId::base(store);
         loop {

@@ -7,7 +7,8 @@ use posthouse_cluster::GroupId;
 use posthouse_devices::{AccessState, DeviceError, DeviceKey, Requester, WipeKind};
 use posthouse_directory::{AccountId, AccountKind, Change, ChangeError, Rights};
 use posthouse_filter::rules::{UserRule, UserRules};
-use posthouse_store::{CallError, SpoolEntry, Submission};
+use posthouse_mta::QuarantineError;
+use posthouse_store::{CallError, HeldMessage, SpoolEntry, Submission};
 
 use super::Case;
 use crate::{AccountError, account};
@@ -25,10 +26,12 @@ pub(super) enum Remedy {
     AutomaticReply,
     SieveScript,
     BlockedSenders,
-    /// Removes a property from the sender identity with this key.
-    IdentityProperty(Vec<u8>, &'static str),
+    AllowedSenders,
+    /// Removes properties from the sender identity with this key.
+    IdentityProperties(Vec<u8>, Vec<&'static str>),
     ScheduledMessage(GroupId, Box<Submission>),
     QueuedMail(Vec<SpoolEntry>),
+    HeldMessage(Box<HeldMessage>),
     AdministrativeRights,
     Group(AccountId),
     CancelMeetings,
@@ -40,6 +43,8 @@ pub(super) enum RemedyError {
     Changed,
     #[error("the message has already been sent")]
     AlreadySent,
+    #[error("this node has no mail service: repeat the procedure on another node")]
+    NoMailService,
     #[error("the rules cannot be stored: {0}")]
     InvalidRules(String),
     #[error(transparent)]
@@ -52,6 +57,8 @@ pub(super) enum RemedyError {
     Directory(#[from] ChangeError),
     #[error(transparent)]
     Store(#[from] CallError),
+    #[error(transparent)]
+    Quarantine(#[from] QuarantineError),
 }
 
 /// Returns the audit entry, with enough detail to set the entry up again. The services of the
@@ -69,6 +76,9 @@ fn audit_text(entry: &AccessEntry, user: &str) -> Option<String> {
         AccessKind::SieveScript => format!("deactivated the Sieve script {name:?} of"),
         AccessKind::AutomaticReply => "turned off the out-of-office reply of".to_owned(),
         AccessKind::BlockedSenders => "cleared the blocked senders of".to_owned(),
+        AccessKind::AllowedSenders => "cleared the allowed senders of".to_owned(),
+        AccessKind::Signature => format!("removed the signature {name:?} of"),
+        AccessKind::HeldMessage => "requested the deletion of a held message of".to_owned(),
         AccessKind::ReplyTo => "removed a Reply-To address of".to_owned(),
         AccessKind::AutomaticBcc => "removed an automatic Bcc of".to_owned(),
         AccessKind::ScheduledMessage => {
@@ -136,10 +146,15 @@ impl Case<'_> {
                 self.change_mailbox(self.deactivate_scripts().await?, audit).await?
             }
             Remedy::BlockedSenders => {
-                self.change_mailbox(self.unblock_senders().await?, audit).await?
+                let change = self.edit_senders(|list| list.block.clear()).await?;
+                self.change_mailbox(change, audit).await?;
             }
-            Remedy::IdentityProperty(key, property) => {
-                let change = self.remove_identity_property(key, property).await?;
+            Remedy::AllowedSenders => {
+                let change = self.edit_senders(|list| list.allow.clear()).await?;
+                self.change_mailbox(change, audit).await?;
+            }
+            Remedy::IdentityProperties(key, properties) => {
+                let change = self.remove_identity_properties(key, &properties).await?;
                 self.change_mailbox(change, audit).await?;
             }
             Remedy::ScheduledMessage(store, held) => {
@@ -149,6 +164,10 @@ impl Case<'_> {
             Remedy::QueuedMail(entries) => {
                 self.change_directory(audit).await?;
                 self.delete_queued(entries).await?;
+            }
+            Remedy::HeldMessage(held) => {
+                self.change_directory(audit).await?;
+                self.delete_held(&held).await?;
             }
             Remedy::AdministrativeRights => self.remove_rights().await?,
             Remedy::Group(id) => {

@@ -70,7 +70,7 @@ function OffboardDialog({ user, onClose }: DialogProps): ReactElement {
   return (
     <ProcedureDialog user={user} onClose={onClose} procedure="offboard" title={t("Offboard this user")} options={options}
       about={t("The account is disabled, and all sessions end. The mail stays in the mailbox.")}
-      run={(keep) => api("post", "/users/{id}/offboard", { at: { id: user.id }, body: { keep, shared_with: sharedWith } })} />
+      run={(keep) => api("post", "/users/{id}/offboard", { at: { id: user.id }, body: { keep, shared_with: sharedWith, dry_run: false } })} />
   );
 }
 
