@@ -14,6 +14,7 @@ mod command;
 mod compression;
 mod default_folders;
 mod detached;
+pub mod directive;
 mod documents;
 mod drafts;
 mod emails;

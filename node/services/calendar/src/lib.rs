@@ -29,6 +29,7 @@ mod proposals;
 mod read;
 mod room_booking;
 mod scheduling;
+mod screening;
 mod stamps;
 mod subscriptions;
 mod transfer;

@@ -15,6 +15,7 @@ use posthouse_store::{
 use crate::{
     CalendarError, CalendarService, CollectionView, NewContent, are_cheap, is_cheap_data, modified,
     scheduling::{SchedulingAgent, check_lost_alias},
+    screening::screened,
     stamps::Removal,
     uid::check_same_uid,
 };
@@ -189,7 +190,7 @@ impl CalendarService {
             keep_schedule_tag: keeps_schedule_tag,
             by: device,
             precondition,
-            mail: mail.clone(),
+            mail: screened(&self.directory, mail.clone()),
         };
         let stored = self.stores.mailbox(view.mailbox()).put_object(put).await?;
         Ok(PutResult {
@@ -210,6 +211,7 @@ impl CalendarService {
     ) -> Result<(), CalendarError> {
         let store = self.stores.mailbox(view.mailbox());
         let precondition = Precondition::Body(object.body);
+        let mail = screened(&self.directory, mail);
         Ok(store.remove_object(view.folder.id, &object.row.name, precondition, mail).await?)
     }
 

@@ -2,7 +2,9 @@
 //! Exchange's envelope journaling.
 
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{Directory, Document, DocumentSpace, UnreadableDocument};
+use posthouse_directory::{
+    AccountKind, DeliveryTarget, Directory, Document, DocumentSpace, UnreadableDocument,
+};
 use posthouse_filter::{auth_results::strip_internal, rules::MailScope};
 use posthouse_mime::{
     Header,
@@ -12,7 +14,10 @@ use posthouse_store::DeliveryId;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::message::{date_time, strip_delivery_fields};
+use crate::{
+    mail_flow::target_address,
+    message::{date_time, strip_delivery_fields},
+};
 
 /// Marks a journal report for the archive.
 const REPORT_FIELD: &str = "X-MS-Journal-Report";
@@ -45,6 +50,26 @@ impl Journaling {
     pub(crate) fn address_for(self, scopes: &[MailScope]) -> Option<String> {
         scopes.iter().any(|scope| self.scopes.contains(scope)).then_some(self.address)
     }
+}
+
+/// Returns a report's line for each target of the address `given`.
+pub(crate) fn recipient_lines(
+    directory: &Directory,
+    label: &str,
+    given: &str,
+    targets: &[DeliveryTarget],
+) -> Vec<String> {
+    let named = directory.accounts_by_address(given);
+    let is_group = named.iter().any(|account| matches!(account.kind, AccountKind::Group(_)));
+    let relation = if is_group { "Expanded" } else { "Forwarded" };
+    let line = |target: &DeliveryTarget| {
+        let address = target_address(directory, target);
+        match address.filter(|address| !address.eq_ignore_ascii_case(given)) {
+            Some(address) => format!("{label}: {address}, {relation}: {given}"),
+            None => format!("{label}: {given}"),
+        }
+    };
+    targets.iter().map(line).collect()
 }
 
 /// The content of a journal report.
@@ -108,7 +133,7 @@ impl JournalReport<'_> {
     }
 }
 
-fn first_field(header: &Header<'_>, name: &str) -> String {
+pub(crate) fn first_field(header: &Header<'_>, name: &str) -> String {
     header.all(name).next().map(|field| header.text(&field).trim().to_owned()).unwrap_or_default()
 }
 

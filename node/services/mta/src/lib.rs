@@ -5,7 +5,6 @@
 //! delivers spooled messages, retries them and sends DSNs. [`tracking`] records every decision.
 #![forbid(unsafe_code)]
 
-mod directive;
 pub mod disclaimer;
 mod dns_routing;
 mod folder_selector;
@@ -13,6 +12,7 @@ mod folder_selector;
 pub mod fuzz;
 mod inbound;
 mod journal;
+mod mail_flow;
 mod mailboxes;
 pub mod message;
 pub mod notices;
@@ -26,7 +26,8 @@ pub mod tracking;
 mod transaction;
 mod unpack;
 
-pub use directive::{is_journal_report, journal_recipient};
+use posthouse_store::directive;
+
 pub use dns_routing::{DnsRouter, ResolverOutage};
 pub use inbound::mailing_lists::{List, ListAction, ListError, ListRequest, MailingLists};
 pub use inbound::scheduled::{ScheduledListing, ScheduledMail};
@@ -36,6 +37,7 @@ pub use inbound::{
     mta_sts_id,
 };
 pub use journal::Journaling;
+pub use mail_flow::is_dead_address;
 pub use partner_tls::PartnerTls;
 pub use queue::{
     ConnectionTest, HttpClient, QueueContext, RecipientDescription, SRS_SECRET, SpoolDescription,

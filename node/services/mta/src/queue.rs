@@ -35,6 +35,8 @@ mod relay_token;
 mod remote_delivery;
 mod retry;
 mod return_path;
+mod rule_rejection;
+mod screening;
 mod sending_policy;
 mod sent_copy;
 mod sieve;
@@ -83,6 +85,7 @@ pub use dkim_publication::DkimPublication;
 pub use http_client::HttpClient;
 pub use probe::ConnectionTest;
 pub(crate) use probe::{CalloutResult, Prober};
+pub(crate) use return_path::is_redirected;
 pub use sending_policy::{
     ForwardingMode, ForwardingPolicy, OutboundPolicy, SendingGate, WaitReason, flush_change,
 };

@@ -1,4 +1,5 @@
 //! The bits of a spooled recipient's `notify` field: NOTIFY of RFC 3461, and internal flags.
+//! The bit 0x08 belongs to [`posthouse_store::directive`].
 
 /// The SUCCESS bit of NOTIFY (RFC 3461 §4.1).
 pub(crate) const NOTIFY_SUCCESS: u8 = 1;
@@ -17,6 +18,3 @@ pub(crate) const FLAG_ACCOUNT_ID: u8 = 0x20;
 /// Used with [`FLAG_MAILBOX`]: the message is a copy for the Sent folder of the account whose id is
 /// stored as the original recipient. Requires level 10.
 pub(crate) const FLAG_SENT_COPY: u8 = 0x10;
-/// The recipient is a [`crate::directive::Directive`] or the address of a journal report. It is
-/// never bounced and never expires. Requires level 50.
-pub(crate) const FLAG_DIRECTIVE: u8 = 0x08;

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     Actor, Call, DeliveryId, LocalRecipient, ObjectChange, RelayRecipient, Request, StoreLocator,
-    SubmissionChange,
+    SubmissionChange, directive,
 };
 
 /// The origin of the messages in a caller's requests.
@@ -124,8 +124,8 @@ fn provenance(
         address: to.address.clone(),
         targets: vec![RecipientTarget::Mailbox(to.mailbox)],
     });
-    let relay =
-        relay.iter().map(|to| ResolvedRecipient { address: to.address.clone(), targets: vec![] });
+    let relay = relay.iter().flat_map(directive::addresses);
+    let relay = relay.map(|address| ResolvedRecipient { address, targets: vec![] });
     let recipients = local.chain(relay).collect();
     // An invitation is attributed to the user who changes the event.
     let by = matches!(request, Request::ChangeObjects { .. }).then(Actor::current);

@@ -82,7 +82,7 @@ async fn find_entry(context: &HttpContext, id: SpoolId) -> Result<SpoolEntry, Pr
 
 /// Deletes an entry and records that in message tracking.
 async fn discard(context: &HttpContext, entry: &SpoolEntry) -> Result<(), Problem> {
-    queue_stores(context).in_store(entry.id.store()).remove_spooled(entry.id).await?;
+    queue_stores(context).in_store(entry.id.store()).cancel_spooled(entry).await?;
     if let Some(tracker) = context.mail.tracker() {
         let now = context.directory.environment().clock.now();
         tracker.record(TrackingEvent::for_entry(entry, now).discarded(DiscardReason::QueueDeleted));
@@ -161,7 +161,8 @@ async fn retry_entry(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Deletes a message from the queue. The message is lost, and no bounce is sent.
+/// Deletes a message from the queue. The message is lost, and no bounce is sent. An entry that is
+/// still to be journaled stays until its report has been queued.
 #[operation(DELETE "/queue/{id}", Full, without_quorum, tag = "queue",
     responses((status = 204, description = "Removed")))]
 async fn remove_entry(

@@ -1,6 +1,7 @@
 //! TLS policies, mail flow rules and journaling.
 
 use axum::http::StatusCode;
+use posthouse_store::{NewDelivery, OutgoingMessage, SpoolId, directive::Directive};
 use serde_json::json;
 
 use crate::support::TestNode;
@@ -70,5 +71,30 @@ async fn journal_address_must_be_external() {
         let body = json!({"address": address, "scopes": ["internal"]});
         client.send("PUT", "/api/v1/journaling", Some(body.clone())).await;
         assert_eq!(client.get("/api/v1/journaling").await.json() == body, is_accepted, "{address}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deleted_queue_entry_stays_only_for_its_journal_report() {
+    let node = TestNode::start().await;
+    let mut client = node.command_line();
+    let stores = &node.context.stores;
+    let store = stores.in_store(stores.all()[0]);
+    let copy = Directive::Copy(vec!["audit@far.test".into()]);
+    let journal = Directive::Journal { to: "journal@far.test".into(), recipients: Vec::new() };
+    for (id, directive, remaining) in [(1, copy, &[][..]), (2, journal, &["(journal)"])] {
+        let text = b"Subject: a\r\n\r\nx\r\n".to_vec();
+        let OutgoingMessage { delivery, envelope, recipients: mut relay, message } =
+            OutgoingMessage::new(id, "anna@example.test", &["pal@far.test".into()], text);
+        relay.push(directive.into());
+        let new = NewDelivery { delivery, envelope, local: Vec::new(), relay, message };
+        store.deliver_once(new).await.unwrap();
+        let entry = store.spool(SpoolId(0), 1, None).await.unwrap().remove(0);
+        let response = client.send("DELETE", &format!("/api/v1/queue/{}", entry.id.0), None).await;
+        assert_eq!(response.status, StatusCode::NO_CONTENT);
+        let spool = store.spool(SpoolId(0), 1, None).await.unwrap();
+        let states = spool.iter().flat_map(|entry| &entry.recipients);
+        let left: Vec<_> = states.map(|state| state.recipient.address.as_str()).collect();
+        assert_eq!(left, remaining);
     }
 }

@@ -17,19 +17,19 @@ use crate::{
 const ARCHIVE: Script =
     Script { extensions: &["hop.test"], rcpt: &[("wrong", "550 5.1.1 unknown")], ..WELL_BEHAVED };
 
-async fn journal_to(site: &TestServer, name: &str, scopes: &[MailScope]) {
+pub(crate) async fn journal_to(site: &TestServer, name: &str, scopes: &[MailScope]) {
     let journaling =
         Journaling { address: format!("{name}@archive.test"), scopes: scopes.to_vec() };
     site.change(Change::put(Uuid::nil(), &journaling)).await;
 }
 
-async fn start_archive(site: &TestServer) -> NextHop {
+pub(crate) async fn start_archive(site: &TestServer) -> NextHop {
     site.dns.domain("archive.test", "127.0.0.3");
     NextHop::start("127.0.0.3", site.remote_port, ARCHIVE).await
 }
 
 /// Returns the lines of the report's envelope part that follow the Message-Id.
-fn recipient_lines(report: &str) -> Vec<&str> {
+pub(crate) fn recipient_lines(report: &str) -> Vec<&str> {
     let lines = report.lines().skip_while(|line| !line.starts_with("Message-Id:")).skip(1);
     lines.take_while(|line| !line.is_empty()).collect()
 }

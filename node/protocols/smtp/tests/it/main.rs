@@ -14,6 +14,7 @@ mod false_positives;
 mod filter_controls;
 mod filtering;
 mod forwarded_spam;
+mod generated_mail;
 mod hostile;
 mod imip;
 mod journaling;

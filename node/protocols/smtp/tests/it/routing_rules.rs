@@ -104,7 +104,7 @@ pub(crate) async fn wait_for_hold(site: &TestServer) -> (Quarantine, HeldMessage
     (quarantine, held)
 }
 
-fn recipients(hop: &NextHop) -> Vec<String> {
+pub(crate) fn recipients(hop: &NextHop) -> Vec<String> {
     let commands = hop.commands();
     let paths = commands.iter().filter_map(|line| line.strip_prefix("RCPT TO:<")?.split_once('>'));
     paths.map(|(address, _)| address.to_owned()).collect()
@@ -241,4 +241,15 @@ async fn copy_that_another_server_keeps_returning_is_rejected() {
     }
     let reply = Route::External.send(&site, &[BEN], &trace).await.unwrap_err();
     assert!(reply.starts_with("554 5.4.6"), "{reply}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn postmaster_receives_the_mail_for_a_rule_whose_recipient_is_gone() {
+    for decision in [Decision::Copy, Decision::Redirect] {
+        let rules = [rule(MailScope::Internal, decision, "gone@example.test")];
+        let (site, _hop) = start(&rules, WELL_BEHAVED).await;
+        Route::SmtpSubmission.send(&site, &[BEN], "").await.unwrap();
+        let message = site.wait_for_inbox("anna", 1).await.remove(0);
+        assert!(!message.contains("Status: 5"), "{decision:?}: {message}");
+    }
 }

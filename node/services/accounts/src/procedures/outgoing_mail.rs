@@ -122,7 +122,7 @@ impl Case<'_> {
 
     pub(super) async fn delete_queued(&self, entries: Vec<SpoolEntry>) -> CallResult<()> {
         for entry in entries {
-            match self.stores.in_store(entry.id.store()).remove_spooled(entry.id).await {
+            match self.stores.in_store(entry.id.store()).cancel_spooled(&entry).await {
                 Err(CallError::Refused(Refusal::NotFound)) => continue,
                 result => result?,
             }

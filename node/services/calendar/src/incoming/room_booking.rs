@@ -18,7 +18,9 @@ use super::{
     CalendarUpdate, Invitation, ItipProcessor, ItipReceiver, MAX_CONFLICT_RETRIES, UpdateResult,
     object_name,
 };
-use crate::{CalendarError, folders::create_mailbox, is_orphaned_booking, modified};
+use crate::{
+    CalendarError, folders::create_mailbox, is_orphaned_booking, modified, screening::screened,
+};
 
 const TENTATIVE_NOTE: &str = "The booking is tentative until a manager of the room approves it.";
 const NOT_ALLOWED_NOTE: &str = "Booking is restricted, and the organiser does not have permission.";
@@ -261,7 +263,7 @@ impl ItipProcessor {
                 imip::build_email(one, &self.zones, self.now, &named),
             )
         };
-        messages.iter().enumerate().map(build).collect()
+        screened(&self.directory, messages.iter().enumerate().map(build).collect())
     }
 }
 

@@ -81,6 +81,11 @@ impl<'a> RuleInput<'a> {
         Self { message, header, client, sender, recipients, text: OnceCell::new() }
     }
 
+    /// Replaces the recipients, and keeps what has been parsed of the message.
+    pub fn set_recipients(&mut self, recipients: &'a [String]) {
+        self.recipients = recipients;
+    }
+
     fn text(&self) -> &str {
         self.text.get_or_init(|| {
             let parsed = mail_parser::MessageParser::new().parse(self.message);

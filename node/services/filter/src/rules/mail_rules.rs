@@ -290,6 +290,14 @@ impl ActiveMailRules {
         Ok(Self { rules, groups })
     }
 
+    /// Keeps the rules that test the envelope recipient, and the exceptions that can precede them.
+    pub fn retain_recipient_rules(&mut self) {
+        let tests_recipient = |one: &Condition| one.tests_field("recipient");
+        self.rules.retain(|rule| {
+            rule.decision == Decision::Accept || rule.conditions.iter().any(tests_recipient)
+        });
+    }
+
     pub fn is_empty(&self) -> bool {
         self.rules.is_empty()
     }

@@ -99,6 +99,10 @@ impl Mta {
     /// cancelled. A held message is journaled when it is released.
     fn plan_with_directives(&self, mail: &mut InboundMail<'_>) -> Result<DeliveryPlan, Reply> {
         let mut plan = std::mem::take(&mut mail.plan);
+        // An oversized plan stays as it is, so that it is refused.
+        if plan.len() <= MAX_TARGETS {
+            self.screen_inbound_forwards(mail, &mut plan);
+        }
         plan.directives.extend(self.journal_directive(mail)?);
         if let Some(rule) = mail.rules.held_by.clone().filter(|_| plan.len() > 0) {
             let recipients = self.spool_all(std::mem::take(&mut plan))?;

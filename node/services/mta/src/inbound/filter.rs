@@ -3,7 +3,7 @@
 //! Mail from external senders undergoes all checks. Mail from local users and devices is checked
 //! only for its attachments and for viruses.
 
-pub(super) mod attachment_policy;
+pub(crate) mod attachment_policy;
 mod disinfection;
 mod external_filter;
 mod inbound;
@@ -36,6 +36,7 @@ use uuid::Uuid;
 use super::{Mta, mail::InboundMail, networks::is_internal, recipient::is_report_address};
 use crate::{
     folder_selector::MAX_AUTHORS,
+    mail_flow::belongs_to,
     message::log_id,
     transaction::{AuthenticatedUser, Peer, Transaction},
     unpack::unpack,
@@ -406,9 +407,7 @@ impl Mta {
     /// of the group with this address.
     pub(super) fn target_belongs_to(&self, target: &DeliveryTarget, address: &str) -> bool {
         let DeliveryTarget::Mailbox(account) = target else { return false };
-        let named = self.directory.accounts_by_address(address);
-        let groups = self.directory.memberships(*account);
-        named.iter().any(|one| one.id == *account || groups.contains(&one.id))
+        belongs_to(&self.directory, *account, address)
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::HashSet;
 
-use posthouse_directory::{AccountKind, DeliveryTarget};
 use posthouse_mime::Header;
 use posthouse_smtp_proto::Reply;
 use posthouse_store::RelayRecipient;
@@ -10,9 +9,8 @@ use posthouse_store::RelayRecipient;
 use super::{Mta, filter::reputation::format_address, mail::InboundMail};
 use crate::{
     directive::Directive,
-    journal::{Journaling, is_own_report},
+    journal::{Journaling, is_own_report, recipient_lines},
     queue::srs_key,
-    transaction::Recipient,
 };
 
 impl Mta {
@@ -31,35 +29,22 @@ impl Mta {
         let visible = ["To", "Cc"].map(|name| (name, addresses_in(&header, name)));
         let mut recipients = Vec::new();
         for recipient in &mail.transaction.recipients {
-            let given = recipient.address.to_string().to_lowercase();
+            let address = recipient.address.to_string();
+            let given = address.to_lowercase();
             let field = visible.iter().find(|(_, addresses)| addresses.contains(&given));
             let label = match mail.user {
                 Some(_) => field.map_or("Bcc", |(name, _)| name),
                 // Other senders may have changed the header after the message was addressed.
                 None => "Recipient",
             };
-            recipients.extend(self.journal_lines(label, recipient));
+            recipients.extend(recipient_lines(
+                &self.directory,
+                label,
+                &address,
+                &recipient.targets,
+            ));
         }
         Ok(Some(Directive::Journal { to, recipients }.into()))
-    }
-
-    /// Returns one line for each target of a recipient.
-    fn journal_lines(&self, label: &str, recipient: &Recipient) -> Vec<String> {
-        let given = recipient.address.to_string();
-        let named = self.directory.accounts_by_address(&given);
-        let is_group = named.iter().any(|account| matches!(account.kind, AccountKind::Group(_)));
-        let relation = if is_group { "Expanded" } else { "Forwarded" };
-        let line = |target: &DeliveryTarget| {
-            let address = match target {
-                DeliveryTarget::Mailbox(id) => self.directory.addresses_of(*id).into_iter().next(),
-                DeliveryTarget::Remote(address) => Some(address.clone()),
-            };
-            match address.filter(|address| !address.eq_ignore_ascii_case(&given)) {
-                Some(address) => format!("{label}: {address}, {relation}: {given}"),
-                None => format!("{label}: {given}"),
-            }
-        };
-        recipient.targets.iter().map(line).collect()
     }
 }
 

@@ -1,21 +1,28 @@
 //! The mail flow rules that decide where a message goes: all rules for outbound and internal mail,
 //! and those that copy or redirect inbound mail.
 //!
-//! Rules run once, at acceptance. The queue evaluates none, so their results cannot trigger them.
+//! The results of rules do not pass through the rules again. The queue applies them only to the mail
+//! that the server generates.
 
 use std::sync::Arc;
 
 use posthouse_directory::DeliveryTarget;
 use posthouse_filter::{
-    rules::{
-        ActiveMailRules, Decision, MailRule, MailScope, RuleInput, is_external, reaches_external,
-    },
+    rules::{ActiveMailRules, Decision, MailRule, MailScope, RuleInput, is_external},
     verdict::FilterAction,
 };
 use posthouse_smtp_proto::{Rejection, Reply};
+use posthouse_store::directive::{MailOrigin, MailOriginKind};
 
-use super::{Mta, filter::attachment_policy::unpack, mail::InboundMail};
-use crate::{mailboxes::postmaster_account, spool_flags::NOTIFY_SUCCESS, transaction::Recipient};
+use super::{
+    Mta, delivery_plan::DeliveryPlan, filter::attachment_policy::unpack, mail::InboundMail,
+};
+use crate::{
+    mail_flow::{is_in_scope, rule_recipient, screened, targets_of, tested_addresses},
+    mailboxes::postmaster_account,
+    spool_flags::NOTIFY_SUCCESS,
+    transaction::Recipient,
+};
 
 /// What the routing rules have decided about a message.
 #[derive(Default)]
@@ -26,6 +33,8 @@ pub(super) struct RuleEffects {
     pub(super) held_by: Option<String>,
     /// The addresses that get a copy.
     pub(super) copies: Vec<String>,
+    /// Whether a rule has replaced recipients.
+    pub(super) is_redirected: bool,
     /// The explanations for message tracking.
     pub(super) notes: Vec<String>,
 }
@@ -61,19 +70,7 @@ impl Mta {
     }
 
     fn reaches(&self, recipient: &Recipient, scope: MailScope) -> bool {
-        recipient.targets.iter().any(|target| self.is_in_scope(target, scope))
-    }
-
-    /// A mailing list is both outbound and internal, because its members are determined later.
-    fn is_in_scope(&self, target: &DeliveryTarget, scope: MailScope) -> bool {
-        match (scope, target) {
-            (MailScope::Inbound, _) | (MailScope::Internal, DeliveryTarget::Mailbox(_)) => true,
-            (MailScope::Outbound, DeliveryTarget::Mailbox(_)) => false,
-            (MailScope::Outbound, DeliveryTarget::Remote(to)) => {
-                reaches_external(&self.directory, to)
-            }
-            (MailScope::Internal, DeliveryTarget::Remote(to)) => !is_external(&self.directory, to),
-        }
+        recipient.targets.iter().any(|target| is_in_scope(&self.directory, target, scope))
     }
 
     async fn match_in_scope(
@@ -103,8 +100,10 @@ impl Mta {
         let client = mail.collected.map_or(client, |collected| collected.original_client(&message));
         let client = client.map_or(mail.peer.address, |(address, _)| address);
         let sender = transaction.sender().map(ToString::to_string).unwrap_or_default();
-        let recipients = transaction.recipients.iter().filter(|to| self.reaches(to, scope));
-        let recipients: Vec<_> = recipients.map(|to| to.address.to_string()).collect();
+        let tested = |to: &Recipient| {
+            tested_addresses(&self.directory, (to.address.to_string(), &to.targets), scope)
+        };
+        let recipients: Vec<_> = transaction.recipients.iter().flat_map(tested).collect();
         let evaluate = move || {
             let input = RuleInput::new(&message, client, &sender, &recipients);
             rules.matching_routing_rules(&input, &files)
@@ -144,9 +143,23 @@ impl Mta {
             rules.iter().filter(|rule| rule.decision == Decision::Redirect).collect();
         if !redirects.is_empty() {
             mail.transaction.recipients.iter_mut().for_each(|to| self.redirect(to, &redirects));
+            mail.rules.is_redirected = true;
             self.replan(mail);
         }
         Ok(())
+    }
+
+    /// Leaves the external targets of inbound mail to the queue, which applies the outbound rules to
+    /// them. Those rules must not refuse the message for its local recipients.
+    pub(super) fn screen_inbound_forwards(&self, mail: &InboundMail<'_>, plan: &mut DeliveryPlan) {
+        if mail.rules.is_redirected || !mail.rules.scopes.contains(&MailScope::Inbound) {
+            return;
+        }
+        let directory = &self.directory;
+        let forwards =
+            plan.relay.extract_if(.., |to| is_external(directory, &to.address)).collect();
+        let origin = MailOrigin { kind: MailOriginKind::InboundForward, author: None, via: None };
+        plan.relay.extend(screened(directory, origin, forwards));
     }
 
     fn check_rejection(&self, mail: &InboundMail<'_>, rules: &[MailRule]) -> Result<(), Rejection> {
@@ -169,7 +182,7 @@ impl Mta {
     /// Replaces the targets that are in the scope of a rule, as if the recipient were an alias.
     fn redirect(&self, recipient: &mut Recipient, rules: &[&MailRule]) {
         let applies = |rule: &MailRule, target: &DeliveryTarget| {
-            self.is_in_scope(target, rule.scope.unwrap_or_default())
+            is_in_scope(&self.directory, target, rule.scope.unwrap_or_default())
         };
         let applying =
             rules.iter().filter(|rule| recipient.targets.iter().any(|one| applies(rule, one)));
@@ -183,9 +196,7 @@ impl Mta {
         }
     }
 
-    /// An address without local targets is left to the queue, which sends or bounces the message.
     fn redirect_targets(&self, address: &str) -> Vec<DeliveryTarget> {
-        let targets: Vec<_> = self.directory.resolve(address).targets.into_iter().collect();
-        if targets.is_empty() { vec![DeliveryTarget::Remote(address.to_owned())] } else { targets }
+        targets_of(&self.directory, &rule_recipient(&self.directory, address))
     }
 }

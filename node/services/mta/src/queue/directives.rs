@@ -2,6 +2,7 @@
 //! repeating it after a crash has no effect.
 
 use posthouse_filter::verdict::DecidedBy;
+use posthouse_mime::Header;
 use posthouse_store::{
     DeliveryId, Envelope, HoldReason, HoldRecord, HoldTarget, MailboxId, Message, NewDelivery,
     QuarantineHold, RelayRecipient,
@@ -18,7 +19,8 @@ use super::{
 use crate::{
     directive::{Directive, is_journal_report, is_persistent, journal_recipient},
     inbound::hold::{derive_id, request_hold},
-    journal::{JournalReport, Journaling},
+    journal::{JournalReport, Journaling, first_field},
+    mail_flow::rule_recipient,
     mailboxes::postmaster_account,
     tracking::{EventKind, TrackingEvent},
 };
@@ -47,14 +49,17 @@ impl ActiveEntry<'_> {
             Err(error) => return error.into(),
         };
         let result = match directive {
-            Directive::Copy(addresses) => {
-                let recipient = |address| RelayRecipient { address, original: None, notify: 0 };
-                self.spool("copy", addresses.into_iter().map(recipient).collect(), message).await
-            }
+            Directive::Copy(addresses) => self.copy(addresses, message).await,
             Directive::Hold { rule, recipients } => self.hold(rule, recipients, message).await,
             Directive::Journal { to, recipients } => self.journal(to, recipients, message).await,
             Directive::Readdress(to) => {
-                self.spool("journal", vec![journal_recipient(to)], message).await
+                self.spool(self.derived_id("journal"), journal_recipient(to), message).await
+            }
+            Directive::Screen { origin, recipients } => {
+                self.screen(origin, recipients, message).await
+            }
+            Directive::Reject { author, recipients } => {
+                self.return_rejected(author, recipients, message).await
             }
         };
         match result {
@@ -65,7 +70,7 @@ impl ActiveEntry<'_> {
 
     /// Returns an id that is unique to the entry, but has the log id of its message. Two entries
     /// have the same delivery id if a user sends a message again.
-    fn derived_id(&self, purpose: &str) -> DeliveryId {
+    pub(super) fn derived_id(&self, purpose: &str) -> DeliveryId {
         let entry = self.entry;
         let purpose = format!("{purpose} {} {} {}", self.store.0, entry.id.0, entry.accepted.0);
         derive_id(delivery(self.store, entry), &purpose)
@@ -75,16 +80,29 @@ impl ActiveEntry<'_> {
     /// reply to the sender of the original.
     async fn spool(
         &self,
-        purpose: &str,
-        relay: Vec<RelayRecipient>,
+        delivery: DeliveryId,
+        to: RelayRecipient,
         message: Message,
     ) -> Result<(), String> {
         let envelope =
             Envelope { sender: String::new(), envelope_id: None, ..self.entry.envelope.clone() };
-        let delivery = self.derived_id(purpose);
-        let new = NewDelivery { delivery, envelope, local: Vec::new(), relay, message };
+        let new = NewDelivery { delivery, envelope, local: Vec::new(), relay: vec![to], message };
         let stores = self.context.stores.with_timeout(STORE_TIMEOUT).without_archiving();
         stores.in_store(self.store).deliver_once(new).await.map_err(|error| error.to_string())
+    }
+
+    /// Spools one copy for each address. The forwards and list posts that result from a message have
+    /// its log id and its Message-ID, so an address gets no second copy of them.
+    async fn copy(&self, addresses: Vec<String>, message: Message) -> Result<(), String> {
+        let log_id = DeliveryId(delivery(self.store, self.entry).0 & !u128::from(u64::MAX));
+        let message_id = first_field(&Header::parse(&message.0), "Message-ID");
+        for address in addresses {
+            let address = rule_recipient(&self.context.directory, &address);
+            let id = derive_id(log_id, &format!("copy {message_id} {address}"));
+            let to = RelayRecipient { address, original: None, notify: 0 };
+            self.spool(id, to, message.clone()).await?;
+        }
+        Ok(())
     }
 
     async fn journal(
@@ -106,7 +124,7 @@ impl ActiveEntry<'_> {
             message: &message.0,
         };
         let report = Message(report.build().into());
-        self.spool("journal", vec![journal_recipient(to)], report).await
+        self.spool(self.derived_id("journal"), journal_recipient(to), report).await
     }
 
     async fn hold(

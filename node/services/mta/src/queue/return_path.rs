@@ -30,7 +30,7 @@ fn is_collected(message: &[u8]) -> bool {
 
 /// Returns whether a local mail rule has forwarded the message. Only such a message has the loop
 /// field above this server's Received field.
-fn is_redirected(message: &[u8]) -> bool {
+pub(crate) fn is_redirected(message: &[u8]) -> bool {
     let header = Header::parse(strip_delivery_fields(message));
     header.fields().next().is_some_and(|field| field.is(LOOP_FIELD))
 }

@@ -6,8 +6,7 @@ use parking_lot::Mutex;
 use posthouse_alerts::{Finding, kind};
 use posthouse_cluster::{GroupId, Timestamp};
 use posthouse_directory::key;
-use posthouse_mta::is_journal_report;
-use posthouse_store::{SpoolEntry, SpoolId};
+use posthouse_store::{SpoolEntry, SpoolId, directive::is_journal_report};
 
 use crate::{HttpContext, api::queue::sending};
 
@@ -110,7 +109,7 @@ mod tests {
     #[test]
     fn only_a_failed_journal_report_raises_the_journal_finding() {
         let backlog = QueueBacklog::default();
-        let report = posthouse_mta::journal_recipient("a@archive.test".into());
+        let report = posthouse_store::directive::journal_recipient("a@archive.test".into());
         let other = RelayRecipient { notify: 0, ..report.clone() };
         for (recipient, error, is_raised) in [
             (&report, None, false),

@@ -61,7 +61,7 @@ fn may_have_attachments(message: &[u8]) -> bool {
 
 /// Lists the attachments on a blocking thread, because a small archive can expand to a large size.
 /// Harmless files are listed only if `all` is true.
-pub(in crate::inbound) async fn unpack(
+pub(crate) async fn unpack(
     env: &Environment,
     message: &Arc<Vec<u8>>,
     all: bool,

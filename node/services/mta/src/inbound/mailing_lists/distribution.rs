@@ -8,6 +8,7 @@ use posthouse_smtp_proto::Reply;
 use posthouse_store::{
     DeliveryFolder, Envelope, Flags, FolderDelivery, FolderId, LocalRecipient, MailboxId, Message,
     NewDelivery, RelayRecipient,
+    directive::{MailOrigin, MailOriginKind},
 };
 use tokio::{runtime::Handle, time::Instant};
 
@@ -17,7 +18,9 @@ use super::{
 };
 use crate::{
     inbound::{Mta, delivery_plan::MailboxRecipient},
+    mail_flow::screened,
     message::with_delivered_to,
+    queue::dkim::is_locally_submitted,
 };
 
 const DNS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -60,6 +63,7 @@ impl MailingLists {
             utf8: mail.envelope.utf8,
         };
         let count = relay.len();
+        let relay = screened(&self.mta.directory, self.mta.post_origin(list, mail), relay);
         self.stores()
             .in_store(trigger.store)
             .spool_batches(trigger.delivery, envelope.clone(), relay, message.clone())
@@ -136,12 +140,26 @@ impl Mta {
         }
     }
 
+    /// Returns the local user who has written a post.
+    fn local_author(&self, mail: &Incoming<'_>) -> Option<AccountId> {
+        let author = mail.author.as_deref().filter(|_| mail.is_authenticated);
+        let author = author.and_then(|author| self.directory.address_owner(author));
+        author.filter(|author| author.user().is_some()).map(|author| author.id)
+    }
+
+    fn post_origin(&self, list: &List, mail: &Incoming<'_>) -> MailOrigin {
+        let via = Some(list.address.clone());
+        if !is_locally_submitted(&mail.header()) {
+            return MailOrigin { kind: MailOriginKind::ExternalPost, author: None, via };
+        }
+        let author = self.local_author(mail).map(|author| MailboxId(author.0));
+        MailOrigin { kind: MailOriginKind::LocalPost, author, via }
+    }
+
     /// Returns the spool recipients of a post, sorted by domain so that batches need few
     /// connections. Users' restrictions to their own domain apply as they do to a group.
     fn list_recipients(&self, list: &List, mail: &Incoming<'_>) -> Result<Vec<RelayRecipient>> {
-        let author = mail.author.as_deref().filter(|_| mail.is_authenticated);
-        let author = author.and_then(|author| self.directory.address_owner(author));
-        let author = author.filter(|author| author.user().is_some()).map(|author| author.id);
+        let author = self.local_author(mail);
         let (mut recipients, mut seen) = (Vec::new(), HashSet::new());
         for member in list.members()?.iter().filter(|one| one.status == MemberStatus::Subscribed) {
             let resolution = self.directory.resolve(&member.address);

@@ -3,13 +3,17 @@
 use std::time::Duration;
 
 use posthouse_directory::Change;
-use posthouse_store::{Envelope, Message, NewDelivery, RelayRecipient};
+use posthouse_store::{
+    Envelope, Message, NewDelivery, RelayRecipient,
+    directive::{MailOrigin, MailOriginKind},
+};
 
 use super::{
     List, ListError, MailingLists, Result, Trigger, incoming::Incoming, list::postmaster_of,
     rewrite::LOOP_FIELD,
 };
 use crate::{
+    mail_flow::screened,
     message::{Notification, strip_delivery_fields, with_sensitivity},
     notices::Text,
 };
@@ -160,7 +164,7 @@ impl MailingLists {
             utf8: to.iter().any(|address| !address.is_ascii()),
         };
         let message = [fields.as_bytes(), strip_delivery_fields(&message)].concat();
-        self.spool(trigger, envelope, to, message).await
+        self.spool(trigger, envelope, without_dsn(to), message).await
     }
 
     /// Sends a notice to the moderators, unless they have had too many of its kind today.
@@ -225,24 +229,27 @@ impl MailingLists {
     ) -> Result<()> {
         let fields = format!("Return-Path: <{}>\r\n{LOOP_FIELD}: {via}\r\n", mail.envelope.sender);
         let message = [fields.as_bytes(), strip_delivery_fields(&mail.message.0)].concat();
-        self.spool(trigger, mail.envelope.clone(), to, message).await
+        let via = Some(via.to_owned());
+        let origin = MailOrigin { kind: MailOriginKind::Forward, author: None, via };
+        let relay = screened(&self.mta.directory, origin, without_dsn(to));
+        self.spool(trigger, mail.envelope.clone(), relay, message).await
     }
 
     async fn spool(
         &self,
         Trigger { store, delivery }: Trigger,
         envelope: Envelope,
-        to: &[String],
+        relay: Vec<RelayRecipient>,
         message: Vec<u8>,
     ) -> Result<()> {
-        // A DSN would disclose the moderators' addresses, so none is requested.
-        let recipient = |address: &String| RelayRecipient {
-            address: address.clone(),
-            original: None,
-            notify: 0,
-        };
-        let (relay, message) = (to.iter().map(recipient).collect(), Message(message.into()));
+        let message = Message(message.into());
         let new = NewDelivery { delivery, envelope, local: vec![], relay, message };
         Ok(self.stores().in_store(store).deliver_once(new).await?)
     }
+}
+
+/// A DSN would disclose the moderators' addresses, so none is requested.
+fn without_dsn(to: &[String]) -> Vec<RelayRecipient> {
+    let recipient = |address| RelayRecipient { address, original: None, notify: 0 };
+    to.iter().cloned().map(recipient).collect()
 }

@@ -10,6 +10,7 @@ use crate::{
     inbound::hold::derive_id,
     message::{DsnAction, DsnRecipient, DsnSpec, ReturnedContent, build_dsn},
     notices::Catalogue,
+    queue::is_redirected,
     spool_flags::NOTIFY_FAILURE,
 };
 
@@ -24,6 +25,7 @@ impl Quarantine {
         }
         let mta = &self.0;
         let delivery = derive_id(held.record.release, "bounce");
+        let original = self.body(held).await?;
         let dsn = build_dsn(&DsnSpec {
             host: &mta.host,
             to: &envelope.sender,
@@ -33,8 +35,12 @@ impl Quarantine {
             expires: self.expiry(held),
             at: mta.env.clock.now(),
             id: &format!("{:032x}", delivery.0),
-            returned: ReturnedContent::requested(envelope.return_full),
-            original: &self.body(held).await?,
+            // The owner of a forward may have kept no copy.
+            returned: match is_redirected(&original) {
+                true => ReturnedContent::Message,
+                false => ReturnedContent::requested(envelope.return_full),
+            },
+            original: &original,
             recipients: &recipients,
         });
         let relay =

@@ -5,10 +5,12 @@ use posthouse_filter::rules::{active_script, user_scripts};
 use posthouse_mime::Header;
 use posthouse_store::{
     CallError, Envelope, FolderDelivery, Message, NewDelivery, Refusal, RelayRecipient,
+    directive::{MailOrigin, MailOriginKind},
 };
 
 use super::IncomingMessage;
 use crate::{
+    mail_flow::screened,
     message::{DEVICE_FIELD, LOOP_FIELD, Notification, strip_delivery_fields},
     notices::{Catalogue, Text},
     queue::{QueueContext, delivery_id::derive_id},
@@ -59,7 +61,10 @@ impl QueueContext {
         envelope.utf8 |= !to.is_ascii();
         let head = format!("Return-Path: <{}>\r\n{LOOP_FIELD}: {primary}\r\n", envelope.sender);
         let message = [head.as_bytes(), strip_delivery_fields(&incoming.message.0)].concat();
-        self.enqueue(incoming, &format!("forward {to}"), envelope, to, message).await
+        let via = Some(primary.to_owned());
+        let origin =
+            MailOrigin { kind: MailOriginKind::Forward, author: Some(incoming.mailbox), via };
+        self.enqueue(incoming, (&format!("forward {to}"), origin), envelope, to, message).await
     }
 
     pub(super) async fn send_vacation_reply(
@@ -76,22 +81,25 @@ impl QueueContext {
             utf8: !to.is_ascii(),
         };
         let message = [b"Return-Path: <>\r\n", DEVICE_FIELD.as_bytes(), message].concat();
-        self.enqueue(incoming, &format!("answer {to}"), envelope, to, message).await
+        let author = Some(incoming.mailbox);
+        let origin = MailOrigin { kind: MailOriginKind::AutomaticReply, author, via: None };
+        self.enqueue(incoming, (&format!("answer {to}"), origin), envelope, to, message).await
     }
 
     async fn enqueue(
         &self,
         incoming: &IncomingMessage<'_>,
-        action: &str,
+        (action, origin): (&str, MailOrigin),
         envelope: Envelope,
         to: &str,
         message: Vec<u8>,
     ) -> Result<(), String> {
+        let to = RelayRecipient { address: to.to_owned(), original: None, notify: 2 };
         let new = NewDelivery {
             delivery: incoming.derive_id(action),
             envelope,
             local: Vec::new(),
-            relay: vec![RelayRecipient { address: to.to_owned(), original: None, notify: 2 }],
+            relay: screened(&self.directory, origin, vec![to]),
             message: Message(message.into()),
         };
         let spooled = self.stores.in_store(incoming.store).deliver_once(new).await;
