@@ -103,3 +103,14 @@ async fn inbound_mail_of_a_partner_needs_tls_on_request() {
         client.expect("RCPT TO:<anna@example.test>", code).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn removed_policy_no_longer_defers_the_next_attempt() {
+    let site = TestServer::new().await;
+    let _hop = NextHop::start("127.0.0.35", site.remote_port, WELL_BEHAVED).await;
+    site.dns.domain("plain.test", "127.0.0.35");
+    set_policy(&site, "plain.test", &PartnerTls::default()).await;
+    assert!(deferral(&site, "plain.test").await.is_some());
+    site.change(Change::put_or_remove("plain.test".to_owned(), None::<&PartnerTls>)).await;
+    assert_eq!(deferral(&site, "plain.test").await, None);
+}

@@ -289,7 +289,7 @@ impl QueueContext {
     /// Returns the result for the recipients that no host has decided, and marks the destination as
     /// dead if no host was reachable.
     fn failure_outcome(&self, attempt: Attempt<'_>, domain: &str) -> DeliveryOutcome {
-        let Attempt { hosts, relay, candidates, mut cause, reached, .. } = attempt;
+        let Attempt { hosts, relay, partner, candidates, mut cause, reached, .. } = attempt;
         if candidates.without_address.len() == hosts.len() {
             let hosts = hosts.join(", ");
             // This is a local configuration error, which an administrator can fix while the mail is
@@ -305,7 +305,9 @@ impl QueueContext {
             let text = format!("temporary DNS failure for a mail server: {text}");
             cause.add(FailureRank::NoRoute, DeliveryFailure::local("4.4.3", text));
         }
-        if !reached {
+        // A host that fails the administrator's policy is not dead, and the policy can change.
+        let fails_policy = partner.is_some() && cause.0 > FailureRank::Unreachable;
+        if !reached && !fails_policy {
             self.destinations.mark_dead(domain, self.env.clock.monotonic(), &cause.1);
         }
         DeliveryOutcome::Deferred(cause.1)
