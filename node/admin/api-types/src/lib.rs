@@ -54,6 +54,7 @@ mod relay;
 mod resolve;
 mod resources;
 mod retained_mailboxes;
+mod rule_targets;
 mod search_index;
 mod settings;
 mod sharing;
@@ -172,6 +173,7 @@ pub use relay::{
 pub use resolve::{ResolutionView, StepView, TargetView};
 pub use resources::{ManagersInput, ResourceInput, ResourcePage, ResourceView};
 pub use retained_mailboxes::{RetainedMailboxPage, RetainedMailboxView, TransferTargetInput};
+pub use rule_targets::RuleTarget;
 pub use search_index::SearchIndexRebuild;
 pub use settings::{SettingInput, SettingView};
 pub use sharing::{

@@ -73,6 +73,7 @@ mod resources;
 mod restores;
 mod retained_mailboxes;
 mod retention;
+mod rule_targets;
 pub(crate) mod schema_limits;
 mod search_index;
 mod second_step;

@@ -145,6 +145,7 @@ impl CliSession {
 
     pub(super) async fn remove(&self, kind: &str, name: &str) -> Result<()> {
         let id = self.id(kind, name).await?;
+        self.warn_of_rule_targets(&id).await;
         self.delete(&format!("{kind}/{id}")).await?;
         self.print_success(&format!("{name} was removed."), &Value::Null)
     }

@@ -84,6 +84,7 @@ mod resources;
 mod retained_mailboxes;
 mod retention;
 
+mod rule_targets;
 mod selfcheck;
 mod settings;
 mod setup_notice;

@@ -148,7 +148,9 @@ pub(super) async fn run(session: &CliSession, command: MailingListCommand) -> Re
             session.print_success(&format!("{name} was changed."), &changed)
         }
         Remove { name } => {
-            session.delete(&format!("groups/{}", session.id(KIND, &name).await?)).await?;
+            let id = session.id(KIND, &name).await?;
+            session.warn_of_rule_targets(&id).await;
+            session.delete(&format!("groups/{id}")).await?;
             session.print_success(&format!("{name} was removed."), &Value::Null)
         }
         Members { name, add, remove, import, charset, dry_run, skip_invalid } => {

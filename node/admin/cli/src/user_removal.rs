@@ -34,6 +34,7 @@ pub(super) async fn remove(session: &CliSession, arguments: RemoveUser) -> Resul
     if keep_addresses {
         path += "&keep_addresses=true";
     }
+    session.warn_of_rule_targets(&id).await;
     let response = session.delete_as::<Option<RemovalView>>(&path).await?;
     let text = describe_removal(&name, response.as_ref(), with_mailbox, dry_run);
     session.print_success(&text, &response.json)

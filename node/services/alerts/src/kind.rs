@@ -148,6 +148,8 @@ kinds! {
         Warning, Shared, HOUR, &[];
     JOURNAL_UNDELIVERED: "journal_undelivered", "Journal reports cannot be delivered", "/queue",
         Critical, Shared, QUARTER_HOUR, LOST_NODE;
+    RULE_TARGET_MISSING: "rule_target_missing", "A mail flow rule has no recipient", "/mail-flow-rules",
+        Warning, Shared, QUARTER_HOUR, &[];
     COLLECTION_FAILED: "collection_failed", "Mail collection failed", "/collection",
         Critical, Shared, QUARTER_HOUR, LOST_NODE;
     COLLECTION_SKIPPED: "collection_skipped", "Messages cannot be collected", "/collection",

@@ -36,6 +36,7 @@ pub async fn findings(context: &HttpContext) -> Vec<Finding> {
     all.extend(low_disk(context).await);
     all.extend(directory::findings(context));
     all.extend(mail_flow(context));
+    all.extend(super::rule_targets::findings(&context.directory));
     all.extend(super::collection::findings(context));
     all.extend(super::antivirus::findings(context));
     all.extend(context.queue_backlog.finding());

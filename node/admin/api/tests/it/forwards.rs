@@ -102,3 +102,29 @@ async fn mail_flow_rules_stay_editable_after_the_removal_of_a_user_whom_they_nam
     stored["rules"][0]["address"] = json!("nobody@example.test");
     send(&mut admin, "PUT", "mail-rules", stored, 422).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn target_of_a_rule_is_listed_before_its_removal_and_raises_a_finding_after_it() {
+    let node = TestNode::start().await;
+    let dora = node.user("dora", Rights::None, node.domain).await;
+    let mut admin = node.command_line();
+    let alias = json!({"name": "audit", "domain": node.domain.0, "targets": ["dora@example.test"]});
+    let alias = send(&mut admin, "POST", "aliases", alias, 201).await;
+    let conditions = json!([{"field": "subject", "how": "contains", "text": "offer"}]);
+    let rule = json!({"name": "Offers", "conditions": conditions, "decision": "copy", "address": "audit@example.test"});
+    send(&mut admin, "PUT", "mail-rules", json!({"rules": [rule]}), 200).await;
+    let targets = send(&mut admin, "GET", "mail-rules/targets", Value::Null, 200).await;
+    for account in [json!(dora.0), alias["id"].clone()] {
+        let target = json!({"account": account, "address": "audit@example.test", "journaling": false, "rule": "Offers"});
+        assert!(targets.as_array().unwrap().contains(&target), "{targets}");
+    }
+    let is_raised = async || {
+        let findings = posthouse_api::findings(&node.context).await;
+        findings
+            .iter()
+            .any(|one| one.message.contains("audit@example.test, which has no recipient"))
+    };
+    assert!(!is_raised().await);
+    send(&mut admin, "DELETE", "users/dora", Value::Null, 204).await;
+    assert!(is_raised().await);
+}

@@ -12,6 +12,7 @@ import { RemoveButton } from "../../shared/parts/remove";
 import { DeadTargets } from "../parts/dead-targets";
 import { useFound } from "../parts/found";
 import { useRights } from "../../shared/session";
+import { RuleTargetWarning } from "../parts/rule-target-warning";
 
 type Alias = Schemas["AliasView"];
 
@@ -82,7 +83,7 @@ function AliasEditor({ before, close }: { before?: Alias; close: () => void }) {
     <Editor title={before ? before.mail : t("Add an alias")} opened onClose={close} busy={check.isPending || save.isPending} error={check.error ?? save.error}
       save={unknown.length > 0 ? t("Save anyway") : undefined} onSave={readOnly ? undefined : () => (unknown.length > 0 ? save : check).mutate()}
       extra={before && !readOnly && (
-        <RemoveButton label={t("Delete alias")} what={before.mail} consequence={t("Mail to this address will be rejected, unless another alias matches it.")} onRemoved={close}
+        <RemoveButton label={t("Delete alias")} what={before.mail} consequence={<>{t("Mail to this address will be rejected, unless another alias matches it.")}<RuleTargetWarning accounts={[before.id]} /></>} onRemoved={close}
           remove={() => api("delete", "/aliases/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>

@@ -14,6 +14,7 @@ import { GroupFolderField } from "../parts/group-folder";
 import { chosenAccount, People } from "../parts/people";
 import { RemoveButton } from "../../shared/parts/remove";
 import { RIGHTS, rightsLabel, useRights } from "../../shared/session";
+import { RuleTargetWarning } from "../parts/rule-target-warning";
 
 type Detail = Schemas["GroupDetail"];
 
@@ -100,7 +101,7 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
     <Editor title={before ? before.name : t("Add a group")} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && !before.mapped && (
-        <RemoveButton label={t("Delete group")} what={before.name} consequence={t("The members are not deleted, but they lose the rights that this group grants.")} onRemoved={close}
+        <RemoveButton label={t("Delete group")} what={before.name} consequence={<>{t("The members are not deleted, but they lose the rights that this group grants.")}<RuleTargetWarning accounts={[before.id]} /></>} onRemoved={close}
           remove={() => api("delete", "/groups/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>

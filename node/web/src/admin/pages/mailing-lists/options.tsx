@@ -11,6 +11,7 @@ import { RemoveButton } from "../../../shared/parts/remove";
 import { useRights } from "../../../shared/session";
 import { AccountFields, accountForm, accountInput, newAccount, PublishedSwitch } from "../../parts/accounts";
 import { GroupFolderField } from "../../parts/group-folder";
+import { RuleTargetWarning } from "../../parts/rule-target-warning";
 
 type Options = Required<Schemas["MailingListOptions"]>;
 type OptionOf<T> = { [Name in keyof Options]: Options[Name] extends T ? Name : never }[keyof Options];
@@ -53,7 +54,7 @@ export function OptionsDialog({ before, close }: { before?: Schemas["MailingList
     <Switch label={label} checked={options[name]} disabled={readOnly} onChange={(e) => setOptions({ ...options, [name]: e.currentTarget.checked })} />
   );
   const removal = before && !readOnly && (
-    <RemoveButton label={t("Delete mailing list")} what={before.mail} consequence={t("The members and options are deleted. The archive folder stays.")} onRemoved={close}
+    <RemoveButton label={t("Delete mailing list")} what={before.mail} consequence={<>{t("The members and options are deleted. The archive folder stays.")}<RuleTargetWarning accounts={[before.id]} /></>} onRemoved={close}
       remove={() => api("delete", "/groups/{id}", { at: { id: before.id } })} />
   );
   return (

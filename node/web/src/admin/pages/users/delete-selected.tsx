@@ -5,6 +5,7 @@ import { api, Problem, type Schemas } from "../../../shared/api/client";
 import { plural, t } from "../../../shared/language";
 import { Confirm } from "../../../shared/parts/feedback";
 import { BulkStatus, useBulkAction } from "./bulk";
+import { RuleTargetWarning } from "../../parts/rule-target-warning";
 
 type User = Schemas["UserView"];
 
@@ -38,6 +39,7 @@ export function DeleteDialog({ users, done, close }: Props & { close: () => void
       <Stack>
         {/* The selection can include users from other pages of the list. */}
         <Text size="sm" className="wrap">{action.left.map((user) => user.mail || user.name).join(", ")}</Text>
+        <RuleTargetWarning accounts={action.left.map((user: User): string => user.id)} />
         <Radio.Group label={t("Mailbox")} value={mailboxes} onChange={setMailboxes}>
           <Stack gap="xs" mt="xs">
             <Radio value="retain" disabled={busy} label={t("Retain the mailbox")} description={t("You can read, transfer, export or delete it later under Accounts › Retained mailboxes.")} />

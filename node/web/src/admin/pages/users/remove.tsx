@@ -5,6 +5,7 @@ import { api, Problem, type Schemas } from "../../../shared/api/client";
 import { said, t } from "../../../shared/language";
 import { type Chosen, People } from "../../parts/people";
 import { RemoveButton } from "../../../shared/parts/remove";
+import { RuleTargetWarning } from "../../parts/rule-target-warning";
 
 type User = Schemas["UserView"];
 
@@ -22,6 +23,7 @@ export function RemoveUser({ user, onRemoved }: { user: User; onRemoved: () => v
     <RemoveButton label={t("Delete user")} what={user.mail || user.name} onRemoved={onRemoved} remove={remove}
       consequence={<Stack>
         <Text>{t("The user will no longer be able to sign in.")}</Text>
+        {!(mailbox === "move" && keepAddresses) && <RuleTargetWarning accounts={[user.id]} />}
         <Radio.Group label={t("Mailbox")} value={mailbox} onChange={setMailbox}>
           <Stack gap="xs" mt="xs">
             <Radio value="keep" label={t("Retain the mailbox")} description={t("You can read, transfer, export or delete it later under Accounts › Retained mailboxes.")} />
