@@ -1,6 +1,6 @@
 import { Button, NativeSelect, NumberInput, Text, Textarea, TextInput } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { type ReactElement, useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { lines, when } from "../../shared/format";
@@ -19,7 +19,7 @@ type Role = Token["role"];
 const QUERY_KEY = ["api-tokens"];
 const DEFAULT_DAYS = 365;
 
-export function ApiTokensPage() {
+export function ApiTokensPage(): ReactElement {
   const tokens = useQuery({ queryKey: QUERY_KEY, queryFn: () => api("get", "/api-tokens") });
   const [isAdding, setAdding] = useState(false);
   return (
@@ -31,7 +31,7 @@ export function ApiTokensPage() {
   );
 }
 
-function TokenList({ tokens }: { tokens: Token[] }) {
+function TokenList({ tokens }: { tokens: Token[] }): ReactElement {
   return (
     <Sortable label={t("API tokens")} rows={tokens} rowKey={(token) => token.id}
       columns={[
@@ -46,11 +46,11 @@ function TokenList({ tokens }: { tokens: Token[] }) {
   );
 }
 
-function Expiry({ at }: { at: number }) {
+function Expiry({ at }: { at: number }): ReactElement | string {
   return at > Date.now() ? when(at) : <Text span inherit fw={600}>{t("Expired on {date}", { date: when(at) })}</Text>;
 }
 
-function Revoke({ token }: { token: Token }) {
+function Revoke({ token }: { token: Token }): ReactElement | null {
   const session = useSession().data;
   if (session?.rights !== "full" && session?.id !== token.owner) return null;
   return (
@@ -59,7 +59,7 @@ function Revoke({ token }: { token: Token }) {
   );
 }
 
-function NewToken({ close }: { close: () => void }) {
+function NewToken({ close }: { close: () => void }): ReactElement {
   const queries = useQueryClient();
   const own = useSession().data?.rights ?? "none";
   const roles = RIGHTS.filter(({ value }) => (own === "full" ? value !== "none" : value === own));

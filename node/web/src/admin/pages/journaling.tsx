@@ -1,5 +1,6 @@
 import { Checkbox, Stack, TextInput } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
+import type { ReactElement } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
@@ -12,7 +13,7 @@ import { PageForm } from "../parts/page-form";
 
 type Journaling = Schemas["JournalingConfig"];
 
-export function JournalingPage() {
+export function JournalingPage(): ReactElement {
   const readOnly = !useRights().full;
   const stored = useQuery({ queryKey: ["journaling"], queryFn: () => api("get", "/journaling") });
   return (
@@ -22,7 +23,7 @@ export function JournalingPage() {
   );
 }
 
-function Fields({ saved, readOnly }: { saved: Journaling; readOnly: boolean }) {
+function Fields({ saved, readOnly }: { saved: Journaling; readOnly: boolean }): ReactElement {
   const [draft, setDraft, changed] = useDraft(saved);
   useSection(changed, () => api("put", "/journaling", { body: draft }));
   return (

@@ -1,6 +1,6 @@
 import { Button, Select, Switch, Textarea, TextInput } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { type ReactElement, useState } from "react";
 
 import { api, Problem, type Schemas } from "../../shared/api/client";
 import { t } from "../../shared/language";
@@ -19,10 +19,10 @@ const LEVELS = [
   { value: "verify", label: t("Encryption with a trusted certificate") },
 ];
 
-const levelLabel = ({ policy }: Entry) => LEVELS.find((level) => level.value === policy?.level)?.label ?? t("The policy is unreadable");
-const yesOrNo = (value?: boolean) => (value ? t("Yes") : t("No"));
+const levelLabel = ({ policy }: Entry): string => LEVELS.find((level) => level.value === policy?.level)?.label ?? t("The policy is unreadable");
+const yesOrNo = (value?: boolean): string => (value ? t("Yes") : t("No"));
 
-export function TlsPoliciesPage() {
+export function TlsPoliciesPage(): ReactElement {
   const readOnly = !useRights().full;
   const entries = useQuery({ queryKey: QUERY_KEY, queryFn: () => api("get", "/tls-policies") });
   const [opened, setOpened] = useState<Entry | null>(null);
@@ -45,13 +45,13 @@ export function TlsPoliciesPage() {
   );
 }
 
-function PolicyEditor({ entry, readOnly, onClose }: { entry: Entry; readOnly: boolean; onClose: () => void }) {
+function PolicyEditor({ entry, readOnly, onClose }: { entry: Entry; readOnly: boolean; onClose: () => void }): ReactElement {
   const queries = useQueryClient();
   const isNew = entry.domain === "";
   const [domain, setDomain] = useState(entry.domain);
   const [policy, setPolicy] = useState<Policy>(entry.policy ?? { level: "encrypt" });
   const save = useMutation({
-    mutationFn: async (body: Policy | null) => {
+    mutationFn: async (body: Policy | null): Promise<void> => {
       const at = { domain: domain.trim() };
       if (at.domain === "") throw new Problem(0, "invalid", t("Enter the partner domain."));
       await (body ? api("put", "/tls-policies/{domain}", { at, body }) : api("delete", "/tls-policies/{domain}", { at }));
