@@ -5,6 +5,7 @@
 //! | --- | --- |
 //! | `Mail/INBOX.mbox`, `Mail/Work/2026.mbox` or `Maildir/`, `Maildir/.Work.2026/` | mail |
 //! | `Calendars/`, `Tasks/`, `Notes/`, `Address books/` | one `.ics` or `.vcf` file per collection |
+//! | `Recoverable items/` | the deleted items of a mailbox on legal hold |
 //! | `Not exported.txt` | anything that could not be exported |
 
 mod mailbox;
@@ -16,7 +17,7 @@ mod unpack;
 use std::io;
 
 use bytes::Bytes;
-use posthouse_store::{CallError, CallResult, MailboxId, Stores};
+use posthouse_store::{CallError, CallResult, MailboxId, RecoverableItemsError, Stores};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use utoipa::ToSchema;
@@ -66,6 +67,8 @@ enum ExportError {
     Store(#[from] CallError),
     #[error(transparent)]
     Io(#[from] io::Error),
+    #[error(transparent)]
+    RecoverableItems(#[from] RecoverableItemsError),
 }
 
 /// An export of one or more mailboxes. The caller checks permissions.
@@ -75,6 +78,8 @@ pub struct MailboxExport {
     pub mailboxes: Vec<(MailboxId, String)>,
     pub format: ExportFormat,
     pub packing: ExportPacking,
+    /// Whether mailboxes on legal hold are exported with their recoverable items.
+    pub includes_held_items: bool,
     /// The current time, in seconds since the Unix epoch.
     pub now: i64,
 }

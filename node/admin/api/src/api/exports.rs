@@ -41,6 +41,13 @@ pub(crate) struct ExportParams {
     packing: Option<ExportPacking>,
 }
 
+/// The role in which the caller exports. An owner's export must not reveal a legal hold.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Exporter {
+    Owner,
+    Administrator,
+}
+
 /// An entry in [`RUNNING_EXPORTS`], which is removed on drop.
 struct ExportSlot(Option<AccountId>);
 
@@ -74,6 +81,7 @@ impl Drop for ExportSlot {
 async fn export(
     context: &HttpContext,
     caller: &Caller,
+    role: Exporter,
     params: ExportParams,
     (what, name): (&str, &str),
     mailboxes: Vec<(MailboxId, String)>,
@@ -81,7 +89,9 @@ async fn export(
     let slot = ExportSlot::acquire(caller)?;
     let (format, packing) = (params.format.unwrap_or_default(), params.packing.unwrap_or_default());
     let now = i64::try_from(context.env.clock.now().0 / 1000).unwrap_or(0);
-    let export = MailboxExport { stores: context.stores.clone(), mailboxes, format, packing, now };
+    let stores = context.stores.clone();
+    let includes_held_items = role == Exporter::Administrator;
+    let export = MailboxExport { stores, mailboxes, format, packing, includes_held_items, now };
     if export.is_too_large().await? {
         let text = format!(
             "a Maildir export in a ZIP file is limited to {} messages",
@@ -145,6 +155,7 @@ async fn export_own_mailbox(
     export(
         &context,
         &caller,
+        Exporter::Owner,
         params,
         ("the mailbox", &name),
         vec![(MailboxId(account.id.0), name.clone())],
@@ -153,7 +164,8 @@ async fn export_own_mailbox(
 }
 
 /// Exports the mailbox of a user, a room or the public folders, or a retained mailbox, as a ZIP
-/// file. The export is recorded in the audit log.
+/// file. A mailbox on legal hold is exported with its recoverable items. The export is recorded in
+/// the audit log.
 #[operation(GET "/mailboxes/{id}/export", ChangeAccounts, tag = "users",
     responses((status = 200, content_type = "application/zip", body = Vec<u8>)))]
 async fn export_mailbox(
@@ -174,8 +186,15 @@ async fn export_mailbox(
             problem
         }
     })?;
-    export(&context, &caller, params, ("the mailbox", &name), vec![(MailboxId(id), name.clone())])
-        .await
+    export(
+        &context,
+        &caller,
+        Exporter::Administrator,
+        params,
+        ("the mailbox", &name),
+        vec![(MailboxId(id), name.clone())],
+    )
+    .await
 }
 
 /// Exports all mailboxes of a domain, including retained ones, as a ZIP file. The request is
@@ -212,5 +231,13 @@ async fn export_domain(
         ));
     }
     let name = accounts::domain_name(&context, domain);
-    export(&context, &caller, params, ("all mailboxes of", &name), mailboxes).await
+    export(
+        &context,
+        &caller,
+        Exporter::Administrator,
+        params,
+        ("all mailboxes of", &name),
+        mailboxes,
+    )
+    .await
 }

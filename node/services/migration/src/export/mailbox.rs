@@ -1,5 +1,7 @@
 //! Writes the files of one mailbox.
 
+mod recoverable;
+
 use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
@@ -101,6 +103,9 @@ pub(super) async fn write(
         }
         Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => {}
         Err(error) => return Err(error.into()),
+    }
+    if export.includes_held_items && export.stores.deleted_item_retention(mailbox).on_hold {
+        writer.write_recoverable_items(root).await?;
     }
     if !writer.notes.is_empty() {
         writer

@@ -4,8 +4,8 @@ use posthouse_cluster::{Environment, GroupId, Node, NodeId, NodeOptions, Timesta
 use posthouse_import::{FetchResult, FolderRole, ImportSource, files::FileSource};
 use posthouse_remote_storage::StorageLocation;
 use posthouse_store::{
-    Flags, FolderUse, Message, NewItem, ObjectChange, Precondition, Quota, Request, Response,
-    Store, StoreOptions,
+    DeletedItemRetention, Flags, FolderUse, Message, NewItem, ObjectChange, Precondition, Quota,
+    Request, Response, Store, StoreOptions, UidSet,
 };
 
 use super::*;
@@ -108,8 +108,14 @@ async fn export_bytes(stores: &Stores, format: ExportFormat, packing: ExportPack
         (ANNA, "anna@x.test".to_owned()),
         (MailboxId(uuid::Uuid::from_u128(8)), "../new".to_owned()),
     ];
-    let export =
-        MailboxExport { stores: stores.clone(), mailboxes, format, packing, now: 1_800_000_000 };
+    let export = MailboxExport {
+        stores: stores.clone(),
+        mailboxes,
+        format,
+        packing,
+        includes_held_items: false,
+        now: 1_800_000_000,
+    };
     assert!(!export.is_too_large().await.unwrap());
     let (mut stream, mut bytes) = (export.start(), Vec::new());
     while let Some(chunk) = stream.recv().await {
@@ -229,4 +235,40 @@ fn colliding_file_names_are_numbered() {
     assert_eq!([names.allocate("", "Work"), names.allocate("", "work")], ["Work", "work (2)"]);
     let (one, other) = (names.allocate("", &long), names.allocate("", &format!("{long}x")));
     assert!(one != other && other.len() < 250);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deleted_items_are_exported_only_under_a_hold_and_on_request() {
+    let home = tempfile::tempdir().unwrap();
+    let (_node, stores, _) = populated_store(home.path()).await;
+    let retaining = |on_hold| {
+        let store = stores.local().into_iter().next().unwrap();
+        Stores::single_with_retention(store, DeletedItemRetention { days: 30, on_hold })
+    };
+    let held = retaining(true);
+    let folders = held.mailbox(ANNA).folders().await.unwrap();
+    let inbox = folders.iter().find(|folder| folder.name == "INBOX").unwrap();
+    held.mailbox(ANNA).remove_items(inbox.id, UidSet(vec![(1, 2)])).await.unwrap();
+    for (on_hold, includes_held_items, deleted) in
+        [(true, true, 2), (true, false, 0), (false, true, 0)]
+    {
+        let export = MailboxExport {
+            stores: retaining(on_hold),
+            mailboxes: vec![(ANNA, "anna".to_owned())],
+            format: ExportFormat::Maildir,
+            packing: ExportPacking::Pieces,
+            includes_held_items,
+            now: 1_800_000_000,
+        };
+        let folder = tempfile::tempdir_in(home.path()).unwrap();
+        let mut unpacker = Unpacker::new(folder.path());
+        let mut stream = export.start();
+        while let Some(chunk) = stream.recv().await {
+            unpacker.feed(&chunk.unwrap()).unwrap();
+        }
+        assert_eq!(unpacker.finish().unwrap().messages, 44 + deleted);
+        let mbox =
+            std::fs::read_to_string(folder.path().join("anna/Recoverable items/Messages.mbox"));
+        assert_eq!(mbox.unwrap_or_default().matches("Subject: ").count() as u64, deleted);
+    }
 }

@@ -185,6 +185,7 @@ async fn colour_and_description_survive_export_and_import() {
             mailboxes: vec![(old.target.mailbox, "anna".to_owned())],
             format: ExportFormat::Mbox,
             packing: ExportPacking::Zip,
+            includes_held_items: false,
             now: 1_800_000_000,
         };
         let (mut stream, mut archive) = (export.start(), Vec::new());

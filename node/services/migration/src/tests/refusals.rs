@@ -40,6 +40,7 @@ async fn export_does_not_start_while_the_store_refuses_to_list_the_mailbox() {
         mailboxes: vec![(mailbox, "anna@example.test".into())],
         format: ExportFormat::Maildir,
         packing: ExportPacking::Zip,
+        includes_held_items: false,
         now: 0,
     };
     assert!(!export.is_too_large().await.unwrap());
