@@ -138,4 +138,7 @@ pub struct ArchiveSearchResults {
     /// The number of archive records that were skipped because they have been altered since they
     /// were written.
     pub damaged: u32,
+    /// Whether archiving is turned off, so that only mail from earlier periods can be found.
+    #[serde(default)]
+    pub archiving_disabled: bool,
 }

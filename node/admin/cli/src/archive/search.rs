@@ -123,6 +123,9 @@ pub(super) async fn run(session: &CliSession, command: SearchCommand) -> Result<
             if let Some(next) = &found.next {
                 say!("To show more results, add --from {next}");
             }
+            if found.archiving_disabled {
+                say!("Archiving is turned off. Only mail that was archived earlier can be found.");
+            }
             if found.damaged != 0 {
                 say!("{} records cannot be read: run posthouse archive verify", found.damaged);
             }

@@ -120,6 +120,7 @@ async fn search_archive(
         items: found.messages,
         next: found.next,
         damaged: found.damaged,
+        archiving_disabled: !posthouse_archive::is_enabled(&context.directory),
     }))
 }
 

@@ -75,10 +75,12 @@ function Results({ query, at }: { query: ReturnType<typeof queryOf>; at: number 
     <Loaded query={found}>
       {({ pages }) => {
         const rows = pages.flatMap((page) => page.items);
+        const isOff = pages.some((page) => page.archiving_disabled);
         return (
           <>
             {pages.some((page) => page.damaged > 0) && <Alert color="red" role="alert" title={t("Some records cannot be read")}>{t("Ask an administrator to verify the archive.")}</Alert>}
-            {rows.length === 0 ? <Empty title={t("Nothing matches")} /> : (
+            {isOff && <Alert color="yellow" role="note" title={t("Archiving is turned off")}>{t("Only mail that was archived earlier can be found. A full administrator can turn archiving on.")}</Alert>}
+            {rows.length === 0 ? !isOff && <Empty title={t("Nothing matches")} /> : (
               <>
                 <Group justify="space-between">
                   <Text role="status">{found.hasNextPage ? t("Results: {n} (more available)", { n: rows.length }) : t("Results: {n}", { n: rows.length })}</Text>
