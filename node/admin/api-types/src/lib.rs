@@ -224,6 +224,10 @@ pub const API_PREFIX: &str = "/api/v1";
 /// cannot send it without a CORS preflight (Fetch §3.2.2), which this server never grants.
 pub const CSRF_HEADER: &str = "x-posthouse-request";
 
+/// The response header that names the unknown fields of a successful request. The names are
+/// percent-encoded and separated by commas.
+pub const IGNORED_FIELDS_HEADER: &str = "x-posthouse-ignored-fields";
+
 /// Largest request body in bytes.
 pub const MAX_BODY: usize = 1 << 20;
 

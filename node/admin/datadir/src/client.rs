@@ -8,7 +8,7 @@ use hyper::{
     Method, Request, Response, StatusCode,
     body::{Bytes, Incoming},
 };
-use posthouse_api_types::{API_PREFIX, CSRF_HEADER, LocalToken};
+use posthouse_api_types::{API_PREFIX, CSRF_HEADER, IGNORED_FIELDS_HEADER, LocalToken};
 use posthouse_net::http::{self, HttpEndpoint, HttpError};
 use rustls::ClientConfig;
 use rustls_pki_types::{CertificateDer, pem::PemObject};
@@ -107,7 +107,12 @@ impl AdminClient {
         content_type: &str,
         body: Vec<u8>,
     ) -> Result<Bytes> {
-        read_body(self.start_request(method, uri, content_type, body).await?).await
+        let response = self.start_request(method, uri, content_type, body).await?;
+        let ignored = response.headers().get(IGNORED_FIELDS_HEADER);
+        if let Some(names) = ignored.and_then(|names| names.to_str().ok()) {
+            eprintln!("Warning: the server ignored these unknown fields: {names}");
+        }
+        read_body(response).await
     }
 
     /// Sends a request and returns the response with its body unread.

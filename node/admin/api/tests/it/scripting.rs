@@ -72,3 +72,24 @@ async fn user_is_created_disabled_on_request() {
     assert_eq!(created["enabled"], false);
     assert_eq!(created["ignored_fields"], json!(["person.tel"]));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn replacement_names_unknown_fields_in_a_header() {
+    let node = TestNode::start().await;
+    let mut admin = node.command_line();
+    let anna = send(&mut admin, "POST", "users", json!({"name": "anna"}), 201).await;
+    let condition = json!({"field": "subject", "how": "contains", "text": "x", "negat": true});
+    let rule =
+        json!({"name": "r", "decision": "hold", "disabeld": true, "conditions": [condition]});
+    let setting = "settings/ldap.time_limit_seconds";
+    for (path, body, expected) in [
+        ("users/anna", anna, ""),
+        ("mail-rules", json!({"rules": [rule]}), "rules.conditions.negat, rules.disabeld"),
+        (setting, json!({"valeu": 5, "a,\nä": 1}), "a%2C%0A%C3%A4, valeu"),
+        (setting, json!({"a": 1, "b".repeat(2_000): 1}), "a, ..."),
+    ] {
+        let response = admin.send("PUT", &format!("/api/v1/{path}"), Some(body)).await;
+        assert!(response.status.is_success(), "{path}: {}", response.text());
+        assert_eq!(response.header("x-posthouse-ignored-fields"), expected);
+    }
+}
