@@ -1,6 +1,33 @@
-//! Formats the text of audit entries, which never contains secrets.
+//! Formats audit entries, which never contain secrets.
 
-use crate::{Account, AccountKind, AccountState};
+mod action;
+mod documents;
+mod draft;
+mod fields;
+mod objects;
+mod values;
+
+pub use action::{AuditAction, AuditDetails, AuditObject, Difference, ValueChange};
+pub use documents::DocumentWrite;
+pub use draft::AuditDraft;
+pub(crate) use objects::{Audited, compare, compare_setting, may_be_secret};
+pub(crate) use values::NameOf;
+
+use crate::{Account, AccountKind, AccountState, AuditEntry};
+
+impl AuditEntry {
+    /// Returns the text, followed by the old and new values.
+    pub fn line(&self) -> String {
+        self.details.line(&self.text)
+    }
+
+    /// Returns whether the entry concerns the object that has this name, ignoring case. The text is
+    /// searched too, because not every entry lists its objects.
+    pub fn names(&self, name: &str) -> bool {
+        let objects = self.details.objects.iter().map(|object| object.name.as_str());
+        objects.chain(draft::words(&self.text)).any(|word| word.eq_ignore_ascii_case(name))
+    }
+}
 
 pub(crate) fn kind_name(account: &Account) -> &'static str {
     match account.kind {
@@ -25,8 +52,7 @@ fn push_if_changed<T: PartialEq>(out: &mut Vec<String>, what: &str, a: &T, b: &T
     }
 }
 
-/// Describes how account `b` differs from `a`. Short, significant values are included; other fields
-/// are only named.
+/// Describes how account `b` differs from `a`, below [`AuditDetails::LEVEL`].
 pub(crate) fn describe_changes(a: &Account, b: &Account) -> String {
     let mut out = Vec::new();
     if a.name != b.name {

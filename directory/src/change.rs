@@ -5,10 +5,11 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    Account, AccountId, AccountKind, AccountState, Actor, Document, DocumentKey, DocumentSpace,
-    Domain, DomainId, Invite, InviteId, JoinInfo, JoinedNode, MailboxMove, MembershipState,
-    MoveState, NodeInfo, NodeInfoV1, PasswordVerifier, Rights, SettingChange, SourceId, SourceKind,
-    SourceSpec, StoreId, StoreInfo, StoreInfoV1, TrainingSample, User,
+    Account, AccountId, AccountKind, AccountState, Actor, AuditAction, AuditDetails, Document,
+    DocumentKey, DocumentSpace, Domain, DomainId, Invite, InviteId, JoinInfo, JoinedNode,
+    MailboxMove, MembershipState, MoveState, NodeInfo, NodeInfoV1, PasswordVerifier, Rights,
+    SettingChange, SourceId, SourceKind, SourceSpec, StoreId, StoreInfo, StoreInfoV1,
+    TrainingSample, User,
     account::{MIN_LEVEL_SPECIAL_CHARS, is_alias_with_special_chars},
     settings,
 };
@@ -205,6 +206,10 @@ pub enum Change {
     // Level 48.
     /// Removes documents that the stores of their mailboxes have taken over, without audit entries.
     ReleaseDocuments { space: DocumentSpace, keys: Vec<Vec<u8>> },
+
+    // Level 52.
+    /// Adds an audit entry with objects and values, for a change outside the directory.
+    AuditAction(Box<AuditAction>),
 }
 
 impl Change {
@@ -285,6 +290,7 @@ impl Change {
             Self::CountSpamMarkings { .. } => 19,
             Self::IfUsersAtMost { .. } => 25,
             Self::ReleaseDocuments { .. } => 48,
+            Self::AuditAction(_) => AuditDetails::LEVEL,
         }
     }
 }
@@ -386,6 +392,9 @@ pub struct AuditEntry {
     pub actor: Actor,
     /// A description of the change, without secrets.
     pub text: String,
+    /// Stored in a column of its own, so that the encoding of the entry is unchanged.
+    #[serde(skip)]
+    pub details: AuditDetails,
 }
 
 /// The reason why a change was refused. Nothing was changed.

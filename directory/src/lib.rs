@@ -60,6 +60,9 @@ mod update_config;
 pub use account::*;
 pub use actor::Actor;
 pub use appearance::{Appearance, BrandingLink, Preferences, UserPermissions};
+pub use audit::{
+    AuditAction, AuditDetails, AuditDraft, AuditObject, Difference, DocumentWrite, ValueChange,
+};
 pub use bayes::{BayesModel, BayesTable, BayesTotals, TrainingSample};
 pub use booking::BookingPolicy;
 pub use change::*;

@@ -3,6 +3,7 @@
 
 mod accounts;
 mod administrators;
+mod audit;
 mod backup;
 mod bayes;
 mod config;
@@ -37,6 +38,7 @@ use posthouse_cluster::{
 };
 use rusqlite::{Connection, OpenFlags, OptionalExtension, params};
 
+pub(crate) use audit::read_audit;
 pub(crate) use backup::RESTORE_ACTOR;
 pub(crate) use backup::write_backup as write_copy;
 pub use backup::{BACKUP_FILE, RestoredCluster, init_cluster_from_backup, lost_audit_entries};
@@ -46,15 +48,13 @@ pub(crate) use references::updated_document;
 pub(crate) use validate::validate_account as check_account;
 
 use crate::{
-    AuditEntry, Change, ChangeOutcome, ChangeRefusedError, Proposal, shared_index::SharedIndex,
+    AuditDraft, Change, ChangeOutcome, ChangeRefusedError, Proposal, shared_index::SharedIndex,
 };
 use context::{CommandContext, CommandEffect, CommandError, CommandResult};
 use ephemerals::PURGE_BATCH_SIZE;
 
 /// The number of responses that are cached to deduplicate retried proposals.
 const MAX_CACHED_RESPONSES: i64 = 65_536;
-/// The number of audit entries that are retained.
-const MAX_AUDIT_ENTRIES: i64 = 1_000_000;
 /// The maximum nesting depth of [`Change::All`].
 pub(crate) const MAX_NESTING: usize = 4;
 /// The name of the database file, also within a snapshot.
@@ -307,6 +307,10 @@ impl CommandContext<'_> {
                 self.audit(text);
                 Ok(())
             }
+            Change::AuditAction(action) => {
+                self.effect.audit_entries.push(AuditDraft::object(*action));
+                Ok(())
+            }
             other => self.apply_cluster_change(other),
         }
     }
@@ -337,35 +341,6 @@ impl CommandContext<'_> {
             }
         }
     }
-
-    /// Returns the actor's name for the server log, or its ID if the account cannot be read.
-    fn actor_name(&self) -> String {
-        self.actor.describe(|id| match rows::account(self.db, id) {
-            Ok(Some(account)) => account.name,
-            Ok(None) | Err(_) => id.0.to_string(),
-        })
-    }
-
-    fn write_audit(&mut self) -> CommandResult<()> {
-        for text in std::mem::take(&mut self.effect.audit_entries) {
-            let text: String = text.chars().flat_map(escape_control).take(2_000).collect();
-            tracing::info!(target: "config", actor = self.actor_name(), "{text}");
-            let entry = AuditEntry { sequence: 0, at: self.at, actor: self.actor.clone(), text };
-            self.db
-                .prepare_cached("insert into audit (data) values (?)")?
-                .execute([schema::encode(&entry)?])?;
-            self.db
-                .prepare_cached("delete from audit where sequence <= ?")?
-                .execute([self.db.last_insert_rowid() - MAX_AUDIT_ENTRIES])?;
-        }
-        Ok(())
-    }
-}
-
-/// Escapes control characters, so that untrusted input cannot forge log lines.
-fn escape_control(c: char) -> impl Iterator<Item = char> {
-    let plain = (!c.is_control()).then_some(c);
-    plain.into_iter().chain(c.is_control().then(|| c.escape_default()).into_iter().flatten())
 }
 
 /// Returns whether the change contains a source sync, which must not be refused.
@@ -408,6 +383,7 @@ fn affects_administrators(change: &Change) -> bool {
         | Change::IfWatermark { .. }
         | Change::IfUsersAtMost { .. }
         | Change::Audit(_)
+        | Change::AuditAction(_)
         | Change::PutNode(_)
         | Change::PutStore(_)
         | Change::PutInvite(_)
@@ -424,31 +400,6 @@ fn affects_administrators(change: &Change) -> bool {
         | Change::PutMove(_)
         | Change::MoveState { .. } => false,
     }
-}
-
-/// Reads audit entries, newest first.
-pub(crate) fn read_audit(
-    db: &Connection,
-    before: Option<u64>,
-    limit: usize,
-    predicate: impl Fn(&AuditEntry) -> bool,
-) -> Result<Vec<AuditEntry>, MachineError> {
-    let before = before.and_then(|b| i64::try_from(b).ok()).unwrap_or(i64::MAX);
-    let sql = "select sequence, data from audit where sequence < ? order by sequence desc";
-    let mut statement = db.prepare_cached(sql)?;
-    let mut found = statement.query(params![before])?;
-    let mut entries = Vec::new();
-    while entries.len() < limit
-        && let Some(row) = found.next()?
-    {
-        let data = row.get_ref(1)?.as_blob().unwrap_or_default();
-        let mut entry: AuditEntry = schema::decode("audit", data)?;
-        entry.sequence = row.get::<_, i64>(0)?.unsigned_abs();
-        if predicate(&entry) {
-            entries.push(entry);
-        }
-    }
-    Ok(entries)
 }
 
 pub(crate) fn accounts_with_photo(

@@ -427,6 +427,9 @@ scenario("a setting can be changed and goes back to its default", async () => {
     return rows.length > 0 && rows.every((row) => row.textContent.includes("ldap.time_limit_seconds"));
   });
   await shot(page, "audit-search");
+  await page.getByRole("row").filter({ hasText: "44 → 30" }).first().getByRole("button", { name: "Restore previous value" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Restore value" }).click();
+  await expect(page.locator("tbody tr").first()).toContainText("30 → 44");
   await page.getByRole("searchbox").fill("nobody did this");
   await page.getByText("Nothing matches").waitFor();
 });

@@ -214,13 +214,7 @@ impl CommandContext<'_> {
             )?;
         }
         rows::put_account(self.db, &account)?;
-        let label =
-            format!("{} {}", audit::kind_name(&account), qualified_name(self.db, &account)?);
-        match before {
-            None => self.audit(format!("created {label}")),
-            Some(before) => self
-                .audit(format!("changed {label}: {}", audit::describe_changes(before, &account))),
-        }
+        self.audit_account(before, &account)?;
         self.effect.accounts.insert(account.id);
         Ok(())
     }
@@ -303,8 +297,7 @@ impl CommandContext<'_> {
     /// Applies [`crate::Change::RemoveAccount`].
     pub(super) fn remove_account(&mut self, id: AccountId) -> CommandResult<()> {
         let account = self.require_account(id)?;
-        let label =
-            format!("{} {}", audit::kind_name(&account), qualified_name(self.db, &account)?);
+        let name = qualified_name(self.db, &account)?;
         let sql = "select grp from member where member = ?";
         for group in rows::query_ids(self.db, sql, [id.0.as_bytes()])? {
             self.drop_member(group, id)?;
@@ -317,8 +310,8 @@ impl CommandContext<'_> {
         self.drop_documents(crate::DocumentSpace::is_keyed_by_account, id.0.as_bytes())?;
         self.effect.accounts.insert(id);
         self.effect.claims_released = true;
-        self.audit(format!("removed {label}"));
-        Ok(())
+        let text = format!("removed {} {name}", audit::kind_name(&account));
+        self.audit_object(text, &name, [Some(&account), None])
     }
 
     fn drop_member(&mut self, group: AccountId, member: AccountId) -> CommandResult<()> {
@@ -350,8 +343,8 @@ impl CommandContext<'_> {
         rows::put_account(self.db, &account)?;
         self.effect.accounts.insert(id);
         let label = qualified_name(self.db, &account)?;
-        self.audit(format!("set the password of user {label}"));
-        Ok(())
+        let text = format!("set the password of user {label}");
+        self.audit_object(text, &label, [Some(&account), Some(&account)])
     }
 
     /// Applies [`crate::Change::SetState`].

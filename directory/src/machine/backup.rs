@@ -11,7 +11,8 @@ use super::{
     rows, schema,
 };
 use crate::{
-    AccountKind, Actor, AuditEntry, DocumentSpace, MembershipState, NodeInfo, StoreId, StoreInfo,
+    AccountKind, Actor, AuditDetails, AuditEntry, DocumentSpace, MembershipState, NodeInfo,
+    StoreId, StoreInfo,
 };
 
 /// Deletes the state that belongs to the old cluster: its log position, stores, invitations,
@@ -88,7 +89,8 @@ pub fn init_cluster_from_backup(
     rows::put(&db, "store", mailboxes::store_key(store)?, &info)?;
     assign_all_mailboxes(&db, store)?;
     metadata::put(&db, MetadataKey::ClusterId, cluster)?;
-    let entry = AuditEntry { sequence: 0, at, actor: Actor::System(RESTORE_ACTOR.into()), text };
+    let actor = Actor::System(RESTORE_ACTOR.into());
+    let entry = AuditEntry { sequence: 0, at, actor, text, details: AuditDetails::default() };
     db.execute("insert into audit (data) values (?)", [schema::encode(&entry)?])?;
     db.commit()?;
     file.checkpoint()?;

@@ -1,12 +1,14 @@
 //! Applies changes to settings, sources and secrets.
 
-use rusqlite::params;
+use rusqlite::{OptionalExtension, params};
 
 use super::{
     context::{CommandContext, CommandResult},
     rows,
 };
-use crate::{AccountId, ChangeRefusedError, SettingChange, SourceId, SourceSpec, name, settings};
+use crate::{
+    AccountId, ChangeRefusedError, SettingChange, SourceId, SourceSpec, audit, name, settings,
+};
 
 /// The maximum size of a secret, in bytes.
 const MAX_SECRET_SIZE: usize = 1 << 20;
@@ -24,19 +26,26 @@ impl CommandContext<'_> {
             return Err(ChangeRefusedError::NotFound(format!("setting {}", change.name)).into());
         };
         self.effect.configuration = true;
-        match change.value {
+        let sql = "select value from setting where name = ?";
+        let old: Option<String> =
+            self.db.query_row(sql, [&change.name], |row| row.get(0)).optional()?;
+        let new = change.value.map(|value| spec.validate(&value)).transpose();
+        let new = new.map_err(ChangeRefusedError::Invalid)?;
+        let text = match &new {
             None => {
                 self.db.execute("delete from setting where name = ?", [&change.name])?;
-                self.audit(format!("reset {} to its default {}", change.name, spec.default));
+                format!("reset {} to its default {}", change.name, spec.default)
             }
             Some(value) => {
-                let value = spec.validate(&value).map_err(ChangeRefusedError::Invalid)?;
                 let sql = "insert or replace into setting (name, value) values (?, ?)";
                 self.db.execute(sql, params![change.name, value])?;
-                self.audit(format!("set {} to {value}", change.name));
+                match audit::may_be_secret(spec, value) && self.audits_details()? {
+                    true => format!("set {}", change.name),
+                    false => format!("set {} to {value}", change.name),
+                }
             }
-        }
-        Ok(())
+        };
+        self.audit_with(text, audit::compare_setting(spec, [old.as_deref(), new.as_deref()]))
     }
 
     /// Applies [`crate::Change::PutSource`].
@@ -62,7 +71,8 @@ impl CommandContext<'_> {
         }
         let before = rows::source(self.db, source.id)?;
         let verb = if before.is_some() { "changed" } else { "created" };
-        self.audit(format!("{verb} directory connection {}", source.name));
+        let text = format!("{verb} directory connection {}", source.name);
+        self.audit_object(text, &source.name, [before.as_ref(), Some(&source)])?;
         self.effect.configuration = true;
         Ok(rows::put(self.db, "source", source.id.0.as_bytes(), &source)?)
     }
@@ -79,8 +89,8 @@ impl CommandContext<'_> {
         self.db.execute("delete from source where id = ?", [id.0.as_bytes()])?;
         self.drop_documents(crate::DocumentSpace::is_keyed_by_source, id.0.as_bytes())?;
         self.effect.configuration = true;
-        self.audit(format!("removed directory connection {}", source.name));
-        Ok(())
+        let text = format!("removed directory connection {}", source.name);
+        self.audit_object(text, &source.name, [Some(&source), None])
     }
 
     /// Applies [`crate::Change::IfWatermark`].

@@ -6,7 +6,9 @@ use posthouse_cluster::{MachineError, Timestamp};
 use rusqlite::Connection;
 
 use super::references::AddressChanges;
-use crate::{AccountId, Actor, ChangeRefusedError, Collision, DocumentSpace, JoinedNode};
+use crate::{
+    AccountId, Actor, AuditDraft, ChangeRefusedError, Collision, DocumentSpace, JoinedNode,
+};
 
 /// The reason why a command handler failed.
 #[derive(Debug)]
@@ -54,7 +56,7 @@ pub(crate) struct CommandEffect {
     /// were stored without a conflicting name or address) are retried.
     pub(crate) claims_released: bool,
     pub(crate) addresses: AddressChanges,
-    pub(crate) audit_entries: Vec<String>,
+    pub(crate) audit_entries: Vec<AuditDraft>,
 }
 
 impl CommandEffect {
@@ -82,6 +84,6 @@ pub(crate) struct CommandContext<'a> {
 impl CommandContext<'_> {
     /// Adds an entry to the audit log.
     pub(crate) fn audit(&mut self, text: impl Into<String>) {
-        self.effect.audit_entries.push(text.into());
+        self.effect.audit_entries.push(AuditDraft::note(text.into()));
     }
 }

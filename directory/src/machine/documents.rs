@@ -8,7 +8,7 @@ use super::{
     domains::qualified_name,
     rows,
 };
-use crate::{AccountId, ChangeRefusedError, Document, DocumentKey, DocumentSpace};
+use crate::{AccountId, ChangeRefusedError, Document, DocumentKey, DocumentSpace, DocumentWrite};
 
 /// The maximum number of documents in one space.
 const MAX_PER_SPACE: i64 = 1_000_000;
@@ -34,17 +34,16 @@ impl CommandContext<'_> {
         }
         let present = self.has_document(space, &key)?;
         let resized = self.stores_resized_by(space, &key, value.as_deref())?;
+        self.audit_document(space, &key, value.as_deref())?;
         match value {
             Some(text) => {
                 if !present {
                     self.check_capacity(space)?;
                 }
-                self.write_document(space, key.clone(), Some(text))?;
-                self.audit_document(if present { "changed" } else { "added" }, space, &key)?;
+                self.write_document(space, key, Some(text))?;
             }
             None if present => {
                 self.write_document(space, key.clone(), None)?;
-                self.audit_document("removed", space, &key)?;
                 if let (DocumentSpace::RetainedMailbox, Ok(id)) =
                     (space, uuid::Uuid::from_slice(&key))
                 {
@@ -102,15 +101,24 @@ impl CommandContext<'_> {
         Ok(readable.collect())
     }
 
+    /// Adds the audit entry for a document that is about to be written.
     fn audit_document(
         &mut self,
-        verb: &str,
         space: DocumentSpace,
         key: &[u8],
+        new: Option<&str>,
     ) -> CommandResult<()> {
-        if space.is_audited() {
+        if space.is_client_state() || space == DocumentSpace::PushSubscription {
+            return Ok(());
+        }
+        let old = rows::document(self.db, space, key)?;
+        let write = DocumentWrite { space, key, old: old.as_deref(), new };
+        if self.audits_details()? {
+            return self.audit_write(write);
+        }
+        if space.is_audited() && (old.is_some() || new.is_some()) {
             let owner = self.owner_suffix(space, key)?;
-            self.audit(format!("{verb} a {}{owner}", space.label()));
+            self.audit(format!("{} a {}{owner}", write.verb(), space.label()));
         }
         Ok(())
     }

@@ -51,14 +51,14 @@ impl CommandContext<'_> {
         rows::put(self.db, "domain", domain.id.0.as_bytes(), &domain)?;
         self.effect.domains = true;
         self.effect.claims_released = true;
-        self.audit(match &before {
+        let text = match &before {
             None => format!("created domain {}", domain.name),
             Some(old) if old.name != domain.name => {
                 format!("renamed domain {} to {}", old.name, domain.name)
             }
             Some(_) => format!("changed domain {}", domain.name),
-        });
-        Ok(())
+        };
+        self.audit_object(text, &domain.name, [before.as_ref(), Some(&domain)])
     }
 
     /// Ensures that exactly one domain is primary. The first domain becomes primary automatically.
@@ -142,7 +142,7 @@ impl CommandContext<'_> {
         self.drop_documents(|space| space == crate::DocumentSpace::Disclaimer, id.0.as_bytes())?;
         self.drop_documents(|space| space == crate::DocumentSpace::DomainLimits, id.0.as_bytes())?;
         self.effect.domains = true;
-        self.audit(format!("removed domain {}", domain.name));
-        Ok(())
+        let text = format!("removed domain {}", domain.name);
+        self.audit_object(text, &domain.name, [Some(&domain), None])
     }
 }

@@ -20,6 +20,7 @@ pub(crate) trait Row: Serialize + DeserializeOwned {
 }
 
 impl Row for crate::Account {}
+impl Row for crate::AuditDetails {}
 impl Row for crate::AuditEntry {}
 impl Row for crate::Domain {}
 impl Row for crate::Invite {}
@@ -118,6 +119,9 @@ pub(crate) const MIGRATIONS: &[Migration] = &[
     );
     create index bayes_message_domain on bayes_message (domain);
     create table spam_marking (domain blob primary key, good integer not null, spam integer not null) without rowid;
+"),
+    Migration::Compatible("
+    alter table audit add column details blob;
 "),
 ];
 

@@ -82,7 +82,7 @@ pub use antivirus::{
 };
 pub use api_tokens::{ApiTokenInput, ApiTokenView, CreatedApiToken};
 pub use appearance::{AppearanceForm, AppearanceLink, logo_url};
-pub use audit::AuditLine;
+pub use audit::{AuditChange, AuditLine, AuditRevert};
 pub use calendars::{
     CalendarImport, CalendarInput, CalendarKind, CalendarList, CalendarView, NotImported,
     OthersCalendarView, PublicationInput, PublicationView,

@@ -209,15 +209,8 @@ pub enum ApiCommand {
     Log(log::LogArguments),
     /// Save a ZIP file with the status, settings and log, to send with a support request.
     SupportBundle(support_bundle::SupportBundleArguments),
-    /// Show the audit log.
-    Audit {
-        /// Show only entries that contain this text or were made by this address.
-        #[arg(default_value = "")]
-        search: String,
-        /// Maximum number of entries.
-        #[arg(long, default_value_t = 50)]
-        limit: usize,
-    },
+    /// Search or export the audit log, or restore the previous value of a setting.
+    Audit(audit::AuditArguments),
     /// Create demo data for evaluation.
     #[command(subcommand)]
     Demo(demo::DemoCommand),
@@ -306,7 +299,7 @@ pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Resul
         ApiCommand::Archive(command) => archive::archive(target, command, json).await,
         ApiCommand::Log(arguments) => log::log(&session()?, arguments).await,
         ApiCommand::SupportBundle(arguments) => support_bundle::save(&session()?, arguments).await,
-        ApiCommand::Audit { search, limit } => audit::audit(&session()?, &search, limit).await,
+        ApiCommand::Audit(arguments) => audit::audit(&session()?, arguments).await,
         ApiCommand::Demo(command) => demo::demo(&session()?, command).await,
     }
 }

@@ -4,8 +4,11 @@
 use std::time::Duration;
 
 use posthouse_cluster::{GroupId, Timestamp};
-use posthouse_directory::{Actor, Change, Directory, Document, DocumentKey, DocumentSpace, new_id};
-use posthouse_store::{CallResult, Stores};
+use posthouse_directory::{
+    Actor, AuditAction, AuditDetails, AuditDraft, Change, Directory, Document, DocumentKey,
+    DocumentSpace, DocumentWrite, new_id,
+};
+use posthouse_store::{CallResult, DocumentKeys, Stores};
 use serde::{Deserialize, Serialize};
 
 use crate::{DocumentSet, MailboxDocuments, directory_error, read::owner_of, write::Batch};
@@ -18,7 +21,16 @@ const REQUEST_TIME: Duration = Duration::from_secs(10);
 pub struct PendingAudit {
     at: Timestamp,
     actor: Actor,
+    /// The entries below [`AuditDetails::LEVEL`].
     texts: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    actions: Vec<AuditAction>,
+}
+
+/// A part of a change that the audit log records.
+pub(crate) enum AuditedChange {
+    Note(String),
+    Document { space: DocumentSpace, key: Vec<u8>, value: Option<String> },
 }
 
 impl Document for PendingAudit {
@@ -31,28 +43,59 @@ impl PendingAudit {
     fn with_time(mut self) -> Self {
         let seconds = i64::try_from(self.at.seconds()).unwrap_or_default();
         let time = jiff::Timestamp::from_second(seconds).unwrap_or_default();
-        self.texts.iter_mut().for_each(|text| text.push_str(&format!(" (at {time})")));
+        let texts = self.actions.iter_mut().map(|action| &mut action.text);
+        texts.chain(&mut self.texts).for_each(|text| text.push_str(&format!(" (at {time})")));
         self
     }
 }
 
 impl MailboxDocuments<'_> {
-    pub(crate) fn audit_text(self, space: DocumentSpace, exists: bool) -> String {
-        let verb = if exists { "changed" } else { "removed" };
-        let address = self.directory.addresses_of(self.owner).into_iter().next();
-        let owner = address.unwrap_or_else(|| self.owner.0.to_string());
-        format!("{verb} a {} of {owner}", space.label())
+    fn audit_text(self, change: AuditedChange) -> String {
+        match change {
+            AuditedChange::Note(text) => text,
+            AuditedChange::Document { space, value, .. } => {
+                let verb = if value.is_some() { "changed" } else { "removed" };
+                let address = self.directory.addresses_of(self.owner).into_iter().next();
+                let owner = address.unwrap_or_else(|| self.owner.0.to_string());
+                format!("{verb} a {} of {owner}", space.label())
+            }
+        }
     }
 
-    pub(crate) fn pending_audit(
+    async fn audit_draft(self, change: AuditedChange) -> CallResult<AuditDraft> {
+        match change {
+            AuditedChange::Note(text) => Ok(AuditDraft::note(text)),
+            AuditedChange::Document { space, key, value } => {
+                let stored = self.select(space, DocumentKeys::Exact(key.clone())).await?;
+                let old = stored.iter().next().map(|(_, document)| &*document.text);
+                let write = DocumentWrite { space, key: &key, old, new: value.as_deref() };
+                Ok(self.directory.describe_write(write))
+            }
+        }
+    }
+
+    /// Describes changes that have not been written yet.
+    pub(crate) async fn pending_audit(
         self,
         actor: Actor,
-        mut texts: Vec<String>,
-    ) -> Option<(Vec<u8>, PendingAudit)> {
+        changes: Vec<AuditedChange>,
+    ) -> CallResult<Option<(Vec<u8>, PendingAudit)>> {
+        let has_details = self.directory.level() >= AuditDetails::LEVEL;
+        let mut texts = Vec::new();
+        let mut drafts = Vec::new();
+        for change in changes {
+            match has_details {
+                true => drafts.push(self.audit_draft(change).await?),
+                false => texts.push(self.audit_text(change)),
+            }
+        }
         texts.dedup();
+        let actions = AuditDraft::combine(drafts);
+        if texts.is_empty() && actions.is_empty() {
+            return Ok(None);
+        }
         let at = self.directory.environment().clock.now();
-        (!texts.is_empty())
-            .then(|| ((self.owner.0, new_id()).encode(), PendingAudit { at, actor, texts }))
+        Ok(Some(((self.owner.0, new_id()).encode(), PendingAudit { at, actor, texts, actions })))
     }
 
     /// The change has succeeded either way, and [`forward_pending_audit`] finishes what fails here.
@@ -65,7 +108,9 @@ impl MailboxDocuments<'_> {
     }
 
     async fn forward_audit(self, key: Vec<u8>, entries: PendingAudit) -> CallResult<()> {
-        let change = Change::All(entries.texts.into_iter().map(Change::Audit).collect());
+        let actions = entries.actions.into_iter().map(Box::new).map(Change::AuditAction);
+        let texts = entries.texts.into_iter().map(Change::Audit);
+        let change = Change::All(texts.chain(actions).collect());
         self.directory.change(entries.actor, change).await.map_err(directory_error)?;
         let mut batch = Batch::default();
         self.add(&mut batch, Change::remove::<PendingAudit>(key))?;

@@ -8,7 +8,9 @@ use posthouse_store::{
 };
 
 use crate::{
-    MailboxDocuments, directory_error,
+    MailboxDocuments,
+    audit::AuditedChange,
+    directory_error,
     read::owner_of,
     spaces::{SPACES, Visibility, rules_of},
 };
@@ -30,8 +32,7 @@ pub struct ConditionalWrite {
 pub(crate) struct Batch {
     edits: Vec<DocumentEdit>,
     notify: bool,
-    /// The texts for the audit log.
-    audit: Vec<String>,
+    audit: Vec<AuditedChange>,
 }
 
 fn foreign_change() -> CallError {
@@ -52,7 +53,7 @@ impl<'a> MailboxDocuments<'a> {
             }
             let mut batch = Batch::default();
             self.add(&mut batch, change)?;
-            let pending = self.pending_audit(actor, std::mem::take(&mut batch.audit));
+            let pending = self.pending_audit(actor, std::mem::take(&mut batch.audit)).await?;
             if let Some((key, entries)) = &pending {
                 self.add(&mut batch, Change::put(key.clone(), entries))?;
             }
@@ -97,12 +98,13 @@ impl<'a> MailboxDocuments<'a> {
     pub(crate) fn add(self, batch: &mut Batch, change: Change) -> CallResult<()> {
         match change {
             Change::All(changes) => changes.into_iter().try_for_each(|one| self.add(batch, one))?,
-            Change::Audit(text) => batch.audit.push(text),
+            Change::Audit(text) => batch.audit.push(AuditedChange::Note(text)),
             Change::PutDocument { space, key, value } => {
                 let rules = rules_of(space).filter(|_| owner_of(&key) == Some(self.owner));
                 let rules = rules.ok_or_else(foreign_change)?;
                 if rules.visibility == Visibility::Audited {
-                    batch.audit.push(self.audit_text(space, value.is_some()));
+                    let key = key.clone();
+                    batch.audit.push(AuditedChange::Document { space, key, value: value.clone() });
                 }
                 batch.notify |= rules.visibility != Visibility::Silent;
                 batch.edits.push(DocumentEdit {

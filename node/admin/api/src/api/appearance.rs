@@ -190,6 +190,17 @@ fn check_domain_admin_limits(
     Ok(())
 }
 
+/// Names what has changed, for the audit log.
+fn changed_part(before: &Appearance, after: &Appearance) -> &'static str {
+    if before.allow == after.allow {
+        "appearance"
+    } else if *before == (Appearance { allow: before.allow, ..after.clone() }) {
+        "user permissions"
+    } else {
+        "appearance and user permissions"
+    }
+}
+
 async fn set(
     context: &HttpContext,
     caller: Caller,
@@ -215,7 +226,7 @@ async fn set(
             ));
         }
     }
-    let text = format!("changed the appearance of {}", scope.name);
+    let text = format!("changed the {} of {}", changed_part(&before, &appearance), scope.name);
     apply_audited(context, caller, appearance.set(scope.domain), text).await?;
     Ok(Json(appearance.into()))
 }

@@ -7,6 +7,7 @@ mod admin_networks;
 mod administration;
 mod alerts;
 mod api_tokens;
+mod audit;
 mod calendars;
 mod certificates;
 mod client_host_name;

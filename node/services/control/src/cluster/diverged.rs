@@ -175,7 +175,7 @@ fn lost_changes(layout: &DataDirectory, copy: &DivergedCopy) -> Vec<String> {
     };
     let listed = entries.iter().take(MAX_LISTED_CHANGES);
     let mut lines: Vec<_> = listed
-        .map(|entry| format!("lost change of {}: {}", format_utc(entry.at.0), entry.text))
+        .map(|entry| format!("lost change of {}: {}", format_utc(entry.at.0), entry.line()))
         .collect();
     if entries.len() > lines.len() {
         lines.push(format!("{} later changes are not listed", entries.len() - lines.len()));

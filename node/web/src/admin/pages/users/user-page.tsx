@@ -113,8 +113,8 @@ function Card({ children }: { children: ReactNode }) {
 /** The audit log names a user by username and domain, not by the primary address. */
 function AuditLink({ user }: { user: User }) {
   const domain = useDomains().data?.find((one) => one.id === user.domain);
-  const search = `${user.name}@${domain?.name ?? ""}`;
-  return <Anchor size="sm" w="fit-content" renderRoot={(props) => <Link {...props} to="/audit" search={{ search }} />}>{t("Show changes in the audit log")}</Anchor>;
+  const object = `${user.name}@${domain?.name ?? ""}`;
+  return <Anchor size="sm" w="fit-content" renderRoot={(props) => <Link {...props} to="/audit" search={{ object }} />}>{t("Show changes in the audit log")}</Anchor>;
 }
 
 function Sharing({ user }: { user: User }) {
@@ -123,6 +123,7 @@ function Sharing({ user }: { user: User }) {
       <MailFolders home={`/users/${user.id}`} kind={user.purpose} />
       <Calendars home={`/users/${user.id}`} />
       <MoveOut of={`/mailboxes/${user.id}`} title={t("Export|heading")} text={t("Download the mail, calendars and contacts as one ZIP file. The export is recorded in the audit log.")} />
+      {user.on_hold && <Text size="sm">{t("Because of the legal hold, the export also contains the deleted items, in the folder “Recoverable items”.")}</Text>}
     </Stack>
   );
 }
