@@ -31,8 +31,9 @@ use crate::{
     AuditEntry, Change, ChangeError, ChangeOutcome, ChangeRefusedError, Collision, DeliveryTarget,
     DirectoryUpdate, DocumentSpace, Domain, DomainId, Invite, LeaverMail, LeaverPolicy,
     MailLimitViolations, MailLimits, MailboxMove, MailboxTransfer, NodeInfo, Proposal,
-    QueuedRecipientFlags, Resolution, Rights, SendAs, SenderRestrictions, SettingType,
-    SourceAttributes, SourceId, SourceSpec, StoreId, StoreInfo, UnreadableDocument, User,
+    QueuedRecipientFlags, Resolution, Rights, SendAs, SenderIdentity, SenderRestrictions,
+    SettingType, SourceAttributes, SourceId, SourceSpec, StoreId, StoreInfo, UnreadableDocument,
+    User,
     cluster::{room_store, store_of},
     machine::{
         self, DirectoryMachine, accounts_with_photo, decode_response, read_audit, read_photo,
@@ -72,6 +73,10 @@ pub struct AccountFilter {
     /// Matches only accounts whose name, display name, address or telephone number contains this
     /// text, ignoring case.
     pub contains: String,
+    /// Whether `contains` also matches the department and the job title.
+    pub searches_job: bool,
+    /// Matches only these accounts.
+    pub among: Option<HashSet<AccountId>>,
     /// Matches only this kind: `user`, `group`, `alias` or `contact`.
     pub kind: Option<&'static str>,
     /// Matches only accounts created before this time.
@@ -386,26 +391,26 @@ impl Directory {
     /// Returns the account that owns `address` if `sender` may not send to it. `sender` is `None`
     /// for an unauthenticated client. For an alias, see [`Self::closed_groups_behind_alias`].
     /// Restrictions do not apply to a nested group.
-    pub fn restricted_recipient(
+    pub fn restricted_recipient<'a>(
         &self,
         address: &str,
-        sender: Option<AccountId>,
+        sender: impl Into<SenderIdentity<'a>>,
     ) -> Result<Option<AccountId>, UnreadableDocument> {
-        self.read(|index| index.restricted_recipient(address, sender))
+        self.read(|index| index.restricted_recipient(address, sender.into()))
     }
 
     /// Returns the groups that `address` reaches through aliases and to which `sender` may not
     /// send. There are none unless [`crate::key::RESTRICT_THROUGH_ALIASES`] is on.
-    pub fn closed_groups_behind_alias(
+    pub fn closed_groups_behind_alias<'a>(
         &self,
         address: &str,
-        sender: Option<AccountId>,
+        sender: impl Into<SenderIdentity<'a>>,
     ) -> Result<Vec<AccountId>, UnreadableDocument> {
         if !self.flag(crate::key::RESTRICT_THROUGH_ALIASES) {
             return Ok(Vec::new());
         }
         let now = self.inner.environment.clock.now();
-        self.read(|index| index.closed_groups_behind_alias(address, sender, now))
+        self.read(|index| index.closed_groups_behind_alias(address, sender.into(), now))
     }
 
     /// Returns the targets that a local address has if aliases do not deliver to these groups.
@@ -664,6 +669,13 @@ impl Directory {
         (page.filter_map(AccountEntry::account).map(Arc::new).collect(), all.len())
     }
 
+    /// Returns all accounts that match, regardless of the filter's page.
+    pub fn list_all(&self, filter: &AccountFilter) -> impl Iterator<Item = Account> + use<> {
+        let mut all = Vec::new();
+        self.for_each_match(filter, |entry| all.push(entry.clone()));
+        all.into_iter().filter_map(|entry| entry.account())
+    }
+
     fn for_each_match(&self, filter: &AccountFilter, mut add: impl FnMut(&AccountEntry)) {
         let is_match = |entry: &&AccountEntry| {
             let account = entry.view();
@@ -674,14 +686,19 @@ impl Directory {
                     .disabled_reason
                     .is_none_or(|cause| account.state == AccountStateView::Disabled(cause))
                 && !filter.excluded.contains(&account.id)
+                && filter.among.as_ref().is_none_or(|among| among.contains(&account.id))
         };
         self.read(|index| {
             if filter.contains.trim().is_empty() {
                 return index.sorted_entries().filter(is_match).for_each(&mut add);
             }
             let mut found = index.search(std::slice::from_ref(&filter.contains));
+            if filter.searches_job {
+                found.extend(index.search_job(&filter.contains));
+            }
             found.retain(is_match);
-            found.sort_by_key(|entry| entry.name_and_id());
+            found.sort_by_cached_key(|entry| entry.name_and_id());
+            found.dedup_by_key(|entry| entry.id());
             found.into_iter().for_each(&mut add);
         });
     }

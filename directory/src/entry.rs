@@ -56,6 +56,13 @@ impl AccountEntry {
         Self(bytes.into())
     }
 
+    /// Returns a copy of a group's entry with other members.
+    pub(crate) fn with_members(&self, members: &[AccountId]) -> Self {
+        let mut bytes = self.0.strip_suffix(self.view().members).unwrap_or_default().to_vec();
+        members.iter().for_each(|member| bytes.extend_from_slice(member.0.as_bytes()));
+        Self(bytes.into())
+    }
+
     /// Decodes the entry without copying its strings.
     pub fn view(&self) -> AccountView<'_> {
         let read = postcard::take_from_bytes::<AccountView<'_>>(&self.0);

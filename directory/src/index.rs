@@ -2,6 +2,7 @@
 
 mod addresses;
 mod conflicts;
+mod dynamic_groups;
 mod former_addresses;
 mod mail_limits;
 mod mailing_lists;
@@ -30,8 +31,8 @@ use uuid::Uuid;
 use crate::{
     Account, AccountEntry, AccountId, AccountKind, AccountKindView, AccountOrigin,
     AccountOriginView, AccountStateView, AccountView, Collision, Document, DocumentKey,
-    DocumentSpace, Domain, DomainId, Invite, MailboxMove, NodeInfo, Rights, Sid, SourceAttributes,
-    SourceId, SourceSpec, StoreId, StoreInfo, UnreadableDocument,
+    DocumentSpace, Domain, DomainId, DynamicGroup, Invite, MailboxMove, NodeInfo, Rights, Sid,
+    SourceAttributes, SourceId, SourceSpec, StoreId, StoreInfo, UnreadableDocument,
     account::own_rights,
     claim::{DomainLookup, assigned_addresses, implicit_address},
     cluster::store_of,
@@ -43,6 +44,7 @@ pub use conflicts::SyncConflict;
 use names::{AccountMap, ByName, HashedNameMap, SortKey};
 use pattern::WildcardAliases;
 use sharing::SharingIndex;
+use sites::SiteLookup;
 use trigram::TrigramIndex;
 
 /// The settings and the other small tables.
@@ -121,6 +123,10 @@ pub(crate) struct Index {
     pub(crate) extra_addresses: HashMap<AccountId, Vec<String>>,
     /// The parsed documents of [`DocumentSpace::SourceAttributes`].
     source_attributes: HashMap<AccountId, SourceAttributes>,
+    /// The conditions of the dynamic groups. An unreadable one is `None`, and selects nobody.
+    conditions: BTreeMap<AccountId, Option<DynamicGroup>>,
+    /// The state from which the members of groups with a site condition were derived.
+    sites: SiteLookup,
     sharing: SharingIndex,
     unreadable: Arc<UnreadableDocuments>,
 }
@@ -412,6 +418,14 @@ impl Index {
                 let access = text.as_ref().and_then(|text| self.decode(&key, text).ok());
                 self.sharing.set_share(&key, access);
             }
+            DocumentSpace::DynamicGroup => match (AccountId::decode(&key), &text) {
+                (Some(group), Some(text)) => {
+                    let condition = self.decode(&key, text).ok();
+                    self.conditions.insert(group, condition);
+                }
+                (Some(group), None) => drop(self.conditions.remove(&group)),
+                (None, _) => {}
+            },
             DocumentSpace::Delegate => self.sharing.set_delegate(&key, text.as_deref()),
             _ => {}
         }
@@ -584,10 +598,13 @@ impl Index {
     }
 
     /// Returns the strongest of the user's own rights and those of the user's groups.
+    /// Membership through a dynamic group does not count.
     pub(crate) fn rights(&self, account: AccountId) -> Rights {
         let own = self.view(account).filter(|account| account.user().is_some());
         let Some(own) = own.map(|account| account.own_rights()) else { return Rights::None };
-        let groups = self.groups(account);
+        let groups = self.groups_where(account, |group| {
+            group.state == AccountStateView::Enabled && !self.is_dynamic(group.id)
+        });
         let given = groups.iter().filter_map(|id| self.view(*id)).map(|group| group.own_rights());
         given.fold(own, Rights::max)
     }
@@ -604,7 +621,9 @@ impl Index {
             };
             match &account.kind {
                 AccountKindView::User(_) => _ = found.insert(id),
-                AccountKindView::Group(_) if seen.insert(id) => pending.extend(account.members()),
+                AccountKindView::Group(_) if !self.is_dynamic(id) && seen.insert(id) => {
+                    pending.extend(account.members());
+                }
                 AccountKindView::Group(_)
                 | AccountKindView::Contact(_)
                 | AccountKindView::Alias(_)
@@ -618,6 +637,17 @@ impl Index {
     /// particular order. Returns all entries if `needles` is empty.
     pub(crate) fn search(&self, needles: &[String]) -> Vec<&AccountEntry> {
         self.search_with_limit(needles, usize::MAX).0
+    }
+
+    /// Returns the entries whose department or job title contains `needle`. These fields are not in
+    /// the trigram index, because an address book search must not match them.
+    pub(crate) fn search_job(&self, needle: &str) -> impl Iterator<Item = &AccountEntry> + use<'_> {
+        let needle = name::search_form(needle);
+        self.sorted_entries().filter(move |entry| {
+            let person = entry.view().person();
+            let fields = [person.department, person.title];
+            fields.iter().any(|text| !text.is_empty() && name::search_form(text).contains(&needle))
+        })
     }
 
     /// Returns an upper bound on the number of entries that [`Index::search`] examines.

@@ -21,6 +21,7 @@ mod disclaimer;
 pub mod dn;
 mod document;
 mod domain_limits;
+mod dynamic_group;
 mod entry;
 mod etrn;
 mod floating_address;
@@ -74,6 +75,7 @@ pub use directory::{
 pub use disclaimer::Disclaimer;
 pub use document::{Document, DocumentKey, DocumentSpace, UnreadableDocument};
 pub use domain_limits::DomainLimits;
+pub use dynamic_group::DynamicGroup;
 pub use entry::{
     AccountEntry, AccountKindView, AccountOriginView, AccountStateView, AccountView, AliasView,
     GroupView, ResourceView, UserView,
@@ -111,7 +113,9 @@ pub use site::{
     AccountSite, MailboxPlacer, SiteAssignment, SiteAttribute, SiteCondition, SiteReason, SiteRule,
     SiteRules, SiteSubject,
 };
-pub use source_attributes::{Forward, ForwardTo, SenderRestrictions, SourceAttributes};
+pub use source_attributes::{
+    Forward, ForwardTo, SenderIdentity, SenderRestrictions, SourceAttributes,
+};
 pub use store_site::{Branch, StoreSite};
 pub use time_range::{LocalTime, TimeRange, TimeSchedule};
 pub use update::DirectoryUpdate;

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{AccountId, Change, Document, DocumentSpace, Sid};
+use crate::{AccountId, Change, Document, DocumentSpace, Sid, name};
 
 /// The mail attributes that the source defines for a mapped account. They are stored as a separate
 /// document so that the wire format of accounts does not change.
@@ -56,6 +56,25 @@ pub struct SenderRestrictions {
     /// These users and the members of these groups may not send.
     #[serde(skip_serializing_if = "is_default")]
     pub never: Vec<AccountId>,
+    /// External addresses and domains, in lower case, that may send in addition to `only`.
+    /// Requires [`Self::EXTERNAL_LEVEL`].
+    #[serde(skip_serializing_if = "is_default")]
+    pub external: Vec<String>,
+}
+
+/// The sender to whom [`SenderRestrictions`] are applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SenderIdentity<'a> {
+    User(AccountId),
+    /// An unauthenticated client that sends from this address. The caller must verify the address.
+    External(&'a str),
+    Anonymous,
+}
+
+impl From<Option<AccountId>> for SenderIdentity<'_> {
+    fn from(user: Option<AccountId>) -> Self {
+        user.map_or(Self::Anonymous, Self::User)
+    }
 }
 
 impl Document for SenderRestrictions {
@@ -93,6 +112,16 @@ impl SourceAttributes {
 }
 
 impl SenderRestrictions {
+    /// The cluster level from which external senders can be named.
+    pub const EXTERNAL_LEVEL: u32 = 53;
+
+    /// Returns whether the address or its domain is among the external senders. A domain does not
+    /// include its subdomains.
+    pub fn names_external(&self, address: &str) -> bool {
+        let Some((local, host)) = name::split(address) else { return false };
+        self.external.contains(&format!("{local}@{host}")) || self.external.contains(&host)
+    }
+
     /// Returns the change that overrides the source's restrictions, or reverts to them for `None`.
     /// Requires level 8.
     pub fn set(account: AccountId, restrictions: Option<&Self>) -> Change {
@@ -122,6 +151,7 @@ mod tests {
                 authenticated_only: true,
                 only: Some(vec![]),
                 never: vec![id],
+                external: Vec::new(),
             },
             forward: Some(Forward { to: ForwardTo::Account(id), copy: true }),
             delegates: vec![id],

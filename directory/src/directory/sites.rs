@@ -1,5 +1,7 @@
 //! Reads the sites of accounts.
 
+use std::collections::HashSet;
+
 use crate::{
     Account, AccountId, AccountOrigin, Change, Directory, DocumentSpace, MailboxPlacer,
     SiteAssignment, SiteRules, SourceId, StoreId,
@@ -30,6 +32,12 @@ impl Directory {
     /// Works like [`Self::assigned_site`], with `rules` in place of those of the account's source.
     pub fn site_under(&self, account: &Account, rules: &SiteRules) -> Option<SiteAssignment> {
         self.read(|index| index.site_under(account, rules))
+    }
+
+    /// Returns the users who are assigned to a site, and those without an assignment whose mailbox
+    /// is there.
+    pub fn users_in_site(&self, site: &str) -> HashSet<AccountId> {
+        self.read(|index| index.users_in_site(site))
     }
 
     pub fn mailbox_placer(&self) -> MailboxPlacer {

@@ -225,6 +225,8 @@ document_spaces! {
     TlsPolicy: "tls policy", "TLS policy", 50, Nothing;
     /// The address and the scopes of journaling. Key: the nil UUID.
     Journaling: "journaling", "journaling configuration", 50, Nothing;
+    /// The condition that selects the members of a [`crate::DynamicGroup`]. Key: account.
+    DynamicGroup: "dynamic group", "membership condition", 53, Account;
     /// The services to which a user cannot sign in. Key: account.
     DisabledServices: "disabled services", "list of disabled protocols", 56, Account;
 }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use posthouse_cluster::Timestamp;
 
 use super::Index;
-use crate::{AccountId, SenderRestrictions, SourceAttributes, UnreadableDocument};
+use crate::{AccountId, SenderIdentity, SenderRestrictions, SourceAttributes, UnreadableDocument};
 
 impl Index {
     /// Returns the mail attributes that the account's source defines.
@@ -43,14 +43,18 @@ impl Index {
     fn accepts_sender(
         &self,
         account: AccountId,
-        sender: Option<AccountId>,
+        sender: SenderIdentity<'_>,
     ) -> Result<bool, UnreadableDocument> {
         let restrictions = self.sender_restrictions(account)?;
         if restrictions.is_unrestricted() {
             return Ok(true);
         }
-        let Some(sender) = sender else {
-            return Ok(!restrictions.authenticated_only && restrictions.only.is_none());
+        let sender = match sender {
+            SenderIdentity::User(user) => user,
+            SenderIdentity::External(from) if restrictions.names_external(from) => return Ok(true),
+            SenderIdentity::External(_) | SenderIdentity::Anonymous => {
+                return Ok(!restrictions.authenticated_only && restrictions.only.is_none());
+            }
         };
         let groups = self.groups(sender);
         let is_among =
@@ -62,7 +66,7 @@ impl Index {
     pub(crate) fn closed_groups_behind_alias(
         &self,
         address: &str,
-        sender: Option<AccountId>,
+        sender: SenderIdentity<'_>,
         now: Timestamp,
     ) -> Result<Vec<AccountId>, UnreadableDocument> {
         let mut closed = Vec::new();
@@ -78,7 +82,7 @@ impl Index {
     pub(crate) fn restricted_recipient(
         &self,
         address: &str,
-        sender: Option<AccountId>,
+        sender: SenderIdentity<'_>,
     ) -> Result<Option<AccountId>, UnreadableDocument> {
         let Some((domain, name)) = self.effective_address(address) else { return Ok(None) };
         let aliases = self.aliases.get((domain, name.as_str()));
@@ -102,7 +106,13 @@ mod tests {
     };
 
     fn is_restricted(fixture: &TestDirectory, address: &str, sender: Option<u128>) -> bool {
-        fixture.shared.index.read().restricted_recipient(address, sender.map(id)).unwrap().is_some()
+        fixture
+            .shared
+            .index
+            .read()
+            .restricted_recipient(address, sender.map(id).into())
+            .unwrap()
+            .is_some()
     }
 
     #[test]
@@ -184,8 +194,11 @@ mod tests {
             };
             fixture.ok(put(r#""a secret""#));
 
-            let error =
-                shared.index.read().restricted_recipient("staff@example.test", None).unwrap_err();
+            let error = shared
+                .index
+                .read()
+                .restricted_recipient("staff@example.test", None.into())
+                .unwrap_err();
             assert_eq!(error, UnreadableDocument { space, key: key.clone() });
             let message = error.to_string();
             assert!(

@@ -1,9 +1,58 @@
 //! The sites of accounts.
 
+use std::collections::{BTreeMap, HashSet};
+
 use super::Index;
-use crate::{Account, AccountSite, SiteAssignment, SiteReason, SiteRules, SiteSubject};
+use crate::{
+    Account, AccountEntry, AccountId, AccountOrigin, AccountSite, SiteAssignment, SiteReason,
+    SiteRules, SiteSubject, SourceId, StoreId, cluster::store_of,
+};
+
+/// The decoded documents that are needed to determine the sites of many users.
+#[derive(Default, PartialEq, Eq)]
+pub(super) struct SiteLookup {
+    rules: BTreeMap<SourceId, SiteRules>,
+    stores: BTreeMap<StoreId, String>,
+}
+
+impl SiteLookup {
+    pub(super) fn tests_groups(&self) -> bool {
+        self.rules.values().any(|rules| rules.groups().next().is_some())
+    }
+}
 
 impl Index {
+    pub(super) fn site_lookup(&self) -> SiteLookup {
+        let sources = self.configuration.sources.iter().map(|source| source.id);
+        let stores = self.configuration.stores.iter().map(|store| store.id);
+        SiteLookup {
+            rules: sources.filter_map(|id| Some((id, self.get(id).ok()??))).collect(),
+            stores: stores.filter_map(|id| Some((id, self.store_site(id)?))).collect(),
+        }
+    }
+
+    /// Returns whether the account is a user who is assigned to `site` or, without an assignment,
+    /// has the mailbox there.
+    pub(super) fn is_in_site(&self, entry: &AccountEntry, site: &str, sites: &SiteLookup) -> bool {
+        let Some(account) = entry.account() else { return false };
+        let Some(user) = account.user() else { return false };
+        let rules = match &account.origin {
+            AccountOrigin::Mapped { source, .. } => sites.rules.get(source),
+            AccountOrigin::Local => None,
+        };
+        match self.site_under(&account, rules.unwrap_or(&SiteRules::default())) {
+            Some(assigned) => assigned.site == site,
+            None => sites.stores.get(&store_of(user.store)).is_some_and(|own| own == site),
+        }
+    }
+
+    /// See [`crate::Directory::users_in_site`].
+    pub(crate) fn users_in_site(&self, site: &str) -> HashSet<AccountId> {
+        let sites = self.site_lookup();
+        let users = self.entries.values().filter(|entry| self.is_in_site(entry, site, &sites));
+        users.map(AccountEntry::id).collect()
+    }
+
     /// See [`crate::Directory::site_under`].
     pub(crate) fn site_under(
         &self,
@@ -14,7 +63,10 @@ impl Index {
             return Some(SiteAssignment { site, reason: SiteReason::Account });
         }
         let groups = match rules.groups().next() {
-            Some(_) => Vec::from_iter(self.memberships(account.id)),
+            // A dynamic group can depend on the site, so the site must not depend on it.
+            Some(_) => {
+                Vec::from_iter(self.groups_where(account.id, |group| !self.is_dynamic(group.id)))
+            }
             None => Vec::new(),
         };
         let attributes = self.source_attributes.get(&account.id);

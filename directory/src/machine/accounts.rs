@@ -106,6 +106,10 @@ impl CommandContext<'_> {
         let AccountKind::Group(info) = &mut account.kind else {
             return Err(ChangeRefusedError::NotFound("group".into()).into());
         };
+        if self.has_document(crate::DocumentSpace::DynamicGroup, group.0.as_bytes())? {
+            let text = "the members of a dynamic group follow from its condition";
+            return Err(ChangeRefusedError::Invalid(text.into()).into());
+        }
         info.edit(add, remove);
         validate::validate_fields(&mut account, self.db)?;
         self.write_account(Some(&before), account)

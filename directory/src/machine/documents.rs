@@ -70,6 +70,10 @@ impl CommandContext<'_> {
             let sql = "delete from document where space = ? and key = ?";
             self.db.prepare_cached(sql)?.execute(params![space.key(), key])?;
         }
+        if space == DocumentSpace::DynamicGroup {
+            // The group is indexed again, because the condition replaces its stored members.
+            self.effect.accounts.extend(AccountId::decode(&key));
+        }
         self.effect.documents.insert((space, key));
         Ok(())
     }

@@ -5,7 +5,7 @@ use rusqlite::{Connection, OptionalExtension, params};
 
 use super::{context::CommandEffect, context::CommandError, metadata, rows, sync};
 use crate::{
-    Account, DirectoryUpdate,
+    Account, AccountId, DirectoryUpdate,
     index::{DirectoryConfig, Index},
     shared_index::SharedIndex,
 };
@@ -34,6 +34,7 @@ pub(super) fn build_index(db: &Connection, shared: &SharedIndex) -> Result<Index
     }
     index.extra_addresses = rows::all_extra_addresses(db)?;
     index.set_configuration(load_config(db)?);
+    index.build_dynamic_groups();
     index.moves =
         rows::all::<crate::MailboxMove>(db, "move")?.into_iter().map(|m| (m.id, m)).collect();
     let mut statement = db.prepare("select space, key, value, expires from ephemeral")?;
@@ -84,14 +85,16 @@ pub(super) fn update_index(
     shared: &SharedIndex,
     effect: &CommandEffect,
 ) -> Result<()> {
-    if effect.domains {
+    let dynamic_groups = if effect.domains {
         // Domain names affect every entry. Domain changes are rare, so the index is simply rebuilt.
         let fresh = build_index(db, shared)?;
         *shared.index.write() = fresh;
+        Vec::new()
     } else {
-        update_incrementally(db, shared, effect)?;
-    }
-    for id in &effect.accounts {
+        update_incrementally(db, shared, effect)?
+    };
+    let dynamic_groups = dynamic_groups.iter().filter(|id| !effect.accounts.contains(id));
+    for id in effect.accounts.iter().chain(dynamic_groups) {
         shared.notify(DirectoryUpdate::Account(*id));
     }
     if effect.domains || effect.configuration {
@@ -113,11 +116,12 @@ pub(super) fn update_index(
     Ok(())
 }
 
+/// Returns the dynamic groups whose members have changed.
 fn update_incrementally(
     db: &Connection,
     shared: &SharedIndex,
     effect: &CommandEffect,
-) -> Result<()> {
+) -> Result<Vec<AccountId>> {
     let mut accounts = Vec::with_capacity(effect.accounts.len());
     for id in &effect.accounts {
         accounts.push((*id, rows::account(db, *id)?, rows::extra_addresses(db, *id)?));
@@ -171,5 +175,5 @@ fn update_incrementally(
     if let Some(configuration) = configuration {
         index.set_configuration(configuration);
     }
-    Ok(())
+    Ok(index.refresh_dynamic_groups(&effect.accounts, &effect.documents))
 }

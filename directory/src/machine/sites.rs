@@ -26,6 +26,7 @@ impl CommandContext<'_> {
         }
         self.rename_site_member(DocumentSpace::AccountSite, from, to)?;
         self.rename_site_member(DocumentSpace::Template, from, to)?;
+        self.rename_site_member(DocumentSpace::DynamicGroup, from, to)?;
         self.audit(format!("the users, rooms and rules of site {from} now belong to site {to}"));
         Ok(())
     }

@@ -65,6 +65,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::Proxy => vec![json::<auth::stored::Proxy>("")],
         DocumentSpace::MailLimits => vec![json::<directory::MailLimits>("")],
         DocumentSpace::MailboxTransfer => vec![json::<directory::MailboxTransfer>("")],
+        DocumentSpace::DynamicGroup => vec![json::<directory::DynamicGroup>("")],
         DocumentSpace::SendAs => vec![json::<directory::SendAs>("")],
         DocumentSpace::SourceAttributes => vec![json::<directory::SourceAttributes>("")],
         DocumentSpace::SenderRestrictions => vec![json::<directory::SenderRestrictions>("")],

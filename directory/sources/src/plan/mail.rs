@@ -40,6 +40,7 @@ impl MailResolver<'_> {
             authenticated_only: attrs.require_auth,
             only: attrs.allowed_senders.as_deref().map(&mut find),
             never: find(&attrs.blocked_senders),
+            external: Vec::new(),
         };
         // Only shared mailboxes take their delegates from the directory. For a user's mailbox, the
         // directory may still list delegates whose access has been revoked.

@@ -124,7 +124,10 @@ pub use floating_address::{
     FailoverTest, FloatingAddressInput, FloatingAddressNode, FloatingAddressView,
 };
 pub use forwards::{ForwardList, ForwardSource, ForwardView};
-pub use groups::{GroupInput, GroupPage, GroupView, MemberChange, Senders};
+pub use groups::{
+    ConditionMatches, GroupCondition, GroupInput, GroupKind, GroupPage, GroupView, Member,
+    MemberChange, NamedSenders, Senders,
+};
 pub use http_proxy::{HttpProxyInput, HttpProxyView};
 pub use imports::{
     DirectoryTable, ImportInput, ImportReport, ImportRow, RowKind, RowState, TABLE_TOO_LARGE,

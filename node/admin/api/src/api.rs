@@ -96,6 +96,7 @@ mod tls_policies;
 mod trusted_proxies;
 mod two_factor_policy;
 mod updates;
+mod user_filter;
 mod user_state;
 mod users;
 

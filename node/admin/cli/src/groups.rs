@@ -1,8 +1,12 @@
 //! `posthouse group`: groups and their members.
 
-use anyhow::Result;
-use clap::Subcommand;
-use posthouse_api_types::{AccountInput, GroupInput, GroupPage, GroupView, MemberChange};
+use anyhow::{Result, bail};
+use clap::{Args, Subcommand};
+use posthouse_api_types::{
+    AccountInput, ConditionMatches, GroupCondition, GroupInput, GroupPage, GroupView, Member,
+    MemberChange, NamedSenders, Senders,
+};
+use posthouse_net::percent;
 use serde_json::{Value, json};
 
 use super::{
@@ -17,12 +21,61 @@ const GROUPS: &[TableColumn<GroupView>] = &[
     ("MAIL", |group| json!(group.account.mail)),
     ("MEMBERS", |group| json!(group.member_count)),
     ("SYNCHRONISED", |group| json!(group.account.mapped)),
+    ("KIND", |group| json!(group.kind)),
 ];
+
+const MATCHES: &[TableColumn<Member>] = &[
+    ("NAME", |user| json!(user.name)),
+    ("DISPLAY NAME", |user| json!(user.display_name)),
+    ("MAIL", |user| json!(user.mail)),
+];
+
+/// The condition of a dynamic group.
+#[derive(Debug, Args)]
+pub struct ConditionArguments {
+    /// Select only users of this domain.
+    #[arg(long)]
+    domain: Option<String>,
+    /// Select only users of this site.
+    #[arg(long)]
+    site: Option<String>,
+    /// Select only users of this department. It can contain the wildcards `*` and `?`.
+    #[arg(long)]
+    department: Option<String>,
+    /// Select only users of this company. It can contain wildcards.
+    #[arg(long)]
+    company: Option<String>,
+    /// Select only users in this office. It can contain wildcards.
+    #[arg(long)]
+    office: Option<String>,
+    /// Select only users with this job title. It can contain wildcards.
+    #[arg(long)]
+    title: Option<String>,
+}
+
+impl ConditionArguments {
+    async fn resolve(self, session: &CliSession) -> Result<GroupCondition> {
+        Ok(GroupCondition {
+            domain: session.optional_uuid("domains", self.domain.as_deref()).await?,
+            site: self.site.unwrap_or_default(),
+            department: self.department.unwrap_or_default(),
+            company: self.company.unwrap_or_default(),
+            office: self.office.unwrap_or_default(),
+            title: self.title.unwrap_or_default(),
+        })
+    }
+}
 
 #[derive(Debug, Subcommand)]
 pub enum GroupCommand {
     /// List groups.
-    List(ListArguments),
+    List {
+        #[command(flatten)]
+        list: ListArguments,
+        /// Show only groups of this kind.
+        #[arg(long, value_parser = ["static", "dynamic", "synchronised", "mailing_list"])]
+        kind: Option<String>,
+    },
     /// Show a group and its members.
     Show {
         /// Group name.
@@ -55,6 +108,38 @@ pub enum GroupCommand {
         #[arg(long, conflicts_with = "members")]
         remove: Vec<String>,
     },
+    /// Make a group dynamic, or replace its condition. The enabled users who match all options
+    /// replace the members. Without options, these are all enabled users.
+    #[command(after_help = "Examples:\n  posthouse group dynamic everyone\n  \
+                            posthouse group dynamic sales --department 'Sales*' --dry-run")]
+    Dynamic {
+        /// Group name.
+        name: String,
+        #[command(flatten)]
+        condition: ConditionArguments,
+        /// List the users who match, and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Make a dynamic group static. It keeps its current members.
+    Static {
+        /// Group name.
+        name: String,
+    },
+    /// Accept mail for a group only from these senders. They replace the current list.
+    #[command(
+        after_help = "Example:\n  posthouse group senders everyone anna managers --external partner.example"
+    )]
+    Senders {
+        /// Group name.
+        name: String,
+        /// Names of users and groups.
+        #[arg(required_unless_present = "external")]
+        accounts: Vec<String>,
+        /// An external address or domain. Can be repeated.
+        #[arg(long)]
+        external: Vec<String>,
+    },
     /// Change fields of a group: `rights=read_only own_domain_only=true members_may_send_as=true senders=inside description='Night shift'
     /// 'addresses=["night"]'`.
     Set(SetArguments),
@@ -74,8 +159,10 @@ pub enum GroupCommand {
 
 pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result<()> {
     match command {
-        GroupCommand::List(list) => {
-            let page = session.get_as::<GroupPage>(&list.list_path("groups")).await?;
+        GroupCommand::List { list, kind } => {
+            let kind = kind.map(|kind| format!("&kind={kind}")).unwrap_or_default();
+            let path = format!("{}{kind}", list.list_path("groups"));
+            let page = session.get_as::<GroupPage>(&path).await?;
             session.print_rows(&page.json, &page.items, Some(page.total), GROUPS)
         }
         GroupCommand::Show { name } => session.print_object(&session.find("groups", &name).await?),
@@ -99,9 +186,30 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
         }
         GroupCommand::Members { name, members, .. } => {
             let members = session.member_ids(&members).await?;
-            let replace = |group: &mut GroupInput| group.members.clone_from(&members);
-            session.edit_as("groups", &name, replace).await?;
-            session.print_success(&member_summary(&name, members.len()), &Value::Null)
+            let group = edit(session, &name, |group| group.members = members).await?;
+            if group.condition.is_some() {
+                bail!(
+                    "{name} is a dynamic group: change its condition, or run `group static` first"
+                );
+            }
+            session.print_success(&member_summary(&name, group.member_count), &Value::Null)
+        }
+        GroupCommand::Dynamic { condition, dry_run: true, .. } => {
+            preview(session, condition.resolve(session).await?).await
+        }
+        GroupCommand::Dynamic { name, condition, .. } => {
+            set_condition(session, &name, Some(condition.resolve(session).await?)).await
+        }
+        GroupCommand::Static { name } => set_condition(session, &name, None).await,
+        GroupCommand::Senders { name, accounts, external } => {
+            let named = NamedSenders { accounts: session.member_ids(&accounts).await?, external };
+            let restrict = |group: &mut GroupInput| {
+                group.senders = Some(Senders::Some);
+                group.named_senders = Some(named);
+            };
+            let group = edit(session, &name, restrict).await?;
+            let text = format!("{name} accepts mail only from these senders.");
+            session.print_success(&text, &json!(group))
         }
         GroupCommand::PublicFolder { name, folder } => {
             super::mailing_lists::public_folder(session, "groups", &name, folder).await
@@ -109,6 +217,40 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
         GroupCommand::Set(change) => session.set("groups", &change).await,
         GroupCommand::Remove { name } => session.remove("groups", &name).await,
     }
+}
+
+async fn edit(
+    session: &CliSession,
+    name: &str,
+    change: impl FnOnce(&mut GroupInput),
+) -> Result<GroupView> {
+    Ok(serde_json::from_value(session.edit_as("groups", name, change).await?)?)
+}
+
+async fn set_condition(
+    session: &CliSession,
+    name: &str,
+    condition: Option<GroupCondition>,
+) -> Result<()> {
+    let group = edit(session, name, |group| group.condition = Some(condition)).await?;
+    session.print_success(&member_summary(name, group.member_count), &json!(group))
+}
+
+async fn preview(session: &CliSession, condition: GroupCondition) -> Result<()> {
+    let GroupCondition { domain, site, department, company, office, title } = condition;
+    let texts = [
+        ("site", site),
+        ("department", department),
+        ("company", company),
+        ("office", office),
+        ("title", title),
+    ];
+    let fields = texts.into_iter().chain(domain.map(|id| ("domain", id.to_string())));
+    let query: Vec<String> =
+        fields.map(|(name, value)| format!("{name}={}", percent::encode(&value))).collect();
+    let path = format!("group-preview?{}", query.join("&"));
+    let found = session.get_as::<ConditionMatches>(&path).await?;
+    session.print_rows(&found.json, &found.items, Some(found.total), MATCHES)
 }
 
 /// States the size of a group or mailing list.

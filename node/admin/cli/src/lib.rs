@@ -102,6 +102,7 @@ mod time;
 mod tls_policies;
 mod units;
 mod updates;
+mod user_filter;
 mod user_import;
 mod user_removal;
 mod users;

@@ -71,25 +71,18 @@ pub struct ImportArguments {
 
 #[derive(Debug, Args)]
 pub struct ExportArguments {
-    /// Export only members of this group.
-    #[arg(long)]
-    group: Option<String>,
-    /// Export only users of this domain.
-    #[arg(long)]
-    domain: Option<String>,
+    /// Export only the users that `user list` finds with this text.
+    #[arg(default_value = "")]
+    search: String,
+    #[command(flatten)]
+    filter: super::user_filter::UserFilterArguments,
 }
 
 /// Prints only the CSV data, so that the output can be redirected to a file.
 pub(super) async fn export(session: &CliSession, arguments: ExportArguments) -> Result<()> {
-    let mut query = Vec::new();
-    for (field, list, name) in
-        [("group", "groups", arguments.group), ("domain", "domains", arguments.domain)]
-    {
-        if let Some(name) = name {
-            query.push(format!("{field}={}", session.id(list, &name).await?));
-        }
-    }
-    let found = session.get_as::<UserTable>(&format!("users/export?{}", query.join("&"))).await?;
+    let search = posthouse_net::percent::encode(&arguments.search);
+    let path = format!("users/export?search={search}{}", arguments.filter.query(session).await?);
+    let found = session.get_as::<UserTable>(&path).await?;
     if session.json {
         return session.print_object(&found.json);
     }

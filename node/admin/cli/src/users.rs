@@ -20,7 +20,7 @@ use super::{
     procedures::{self, OffboardArguments, SecureArguments},
     sites::describe_site,
     templates::require_template_id,
-    units,
+    user_filter::UserFilterArguments,
     user_import::{self, ExportArguments, ImportArguments},
     user_removal::{self, RemoveUser},
 };
@@ -41,15 +41,15 @@ const USERS: &[TableColumn<UserView>] = &[
 
 #[derive(Debug, Subcommand)]
 pub enum UserCommand {
-    /// List users.
-    #[command(after_help = "Example:\n  posthouse user list --idle-days 90")]
+    /// List users. The search text also matches the department and the job title.
+    #[command(
+        after_help = "Examples:\n  posthouse user list --idle-days 90\n  posthouse user list --status locked --group sales"
+    )]
     List {
         #[command(flatten)]
         list: ListArguments,
-        /// Show only users who have existed for this many days and have not signed in during that
-        /// time.
-        #[arg(long, value_parser = units::parse_days)]
-        idle_days: Option<u32>,
+        #[command(flatten)]
+        filter: UserFilterArguments,
     },
     /// Show the details of a user.
     Show {
@@ -208,7 +208,7 @@ pub struct AddUser {
 
 pub(super) async fn user(session: &CliSession, command: UserCommand) -> Result<()> {
     match command {
-        UserCommand::List { list, idle_days } => list_users(session, &list, idle_days).await,
+        UserCommand::List { list, filter } => list_users(session, &list, filter).await,
         UserCommand::Show { name } => session.print_object(&session.find("users", &name).await?),
         UserCommand::Add(add) => add_user(session, add).await,
         UserCommand::Import(arguments) => user_import::import(session, arguments).await,
@@ -309,10 +309,10 @@ pub(super) fn pending_notice(response: Value, unreachable_sites: &[String]) -> S
 async fn list_users(
     session: &CliSession,
     list: &ListArguments,
-    idle_days: Option<u32>,
+    filter: UserFilterArguments,
 ) -> Result<()> {
-    let idle = idle_days.map(|days| format!("&idle_days={days}")).unwrap_or_default();
-    let page = session.get_as::<UserPage>(&format!("{}{idle}", list.list_path("users"))).await?;
+    let query = filter.query(session).await?;
+    let page = session.get_as::<UserPage>(&format!("{}{query}", list.list_path("users"))).await?;
     session.print_rows(&page.json, &page.items, Some(page.total), USERS)
 }
 

@@ -103,8 +103,6 @@ pub enum SessionAction {
         rcpt: Box<RcptTo>,
         /// The size declared with SIZE, or 0.
         size: u64,
-        /// The transaction has the null sender, as a DSN does.
-        null_sender: bool,
     },
     /// Take responsibility for the message. The result is [`ActionResult::Accepted`].
     Accept(Box<Transaction>),

@@ -6,11 +6,13 @@ use posthouse_api_types::{GroupInput, MemberChange};
 use posthouse_auth::AccessRule;
 use posthouse_directory::{
     Account, AccountId, AccountKind, AccountOrigin, Change, Directory, GroupInfo, MailLimits,
-    SendAs,
+    Rights, SendAs,
 };
 use uuid::Uuid;
 
-use crate::{AccountError, AdminContext, Conflict, account, escalation, group_senders};
+use crate::{
+    AccountError, AdminContext, Conflict, account, dynamic_groups, escalation, group_senders,
+};
 
 /// Creates a group.
 pub async fn create(
@@ -18,13 +20,8 @@ pub async fn create(
     input: &GroupInput,
 ) -> Result<Arc<Account>, AccountError> {
     context.caller.check_can_grant(input.rights.into())?;
-    let kind = AccountKind::Group(GroupInfo {
-        members: members(context, None, &input.members)?,
-        rights: input.rights.into(),
-    });
-    let account = account::build(context, None, &input.account, kind)?;
-    let limits = mail_policy_changes(context, &account, input)?;
-    account::put_with(context, account, limits).await
+    let (account, changes) = plan(context, None, input)?;
+    account::put_with(context, account, changes).await
 }
 
 /// Updates a group.
@@ -35,13 +32,41 @@ pub async fn update(
 ) -> Result<Arc<Account>, AccountError> {
     context.caller.check_can_grant(input.rights.into())?;
     let before = account::find_modifiable(context, "group", id)?;
-    let kind = AccountKind::Group(GroupInfo {
-        members: members(context, Some(&before), &input.members)?,
-        rights: input.rights.into(),
-    });
-    let account = account::build(context, Some(&before), &input.account, kind)?;
-    let limits = mail_policy_changes(context, &account, input)?;
-    account::replace_with(context, &before, account, limits).await
+    let (account, changes) = plan(context, Some(&before), input)?;
+    account::replace_with(context, &before, account, changes).await
+}
+
+/// Validates the input, and returns the group with the changes that are stored together with it.
+fn plan(
+    context: &AdminContext,
+    before: Option<&Account>,
+    input: &GroupInput,
+) -> Result<(Account, Vec<Change>), AccountError> {
+    let condition = dynamic_groups::wanted(context, before, input)?;
+    let members = match condition {
+        Some(_) => Vec::new(),
+        None => members(context, before, &input.members)?,
+    };
+    let rights = Rights::from(input.rights);
+    if rights > Rights::None || before.is_some_and(|group| is_privileged_by_others(context, group))
+    {
+        dynamic_groups::check_none_among(&context.directory, "members", &members)?;
+    }
+    let kind = AccountKind::Group(GroupInfo { members, rights });
+    let account = account::build(context, before, &input.account, kind)?;
+    let mut changes = mail_policy_changes(context, &account, input)?;
+    changes.extend(dynamic_groups::change(&context.directory, account.id, condition.as_ref()));
+    Ok((account, changes))
+}
+
+/// Returns whether the members have privileges other than the group's own role.
+fn is_privileged_by_others(context: &AdminContext, group: &Account) -> bool {
+    let parents = context.directory.memberships(group.id);
+    let has_role = |id: &AccountId| {
+        context.directory.account(*id).is_some_and(|parent| info(&parent).rights > Rights::None)
+    };
+    let mut proxies = context.auth.proxies().into_iter().map(|(account, _)| account);
+    parents.iter().any(has_role) || proxies.any(|id| id == group.id || parents.contains(&id))
 }
 
 /// Adds and removes members, and returns the updated group.
@@ -133,9 +158,7 @@ fn mail_policy_changes(
     if !changes.is_empty() {
         escalation::check_no_cross_domain_members(context, group)?;
     }
-    let senders =
-        input.senders.map(|senders| group_senders::set(senders, context, group)).transpose()?;
-    Ok([changes, senders.unwrap_or_default()].concat())
+    Ok([changes, group_senders::changes(context, group, input)?].concat())
 }
 
 /// Checks the caller's rights and returns the change that adds and removes members of a local
@@ -149,6 +172,10 @@ pub fn member_change(
     let group = account::find_modifiable(context, "group", group)?;
     if group.origin != AccountOrigin::Local {
         return Err(account::mapped_error("members"));
+    }
+    dynamic_groups::check_static(&context.directory, &group)?;
+    if info(&group).rights > Rights::None || is_privileged_by_others(context, &group) {
+        dynamic_groups::check_none_among(&context.directory, "members", add)?;
     }
     let after = account::with_members(&group, add, remove);
     escalation::check_no_mail_interception(context, &after)?;

@@ -36,12 +36,16 @@ pub async fn restore(
         if account::validate_person(&input.person)? == Person::default() {
             input.person = PersonView::from(&former.person);
         }
-        for group in former.groups.iter().filter_map(|id| context.directory.account(*id)) {
+        // A group that has become dynamic selects the user by its condition.
+        let groups = former.groups.iter().filter(|id| !context.directory.is_dynamic_group(**id));
+        for group in groups.filter_map(|id| context.directory.account(*id)) {
             match rejoin(context, &group, id) {
                 Ok(change) => changes.push(change),
                 Err(error) => omitted.push(format!("the group {}: {error}", group.name)),
             }
         }
+    } else {
+        changes.extend(crate::group_senders::revocations(&context.directory, id));
     }
     // Even the same person must not inherit a forward or a device that nobody has reviewed.
     MailboxDocuments::new(&context.directory, &context.stores, id).clear().await?;

@@ -109,14 +109,17 @@ impl GroupCache {
         known.or_insert_with(|| group_named(directory, domain, name)).clone()
     }
 
-    /// Returns a local group of a template, or `None` if it has been removed.
+    /// Returns a local group of a template, or `None` if it has been removed or is dynamic.
     fn of_template(&mut self, context: &AdminContext, id: Uuid) -> Option<Arc<Account>> {
         let find = || account::find(context, "group", id).ok();
         let known = self.of_templates.entry(id).or_insert_with(find);
-        known.clone().filter(|group| group.origin == AccountOrigin::Local)
+        known.clone().filter(|group| {
+            group.origin == AccountOrigin::Local && !context.directory.is_dynamic_group(group.id)
+        })
     }
 
     fn allowed(&mut self, context: &AdminContext, group: &Account) -> Result<(), AccountError> {
+        crate::dynamic_groups::check_static(&context.directory, group)?;
         let known = self.allowed.entry(group.id);
         known.or_insert_with(|| account::check_can_add_member(context, group)).clone()
     }

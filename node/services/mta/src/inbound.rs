@@ -19,6 +19,7 @@ mod invitation_limits;
 mod journaling;
 mod mail;
 pub(crate) mod mailing_lists;
+mod named_senders;
 mod networks;
 mod news_post;
 mod pipeline;

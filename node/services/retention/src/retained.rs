@@ -46,13 +46,14 @@ pub fn removal_change(directory: &Directory, account: &Account, rights: Rights) 
     retained.remove_user(account.id)
 }
 
-/// Returns the local groups that list the account as a member.
+/// Returns the local static groups that list the account as a member.
 fn local_groups_of(directory: &Directory, member: AccountId) -> Vec<AccountId> {
     let lists_member = |group: &Account| match &group.kind {
         AccountKind::Group(info) => info.members.contains(&member),
         _ => false,
     };
     let mut groups = directory.memberships(member);
+    groups.retain(|id| !directory.is_dynamic_group(*id));
     groups.retain(|id| {
         let group = directory.account(*id);
         group.is_some_and(|group| group.origin == AccountOrigin::Local && lists_member(&group))

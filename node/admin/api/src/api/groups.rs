@@ -3,12 +3,17 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State, http::StatusCode};
-use posthouse_accounts::{account, group_senders, groups};
+use posthouse_accounts::{account, dynamic_groups, group_senders, groups};
 use posthouse_api_macros::operation;
-use posthouse_api_types::{GroupInput, GroupPage, GroupView, MemberChange};
-use posthouse_directory::{Account, MailLimits};
-use serde::Serialize;
-use utoipa::ToSchema;
+use posthouse_api_types::{
+    ConditionMatches, GroupCondition, GroupInput, GroupKind, GroupPage, GroupView, Member,
+    MemberChange,
+};
+use posthouse_directory::{
+    Account, AccountFilter, AccountId, AccountOrigin, Directory, MailLimits, MailingList,
+};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
 use super::accounts::{self, Page};
@@ -17,6 +22,9 @@ use crate::{
     problem::{Params, PathParams},
 };
 
+/// The number of users that the preview of a condition lists.
+const PREVIEW_USERS: usize = 200;
+
 /// A group with its members.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct GroupDetail {
@@ -24,27 +32,55 @@ pub(crate) struct GroupDetail {
     group: GroupView,
     /// The direct members that are visible to the caller.
     members: Vec<Member>,
+    /// The users and groups in `named_senders`.
+    sender_accounts: Vec<Member>,
 }
 
-/// A member of a group.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Member {
-    /// The account ID.
-    id: Uuid,
-    /// `user`, `group` or `contact`.
-    kind: &'static str,
-    /// The account name.
-    name: String,
-    /// The display name.
-    display_name: String,
-    /// The primary address.
-    mail: String,
+/// Selects groups.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct GroupFilter {
+    /// Matches groups of this kind.
+    #[param(inline)]
+    kind: Option<GroupKind>,
 }
 
-fn group_view(context: &HttpContext, account: &Account) -> GroupView {
+fn kind_of(directory: &Directory, group: &Account) -> GroupKind {
+    match group.origin {
+        AccountOrigin::Mapped { .. } => GroupKind::Synchronised,
+        AccountOrigin::Local if directory.is_dynamic_group(group.id) => GroupKind::Dynamic,
+        AccountOrigin::Local if directory.contains::<MailingList>(group.id) => {
+            GroupKind::MailingList
+        }
+        AccountOrigin::Local => GroupKind::Static,
+    }
+}
+
+/// Describes those of the accounts that are visible to the caller.
+fn member_views(
+    context: &HttpContext,
+    caller: &Caller,
+    ids: impl IntoIterator<Item = AccountId>,
+) -> Vec<Member> {
+    ids.into_iter()
+        .filter_map(|id| context.directory.account(id))
+        .filter(|member| caller.can_see(member.domain))
+        .map(|member| Member {
+            id: member.id.0,
+            kind: account::kind_name(&member.kind).to_owned(),
+            name: member.name.clone(),
+            display_name: member.display_name.clone(),
+            mail: context.directory.address_of(&member).unwrap_or_default(),
+        })
+        .collect()
+}
+
+fn group_view(context: &HttpContext, caller: &Caller, account: &Account) -> GroupView {
     let info = groups::info(account);
     GroupView {
         account: accounts::account_view(context, account),
+        kind: kind_of(&context.directory, account),
+        condition: dynamic_groups::view(&context.directory, account.id),
         member_count: info.members.len(),
         rights: info.rights.into(),
         own_domain_only: context
@@ -54,39 +90,51 @@ fn group_view(context: &HttpContext, account: &Account) -> GroupView {
             .own_domain_only,
         members_may_send_as: context.directory.send_as(account.id).members,
         senders: group_senders::for_group(&context.directory, account),
+        named_senders: group_senders::named(&context.admin(caller), account),
         senders_decided_here: context.directory.local_sender_restrictions(account.id) != Ok(None),
     }
 }
 
 impl GroupDetail {
     fn new(context: &HttpContext, caller: &Caller, account: &Account) -> Self {
-        let members = groups::info(account)
-            .members
-            .iter()
-            .filter_map(|id| context.directory.account(*id))
-            .filter(|member| caller.can_see(member.domain))
-            .map(|member| Member {
-                id: member.id.0,
-                kind: account::kind_name(&member.kind),
-                name: member.name.clone(),
-                display_name: member.display_name.clone(),
-                mail: context.directory.address_of(&member).unwrap_or_default(),
-            })
-            .collect();
-        Self { group: group_view(context, account), members }
+        let group = group_view(context, caller, account);
+        let senders = group.named_senders.accounts.iter().copied().map(AccountId);
+        let sender_accounts = member_views(context, caller, senders);
+        let members = member_views(context, caller, groups::info(account).members);
+        Self { group, members, sender_accounts }
     }
 }
 
 /// Lists groups.
-#[operation(GET "/groups", SeeAccounts, tag = "groups")]
+#[operation(GET "/groups", SeeAccounts, tag = "groups", params(Page, GroupFilter))]
 async fn list_groups(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
+    Params(GroupFilter { kind }): Params<GroupFilter>,
 ) -> Json<GroupPage> {
-    let (found, total) = accounts::list(&context, &caller, "group", &page);
-    let items = found.iter().map(|account| group_view(&context, account)).collect();
+    let directory = &context.directory;
+    let among = kind.map(|kind| {
+        let all = directory.list_all(&AccountFilter { kind: Some("group"), ..Default::default() });
+        all.filter(|group| kind_of(directory, group) == kind).map(|group| group.id).collect()
+    });
+    let filter = AccountFilter { among, ..AccountFilter::default() };
+    let (found, total) = accounts::list_filtered(&context, &caller, "group", &page, filter);
+    let items = found.iter().map(|account| group_view(&context, &caller, account)).collect();
     Json(GroupPage { items, total })
+}
+
+/// Lists the users that a dynamic group with this condition would contain.
+#[operation(GET "/group-preview", SeeAccounts, tag = "groups")]
+async fn preview_group(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    Params(condition): Params<GroupCondition>,
+) -> Result<Json<ConditionMatches>, Problem> {
+    let condition = dynamic_groups::validate(&context.admin(&caller), &condition)?;
+    let users = context.directory.users_matching(&condition);
+    let items = member_views(&context, &caller, users.iter().copied().take(PREVIEW_USERS));
+    Ok(Json(ConditionMatches { items, total: users.len() }))
 }
 
 /// Returns a group with its members.

@@ -53,6 +53,7 @@ async fn grant_proxy(
             .or_else(|_| accounts::find(&context, &caller, "group", id))
     };
     let account = who(id)?;
+    posthouse_accounts::dynamic_groups::check_none_among(&context.directory, "id", &[account.id])?;
     let ProxyInput { networks: from, services, accounts, domains } = input;
     let grant = ProxyGrant { networks: from, services, accounts, domains };
     if let Some((field, problem)) = grant.problem() {

@@ -21,28 +21,20 @@ use posthouse_api_types::{
     MailboxPurpose, Memberships, PersonView, RemovalView, UserInput, UserPage, UserView,
 };
 use posthouse_archive::MailboxHolds;
-use posthouse_cluster::Timestamp;
-use posthouse_directory::{Account, AccountFilter, AccountId, MailLimits, User};
+use posthouse_directory::{Account, AccountId, MailLimits, User};
 use posthouse_filter::rules::sending_lock;
 use posthouse_store::{MailboxId, QuotaUsage};
-use serde::Deserialize;
-use utoipa::IntoParams;
 use uuid::Uuid;
 
-use super::accounts::{self, Page};
+use super::{
+    accounts::{self, Page},
+    user_filter::UserFilter,
+};
 use crate::{
     Caller, HttpContext, Input, Problem,
     context::UsageByAccount,
     problem::{Params, PathParams},
 };
-
-/// Selects inactive users.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
-pub(crate) struct IdleParams {
-    /// Matches users who have existed, and have not signed in, for at least this many days.
-    idle_days: Option<u32>,
-}
 
 pub(super) fn user_view(context: &HttpContext, account: &Account) -> UserView {
     let none = User::default();
@@ -120,21 +112,15 @@ async fn usage_of_visible_users(context: &HttpContext, caller: &Caller) -> Usage
 }
 
 /// Lists users with their mailbox usage. If more than 1,000 users are sorted by usage, the usage
-/// can be up to a minute old.
-#[operation(GET "/users", SeeAccounts, tag = "users", params(Page, IdleParams))]
+/// can be up to a minute old. `search` also matches the department and the job title.
+#[operation(GET "/users", SeeAccounts, tag = "users", params(Page, UserFilter))]
 async fn list_users(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     Params(page): Params<Page>,
-    Params(IdleParams { idle_days }): Params<IdleParams>,
-) -> Json<UserPage> {
-    let filter = idle_days.map(|days| {
-        let ago = u64::from(days) * 86_400_000;
-        let since = Timestamp(context.env.clock.now().0.saturating_sub(ago));
-        let excluded = context.auth.logged_in_since(since);
-        AccountFilter { created_before: Some(since), excluded, ..AccountFilter::default() }
-    });
-    let filter = filter.unwrap_or_default();
+    Params(filter): Params<UserFilter>,
+) -> Result<Json<UserPage>, Problem> {
+    let filter = filter.to_account_filter(&context, &caller)?;
     let mut usage = UsageByAccount::new();
     if page.is_sorted_by_usage() {
         usage = usage_of_visible_users(&context, &caller).await;
@@ -153,7 +139,7 @@ async fn list_users(
             ..user_view(&context, account)
         }
     });
-    Json(UserPage { items: items.collect(), total })
+    Ok(Json(UserPage { items: items.collect(), total }))
 }
 
 /// Returns a user with the mailbox usage.

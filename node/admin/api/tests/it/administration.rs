@@ -814,7 +814,7 @@ async fn group_sender_restrictions_can_be_set_and_reset() {
     }
     team["senders"] = json!("some");
     let refused = admin.send("PUT", &path, Some(team)).await;
-    assert!(refused.text().contains("only a directory can define individual senders"));
+    assert!(refused.text().contains("at least one sender"));
     let audit = admin.get("/api/v1/audit").await.text();
     assert!(
         audit.contains("allowed senders of the group team@example.test: group members"),

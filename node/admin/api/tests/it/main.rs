@@ -17,6 +17,7 @@ mod connections;
 mod devices;
 mod domain_isolation;
 mod forwards;
+mod groups;
 mod jobs;
 mod limits;
 mod mail_flow;

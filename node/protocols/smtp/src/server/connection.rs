@@ -294,8 +294,8 @@ impl SmtpConnection {
             SessionAction::Flush(domain) => {
                 ActionResult::Checked(self.context.mta.flush_domain(&domain).await)
             }
-            SessionAction::Resolve { rcpt, size, null_sender } => {
-                ActionResult::Resolved(self.resolve(*rcpt, size, null_sender).await)
+            SessionAction::Resolve { rcpt, size } => {
+                ActionResult::Resolved(self.resolve(*rcpt, size).await)
             }
             SessionAction::Accept(transaction) => {
                 self.peer.helo = self.session.helo();
@@ -319,12 +319,7 @@ impl SmtpConnection {
     }
 
     // The receiver is exclusive so that the future is `Send` without the connection being `Sync`.
-    async fn resolve(
-        &mut self,
-        rcpt: RcptTo,
-        size: u64,
-        null_sender: bool,
-    ) -> Result<Recipient, Reply> {
+    async fn resolve(&mut self, rcpt: RcptTo, size: u64) -> Result<Recipient, Reply> {
         let (mta, client) = (&self.context.mta, self.peer.address);
         if self.mode == ListenerMode::Transfer
             && let Some(transaction) = self.session.resolving_transaction()
@@ -332,7 +327,8 @@ impl SmtpConnection {
             mta.check_sender_tls(&self.peer, transaction)?;
             mta.check_client(client, transaction, &rcpt.path.address).await?;
         }
-        let from = (client, SenderKind::new(self.session.user(), null_sender));
+        let envelope = self.session.resolving_transaction().and_then(|mail| mail.sender());
+        let from = (client, SenderKind::new(self.session.user(), envelope));
         mta.check_recipient(self.mode.channel(), from, rcpt, size).await
     }
 

@@ -194,10 +194,9 @@ impl Session {
             () if !rcpt.bare_postmaster && !self.qualify(&mut rcpt.path, false) => Reply::NoDomain,
             () => {
                 let size = transaction.mail.parameters.size.unwrap_or(0);
-                let null_sender = transaction.mail.path.is_none();
                 self.pending_recipient = rcpt.path.address.to_string();
                 self.state = SessionState::Resolving(transaction);
-                return Some(SessionAction::Resolve { rcpt: Box::new(rcpt), size, null_sender });
+                return Some(SessionAction::Resolve { rcpt: Box::new(rcpt), size });
             }
         };
         self.record_rejection(&transaction.mail, vec![rcpt.path.address.to_string()], reply);

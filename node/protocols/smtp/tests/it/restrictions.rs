@@ -223,3 +223,69 @@ async fn group_restriction_holds_through_aliases() {
     let carl = site.directory.account(carl).unwrap();
     assert!(site.new_mta().check_invitation_recipients(&carl, &[mixed.into()]).await.is_err());
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn named_users_may_send_and_invite_directly_and_through_aliases() {
+    let site = TestServer::new().await;
+    site.set(key::RESTRICT_THROUGH_ALIASES, "true").await;
+    site.add_alias("everyone", &["team"]).await;
+    let named = SenderRestrictions {
+        only: Some(vec![id(&site, "ben")]),
+        external: vec!["good.test".into()],
+        ..SenderRestrictions::default()
+    };
+    site.change(SenderRestrictions::set(id(&site, "team"), Some(&named))).await;
+    for (name, is_allowed) in [("ben", true), ("anna", false)] {
+        let account = site.directory.account(id(&site, name)).unwrap();
+        let mut client = site.authenticated(name).await;
+        for to in ["team@example.test", "everyone@example.test"] {
+            let reply = rcpt_reply(&mut client, &format!("{name}@example.test"), to).await;
+            assert_eq!(reply.starts_with("250"), is_allowed, "{name} to {to}: {reply}");
+            let invited = site.new_mta().check_invitation_recipients(&account, &[to.into()]).await;
+            assert_eq!(invited.is_ok(), is_allowed, "{name} invites {to}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn named_external_senders_must_be_authenticated() {
+    const UNVERIFIED: &str = "550 5.7.1 this group accepts mail only from named senders";
+    const HOP: &str =
+        "Received: from mx.good.test (mx.good.test [192.0.2.1]) by relay.test with ESMTP";
+    let site = TestServer::new().await;
+    site.set(key::RESTRICT_THROUGH_ALIASES, "true").await;
+    site.set(key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
+    site.add_alias("everyone", &["team"]).await;
+    for domain in ["good.test", "sub.good.test", "partner.test"] {
+        site.dns.text(domain, "v=spf1 ip4:192.0.2.1 -all");
+    }
+    site.dns.text("forged.test", "v=spf1 ip4:192.0.2.99 ~all");
+    let external = ["good.test", "bob@partner.test", "forged.test", "silent.test"];
+    let named = SenderRestrictions {
+        only: Some(Vec::new()),
+        external: external.map(Into::into).into(),
+        ..SenderRestrictions::default()
+    };
+    site.change(SenderRestrictions::set(id(&site, "team"), Some(&named))).await;
+    for to in ["team@example.test", "everyone@example.test"] {
+        let mut client = site.transfer().await;
+        client.expect("EHLO relay.test", 250).await;
+        for envelope in ["eve@partner.test", "a@sub.good.test", "anna@example.test", ""] {
+            assert_eq!(rcpt_reply(&mut client, envelope, to).await, EXTERNAL_SENDER_DENIED);
+        }
+        for (envelope, from, expected) in [
+            ("a@good.test", "b@good.test", "250"),
+            ("Bob@Partner.test", "Bob <BOB@partner.test>", "250"),
+            ("bob@partner.test", "eve@partner.test", UNVERIFIED),
+            ("bob@partner.test", "a@good.test", UNVERIFIED),
+            ("a@good.test", "a@good.test, eve@far.test", UNVERIFIED),
+            ("a@good.test", "a@good.test\r\nFrom: eve@far.test", UNVERIFIED),
+            ("a@forged.test", "a@forged.test", UNVERIFIED),
+            ("a@silent.test", "a@silent.test", UNVERIFIED),
+        ] {
+            let message = format!("{HOP}\r\nFrom: {from}\r\n{MESSAGE}");
+            let reply = site.transfer().await.mail(envelope, &[to], &message).await;
+            assert!(reply.starts_with(expected), "{envelope}, {from} to {to}: {reply}");
+        }
+    }
+}

@@ -77,7 +77,10 @@ impl Case<'_> {
         for id in directory.memberships(self.user.id) {
             let Ok(group) = account::find(self.admin, "group", id.0) else { continue };
             let AccountKind::Group(info) = &group.kind else { continue };
-            if group.origin == AccountOrigin::Local && info.members.contains(&self.user.id) {
+            // A disabled user leaves dynamic groups without any change to them.
+            let is_editable =
+                group.origin == AccountOrigin::Local && !directory.is_dynamic_group(id);
+            if is_editable && info.members.contains(&self.user.id) {
                 let found = Found::new(AccessKind::Group, id, Remedy::Group(id));
                 all.push(found.named(group.display_name_or_login()));
             }

@@ -128,6 +128,9 @@ pub(super) fn missing_groups(
         SiteCondition::Group(id) if account::find(context, "group", id.0).is_err() => {
             Some(format!("rule {number}: the group does not exist"))
         }
+        SiteCondition::Group(id) if context.directory.is_dynamic_group(id) => {
+            Some(format!("rule {number}: a site cannot depend on a dynamic group"))
+        }
         _ => None,
     })
 }

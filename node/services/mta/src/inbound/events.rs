@@ -61,6 +61,7 @@ fn cause(reply: Reply) -> String {
         }
         SenderNotOwned | FromNotOwned | OwnDomainOnly | RecipientRestricted
         | ExternalSenderDenied | AuthRequired | TlsRequired => "rights",
+        SenderNotVerified | SenderVerificationUnavailable => "sender",
         ListPostDenied | ListClosed => "rights",
         ListModerationLimit => "limit",
         StoreUnavailable | ConfigurationError | DiskFull | NoMemory => "storage",

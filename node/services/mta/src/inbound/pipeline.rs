@@ -35,6 +35,7 @@ impl Mta {
     /// The steps of the pipeline. The first one that fails determines the reply.
     async fn run_steps(&self, mail: &mut InboundMail<'_>) -> Result<Reply, Rejection> {
         self.resolve_recipients(mail)?;
+        self.verify_named_sender(mail).await?;
         self.pin_collected(mail);
         self.untag_submission(mail);
         let rules = self.match_routing_rules(mail).await?;

@@ -33,7 +33,7 @@ impl Mta {
     pub async fn check_recipient(
         &self,
         channel: Channel,
-        client: (IpAddr, SenderKind),
+        client: (IpAddr, SenderKind<'_>),
         rcpt: RcptTo,
         size: u64,
     ) -> Result<Recipient, Reply> {
@@ -57,7 +57,7 @@ impl Mta {
     async fn look_up_recipient(
         &self,
         channel: Channel,
-        (from, sender): (IpAddr, SenderKind),
+        (from, sender): (IpAddr, SenderKind<'_>),
         rcpt: RcptTo,
         size: u64,
     ) -> Result<Recipient, Reply> {
@@ -107,7 +107,7 @@ impl Mta {
     async fn resolve(
         &self,
         may_relay: bool,
-        sender: SenderKind,
+        sender: SenderKind<'_>,
         rcpt: RcptTo,
         size: u64,
     ) -> Result<Recipient, Reply> {

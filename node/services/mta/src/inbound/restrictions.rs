@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 
 use posthouse_directory::{
-    AccountId, DeliveryTarget, MailLimitViolations, QueuedRecipientFlags, name,
+    AccountId, DeliveryTarget, MailLimitViolations, QueuedRecipientFlags, SenderIdentity, name,
 };
 use posthouse_mime::Header;
 use posthouse_smtp_proto::{Address, Reply};
@@ -17,10 +17,13 @@ use crate::{
 
 /// The class of a sender for delivery restrictions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SenderKind {
+pub enum SenderKind<'a> {
     /// An authenticated user.
     User(AccountId),
-    /// An unauthenticated client.
+    /// An unauthenticated client with this envelope sender. A group that names the address accepts
+    /// the recipient, and [`Mta::verify_named_sender`] checks the claim once the message has arrived.
+    External(&'a Address),
+    /// An unauthenticated client whose address cannot be verified.
     Unauthenticated,
     /// An unauthenticated client with the null sender, as used by DSNs.
     /// [`Mta::restrict_unless_report`] checks whether the message is a report once it has
@@ -28,12 +31,12 @@ pub enum SenderKind {
     Null,
 }
 
-impl SenderKind {
-    pub fn new(user: Option<&AuthenticatedUser>, null_sender: bool) -> Self {
+impl<'a> SenderKind<'a> {
+    /// `envelope` is `None` for the null sender.
+    pub fn new(user: Option<&AuthenticatedUser>, envelope: Option<&'a Address>) -> Self {
         match user {
             Some(user) => Self::User(user.account),
-            None if null_sender => Self::Null,
-            None => Self::Unauthenticated,
+            None => envelope.map_or(Self::Null, Self::External),
         }
     }
 }
@@ -42,7 +45,7 @@ impl Mta {
     /// Applies the restrictions to a recipient, and notes which targets they exclude.
     pub(super) fn restrict_recipient(
         &self,
-        sender: SenderKind,
+        sender: SenderKind<'_>,
         recipient: &mut Recipient,
     ) -> Result<(), Reply> {
         let all = recipient.targets.clone();
@@ -62,15 +65,17 @@ impl Mta {
     /// left out silently.
     pub(super) fn apply_restrictions(
         &self,
-        sender: SenderKind,
+        sender: SenderKind<'_>,
         address: &Address,
         targets: &mut Vec<DeliveryTarget>,
     ) -> Result<bool, Reply> {
-        let user = match sender {
-            SenderKind::User(account) => Some(account),
-            SenderKind::Unauthenticated => None,
+        let (user, claimed) = match sender {
+            SenderKind::User(account) => (Some(account), None),
+            SenderKind::External(envelope) => (None, Some(envelope.to_string())),
+            SenderKind::Unauthenticated => (None, None),
             SenderKind::Null => return self.restrict_null_sender(address, targets),
         };
+        let identity = claimed.as_deref().map_or(user.into(), SenderIdentity::External);
         // Postmaster must always be reachable (RFC 5321 §4.5.1), and the same applies to the abuse
         // address.
         if name::is_role(address.local()) {
@@ -85,12 +90,12 @@ impl Mta {
         };
         let closed = self
             .directory
-            .restricted_recipient(&text, user)
+            .restricted_recipient(&text, identity)
             .map_err(|_| Reply::ConfigurationError)?;
         if let Some(closed) = closed {
             self.retain_address_owner(closed, &text, targets);
         }
-        let groups = self.closed_groups_behind_alias(address, user)?;
+        let groups = self.closed_groups_behind_alias(address, identity)?;
         self.remove_groups(&groups, &text, targets);
         let is_restricted = closed.is_some() || !groups.is_empty();
         if is_restricted && targets.is_empty() {
@@ -112,10 +117,10 @@ impl Mta {
     }
 
     /// Returns the groups that an alias leads to and that refuse the sender. Role addresses are exempt.
-    pub(super) fn closed_groups_behind_alias(
+    pub(super) fn closed_groups_behind_alias<'a>(
         &self,
         address: &Address,
-        sender: Option<AccountId>,
+        sender: impl Into<SenderIdentity<'a>>,
     ) -> Result<Vec<AccountId>, Reply> {
         if name::is_role(address.local()) {
             return Ok(Vec::new());

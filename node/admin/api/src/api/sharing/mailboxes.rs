@@ -137,6 +137,7 @@ async fn begin_public_folders(
             authenticated_only: true,
             only: Some(Vec::new()),
             never: Vec::new(),
+            external: Vec::new(),
         };
         let closed = vec![SenderRestrictions::set(account.id, Some(&nobody))];
         users::put_new(&context.admin(&caller), account, closed).await?;
