@@ -19,7 +19,7 @@ before(async () => { browser = await launch(); });
 after(async () => { await browser?.close(); });
 
 async function search(page, text) {
-  await page.getByPlaceholder("Search name, address, phone").fill(text);
+  await page.getByPlaceholder("Search name").fill(text);
 }
 
 /** Makes the page refetch its data, as it does when the user returns to the browser tab later, and waits for the response for `path`. */
@@ -324,7 +324,7 @@ scenario("a group and an alias can be added, changed and removed, and an address
   await dialog.getByRole("button", { name: "Save" }).click();
   await dialog.waitFor({ state: "hidden" });
   await search(page, group);
-  await page.getByRole("button", { name: group }).waitFor();
+  await page.getByRole("button", { name: group, exact: true }).waitFor();
   await shot(page, "groups");
 
   await go(page, "Aliases");

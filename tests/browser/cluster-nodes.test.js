@@ -116,7 +116,7 @@ scene("cut", "on a node that is cut off every page says that settings are read-o
 /** Opens the mailbox of a user. */
 async function mailbox(page, name) {
   await go(page, "Users");
-  await page.getByPlaceholder("Search name, address, phone").fill(name);
+  await page.getByPlaceholder("Search name").fill(name);
   await page.getByRole("row").filter({ hasText: `${name}@` }).getByRole("button").first().click();
   const user = page.getByRole("main");
   await user.getByRole("tab", { name: "Mailbox" }).click();

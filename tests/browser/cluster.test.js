@@ -96,7 +96,7 @@ scenario("an order says first what it does, and nothing is done before it is con
 scenario("the page of a user shows where the mailbox is", async () => {
   const { page } = await clusterPage();
   await go(page, "Users");
-  await page.getByPlaceholder("Search name, address, phone").fill(NAME.split("@")[0]);
+  await page.getByPlaceholder("Search name").fill(NAME.split("@")[0]);
   await page.getByRole("row").filter({ hasText: `${NAME.split("@")[0]}@` }).getByRole("button").first().click();
   const user = page.getByRole("main");
   await user.getByRole("tab", { name: "Mailbox" }).click();

@@ -168,6 +168,45 @@ scenario("a new group and a new room receive mail at the prefilled address", asy
   }
 });
 
+scenario("a dynamic group is previewed, accepts only named senders and filters the lists", async () => {
+  for (let n = 0; n < 10; n++) {
+    const user = await api("POST", "/users", { name: `pilot${n}`, person: { department: "Flight deck" } });
+    defer(() => api("DELETE", `/users/${user.id}`));
+  }
+  ({ page } = await openConsole(browser));
+  const choose = async (scope, label, option) => {
+    await scope.getByLabel(label, { exact: true }).and(page.locator("input")).click();
+    await page.getByRole("option", { name: option }).click();
+  };
+  await go(page, "Groups");
+  await page.getByRole("button", { name: "Add a group" }).click();
+  await dialog().getByRole("textbox", { name: "Name", exact: true }).fill("pilots");
+  await choose(dialog(), "Group type", "Dynamic");
+  await dialog().getByLabel("Department").fill("flight*");
+  await dialog().getByText("Matching users: 10", { exact: true }).waitFor();
+  await dialog().getByLabel("Filter members").fill("pilot7");
+  await expect(dialog().getByRole("list", { name: "Members" }).getByRole("listitem")).toHaveCount(1);
+  await choose(dialog(), "Allowed senders", "Specific senders");
+  await dialog().getByLabel("External senders").fill("tower.example");
+  await shot(page, "group-dynamic");
+  await saveDialog();
+  const [group] = (await api("GET", "/groups?search=pilots")).items;
+  defer(() => api("DELETE", `/groups/${group.id}`));
+  assert.match(await smtp("stranger@remote.example", "pilots@example.test"), /^550 5\.7\.1/);
+  assert.match(await smtp("control@tower.example", "pilots@example.test"), /^250/);
+
+  await choose(page, "Filter by type", "Dynamic");
+  await expect(page.getByRole("button", { name: /^More actions/ })).toHaveCount(1);
+  await shot(page, "groups-filtered");
+  await go(page, "Users");
+  await page.getByPlaceholder("All groups").fill("pilo");
+  await page.getByRole("option", { name: "pilots" }).click();
+  await expect(page.getByRole("button", { name: /^More actions/ })).toHaveCount(10);
+  await shot(page, "users-filtered");
+  await choose(page, "Filter by status", "disabled");
+  await page.getByText("Nothing matches").waitFor();
+});
+
 scenario("the address of a group is derived from any name, and can be changed or left out", async () => {
   const [anna] = (await api("GET", "/users?search=anna")).items;
   await api("POST", "/groups", { name: "export", addresses: ["export@example.test"], members: [anna.id] });

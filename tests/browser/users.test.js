@@ -23,7 +23,7 @@ const addUser = (name, fields) => api("POST", "/users", { name: `${name}-${RUN}`
 const receives = (user, count) => expect.poll(async () => (await api("GET", `/users/${user.id}`)).used_items, `messages of ${user.name}`).toBe(count);
 const button = (name) => page.getByRole("button", { name, exact: true });
 const openTab = (name) => page.getByRole("tab", { name, exact: true }).click();
-const search = (text) => page.getByPlaceholder("Search name, address, phone").fill(text);
+const search = (text) => page.getByPlaceholder("Search name").fill(text);
 
 async function openUser(user, tab) {
   await page.goto(`${URL}/admin/users/${user.id}?tab=${tab}`);
@@ -223,7 +223,7 @@ scenario("the list is sorted by mailbox size and by quota usage, and Back return
   await page.getByText(/^\d% of 1\.0 MB$/).waitFor();
   await page.goBack();
   await page.getByRole("columnheader", { name: "Quota" }).and(page.locator('[aria-sort="descending"]')).waitFor();
-  await expect(page.getByPlaceholder("Search name, address, phone")).toHaveValue("size-");
+  await expect(page.getByPlaceholder("Search name")).toHaveValue("size-");
 });
 
 scenario("the address of a deleted user can stay as an alias of the recipient", async () => {
@@ -332,7 +332,7 @@ scenario("the menu of a row opens a tab of the user, and deletes the user", asyn
     await choose(item);
     await page.getByRole("tab", { name: tab, exact: true, selected: true }).waitFor();
     await page.goBack();
-    await expect(page.getByPlaceholder("Search name, address, phone")).toHaveValue(user.name);
+    await expect(page.getByPlaceholder("Search name")).toHaveValue(user.name);
   }
   await choose("Delete user");
   await page.getByRole("dialog").getByRole("button", { name: "Delete user" }).click();

@@ -62,9 +62,7 @@ impl CliSession {
     /// the API path of the domains or of one kind of account.
     pub(super) async fn uuid(&self, kind: &str, name: &str) -> Result<Uuid> {
         let local = name.split_once('@').map_or(name, |(local, _)| local);
-        // A large department of the same name would push the user beyond the limit.
-        let scope = if kind == "users" { "&names_only=true" } else { "" };
-        let path = format!("{kind}?search={}&limit=1000{scope}", percent::encode(local));
+        let path = format!("{kind}?search={}&limit=1000", percent::encode(local));
         let candidates: Vec<_> = if kind == "domains" {
             self.get_as::<Vec<DomainView>>(&path).await?.iter().map(Candidate::from).collect()
         } else {

@@ -26,6 +26,9 @@ pub struct UserFilterArguments {
     /// Only users who have existed for this many days and have not signed in during that time.
     #[arg(long, value_parser = units::parse_days)]
     idle_days: Option<u32>,
+    /// Let the search text also match the department and the job title.
+    #[arg(long)]
+    search_job: bool,
 }
 
 impl UserFilterArguments {
@@ -43,6 +46,7 @@ impl UserFilterArguments {
             ("domain", domain.map(|id| id.to_string())),
             ("source", source),
             ("site", self.site),
+            ("search_job", self.search_job.then(|| "true".to_owned())),
             ("idle_days", self.idle_days.map(|days| days.to_string())),
         ];
         let encoded = parameters

@@ -41,7 +41,7 @@ const USERS: &[TableColumn<UserView>] = &[
 
 #[derive(Debug, Subcommand)]
 pub enum UserCommand {
-    /// List users. The search text also matches the department and the job title.
+    /// List users.
     #[command(
         after_help = "Examples:\n  posthouse user list --idle-days 90\n  posthouse user list --status locked --group sales"
     )]

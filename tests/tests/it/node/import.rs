@@ -319,3 +319,26 @@ fn cli_restricts_and_lists_service_accounts_and_client_cas() -> Result<()> {
     ensure!(lines.as_array().unwrap().len() == 2, "{lines}");
     Ok(())
 }
+
+#[test]
+fn dynamic_groups_and_named_senders_are_managed_with_commands() -> Result<()> {
+    let node = TestNode::start()?;
+    node.json(["user", "add", "pilot", "--generate-password"])?;
+    node.json(["group", "add", "crew", "--address", "crew"])?;
+    assert_eq!(node.json(["group", "dynamic", "crew", "--title", "cap*"])?["member_count"], 0);
+    node.json(["user", "set", "pilot", "person.title=Captain"])?;
+    assert_eq!(node.json(["group", "dynamic", "crew", "--title", "*", "--dry-run"])?["total"], 1);
+    assert_eq!(node.json(["group", "list", "--kind", "dynamic"])?["total"], 1);
+    let listed = node.json(["user", "list", "--group", "crew", "--status", "enabled"])?;
+    assert_eq!((&listed["total"], &listed["items"][0]["name"]), (&json!(1), &json!("pilot")));
+    let exported = node.json(["user", "export", "captain", "--search-job", "--source", "local"])?;
+    assert_eq!(exported["users"], 1);
+    assert!(node.json(["group", "members", "crew"]).is_err());
+
+    node.json(["group", "senders", "crew", "pilot", "--external", "tower.example"])?;
+    node.json(["group", "set", "crew", "description=Crew"])?;
+    let group = node.json(["group", "static", "crew"])?;
+    assert_eq!((&group["kind"], &group["member_count"]), (&json!("static"), &json!(1)));
+    assert_eq!(group["named_senders"]["external"], json!(["tower.example"]));
+    Ok(())
+}

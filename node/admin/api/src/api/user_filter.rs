@@ -94,9 +94,9 @@ pub(crate) struct UserFilter {
     source: Option<String>,
     /// Matches the users of this site.
     site: Option<String>,
-    /// Keeps `search` from matching the department and the job title.
+    /// Lets `search` also match the department and the job title.
     #[serde(default)]
-    names_only: bool,
+    search_job: bool,
 }
 
 impl UserFilter {
@@ -111,7 +111,7 @@ impl UserFilter {
         });
         Ok(AccountFilter {
             kind: Some("user"),
-            searches_job: !self.names_only,
+            searches_job: self.search_job,
             among: self.candidates(context, caller)?,
             created_before: idle_since,
             excluded: idle_since

@@ -112,7 +112,7 @@ async fn usage_of_visible_users(context: &HttpContext, caller: &Caller) -> Usage
 }
 
 /// Lists users with their mailbox usage. If more than 1,000 users are sorted by usage, the usage
-/// can be up to a minute old. `search` also matches the department and the job title.
+/// can be up to a minute old.
 #[operation(GET "/users", SeeAccounts, tag = "users", params(Page, UserFilter))]
 async fn list_users(
     State(context): State<Arc<HttpContext>>,

@@ -187,15 +187,15 @@ async fn user_list_and_export_follow_the_filters() {
     let group = format!("group={}", id(&outer).0);
 
     let cases: [(&str, &[&str]); 11] = [
-        ("search=SALES", &["anna", "ben", "carl"]),
-        ("search=sales&names_only=true", &[]),
+        ("search=SALES&search_job=true", &["anna", "ben", "carl"]),
+        ("search=sales", &[]),
         ("status=enabled", &["admin", "anna"]),
         ("status=disabled", &["ben"]),
         ("status=locked", &["carl"]),
         ("status=expired", &["dora"]),
         ("site=berlin", &["anna"]),
         ("source=directory", &[]),
-        ("source=local&search=head", &["carl"]),
+        ("source=local&search=head&search_job=true", &["carl"]),
         (&group, &["anna", "ben"]),
         (&format!("{group}&status=enabled"), &["anna"]),
     ];

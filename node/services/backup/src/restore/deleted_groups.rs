@@ -116,7 +116,8 @@ impl DeletedGroups {
             ));
         }
         let mut changes = vec![Change::PutAccount(Box::new(account))];
-        for &space in DocumentSpace::ALL {
+        // A service account permission is a right, and a member may since have become dynamic.
+        for &space in DocumentSpace::ALL.iter().filter(|space| **space != DocumentSpace::Proxy) {
             changes.extend(self.saved.documents(space, id.as_bytes()).into_iter().map(
                 |(rest, text)| Change::PutDocument {
                     space,

@@ -1,9 +1,10 @@
-import { Group, Select, Stack, Switch } from "@mantine/core";
+import { Group, Select, Stack, Switch, Textarea } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
+import { lines } from "../../shared/format";
 import { t } from "../../shared/language";
 import { AccountFields, AccountsPage, accountForm, accountInput, newAccount, PublishedSwitch } from "../parts/accounts";
 import { AddressFields, useAddresses } from "../parts/addresses";
@@ -14,7 +15,8 @@ import { GroupFolderField } from "../parts/group-folder";
 import { chosenAccount, People } from "../parts/people";
 import { RemoveButton } from "../../shared/parts/remove";
 import { RIGHTS, rightsLabel, useRights } from "../../shared/session";
-import { RuleTargetWarning } from "../parts/rule-target-warning";
+import { type Condition, ConditionFields } from "./groups/condition";
+import { DeletionConsequence, exportGroupList, GroupRowMenu, KIND_LABELS, KindFilter, SENDER_LABELS } from "./groups/list-parts";
 
 type Detail = Schemas["GroupDetail"];
 
@@ -41,11 +43,15 @@ function GroupList() {
       about={t("A group distributes mail to its members and can grant them rights. Groups can be nested.")}
       kind="groups"
       add={t("Add a group")}
-      load={(query) => api("get", "/groups", { query })}
+      filters={(state) => <KindFilter {...state} />}
+      load={(query, { kind }) => api("get", "/groups", { query: { ...query, kind: kind as Schemas["GroupKind"] | undefined } })}
+      rowMenu={(group) => <GroupRowMenu group={group} />}
+      exportList={exportGroupList}
       columns={[
         { title: t("Name"), cell: (group) => group.name, by: "name" },
         { title: t("Address"), cell: (group) => group.mail || "—", by: "mail" },
         { title: t("Members"), cell: (group) => group.member_count, by: "members" },
+        { title: t("Type"), cell: (group) => KIND_LABELS[group.kind] },
         { title: t("Source|origin"), cell: (group) => (group.mapped ? t("Directory") : t("Local")), by: "origin" },
         { title: t("Admin role"), cell: (group) => (group.rights === "none" ? "—" : rightsLabel(group.rights)), by: "rights" },
       ]}
@@ -59,10 +65,11 @@ function Existing({ id, close }: { id: string; close: () => void }) {
   return found.data ? <GroupEditor before={found.data} close={close} /> : found.waiting;
 }
 
-const SENDERS = [
-  { value: "anyone", label: t("Anyone, including external senders") },
-  { value: "inside", label: t("Authenticated users only") },
-  { value: "members", label: t("Members only") },
+const SENDERS = Object.entries(SENDER_LABELS).map(([value, label]) => ({ value, label }));
+
+const MEMBERSHIP = [
+  { value: "static", label: t("Static: members are added by hand") },
+  { value: "dynamic", label: t("Dynamic: a condition selects the members") },
 ];
 
 /** Who may write to a group. One of a directory can follow what that says. */
@@ -85,10 +92,17 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
   const [inside, setInside] = useState(before?.own_domain_only ?? false);
   const [sendAs, setSendAs] = useState(before?.members_may_send_as ?? false);
   const [senders, setSenders] = useState<Schemas["Senders"]>(before?.mapped && !before.senders_decided_here ? "directory" : before?.senders ?? "anyone");
+  const [senderAccounts, setSenderAccounts] = useState((before?.sender_accounts ?? []).map((sender) => chosenAccount(sender, sender.kind)));
+  const [externalSenders, setExternalSenders] = useState((before?.named_senders.external ?? []).join("\n"));
+  const [isDynamic, setDynamic] = useState(before?.kind === "dynamic");
+  const [condition, setCondition] = useState<Condition>(before?.condition ?? {});
+  const canBeDynamic = !before || before.kind === "static" || before.kind === "dynamic";
   const save = useMutation({
     mutationFn: () => {
       const body = {
-        ...accountInput(account, before), addresses: addresses.addresses, members: members.map((member) => member.id), rights, own_domain_only: inside, members_may_send_as: sendAs, senders,
+        ...accountInput(account, before), addresses: addresses.addresses, members: isDynamic ? [] : members.map((member) => member.id), rights, own_domain_only: inside, members_may_send_as: sendAs, senders,
+        named_senders: senders === "some" ? { accounts: senderAccounts.map((sender) => sender.id), external: lines(externalSenders) } : undefined,
+        condition: isDynamic ? condition : null,
       };
       return before ? api("put", "/groups/{id}", { at: { id: before.id }, body }) : api("post", "/groups", { body });
     },
@@ -101,21 +115,36 @@ function GroupEditor({ before, close }: { before?: Detail; close: () => void }) 
     <Editor title={before ? before.name : t("Add a group")} opened onClose={close} busy={save.isPending} error={save.error}
       onSave={readOnly ? undefined : () => save.mutate()}
       extra={before && !readOnly && !before.mapped && (
-        <RemoveButton label={t("Delete group")} what={before.name} consequence={<>{t("The members are not deleted, but they lose the rights that this group grants.")}<RuleTargetWarning accounts={[before.id]} /></>} onRemoved={close}
+        <RemoveButton label={t("Delete group")} what={before.name} consequence={<DeletionConsequence id={before.id} />} onRemoved={close}
           remove={() => api("delete", "/groups/{id}", { at: { id: before.id } })} />
       )}>
       <Stack>
         <AccountFields form={account} set={setAccount} before={before} error={save.error} readOnly={readOnly} nameLabel={t("Name")}>
           <AddressFields state={addresses} error={save.error} readOnly={readOnly} />
         </AccountFields>
-        <People title={t("Members")} add={t("Add a member")} none={t("No members")} people={members} set={setMembers} readOnly={readOnly || Boolean(before?.mapped)}
-          self={before?.id} />
+        {canBeDynamic && (
+          <Select label={t("Group type")} data={MEMBERSHIP} value={isDynamic ? "dynamic" : "static"} allowDeselect={false} disabled={readOnly}
+            description={isDynamic && before?.kind === "static" && before.member_count > 0 ? t("The matching users replace the current members.") : undefined}
+            onChange={(value) => setDynamic(value === "dynamic")} />
+        )}
+        {isDynamic ? <ConditionFields condition={condition} set={setCondition} readOnly={readOnly} /> : (
+          <People title={t("Members")} add={t("Add a member")} none={t("No members")} people={members} set={setMembers} readOnly={readOnly || Boolean(before?.mapped)}
+            self={before?.id} />
+        )}
         {before && <Group><ExportButton group={before} label={t("Export members (CSV)")} /></Group>}
         {before && <GroupFolderField id={before.id} label={t("Also deliver to this public folder")} readOnly={readOnly} />}
-        <Select label={t("Admin role of members")} data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly}
+        <Select label={t("Admin role of members")} data={RIGHTS} value={rights} allowDeselect={false} disabled={readOnly || (isDynamic && rights === "none")}
+          description={isDynamic ? t("A dynamic group cannot confer an admin role.") : undefined}
           onChange={(value) => setRights((value ?? "none") as Schemas["RightsName"])} />
         <Select label={t("Allowed senders")} data={sendersFor(before)} value={senders} allowDeselect={false} disabled={readOnly}
           onChange={(value) => setSenders((value ?? "anyone") as Schemas["Senders"])} />
+        {senders === "some" && (
+          <>
+            <People title={t("Named senders")} add={t("Add a sender")} none={t("No user or group may send")} kinds={["user", "group"]} people={senderAccounts} set={setSenderAccounts} readOnly={readOnly} />
+            <Textarea label={t("External senders")} description={t("One address or domain per line. Their mail must pass aligned DKIM or SPF.")} value={externalSenders} readOnly={readOnly}
+              autosize minRows={2} autoCapitalize="none" spellCheck={false} onChange={(e) => setExternalSenders(e.currentTarget.value)} />
+          </>
+        )}
         <Switch label={t("Restrict members’ mail to their own domain")} description={t("Members cannot send mail to other domains or receive mail from them.")} checked={inside} disabled={readOnly}
           onChange={(e) => setInside(e.currentTarget.checked)} />
         <Switch label={t("Grant members Send As permission")} description={t("Members can use the group’s addresses as the sender.")} checked={sendAs} disabled={readOnly}

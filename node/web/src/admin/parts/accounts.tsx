@@ -1,4 +1,4 @@
-import { Badge, Button, Checkbox, Group, Select, Stack, Switch, Text, Textarea, TextInput, VisuallyHidden } from "@mantine/core";
+import { Badge, Button, Group, Select, Stack, Switch, Text, Textarea, TextInput, VisuallyHidden } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useLocation } from "@tanstack/react-router";
@@ -14,6 +14,7 @@ import type { paths } from "../../shared/api/schema";
 import { useRights } from "../../shared/session";
 import { AllMatchesButton, type LoadRange } from "./all-matches";
 import { inSentence } from "./casing";
+import type { Filters, FilterState } from "./list-filter";
 import { type Order, type SortColumn, Sorted } from "./sortable";
 
 /** Fields that all accounts have, as a form holds them. */
@@ -117,10 +118,10 @@ export function PublishedSwitch({ form, set, readOnly }: { form: AccountForm; se
 
 const SIZE = 50;
 
-type ListQuery = NonNullable<paths["/groups"]["get"]["parameters"]["query"]>;
+type ListQuery = Omit<NonNullable<paths["/groups"]["get"]["parameters"]["query"]>, "kind">;
 
 /** The view of the list from which an account's page was last opened. The browser's Back button returns to it. */
-let lastView: { historyKey?: string; search: string; domain: string | null; filtered: boolean; page: number; order?: Order } | undefined;
+let lastView: { historyKey?: string; search: string; domain: string | null; filters: Filters; page: number; order?: Order } | undefined;
 
 export interface RowContext {
   /** Call this before opening another page, so that Back restores the search and the order. */
@@ -140,9 +141,10 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   /** Further actions for those who may change accounts. */
   more?: ReactNode;
   columns: SortColumn<T, ListQuery["sort"]>[];
-  /** A choice beside the search, such as "Disabled"; `load` is told whether it was made. */
-  filter?: string;
-  load: (query: ListQuery, filtered: boolean) => Promise<{ items: T[]; total: number }>;
+  /** Controls beside the search. `load` receives their values. */
+  filters?: (state: FilterState) => ReactNode;
+  searchHint?: string;
+  load: (query: ListQuery, filters: Filters) => Promise<{ items: T[]; total: number }>;
   /** Opens an account on its own page. `editor` is then used only for new accounts. */
   open?: (id: string) => void;
   editor: (opened: { id?: string }, close: () => void) => ReactNode;
@@ -160,7 +162,8 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   const restored = lastView?.historyKey === historyKey ? lastView : undefined;
   const [search, setSearch] = useState(restored?.search ?? "");
   const [domain, setDomain] = useState(restored?.domain ?? null);
-  const [filtered, setFiltered] = useState(restored?.filtered ?? false);
+  const [filters, setFilters] = useState<Filters>(restored?.filters ?? {});
+  const filtered = Object.values(filters).some(Boolean);
   const [page, setPage] = useState(restored?.page ?? 1);
   const [order, setOrder] = useState(restored?.order);
   const sorting = order && { sort: props.columns.find((column) => column.title === order.title)?.by, descending: order.descending };
@@ -169,9 +172,9 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   const [chosen, setChosen] = useState<ReadonlyMap<string, T>>(new Map());
   const [changing, setChanging] = useState<T[] | null>(null);
   const [wanted] = useDebouncedValue(search.trim(), 250);
-  const loadRange: LoadRange<T> = (offset, limit) => props.load({ search: wanted, domain: domain ?? undefined, offset, limit, ...sorting }, filtered);
+  const loadRange: LoadRange<T> = (offset, limit) => props.load({ search: wanted, domain: domain ?? undefined, offset, limit, ...sorting }, filters);
   const query = useQuery({
-    queryKey: [props.kind, "list", wanted, domain, page, filtered, sorting],
+    queryKey: [props.kind, "list", wanted, domain, page, filters, sorting],
     queryFn: () => loadRange((page - 1) * SIZE, SIZE),
     placeholderData: keepPreviousData,
   });
@@ -192,7 +195,7 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
     isChosen: (row) => chosen.has(row.id),
     choose: (rows, on) => choose(rows.map((row) => row.id), on ? rows : []),
   } : undefined;
-  const rememberView = () => void (lastView = { historyKey, search, domain, filtered, page, order });
+  const rememberView = () => void (lastView = { historyKey, search, domain, filters, page, order });
   const menuColumn: SortColumn<T, never> = {
     title: t("Actions"),
     head: <VisuallyHidden>{t("Actions")}</VisuallyHidden>,
@@ -207,17 +210,13 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
   return (
     <Page title={props.title} about={props.about} actions={add}>
       <Group align="flex-end">
-        <TextInput type="search" aria-label={t("Search")} placeholder={t("Search name, address, phone")} flex={1} miw={180} maw={420} value={search}
+        <TextInput type="search" aria-label={t("Search")} placeholder={props.searchHint ?? t("Search name, address, phone")} flex={1} miw={180} maw={420} value={search}
           onChange={(e) => { setSearch(e.currentTarget.value); setPage(1); }} />
         {domains.length > 1 && (
           <Select aria-label={t("Domain")} placeholder={t("All domains")} clearable value={domain} onChange={(id) => { setDomain(id); setPage(1); }}
             data={domains.map((one) => ({ value: one.id, label: one.name }))} w={200} />
         )}
-        {props.filter && (
-          <Group h={36} align="center">
-            <Checkbox label={props.filter} checked={filtered} onChange={(e) => { setFiltered(e.currentTarget.checked); setPage(1); }} />
-          </Group>
-        )}
+        {props.filters?.({ filters, change: (changed) => { setFilters({ ...filters, ...changed }); setPage(1); } })}
         {props.exportList && <Group ms="auto"><AllMatchesButton load={loadRange} onLoaded={props.exportList} disabled={old || total === 0}>{t("Export this list")}</AllMatchesButton></Group>}
       </Group>
       {chosen.size > 0 && (
@@ -233,7 +232,7 @@ export function AccountsPage<T extends { id: string; name: string; display_name:
         {(found) =>
           found.total === 0 ? (
             <Empty title={wanted || domain || filtered ? t("Nothing matches") : props.empty?.title ?? t("There are no {accounts} yet", { accounts: inSentence(props.title) })}>
-              {wanted ? t("Try a shorter search term.") : domain ? undefined : props.empty?.about}
+              {wanted ? t("Try a shorter search term.") : domain || filtered ? undefined : props.empty?.about}
             </Empty>
           ) : (
             <Stack inert={old && !sorted} aria-busy={old} opacity={old ? 0.6 : 1}>

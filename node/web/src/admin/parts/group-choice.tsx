@@ -41,7 +41,7 @@ export function GroupChoice(props: {
     if (!blurring.current) setSearch(text);
     blurring.current = false;
   };
-  const offered = (found.data?.items ?? []).filter((group) => !(props.localOnly && group.mapped)).map(({ id, name }) => ({ id, name }));
+  const offered = (found.data?.items ?? []).filter((group) => !(props.localOnly && (group.mapped || group.kind === "dynamic"))).map(({ id, name }) => ({ id, name }));
   const known = [...props.groups, ...offered.filter((group) => !props.groups.some((one) => one.id === group.id))];
   return (
     <MultiSelect label={props.label} description={props.description} placeholder={props.groups.length === 0 ? props.placeholder : undefined}

@@ -19,6 +19,10 @@ export interface Chosen {
 export type Kind = "user" | "group" | "contact";
 
 const ALL: Kind[] = ["user", "group", "contact"];
+/** A longer list gets a filter. */
+const UNFILTERED_MAX = 8;
+/** Rendering thousands of rows would block the page. */
+const SHOWN_MAX = 300;
 const KIND_NAMES: Record<string, string> = { user: t("user"), group: t("group"), contact: t("contact") };
 
 export function chosenAccount(account: { id: string; name: string; display_name: string; mail: string }, kind: string): Chosen {
@@ -66,6 +70,10 @@ export function People(props: {
   useSaveBlocker(unselected(props.add, search));
   const taken = new Set([props.self, ...props.people.map((one) => one.id)]);
   const options = (found.data ?? []).filter((one) => !taken.has(one.id));
+  const [filter, setFilter] = useState("");
+  const needle = filter.trim().toLowerCase();
+  const matching = props.people.filter((one) => `${one.name}\n${one.about ?? ""}`.toLowerCase().includes(needle));
+  const shown = matching.slice(0, SHOWN_MAX);
   const add = (id: string) => {
     const one = options.find((option) => option.id === id);
     if (one) props.set([...props.people, one]);
@@ -97,9 +105,16 @@ export function People(props: {
           </Combobox.Dropdown>
         </Combobox>
       )}
+      {(props.people.length > UNFILTERED_MAX || filter !== "") && (
+        <Group wrap="nowrap">
+          <TextInput type="search" size="xs" flex={1} aria-label={t("Filter {list}", { list: inSentence(props.title) })} placeholder={t("Filter by name or address")} value={filter}
+            onChange={(e) => setFilter(e.currentTarget.value)} onKeyDown={(e) => e.key === "Enter" && e.preventDefault()} />
+          <Text size="xs" c="dimmed" role="status">{t("{shown} of {total} shown", { shown: shown.length, total: props.people.length })}</Text>
+        </Group>
+      )}
       <Paper withBorder mah={260} p="xs" component="ul" aria-label={props.title} m={0} className="members">
         {props.people.length === 0 && <Text size="sm" c="dimmed" component="li">{props.none}</Text>}
-        {props.people.map((one) => (
+        {shown.map((one) => (
           <Group key={one.id} component="li" justify="space-between" wrap="nowrap">
             <Text size="sm" className="wrap">{one.name} <Text span c="dimmed">{one.about}</Text></Text>
             {!props.readOnly && (

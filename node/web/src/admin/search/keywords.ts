@@ -7,7 +7,7 @@ export const KEYWORDS: Record<string, string> = {
   "/users": "users, mailboxes, recipients, reset password, 2FA, MFA, two-factor authentication, quota, out of office, forwarding, delegate, Send As, Send on Behalf, administrator role, recover deleted items, export, add user, rename user, disable user, disable account, block sign-in, leaver, offboarding, email addresses, second address, user alias, Full Access, mailbox permissions, mailbox delegation, mailbox size, admin rights, admin roles, help desk, Benutzer, Postfächer, Empfänger, Passwort zurücksetzen, Kennwort zurücksetzen, Zwei-Faktor-Authentifizierung, Kontingent, Abwesenheit, Weiterleitung, Stellvertretung, Senden als, Benutzer umbenennen, Benutzer deaktivieren, Austritt, E-Mail-Adressen, Vollzugriff, Postfachberechtigungen, Administratorrechte",
   "/import": "CSV, spreadsheet, bulk, Excel, Tabelle",
   "/templates": "defaults for new users, Vorlagen",
-  "/groups": "groups, distribution list, distribution group, mailing list, members, allowed senders, delivery management, delivery restrictions, Gruppen, Verteilerliste, Verteilergruppe, Mitglieder, zulässige Absender, Zustellungsverwaltung",
+  "/groups": "groups, distribution list, distribution group, mailing list, dynamic distribution group, everyone, all staff, members, allowed senders, delivery management, delivery restrictions, Gruppen, Verteilerliste, Verteilergruppe, Mitglieder, zulässige Absender, Zustellungsverwaltung",
   "/aliases": "catch-all, wildcard, redirect, proxy address, Aliase, Sammeladresse, Umleitung",
   "/contacts": "contacts, mail contact, external address, Kontakte, externe Adresse",
   "/resources": "rooms, resources, equipment, meeting room, booking, Räume, Ressourcen, Raumpostfach, Buchung",

@@ -1,18 +1,17 @@
 // A report of the user list for spreadsheets. The server's export differs: it has the columns that the import reads.
 
 import type { Schemas } from "../../../shared/api/client";
-import { escapeFormulas, saveText } from "../../../shared/format";
 import { t } from "../../../shared/language";
 import { rightsLabel } from "../../../shared/session";
+import { type ExportColumn, saveList } from "../../parts/export-list";
 import { stateLabel } from "./state-badge";
 
 type User = Schemas["UserView"];
-type Cell = string | number | null | undefined;
 
 /** Spreadsheets recognise `2026-01-31 12:00:00` as a time in every locale. */
 const utcTime = (milliseconds: number): string => new Date(milliseconds).toISOString().slice(0, 19).replace("T", " ");
 
-const COLUMNS: [title: string, cell: (user: User) => Cell][] = [
+const COLUMNS: ExportColumn<User>[] = [
   [t("Username"), (user) => user.name],
   [t("Full name"), (user) => user.display_name],
   [t("Address"), (user) => user.mail],
@@ -24,14 +23,6 @@ const COLUMNS: [title: string, cell: (user: User) => Cell][] = [
   [t("Admin role"), (user) => (user.effective_rights === "none" ? "" : rightsLabel(user.effective_rights))],
 ];
 
-function csvField(cell: Cell): string {
-  const text = escapeFormulas(String(cell ?? ""));
-  return /[;"\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
-}
-
 export function exportUserList(users: User[]): void {
-  const rows = [COLUMNS.map(([title]) => title), ...users.map((user) => COLUMNS.map(([, cell]) => cell(user)))];
-  const csv = rows.map((row) => `${row.map(csvField).join(";")}\r\n`).join("");
-  // Excel recognises UTF-8 only by the byte order mark.
-  saveText(`user-list-${new Date().toISOString().slice(0, 10)}.csv`, `\uFEFF${csv}`);
+  saveList("user-list", COLUMNS, users);
 }

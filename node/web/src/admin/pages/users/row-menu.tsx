@@ -1,4 +1,4 @@
-import { ActionIcon, Menu } from "@mantine/core";
+import { Menu } from "@mantine/core";
 import { Link } from "@tanstack/react-router";
 import { type ReactElement, useState } from "react";
 
@@ -6,7 +6,7 @@ import type { Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { useRights } from "../../../shared/session";
 import type { RowContext } from "../../parts/accounts";
-import { Icon } from "../../parts/icon";
+import { RowMenu } from "../../parts/row-menu";
 import { DeleteDialog } from "./delete-selected";
 
 /** Leads to the most used tabs of a user's page, and deletes the user. */
@@ -18,18 +18,13 @@ export function UserRowMenu({ user, rememberView, deselect }: RowContext & { use
   );
   return (
     <>
-      <Menu position="bottom-end" withInitialFocusPlaceholder={false}>
-        <Menu.Target>
-          <ActionIcon variant="subtle" color="gray" display="flex" aria-label={t("More actions for {name}", { name: user.display_name || user.name })}><Icon name="more" /></ActionIcon>
-        </Menu.Target>
-        <Menu.Dropdown>
-          {canChange && tabLink("sign-in", t("Reset password or disable"))}
-          {tabLink("forwarding", t("Forwarding and out of office"))}
-          {tabLink("limits", t("Rights and limits"))}
-          {canChange && tabLink("sharing", t("Sharing"))}
-          {canChange && user.removable && <><Menu.Divider /><Menu.Item onClick={() => setDeleting(true)}>{t("Delete user")}</Menu.Item></>}
-        </Menu.Dropdown>
-      </Menu>
+      <RowMenu name={user.display_name || user.name}>
+        {canChange && tabLink("sign-in", t("Reset password or disable"))}
+        {tabLink("forwarding", t("Forwarding and out of office"))}
+        {tabLink("limits", t("Rights and limits"))}
+        {canChange && tabLink("sharing", t("Sharing"))}
+        {canChange && user.removable && <><Menu.Divider /><Menu.Item onClick={() => setDeleting(true)}>{t("Delete user")}</Menu.Item></>}
+      </RowMenu>
       {deleting && <DeleteDialog users={[user]} done={deselect} close={() => setDeleting(false)} />}
     </>
   );

@@ -11,15 +11,13 @@ import { useSiteColumns } from "../sites/site-select";
 import { AddUser } from "./add-user";
 import { DeleteSelected } from "./delete-selected";
 import { exportUserList } from "./export-list";
+import { UserFilters, userQuery } from "./filters";
 import { UserRowMenu } from "./row-menu";
 import { SeveralEditor } from "./several";
 import { StateBadge } from "./state-badge";
 import { QuotaUsage } from "./usage";
 
 type User = Schemas["UserView"];
-
-/** Days without a sign-on after which somebody may have left. */
-const IDLE = 90;
 
 export function UsersPage() {
   const navigate = useNavigate();
@@ -31,8 +29,9 @@ export function UsersPage() {
       kind="users"
       add={t("Add a user")}
       more={<ImportLinks />}
-      filter={t("No sign-in for {days} days", { days: IDLE })}
-      load={(query, idle) => api("get", "/users", { query: { ...query, idle_days: idle ? IDLE : undefined } })}
+      searchHint={t("Search name, department, title")}
+      filters={(state) => <UserFilters {...state} />}
+      load={(query, filters) => api("get", "/users", { query: { ...query, ...userQuery(filters) } })}
       columns={[
         { title: t("Name"), cell: (user) => user.display_name || user.name, by: "display_name" },
         { title: t("Address"), cell: (user) => user.mail, by: "mail" },
