@@ -43,6 +43,7 @@ mod resolve;
 mod retained_mailbox;
 mod retention;
 mod send_as;
+mod service_override;
 mod settings;
 mod shared_index;
 mod sharee;
@@ -105,6 +106,7 @@ pub use resolve::{DeliveryTarget, QueuedRecipientFlags, Resolution, ResolveStep}
 pub use retained_mailbox::RetainedMailbox;
 pub use retention::{RetentionPolicy, RetentionScope};
 pub use send_as::SendAs;
+pub use service_override::{ClientPort, ClientPorts, ServiceOverride};
 pub use settings::*;
 pub use sharee::{ShareeError, ShareeScope};
 pub use shares::{MailboxAccess, Share, ShareAccess, ShareChange};

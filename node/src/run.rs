@@ -96,7 +96,7 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
     posthouse_logging::LOG_BUFFER.persist(layout.server_log());
     // A killed process may have left the address file behind, which would suggest that this process
     // is already serving.
-    let _ = std::fs::remove_file(layout.addresses());
+    listeners::withdraw(&layout);
     let stop_serving = duplicate::stop_when_refused(&open.links, &stop);
     if !wait_for_directory(&open, &stop_serving).await {
         return close(Some(open), &stop).await;
@@ -122,7 +122,7 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
             tracing::error!(target: "error", "{error:#}");
         }
     }
-    let outcome = match listeners::bind(&config, &open.unbound).await {
+    let outcome = match listeners::bind_fixed(&config, &open.unbound).await {
         Ok(listeners) => {
             let node =
                 NodeResources { layout: &layout, config: &config, tls, open: &open, metrics };
@@ -131,7 +131,7 @@ pub(crate) async fn run(data: &Path, arguments: &RunArguments) -> Result<()> {
         Err(error) => Err(error),
     };
     // The address file of a stopped node must not suggest that the node is running.
-    let _ = std::fs::remove_file(layout.addresses());
+    listeners::withdraw(&layout);
     let closed = close(Some(open), &stop).await;
     match outcome {
         // A failed shutdown is ignored, because the restart recovers from it.

@@ -229,6 +229,8 @@ document_spaces! {
     DynamicGroup: "dynamic group", "membership condition", 53, Account;
     /// The services to which a user cannot sign in. Key: account.
     DisabledServices: "disabled services", "list of disabled protocols", 56, Account;
+    /// A [`crate::ServiceOverride`]. Key: the name of the service.
+    ServiceOverride: "service override", "service configuration", 55, Nothing;
 }
 
 impl DocumentSpace {

@@ -79,6 +79,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "setting",
             "certificate",
             "clock",
+            "service",
             "ports",
             "network",
             "http-proxy",

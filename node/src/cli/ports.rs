@@ -17,7 +17,9 @@ Examples:
   posthouse ports                       show the ports of this node
   posthouse ports pop3=off imap=off     allow POP3 and IMAP only with implicit TLS
   posthouse ports smtp=2525
-  posthouse ports smtp=usual")]
+  posthouse ports smtp=usual
+
+This command does not show the settings for all nodes; see `posthouse service`.")]
 pub(crate) struct PortsArguments {
     /// `SERVICE=PORT`, `SERVICE=off` or `SERVICE=usual`. Without arguments, the ports are only
     /// shown.

@@ -85,6 +85,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::Times => vec![json::<directory::TimeRange>("")],
         DocumentSpace::EtrnServer => vec![json::<directory::EtrnServer>("")],
         DocumentSpace::FloatingAddress => vec![json::<directory::FloatingAddresses>("")],
+        DocumentSpace::ServiceOverride => vec![json::<directory::ServiceOverride>("")],
         DocumentSpace::Share => vec![json::<directory::ShareAccess>("")],
         DocumentSpace::RoomStore => vec![json::<directory::StoreId>("")],
         DocumentSpace::Subscription | DocumentSpace::NotSwitched => vec![json::<bool>("")],

@@ -11,22 +11,30 @@ use tokio::net::TcpListener;
 /// The listeners of the services.
 pub(super) type Listeners = Vec<(Port, TcpListener)>;
 
-/// Binds the service ports that are currently free, so that one busy port does not block the other
-/// services.
-pub(super) async fn bind(config: &NodeConfig, unbound: &UnboundPorts) -> Result<Listeners> {
+/// Binds those ports of the admin console that are currently free, so that one busy port does not
+/// block the other services.
+pub(super) async fn bind_fixed(config: &NodeConfig, unbound: &UnboundPorts) -> Result<Listeners> {
     let mut listeners = Vec::new();
-    // The cluster links have already bound their port.
-    let addresses = config.addresses().into_iter().filter(|(port, _)| *port != Port::Nodes);
-    for (port, address) in addresses {
+    for (port, address) in config.addresses().into_iter().filter(|(port, _)| is_fixed(*port)) {
         if let Some(listener) = unbound.try_bind(port, address).await? {
             listeners.push((port, listener));
         }
     }
+    Ok(listeners)
+}
+
+/// Returns whether [`bind_fixed`] binds the port. The cluster links bind their own.
+pub(super) fn is_fixed(port: Port) -> bool {
+    !port.is_switchable() && port != Port::Nodes
+}
+
+/// Fails if all ports are busy, which suggests that another server is running.
+pub(super) fn ensure_any_bound(bound: &[(Port, SocketAddr)], unbound: &UnboundPorts) -> Result<()> {
     match unbound.problems().first() {
-        Some(UnboundPort { service, address, reason, remedy }) if listeners.is_empty() => {
+        Some(UnboundPort { service, address, reason, remedy, .. }) if bound.is_empty() => {
             bail!("no port is free: {service} cannot listen on {address}: {reason}; {remedy}")
         }
-        _ => Ok(listeners),
+        _ => Ok(()),
     }
 }
 
@@ -60,4 +68,17 @@ pub(super) fn write_address_file(
         addresses.entry(port).or_insert(address);
     }
     write_file(&layout.addresses(), serde_json::to_string_pretty(&addresses)?.as_bytes(), false)
+}
+
+/// Writes the address file, and the complete list of listeners for the appliance's firewall.
+pub(super) fn publish(layout: &DataDirectory, bound: &[(Port, SocketAddr)]) -> Result<()> {
+    write_file(&layout.listeners(), &serde_json::to_vec(bound)?, false)?;
+    write_address_file(layout, bound)
+}
+
+/// Removes the files of [`publish`].
+pub(super) fn withdraw(layout: &DataDirectory) {
+    for path in [layout.addresses(), layout.listeners()] {
+        let _ = std::fs::remove_file(path);
+    }
 }

@@ -2,10 +2,10 @@
 
 mod components;
 mod http;
-mod nntp;
 mod port_status;
 mod protocols;
 mod readiness;
+mod switchable;
 mod watchdog;
 
 use std::{sync::Arc, time::Duration};
@@ -25,7 +25,7 @@ use self::{components::ServiceComponents, protocols::ProtocolServers};
 use super::{
     VERSION, alerts,
     backups::BackupService,
-    listeners::{Listeners, local_addresses, write_address_file},
+    listeners::{Listeners, ensure_any_bound, is_fixed, local_addresses, publish},
     quarantine, signals,
 };
 use crate::text_extraction::ChildProcessExtractor;
@@ -71,11 +71,15 @@ pub(super) async fn run(
     let mut bound = local_addresses(&listeners)?;
     let api = Arc::new(http::api_context(&node, &components)?);
     let servers = Arc::new(ProtocolServers::new(&node, &components, api.clone(), &bound, &stop));
+    let switchable = switchable::start(&node, &servers, &components.bound).await?;
+    bound.extend(switchable.iter().flat_map(switchable::SwitchableService::addresses));
+    ensure_any_bound(&bound, &node.open.unbound)?;
     bound.push((Port::Nodes, node.open.links.local_addr()));
     components.bound.set(&bound);
+    components.cluster.services.get_or_init(|| api.services.clone());
     // The addresses are published only now, because a CLI that finds them also needs the local
     // token.
-    write_address_file(node.layout, &bound)?;
+    publish(node.layout, &bound)?;
     let shown: Vec<_> =
         bound.iter().map(|(port, address)| format!("{} {address}", port.name())).collect();
     for (port, listener) in listeners {
@@ -83,20 +87,13 @@ pub(super) async fn run(
     }
     // Ports that are busy now are bound in the background. The cluster links retry their own port.
     let (mut pending_binds, unbound) = (JoinSet::new(), &node.open.unbound);
-    for (port, address) in unbound.addresses().into_iter().filter(|(port, _)| *port != Port::Nodes)
-    {
+    for (port, address) in unbound.addresses().into_iter().filter(|(port, _)| is_fixed(*port)) {
         pending_binds.spawn(unbound.clone().bind_with_retry(port, address));
     }
     let NodeState { directory, stores, env, .. } = node.open.parts.clone();
-    let nntp = nntp::NntpListeners {
-        addresses: node.config.nntp_addresses(),
-        servers: servers.clone(),
-        directory: directory.clone(),
-        layout: node.layout.clone(),
-        bound: components.bound.clone(),
-        unbound: unbound.clone(),
-    };
-    tasks.spawn(nntp.run(tasks.stop.clone()));
+    for service in switchable {
+        tasks.spawn(service.run(tasks.stop.clone()));
+    }
     let context = TrainingContext { directory, stores, env };
     tasks.spawn_graceful_job("spam-training", &context, move |context, stop| {
         bayes_training::run(context, pending.clone(), stop)

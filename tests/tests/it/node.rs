@@ -34,6 +34,7 @@ mod recoverable_items;
 mod scheduling_model;
 mod search_index;
 mod server;
+mod services;
 mod smtp_clients;
 mod spam_filter;
 mod text_extraction;

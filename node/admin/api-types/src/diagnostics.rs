@@ -1,5 +1,8 @@
 //! The API types for debug logging and for the status of the services.
 
+use std::collections::BTreeMap;
+
+use posthouse_directory::ServiceOverride;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -85,13 +88,75 @@ pub struct ServiceStatus {
     pub addresses: Vec<String>,
     /// The configured addresses on which the service is not listening.
     pub unbound: Vec<UnboundAddress>,
+    /// Whether the node's `node.toml` lists the service. The port and the addresses of the
+    /// cluster-wide setting then do not apply to the node.
+    #[serde(default)]
+    pub configured_locally: bool,
+    /// The cluster-wide setting that the node has last acted on.
+    #[serde(default)]
+    pub applied: ServiceSetting,
 }
 
-/// The services of one node.
+/// The setting of a service for all nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ServiceSetting {
+    /// Whether the service listens. NNTP also requires the setting `nntp.enabled`.
+    pub enabled: bool,
+    /// The port; null for the default.
+    #[serde(default)]
+    pub port: Option<u16>,
+    /// The IP addresses to listen on; empty for the default. Each node uses those that are assigned
+    /// to it.
+    #[serde(default)]
+    pub addresses: Vec<String>,
+}
+
+impl Default for ServiceSetting {
+    fn default() -> Self {
+        Self { enabled: true, port: None, addresses: Vec::new() }
+    }
+}
+
+impl From<&ServiceOverride> for ServiceSetting {
+    fn from(stored: &ServiceOverride) -> Self {
+        let addresses = stored.addresses.iter().map(ToString::to_string).collect();
+        Self { enabled: !stored.disabled, port: stored.port, addresses }
+    }
+}
+
+/// The services of another node.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct NodeServices {
+    /// The host name of the node.
+    pub host: String,
+    /// The services.
+    pub items: Vec<ServiceStatus>,
+}
+
+/// The services of the responding node and of the other nodes.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ServiceList {
     /// The host name of the node.
     pub host: String,
     /// The services.
     pub items: Vec<ServiceStatus>,
+    /// The settings of the services that can be changed for all nodes, by name.
+    #[serde(default)]
+    pub settings: BTreeMap<String, ServiceSetting>,
+    /// The other nodes that responded.
+    #[serde(default)]
+    pub others: Vec<NodeServices>,
+    /// The nodes that did not respond.
+    #[serde(default)]
+    pub silent: Vec<String>,
+}
+
+impl ServiceList {
+    /// Returns the services of all nodes that responded, each with the host name of its node.
+    pub fn of_all_nodes(&self) -> impl Iterator<Item = (&str, &ServiceStatus)> {
+        let others = self.others.iter().map(|node| (&node.host, &node.items));
+        let nodes = std::iter::once((&self.host, &self.items)).chain(others);
+        nodes.flat_map(|(host, items)| items.iter().map(move |item| (host.as_str(), item)))
+    }
 }

@@ -107,8 +107,8 @@ pub use credentials::{
     NewAppPassword, UnlockInput,
 };
 pub use diagnostics::{
-    DebugLogging, DebugLoggingInput, DebugTopic, NodeDebugLogging, ServiceList, ServiceStatus,
-    ServiceTls, UnboundAddress,
+    DebugLogging, DebugLoggingInput, DebugTopic, NodeDebugLogging, NodeServices, ServiceList,
+    ServiceSetting, ServiceStatus, ServiceTls, UnboundAddress,
 };
 pub use disclaimers::{DisclaimerForm, DisclaimerPreview, DisclaimerPreviewInput};
 pub use disks::{DataDiskInput, DiskStatus, NodeDisks, UnusedDisk};

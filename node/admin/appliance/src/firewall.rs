@@ -1,9 +1,8 @@
-//! The firewall, which opens exactly the ports that the node listens on. The rules and the node's
-//! listeners are both derived from `node.toml`. The NNTP ports are open only while the node's
-//! address file lists them.
+//! The firewall, which opens exactly the ports that the node listens on. A running node lists them
+//! in a file. Until then, they are derived from `node.toml`.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     fs,
     io::Write,
     net::SocketAddr,
@@ -18,42 +17,46 @@ use posthouse_datadir::{DataDirectory, NodeConfig, Port};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Applies the rules whenever the node starts or stops listening for NNTP. The node cannot do this
-/// itself, because it has no privileges.
+/// Applies the rules whenever the node's ports change. The node cannot do this itself, because it
+/// has no privileges.
 pub(super) fn follow(data: &Path) -> Result<()> {
-    let mut applied = None;
+    let mut applied = String::new();
     loop {
-        let with_nntp = is_nntp_listening(data);
-        if applied.replace(with_nntp) != Some(with_nntp) {
-            load(data, with_nntp)?;
+        let current = current_rules(data);
+        if current != applied {
+            load(&current)?;
+            applied = current;
         }
         std::thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// Reads the address file, which is untrusted because the node writes it.
-fn is_nntp_listening(data: &Path) -> bool {
-    let path = DataDirectory { data: data.to_owned() }.addresses();
-    let is_plain =
-        |found: fs::Metadata| found.is_file() && found.len() <= super::MAX_UNTRUSTED_BYTES;
-    let text = fs::symlink_metadata(&path).is_ok_and(is_plain).then(|| fs::read(&path).ok());
-    let bound =
-        serde_json::from_slice::<BTreeMap<Port, SocketAddr>>(&text.flatten().unwrap_or_default());
-    bound.is_ok_and(|bound| bound.into_keys().any(Port::is_nntp))
+/// Reads the list of listeners, which is untrusted because the node writes it.
+fn read_listeners(data: &Path) -> Option<Vec<(Port, SocketAddr)>> {
+    let path = DataDirectory { data: data.to_owned() }.listeners();
+    let found = fs::symlink_metadata(&path).ok()?;
+    if !found.is_file() || found.len() > super::MAX_UNTRUSTED_BYTES {
+        return None;
+    }
+    serde_json::from_slice(&fs::read(&path).ok()?).ok()
 }
 
 /// Applies the rules atomically.
 pub(super) fn apply(data: &Path) -> Result<()> {
-    load(data, is_nntp_listening(data))
+    load(&current_rules(data))
 }
 
-fn load(data: &Path, with_nntp: bool) -> Result<()> {
+fn current_rules(data: &Path) -> String {
     // If `node.toml` is unreadable, the node itself stops with an error. The firewall then uses the
     // default ports, which include that of the web set-up.
     let config = super::node_config(data).unwrap_or_default();
+    rules(&config, read_listeners(data))
+}
+
+fn load(rules: &str) -> Result<()> {
     let mut nft = Command::new("nft").args(["-f", "-"]).stdin(Stdio::piped()).spawn()?;
     let mut input = nft.stdin.take().context("cannot send the rules to nft")?;
-    input.write_all(rules(&config, with_nntp).as_bytes())?;
+    input.write_all(rules.as_bytes())?;
     drop(input);
     if !nft.wait()?.success() {
         bail!("nft rejected the firewall rules");
@@ -61,13 +64,13 @@ fn load(data: &Path, with_nntp: bool) -> Result<()> {
     Ok(())
 }
 
-fn rules(config: &NodeConfig, with_nntp: bool) -> String {
-    let nntp = config.nntp_addresses().into_iter().filter(|_| with_nntp);
-    let open = config
-        .addresses()
-        .into_iter()
-        .chain(nntp)
-        .filter(|(_, address)| !address.ip().is_loopback());
+fn rules(config: &NodeConfig, listeners: Option<Vec<(Port, SocketAddr)>>) -> String {
+    let mut open = config.addresses();
+    if let Some(listeners) = listeners {
+        open.retain(|(port, _)| !port.is_switchable());
+        open.extend(listeners.into_iter().filter(|(port, _)| port.is_switchable()));
+    }
+    let open = open.into_iter().filter(|(_, address)| !address.ip().is_loopback());
     let ports: BTreeSet<u16> = open.map(|(_, address)| address.port()).filter(|p| *p > 0).collect();
     let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
     let services = match ports.is_empty() {
@@ -105,7 +108,7 @@ mod tests {
         config.listen.insert(Port::Smtp, vec![]);
         config.listen.insert(Port::Imap, vec!["127.0.0.1:143".parse().unwrap()]);
         config.listen.insert(Port::Https, vec!["[::]:8443".parse().unwrap()]);
-        let rules = rules(&config, false);
+        let rules = rules(&config, None);
         let line = rules.lines().find(|line| line.contains("tcp dport")).unwrap();
         let ports: Vec<u16> = line
             .split(|c: char| !c.is_ascii_digit())
@@ -117,18 +120,20 @@ mod tests {
     }
 
     #[test]
-    fn nntp_ports_are_open_only_while_the_node_listens_on_them() {
+    fn ports_follow_the_listeners_of_a_running_node() {
         let folder = tempfile::tempdir().unwrap();
-        let path = DataDirectory { data: folder.path().to_owned() }.addresses();
-        let open = || {
-            let rules = rules(&NodeConfig::default(), is_nntp_listening(folder.path()));
-            (rules.contains(" 119,"), rules.contains(" 563,"))
-        };
-        assert_eq!(open(), (false, false));
-        fs::write(&path, r#"{"imap": "127.0.0.1:143"}"#).unwrap();
-        assert_eq!(open(), (false, false));
-        fs::write(&path, r#"{"imap": "127.0.0.1:143", "nntps": "127.0.0.1:563"}"#).unwrap();
-        assert_eq!(open(), (true, true));
+        let path = DataDirectory { data: folder.path().to_owned() }.listeners();
+        let default = "25, 80, 110, 143, 389, 443, 465, 587, 636, 993, 995, 4040, 4041, 4190";
+        for (listeners, expected) in [
+            ("damaged", default),
+            ("[]", "443, 4040, 4041"),
+            (r#"[["pop3", "[::]:1110"], ["nntps", "[::]:563"]]"#, "443, 563, 1110, 4040, 4041"),
+            (r#"[["imap", "127.0.0.1:143"], ["admin", "[::]:22"]]"#, "443, 4040, 4041"),
+        ] {
+            fs::write(&path, listeners).unwrap();
+            let rules = current_rules(folder.path());
+            assert!(rules.contains(&format!("tcp dport {{ {expected} }}")), "{listeners}: {rules}");
+        }
     }
 
     #[test]
@@ -137,6 +142,6 @@ mod tests {
         for (port, _) in config.addresses() {
             config.listen.insert(port, vec![]);
         }
-        assert!(!rules(&config, false).contains("tcp dport"));
+        assert!(!rules(&config, None).contains("tcp dport"));
     }
 }

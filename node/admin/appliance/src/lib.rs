@@ -54,7 +54,7 @@ pub enum ApplianceCommand {
     Start,
     /// Apply firewall rules for the ports that the node listens on.
     Firewall,
-    /// Keep running, and apply the firewall rules again when NNTP is enabled or disabled.
+    /// Keep running, and apply the firewall rules again when the node's ports change.
     FollowPorts,
     /// Create an encrypted data partition. Used by the initramfs.
     Encrypt {

@@ -103,6 +103,9 @@ pub enum ApiCommand {
     /// Show the background jobs and their last results.
     #[command(subcommand)]
     Job(crate::jobs::JobCommand),
+    /// Enable, disable and move the services of all nodes.
+    #[command(subcommand)]
+    Service(crate::services::ServiceCommand),
     /// List and disconnect the client connections and web sessions of all nodes.
     #[command(subcommand)]
     Connection(connections::ConnectionCommand),
@@ -256,6 +259,7 @@ pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Resul
         ApiCommand::Queue(command) => queue::queue(&session()?, command).await,
         ApiCommand::Message(wanted) => mail::message(&session()?, wanted).await,
         ApiCommand::Job(command) => crate::jobs::job(&session()?, command).await,
+        ApiCommand::Service(command) => crate::services::service(&session()?, command).await,
         ApiCommand::Alert(command) => alerts::alert(&session()?, command).await,
         ApiCommand::Connection(command) => connections::connection(&session()?, command).await,
         ApiCommand::Device(command) => devices::device(&session()?, command).await,

@@ -86,6 +86,7 @@ mod retention;
 
 mod rule_targets;
 mod selfcheck;
+mod services;
 mod settings;
 mod setup_notice;
 mod sharing;

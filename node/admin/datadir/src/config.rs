@@ -80,6 +80,12 @@ impl Port {
         PORTS.iter().map(|row| row.0)
     }
 
+    /// Returns whether the service can be changed for the whole cluster. The others carry the admin
+    /// console and the cluster links, without which a mistake could not be corrected.
+    pub fn is_switchable(self) -> bool {
+        !matches!(self, Self::Https | Self::Admin | Self::Nodes)
+    }
+
     /// Returns whether the node listens on this port only while `nntp.enabled` is set.
     pub fn is_nntp(self) -> bool {
         matches!(self, Self::Nntp | Self::Nntps)
@@ -192,14 +198,15 @@ impl NodeConfig {
         limit.map_or(LEVEL, |limit| limit.clamp(1, LEVEL))
     }
 
-    /// Returns the addresses on which the node always listens.
+    /// Returns the addresses of all services except NNTP, which is disabled by default.
     pub fn addresses(&self) -> Vec<(Port, SocketAddr)> {
         self.all_addresses().into_iter().filter(|(port, _)| !port.is_nntp()).collect()
     }
 
-    /// Returns the addresses on which the node listens while NNTP is enabled.
-    pub fn nntp_addresses(&self) -> Vec<(Port, SocketAddr)> {
-        self.all_addresses().into_iter().filter(|(port, _)| port.is_nntp()).collect()
+    /// Returns the addresses of one service.
+    pub fn addresses_of(&self, service: Port) -> Vec<SocketAddr> {
+        let all = self.all_addresses().into_iter();
+        all.filter(|(port, _)| *port == service).map(|(_, address)| address).collect()
     }
 
     pub(crate) fn all_addresses(&self) -> Vec<(Port, SocketAddr)> {
@@ -245,8 +252,7 @@ mod tests {
     fn nntp_ports_are_not_bound_at_startup() {
         let config = NodeConfig::default();
         assert!(config.addresses().iter().all(|(_, at)| ![119, 563].contains(&at.port())));
-        let ports: Vec<_> = config.nntp_addresses().iter().map(|(_, at)| at.port()).collect();
-        assert_eq!(ports, [119, 563]);
+        assert_eq!(config.addresses_of(Port::Nntps), ["[::]:563".parse().unwrap()]);
     }
 
     #[test]

@@ -144,4 +144,8 @@ impl DataDirectory {
     pub fn addresses(&self) -> PathBuf {
         self.data.join("addresses.json")
     }
+    /// Returns the file that lists every listening socket of the running node, for the firewall.
+    pub fn listeners(&self) -> PathBuf {
+        self.data.join("listeners.json")
+    }
 }

@@ -84,7 +84,8 @@ impl Listener {
                 }
             }
         }
-        acceptor.pending.abort_all();
+        // The port is released before the open connections end, so that it can be bound again.
+        drop(acceptor);
         connections.close();
         if timeout(shutdown_timeout, connections.wait()).await.is_err() {
             tracing::warn!(target: "warning", protocol, "connections were still open at shutdown");

@@ -17,16 +17,13 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{any, get, post},
 };
+use posthouse_directory::{ClientPort, ClientPorts};
 use posthouse_mime::html::escape_html;
 use posthouse_net::xml::Element;
 use serde_json::json;
 
 pub use self::settings::ClientSettings;
 
-/// The IMAP port with implicit TLS.
-pub(crate) const IMAPS_PORT: u16 = 993;
-/// The submission port with implicit TLS.
-pub(crate) const SUBMISSIONS_PORT: u16 = 465;
 /// The maximum size of an Autodiscover request.
 const MAX_REQUEST_BYTES: usize = 16 << 10;
 /// Clients differ in how they capitalise each segment of the path.
@@ -90,7 +87,7 @@ async fn autodiscover(
     headers: HeaderMap,
     request_body: Bytes,
 ) -> Response {
-    let ClientSettings { host, activesync_url, ews_url, .. } = settings();
+    let ClientSettings { host, ports, activesync_url, ews_url, .. } = settings();
     let request_body = String::from_utf8_lossy(&request_body);
     let address = Element::parse_lenient(&request_body).ok().as_ref().and_then(email_address);
     let address = address.filter(|address| !address.contains(['"', '>'])).unwrap_or_default();
@@ -102,10 +99,10 @@ async fn autodiscover(
     let (user, protocols) = match ews_url.filter(|_| ews::is_wanted(&headers)) {
         // A client that does not name itself may know only one of the two.
         Some(url) if !headers.contains_key(header::USER_AGENT) => {
-            (ews::user(&address), mail_protocols(&address, &host) + &ews::protocols(&url))
+            (ews::user(&address), mail_protocols(&address, &host, ports) + &ews::protocols(&url))
         }
         Some(url) => (ews::user(&address), ews::protocols(&url)),
-        None => (String::new(), mail_protocols(&address, &host)),
+        None => (String::new(), mail_protocols(&address, &host, ports)),
     };
     let text = format!(
         "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<Autodiscover xmlns=\"http://schemas.microsoft.com/exchange/autodiscover/responseschema/2006\">\
@@ -115,18 +112,18 @@ async fn autodiscover(
     (XML, soap, text).into_response()
 }
 
-fn mail_protocols(address: &str, host: &str) -> String {
+fn mail_protocols(address: &str, host: &str, ports: ClientPorts) -> String {
     let (address, host) = (escape_html(address), escape_html(host));
     // Autodiscover cannot name Kerberos for these protocols. `SPA` would make Outlook use NTLM and
     // nothing else.
-    let protocol = |kind: &str, port: u16| {
+    let protocol = |(kind, ClientPort { number: port, .. }): (&str, ClientPort)| {
         format!(
             "<Protocol><Type>{kind}</Type><Server>{host}</Server><Port>{port}</Port><LoginName>{address}</LoginName>\
              <DomainRequired>off</DomainRequired><SPA>off</SPA><SSL>on</SSL><Encryption>SSL</Encryption><AuthRequired>on</AuthRequired></Protocol>"
         )
     };
-    [protocol("IMAP", IMAPS_PORT), protocol("POP3", 995), protocol("SMTP", SUBMISSIONS_PORT)]
-        .concat()
+    let all = [("IMAP", ports.imaps), ("POP3", ports.pop3s), ("SMTP", ports.submissions)];
+    all.into_iter().filter(|(_, port)| port.is_enabled).map(protocol).collect()
 }
 
 #[cfg(test)]
@@ -162,6 +159,7 @@ mod tests {
             ews_url: ews_url.map(str::to_owned),
             host: "mail.example.test".to_owned(),
             public_url: "https://mail.example.test".to_owned(),
+            ports: ClientPorts::default(),
             kerberos: Vec::new(),
             prefers_kerberos: true,
         };

@@ -4,13 +4,11 @@
 //! address book. Those are in a profile file (`.prf`), and the registry file (`.reg`) tells Outlook
 //! to import it at its first start. Neither file can contain a password.
 
-use crate::autodiscover::{IMAPS_PORT, SUBMISSIONS_PORT};
+use posthouse_directory::ClientPorts;
 
 /// The registry key of Outlook 2016 and later. The key under `Software\Policies` is not used,
 /// because a logon script runs as the user and cannot write to it.
 const OUTLOOK_KEY: &str = r"HKEY_CURRENT_USER\Software\Microsoft\Office\16.0\Outlook";
-
-const LDAPS_PORT: u16 = 636;
 
 /// The sections of a profile file that map the names of its values to MAPI and account properties.
 const PROPERTY_MAPPINGS: &str = "\
@@ -55,6 +53,7 @@ SMTPSecureConnection=PT_LONG,0x020A
 pub struct OutlookProfile<'a> {
     /// The host name of IMAP, SMTP and LDAP.
     pub host: &'a str,
+    pub ports: ClientPorts,
     /// The primary domain, from which the LDAP search base is derived.
     pub primary_domain: &'a str,
     /// The user's name, as others see it in messages.
@@ -72,6 +71,8 @@ impl OutlookProfile<'_> {
         let [host, domain, name, address] =
             [self.host, self.primary_domain, self.name, self.address].map(single_line);
         let base = domain.replace('.', ",dc=");
+        let [imaps, submissions, ldaps] =
+            [self.ports.imaps, self.ports.submissions, self.ports.ldaps].map(|port| port.number);
         let spa = u8::from(self.ntlm);
         windows_text(&format!(
             "\
@@ -97,7 +98,7 @@ Account1=IMAP_I_Mail
 UniqueService=No
 DisplayName=Global Address List
 ServerName={host}
-ConnectionPort={LDAPS_PORT}
+ConnectionPort={ldaps}
 UserName={address}
 SearchBase=dc={base}
 SearchTimeout=60
@@ -114,11 +115,11 @@ DisplayName={name}
 EmailAddress={address}
 IMAPServer={host}
 IMAPUserName={address}
-IMAPPort={IMAPS_PORT}
+IMAPPort={imaps}
 IMAPUseSSL=1
 IMAPUseSPA={spa}
 SMTPServer={host}
-SMTPPort={SUBMISSIONS_PORT}
+SMTPPort={submissions}
 SMTPUseAuth=1
 SMTPUseSPA={spa}
 SMTPAuthMethod=0
@@ -204,6 +205,7 @@ mod tests {
     #[test]
     fn every_value_of_the_profile_is_mapped_to_a_property() {
         let profile = OutlookProfile {
+            ports: ClientPorts::default(),
             host: "mail.example.test",
             primary_domain: "example.test",
             name: "Änne\r\n[General]",

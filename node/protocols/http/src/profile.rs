@@ -5,13 +5,13 @@ mod exchange;
 mod plist;
 mod sign;
 
+use posthouse_directory::ClientPorts;
 use ring::digest::{SHA256, digest};
 use rustls_pki_types::CertificateDer;
 use uuid::Builder;
 
 use self::plist::Dict;
 pub use self::sign::{SignError, sign};
-use crate::autodiscover;
 
 /// The media type that makes devices offer to install a profile, whether it is signed or not.
 pub const CONTENT_TYPE: &str = "application/x-apple-aspen-config";
@@ -53,9 +53,9 @@ pub struct Ports {
     pub https: u16,
 }
 
-impl Default for Ports {
-    fn default() -> Self {
-        Self { imap: autodiscover::IMAPS_PORT, smtp: autodiscover::SUBMISSIONS_PORT, https: 443 }
+impl Ports {
+    pub fn new(mail: ClientPorts, https: u16) -> Self {
+        Self { imap: mail.imaps.number, smtp: mail.submissions.number, https }
     }
 }
 
@@ -280,7 +280,7 @@ mod tests {
         assert_eq!(all(&plist, "Host"), ["mail.example.test:8443"]);
         assert_eq!(all(&plist, "UserName"), ["anna"]);
         assert!(all(&plist, "Password").is_empty());
-        let standard = AppleProfile { ports: Ports::default(), ..PROFILE };
+        let standard = AppleProfile { ports: Ports::new(ClientPorts::default(), 443), ..PROFILE };
         assert_eq!(all(&standard.activesync_plist(), "Host"), ["mail.example.test"]);
         let at = ("Configuration".to_owned(), "PayloadIdentifier".to_owned());
         assert_eq!(read(&plist)[&at], read(&PROFILE.plist())[&at]);

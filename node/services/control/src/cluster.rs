@@ -54,6 +54,7 @@ use std::{
 
 use parking_lot::Mutex;
 use posthouse_antivirus::Antivirus;
+use posthouse_api_types::ServiceStatus;
 use posthouse_cluster::{
     Node, NodeId, Timestamp,
     link::{Links, Peer},
@@ -134,6 +135,8 @@ pub struct Cluster {
     tracking: Option<MessageTracker>,
     /// This node's virus scanners. They are set after the MTA has been built.
     pub antivirus: OnceLock<Arc<Antivirus>>,
+    /// Returns the status of this node's services. It is set once they are listening.
+    pub services: OnceLock<Arc<dyn Fn() -> Vec<ServiceStatus> + Send + Sync>>,
 }
 
 impl Cluster {
@@ -168,6 +171,7 @@ impl Cluster {
             sources,
             tracking,
             antivirus: OnceLock::new(),
+            services: OnceLock::new(),
         };
         this.load_recovery();
         Arc::new(this)

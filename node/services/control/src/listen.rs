@@ -1,6 +1,9 @@
 //! Binds listeners. Free ports are bound at startup and busy ports as soon as they become free, so
 //! one busy port does not block the other services.
 
+mod plan;
+mod service;
+
 use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration};
 
 use anyhow::{Result, bail};
@@ -11,8 +14,11 @@ use tokio::net::TcpListener;
 
 use crate::keepalive::enable_keepalive;
 
+pub use plan::ListenPlan;
+pub use service::{ServeFn, ServiceListeners};
+
 /// The interval between attempts to bind a busy port.
-const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(2);
+pub const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Binds a listener with TCP keepalive enabled. All externally reachable listeners are created
 /// here, so that routers do not drop idle connections.
@@ -22,6 +28,11 @@ pub async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
         tracing::warn!(target: "warning", %error, %address, "cannot enable TCP keepalive");
     }
     Ok(listener)
+}
+
+/// Returns the names of the services that can be changed for the whole cluster.
+pub fn switchable_services() -> impl Iterator<Item = &'static str> {
+    Port::all().filter(|port| port.is_switchable()).map(Port::name)
 }
 
 /// A port that the node has failed to bind. The node keeps retrying.
@@ -35,13 +46,20 @@ pub struct UnboundPort {
     pub reason: String,
     /// The suggested remedy.
     pub remedy: String,
+    /// See [`Self::is_essential`].
+    pub essential: bool,
 }
 
 impl UnboundPort {
-    /// Returns whether the node counts as not ready without this port. The NNTP ports do not count,
-    /// because enabling NNTP must not take a node out of service for mail.
+    /// Returns whether the node counts as not ready without this port. Ports that a cluster-wide
+    /// setting has asked for do not count, because a setting must not take all nodes out of service.
     pub fn is_essential(&self) -> bool {
-        !matches!(self.service, "nntp" | "nntps")
+        self.essential
+    }
+
+    fn new(port: Port, address: SocketAddr, diagnosis: BindDiagnosis, essential: bool) -> Self {
+        let BindDiagnosis { reason, remedy, .. } = diagnosis;
+        Self { service: port.name(), address, reason, remedy, essential }
     }
 }
 
@@ -53,7 +71,7 @@ impl std::fmt::Display for UnboundPort {
 
 /// The configured ports that this node could not bind, with the reasons.
 #[derive(Clone, Debug, Default)]
-pub struct UnboundPorts(Arc<Mutex<BTreeMap<(Port, SocketAddr), BindDiagnosis>>>);
+pub struct UnboundPorts(Arc<Mutex<BTreeMap<(Port, SocketAddr), UnboundPort>>>);
 
 impl UnboundPorts {
     /// Tries to bind an address. After a transient failure, logs and records the problem and
@@ -69,7 +87,7 @@ impl UnboundPorts {
             bail!("{name} cannot listen on {address}: {reason}; {remedy}");
         }
         tracing::error!(target: "error", remedy, "{name} is not listening on {address}: {reason}");
-        self.0.lock().insert((port, address), problem);
+        self.0.lock().insert((port, address), UnboundPort::new(port, address, problem, true));
         Ok(None)
     }
 
@@ -85,9 +103,9 @@ impl UnboundPorts {
                 }
                 // A different process may hold the port by now, so the recorded problem is updated.
                 Err(error) => {
-                    self.0
-                        .lock()
-                        .insert((port, address), BindDiagnosis::from_error(address, &error));
+                    let diagnosis = BindDiagnosis::from_error(address, &error);
+                    let problem = UnboundPort::new(port, address, diagnosis, true);
+                    self.0.lock().insert((port, address), problem);
                 }
             }
         }
@@ -98,9 +116,14 @@ impl UnboundPorts {
         self.0.lock().keys().copied().collect()
     }
 
-    /// Forgets the NNTP ports, on which the node no longer tries to listen.
-    pub fn remove_nntp(&self) {
-        self.0.lock().retain(|(port, _), _| !port.is_nntp());
+    /// Replaces the problems of one service, and logs those that are new.
+    fn replace(&self, port: Port, problems: Vec<UnboundPort>) {
+        let mut all = self.0.lock();
+        for problem in problems.iter().filter(|one| !all.contains_key(&(port, one.address))) {
+            tracing::error!(target: "error", remedy = problem.remedy, "{problem}");
+        }
+        all.retain(|(service, _), _| *service != port);
+        all.extend(problems.into_iter().map(|problem| ((port, problem.address), problem)));
     }
 
     /// Returns an unbound port without which the node is not ready.
@@ -110,14 +133,7 @@ impl UnboundPorts {
 
     /// Describes each unbound port for the administrator.
     pub fn problems(&self) -> Vec<UnboundPort> {
-        let unbound = self.0.lock();
-        let problems = unbound.iter().map(|((port, address), problem)| UnboundPort {
-            service: port.name(),
-            address: *address,
-            reason: problem.reason.clone(),
-            remedy: problem.remedy.clone(),
-        });
-        problems.collect()
+        self.0.lock().values().cloned().collect()
     }
 }
 

@@ -149,6 +149,7 @@ pub(super) fn api_context(
     let (metrics, tls, groups) = (node.metrics.clone(), node.tls.clone(), groups(parts));
     let unbound = node.open.unbound.clone();
     let (bound, retrying) = (components.bound.clone(), unbound.clone());
+    let config = node.config.clone();
     let backups = BackupService::new(parts.clone(), node.layout.clone(), node.config);
     Ok(HttpContext {
         directory,
@@ -183,7 +184,7 @@ pub(super) fn api_context(
             record_certificate_expiry(&tls);
             metrics.render()
         }),
-        services: Arc::new(move || bound.services(&retrying.problems())),
+        services: Arc::new(move || bound.services(&config, &retrying)),
         unbound_ports: Arc::new(move || unbound.problems()),
     })
 }

@@ -1,21 +1,26 @@
 //! Reports the addresses on which each service listens.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use parking_lot::Mutex;
-use posthouse_api_types::{ServiceStatus, ServiceTls, UnboundAddress};
-use posthouse_control::listen::UnboundPort;
-use posthouse_datadir::{DataDirectory, Port};
+use posthouse_api_types::{ServiceSetting, ServiceStatus, ServiceTls, UnboundAddress};
+use posthouse_control::listen::{UnboundPort, UnboundPorts};
+use posthouse_datadir::{DataDirectory, NodeConfig, Port};
+use posthouse_directory::ServiceOverride;
 
-use crate::run::listeners::write_address_file;
+use crate::run::listeners::publish;
 
 /// The addresses of the listeners, as the operating system reports them.
 #[derive(Clone, Default)]
-pub(super) struct BoundPorts(Arc<Mutex<Vec<(Port, SocketAddr)>>>);
+pub(super) struct BoundPorts {
+    addresses: Arc<Mutex<Vec<(Port, SocketAddr)>>>,
+    /// The cluster-wide setting that each service has last acted on.
+    applied: Arc<Mutex<BTreeMap<Port, ServiceSetting>>>,
+}
 
 impl BoundPorts {
     pub(super) fn set(&self, bound: &[(Port, SocketAddr)]) {
-        *self.0.lock() = bound.to_vec();
+        *self.addresses.lock() = bound.to_vec();
     }
 
     /// Changes the addresses and publishes them in the address file.
@@ -24,16 +29,16 @@ impl BoundPorts {
         layout: &DataDirectory,
         change: impl FnOnce(&mut Vec<(Port, SocketAddr)>),
     ) {
-        let mut bound = self.0.lock();
+        let mut bound = self.addresses.lock();
         change(&mut bound);
-        if let Err(error) = write_address_file(layout, &bound) {
+        if let Err(error) = publish(layout, &bound) {
             tracing::warn!(target: "warning", "cannot publish the listening addresses: {error:#}");
         }
     }
 
     /// Returns the port number of the HTTPS listener, or the default if it is not bound.
     pub(super) fn https_port(&self) -> u16 {
-        let bound = self.0.lock();
+        let bound = self.addresses.lock();
         bound
             .iter()
             .find(|(port, _)| *port == Port::Https)
@@ -41,13 +46,29 @@ impl BoundPorts {
     }
 
     pub(super) fn contains(&self, port: Port) -> bool {
-        self.0.lock().iter().any(|(bound, _)| *bound == port)
+        self.addresses.lock().iter().any(|(bound, _)| *bound == port)
+    }
+
+    pub(super) fn set_applied(&self, port: Port, stored: &ServiceOverride) {
+        self.applied.lock().insert(port, stored.into());
     }
 
     /// Returns the status of all services, including those that are turned off.
-    pub(super) fn services(&self, unbound: &[UnboundPort]) -> Vec<ServiceStatus> {
-        let bound = self.0.lock();
-        Port::all().map(|port| service(port, &bound, unbound)).collect()
+    pub(super) fn services(
+        &self,
+        config: &NodeConfig,
+        unbound: &UnboundPorts,
+    ) -> Vec<ServiceStatus> {
+        // The settings are read first, so that the addresses are at least as new.
+        let mut applied = self.applied.lock().clone();
+        let unbound = unbound.problems();
+        let bound = self.addresses.lock();
+        let status = |port| ServiceStatus {
+            configured_locally: config.listen.contains_key(&port),
+            applied: applied.remove(&port).unwrap_or_default(),
+            ..service(port, &bound, &unbound)
+        };
+        Port::all().map(status).collect()
     }
 }
 
@@ -68,7 +89,14 @@ fn service(port: Port, bound: &[(Port, SocketAddr)], unbound: &[UnboundPort]) ->
         // The cluster links report their address even while they are still trying to bind it.
         .filter(|address| unbound.iter().all(|problem| problem.address != *address))
         .collect();
-    ServiceStatus { name: port.name().to_owned(), tls: tls_mode(port), addresses, unbound }
+    ServiceStatus {
+        name: port.name().to_owned(),
+        tls: tls_mode(port),
+        addresses,
+        unbound,
+        configured_locally: false,
+        applied: ServiceSetting::default(),
+    }
 }
 
 fn tls_mode(port: Port) -> ServiceTls {
@@ -97,7 +125,7 @@ mod tests {
         assert_eq!(service(Port::Nodes, &bound, &[]).addresses, ["127.0.0.1:4041"]);
         assert!(service(Port::Imap, &bound, &[]).addresses.is_empty());
         let (reason, remedy) = ("in use".to_owned(), String::new());
-        let problem = UnboundPort { service: "nodes", address, reason, remedy };
+        let problem = UnboundPort { service: "nodes", address, reason, remedy, essential: true };
         let status = service(Port::Nodes, &bound, &[problem]);
         assert_eq!((status.addresses.len(), status.unbound.len()), (0, 1));
     }

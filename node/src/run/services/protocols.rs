@@ -8,7 +8,7 @@ use posthouse_datadir::Port;
 use posthouse_directory::{Directory, key};
 use posthouse_http::{ConnectionLimits, ServeOptions};
 use posthouse_jobs::{NodeState, ServiceTasks};
-use posthouse_net::{Endpoints, ListenSocket};
+use posthouse_net::{Endpoints, ListenSocket, ServerFuture};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -112,9 +112,19 @@ impl ProtocolServers {
         }
     }
 
-    /// Serves the protocol of `port` on `listener`.
+    /// Serves the HTTPS port or the admin port on `listener` until the node stops.
     pub(super) fn start(&self, port: Port, listener: TcpListener, tasks: &mut ServiceTasks) {
-        let stop = tasks.stop.clone();
+        let listener = self.with_trusted_proxies(port, listener);
+        tasks.spawn_fallible(port.name(), self.serve_http(port, listener, tasks.stop.clone()));
+    }
+
+    /// Serves the protocol of `port` on `listener` until `stop` is cancelled.
+    pub(super) fn serve(
+        &self,
+        port: Port,
+        listener: TcpListener,
+        stop: CancellationToken,
+    ) -> ServerFuture {
         let listener = self.with_trusted_proxies(port, listener);
         match port {
             Port::Smtp | Port::Submission | Port::Submissions => {
@@ -124,60 +134,55 @@ impl ProtocolServers {
                     Port::Submission => ListenerMode::Submission,
                     _ => ListenerMode::SubmissionTls,
                 };
-                tasks.spawn(posthouse_smtp::serve(listener, mode, self.smtp.clone(), stop));
+                posthouse_smtp::serve(listener, mode, self.smtp.clone(), stop)
             }
             Port::Imap | Port::Imaps => {
                 use posthouse_imap::TlsMode::{Implicit, StartTls};
                 let mode = if port == Port::Imap { StartTls } else { Implicit };
-                tasks.spawn(posthouse_imap::serve(listener, mode, self.imap.clone(), stop));
+                posthouse_imap::serve(listener, mode, self.imap.clone(), stop)
             }
             Port::Pop3 | Port::Pop3s => {
                 use posthouse_pop3::TlsMode::{Implicit, StartTls};
                 let mode = if port == Port::Pop3 { StartTls } else { Implicit };
-                tasks.spawn(posthouse_pop3::serve(listener, mode, self.pop3.clone(), stop));
+                posthouse_pop3::serve(listener, mode, self.pop3.clone(), stop)
             }
-            Port::Sieve => {
-                tasks.spawn(posthouse_managesieve::serve(listener, self.sieve.clone(), stop))
-            }
+            Port::Sieve => posthouse_managesieve::serve(listener, self.sieve.clone(), stop),
             Port::Ldap | Port::Ldaps => {
                 use posthouse_ldap::ListenerMode::{ImplicitTls, StartTls};
                 let mode = if port == Port::Ldap { StartTls } else { ImplicitTls };
-                tasks.spawn(posthouse_ldap::serve(listener, mode, self.ldap.clone(), stop));
+                posthouse_ldap::serve(listener, mode, self.ldap.clone(), stop)
             }
-            Port::Http => {
-                let router = self.plain_http.clone();
-                let server = posthouse_http::serve(listener, self.http_options(None), router, stop);
-                tasks.spawn_fallible(port.name(), server);
+            Port::Nntp | Port::Nntps => {
+                use posthouse_nntp::TlsMode::{Implicit, StartTls};
+                let mode = if port == Port::Nntp { StartTls } else { Implicit };
+                posthouse_nntp::serve(listener, mode, self.nntp.clone(), stop)
             }
-            Port::Https | Port::Admin => {
-                let mut router = self.http.clone();
-                if port == Port::Admin {
-                    router = posthouse_http::for_admin_port(router, self.https_port);
-                }
-                let options = self.http_options(Some(self.tls.clone()));
-                tasks.spawn_fallible(
-                    port.name(),
-                    posthouse_http::serve(listener, options, router, stop),
-                );
+            Port::Http | Port::Https | Port::Admin => {
+                let server = self.serve_http(port, listener, stop);
+                Box::pin(async move {
+                    if let Err(error) = server.await {
+                        tracing::error!(target: "error", %error, "{} exited", port.name());
+                    }
+                })
             }
             // The cluster links listen on this port.
-            Port::Nodes => {}
-            // `NntpListeners` binds these ports when NNTP is enabled.
-            Port::Nntp | Port::Nntps => {}
+            Port::Nodes => Box::pin(stop.cancelled_owned()),
         }
     }
 
-    /// Serves NNTP on `listener` until `stop` is cancelled.
-    pub(super) async fn serve_nntp(
+    fn serve_http(
         &self,
         port: Port,
-        listener: TcpListener,
+        listener: ListenSocket,
         stop: CancellationToken,
-    ) {
-        use posthouse_nntp::TlsMode::{Implicit, StartTls};
-        let mode = if port == Port::Nntp { StartTls } else { Implicit };
-        let listener = self.with_trusted_proxies(port, listener);
-        posthouse_nntp::serve(listener, mode, self.nntp.clone(), stop).await;
+    ) -> ServerFuture<std::io::Result<()>> {
+        let router = match port {
+            Port::Http => self.plain_http.clone(),
+            Port::Admin => posthouse_http::for_admin_port(self.http.clone(), self.https_port),
+            _ => self.http.clone(),
+        };
+        let options = self.http_options((port != Port::Http).then(|| self.tls.clone()));
+        posthouse_http::serve(listener, options, router, stop)
     }
 
     /// Applies the PROXY protocol settings to a listener. The command line is exempt from them, so

@@ -97,7 +97,7 @@ fn signed_profile(
         login: &address,
         ldap: true,
         dav: "/dav/",
-        ports: Ports { https, ..Ports::default() },
+        ports: Ports::new(context.directory.client_ports(), https),
         ca: internal_ca(&context.certificates()),
     };
     let plist = render(&profile).into_bytes();

@@ -89,7 +89,8 @@ fn profile_file(
     }
     let host = &context.directory.host_for_clients(certified_host(context, headers));
     let primary_domain = &find_domain(context, None)?.name;
-    Ok(OutlookProfile { host, primary_domain, name, address, ntlm }.file())
+    let ports = context.directory.client_ports();
+    Ok(OutlookProfile { host, ports, primary_domain, name, address, ntlm }.file())
 }
 
 fn domain_profile_file(

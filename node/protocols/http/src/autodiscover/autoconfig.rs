@@ -6,9 +6,10 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use posthouse_auth::Service;
+use posthouse_directory::ClientPort;
 use posthouse_mime::html::escape_html;
 
-use super::{ClientSettings, IMAPS_PORT, SUBMISSIONS_PORT, SettingsSource, XML};
+use super::{ClientSettings, SettingsSource, XML};
 
 /// Returns the domain in `?emailaddress=`, or an empty string.
 fn domain(uri: &Uri) -> String {
@@ -36,7 +37,8 @@ pub(super) async fn client_config(State(settings): State<SettingsSource>, uri: U
     let (host, public_url) = (escape_html(&settings.host), escape_html(&settings.public_url));
     let domain = domain(&uri);
     let domain = if domain.is_empty() { "%EMAILDOMAIN%".to_owned() } else { domain };
-    let server = |element: &str, kind: &str, service: Service, port: u16, socket: &str| {
+    let server = |element: &str, kind: &str, service: Service, port: ClientPort, socket: &str| {
+        let ClientPort { number: port, is_enabled: true } = port else { return String::new() };
         let authentication = authentication(&settings, service);
         format!(
             "    <{element} type=\"{kind}\">\n      <hostname>{host}</hostname>\n      <port>{port}</port>\n      \
@@ -45,10 +47,16 @@ pub(super) async fn client_config(State(settings): State<SettingsSource>, uri: U
         )
     };
     let servers = [
-        server("incomingServer", "imap", Service::Imap, IMAPS_PORT, "SSL"),
-        server("incomingServer", "pop3", Service::Pop3, 995, "SSL"),
-        server("outgoingServer", "smtp", Service::Submission, SUBMISSIONS_PORT, "SSL"),
-        server("outgoingServer", "smtp", Service::Submission, 587, "STARTTLS"),
+        server("incomingServer", "imap", Service::Imap, settings.ports.imaps, "SSL"),
+        server("incomingServer", "pop3", Service::Pop3, settings.ports.pop3s, "SSL"),
+        server("outgoingServer", "smtp", Service::Submission, settings.ports.submissions, "SSL"),
+        server(
+            "outgoingServer",
+            "smtp",
+            Service::Submission,
+            settings.ports.submission,
+            "STARTTLS",
+        ),
     ]
     .concat();
     // Thunderbird ignores these elements and discovers CalDAV and CardDAV as in RFC 6764.

@@ -1,7 +1,7 @@
 //! The settings that autoconfig and Autodiscover give to clients.
 
 use posthouse_auth::{Authenticator, Service, membership::Membership};
-use posthouse_directory::{Directory, key};
+use posthouse_directory::{ClientPorts, Directory, key};
 
 use crate::exchange::{ACTIVESYNC_SEGMENT, EWS_PATH};
 
@@ -13,6 +13,7 @@ const MAIL_SERVICES: [Service; 3] = [Service::Imap, Service::Pop3, Service::Subm
 pub struct ClientSettings {
     /// The host name for IMAP, POP3 and SMTP.
     pub host: String,
+    pub ports: ClientPorts,
     /// The origin of CalDAV, CardDAV and Autodiscover, without a trailing slash.
     pub public_url: String,
     /// The services for which Kerberos is offered.
@@ -51,6 +52,7 @@ impl ClientSettings {
             directory.flag(key::EWS_ENABLED) && directory.supports_level(Service::Ews.level());
         let ews_url = has_ews.then(|| format!("{public_url}{EWS_PATH}"));
         let prefers_kerberos = position == "first";
-        Self { host, public_url, kerberos, prefers_kerberos, activesync_url, ews_url }
+        let ports = directory.client_ports();
+        Self { host, ports, public_url, kerberos, prefers_kerberos, activesync_url, ews_url }
     }
 }

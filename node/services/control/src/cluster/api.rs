@@ -6,7 +6,7 @@ use posthouse_alerts::Finding;
 use posthouse_api_types::{
     BackgroundJobList, ClusterOrder, ClusterOutcome, ClusterStatus, ConnectionList,
     ConnectionSearch, DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView,
-    InviteState, InviteView, MoveView, NewInvite,
+    InviteState, InviteView, MoveView, NewInvite, NodeServices,
 };
 use posthouse_cluster::{env::BoxFuture, join::InviteCode, network::Network};
 use posthouse_directory::{Actor, Change, ChangeError, Invite, key};
@@ -202,6 +202,11 @@ impl ClusterControl for ClusterApi {
             let (items, silent) = cluster.query_peers(&NodeRequest::Jobs).await;
             BackgroundJobList { items, silent }
         })
+    }
+
+    fn services(&self) -> BoxFuture<(Vec<NodeServices>, Vec<String>)> {
+        let cluster = self.0.clone();
+        Box::pin(async move { cluster.query_peers(&NodeRequest::Services).await })
     }
 
     fn disconnect(&self, id: String) -> BoxFuture<DisconnectOutcome> {

@@ -3,6 +3,7 @@
 use std::sync::Weak;
 
 use bytes::Bytes;
+use posthouse_api_types::NodeServices;
 use posthouse_cluster::{NodeId, env::BoxFuture, network::RequestHandler};
 
 use super::{Cluster, message_tracking, requests::NodeRequest};
@@ -79,6 +80,11 @@ impl RequestHandler for NodeRequestHandler {
                 NodeRequest::Jobs => message_tracking::encode_response(
                     &crate::diagnostics::local_jobs(&cluster.parts.env.jobs, &cluster.config.host),
                 ),
+                NodeRequest::Services => {
+                    let items = cluster.services.get().ok_or("the node is starting")?();
+                    let host = cluster.config.host.clone();
+                    message_tracking::encode_response(&[NodeServices { host, items }])
+                }
                 NodeRequest::Antivirus { update } => {
                     message_tracking::encode_response(&cluster.local_antivirus(update).as_slice())
                 }

@@ -82,6 +82,8 @@ pub(super) enum NodeRequest {
     RebuildSearchIndex(posthouse_store::MailboxId),
     /// Returns the node's background jobs.
     Jobs,
+    /// Returns the status of the node's services.
+    Services,
     /// Acts on a diverged replica that the node keeps.
     Diverged { id: String, action: super::diverged::DivergedAction },
     /// Merges these blocks into the node's own, and returns the result.

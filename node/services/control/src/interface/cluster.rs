@@ -7,7 +7,7 @@ use posthouse_alerts::Finding;
 use posthouse_api_types::{
     BackgroundJobList, ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, ConnectionList,
     ConnectionSearch, DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView,
-    InviteView, MoveView, NewInvite,
+    InviteView, MoveView, NewInvite, NodeServices,
 };
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{Actor, new_id};
@@ -82,6 +82,11 @@ pub trait ClusterControl: Send + Sync {
     /// Returns the background jobs of the other nodes, and the nodes that did not respond.
     fn jobs(&self) -> BoxFuture<BackgroundJobList> {
         Box::pin(std::future::ready(BackgroundJobList::default()))
+    }
+
+    /// Returns the services of the other nodes, and the nodes that did not respond.
+    fn services(&self) -> BoxFuture<(Vec<NodeServices>, Vec<String>)> {
+        Box::pin(std::future::ready(Default::default()))
     }
 
     /// Ends a connection or web session on all other nodes that know it.

@@ -3,12 +3,20 @@
 use std::collections::BTreeSet;
 
 use hickory_resolver::proto::rr::RecordType;
-use posthouse_directory::Directory;
+use posthouse_directory::{ClientPorts, Directory};
 
 use super::{DnsRecord, DomainZone};
 
 /// The TXT record that gives the CalDAV and CardDAV context path.
 const DAV_PATH_TXT: &str = "path=/dav/";
+
+/// The port in an SRV record.
+#[derive(Clone, Copy)]
+struct SrvPort {
+    number: u16,
+    /// Whether a record with another port is wrong. Otherwise `node.toml` may have moved the port.
+    is_required: bool,
+}
 
 impl DomainZone<'_> {
     /// Checks the records by which clients find the server. They point to the client host name, or
@@ -28,9 +36,19 @@ impl DomainZone<'_> {
         let mail = "Lets mail clients find the server from the email address.";
         let calendars =
             "Lets calendar and contacts clients find the server from the email address.";
+        let ports = directory.client_ports();
+        let standard = ClientPorts::default();
+        for (service, port, standard) in [
+            ("_submissions", ports.submissions, standard.submissions),
+            ("_imaps", ports.imaps, standard.imaps),
+        ] {
+            if port.is_enabled {
+                let port = SrvPort { number: port.number, is_required: port != standard };
+                records.push(self.service(service, client_host, port, mail).await);
+            }
+        }
+        let web_port = SrvPort { number: web_port, is_required: false };
         for (service, target, port, text) in [
-            ("_submissions", client_host, 465, mail),
-            ("_imaps", client_host, 993, mail),
             ("_autodiscover", web_host, web_port, mail),
             ("_caldavs", web_host, web_port, calendars),
             ("_carddavs", web_host, web_port, calendars),
@@ -57,7 +75,7 @@ impl DomainZone<'_> {
         &self,
         service: &str,
         target: Option<&str>,
-        port: u16,
+        SrvPort { number: port, is_required }: SrvPort,
         text: &str,
     ) -> DnsRecord {
         let value = format!("0 1 {port} {}", target.unwrap_or(self.first_host()));
@@ -65,9 +83,11 @@ impl DomainZone<'_> {
             Some(target) => found.ends_with(&format!(" {target}")),
             None => self.hosts.iter().any(|host| found.ends_with(host.as_str())),
         };
+        let has_port = |found: &String| !is_required || found.contains(&format!(" {port} "));
+        let is_right = |found: &String| is_ours(found) && has_port(found);
         let record =
             self.record(format!("{service}._tcp.{}", self.name), "SRV", value, false, text);
-        record.check(RecordType::SRV, |found| found.iter().any(is_ours)).await
+        record.check(RecordType::SRV, |found| found.iter().any(is_right)).await
     }
 
     async fn dav_path(&self, service: &str) -> DnsRecord {
