@@ -69,7 +69,17 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Cluster", &["cluster", "floating-address", "join", "store"]),
     (
         "Monitoring",
-        &["status", "alert", "job", "check", "connection", "log", "audit", "support-bundle"],
+        &[
+            "status",
+            "alert",
+            "performance",
+            "job",
+            "check",
+            "connection",
+            "log",
+            "audit",
+            "support-bundle",
+        ],
     ),
     (
         "System",

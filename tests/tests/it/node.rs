@@ -28,6 +28,7 @@ mod migration;
 mod migration_files;
 mod notice_languages;
 pub(crate) mod outlook_rollout;
+mod performance;
 mod pop3_clients;
 mod protocol_trace;
 mod recoverable_items;

@@ -46,6 +46,7 @@ mod networks;
 mod newsgroups;
 mod notice_languages;
 mod outlook;
+mod performance;
 mod proxy_auth;
 mod quarantine;
 mod queue;
@@ -154,6 +155,7 @@ pub use networks::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
 pub use newsgroups::{NewsgroupInput, NewsgroupList, NewsgroupView};
 pub use notice_languages::NoticeLanguageView;
 pub use outlook::{ClientSetupView, DEFAULT_OUTLOOK_PROFILE_PATH, FreeBusyView};
+pub use performance::{NodePerformance, PerformanceHistory, PerformancePeriod, PerformancePoint};
 pub use proxy_auth::{ProxyInput, ProxyView};
 pub use quarantine::{
     DigestResult, HeldMessageList, HeldMessagePreview, HeldMessageView, HoldReasonKind,

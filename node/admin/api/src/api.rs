@@ -59,6 +59,7 @@ mod oidc_login;
 mod oidc_provider;
 mod outlook;
 mod passkeys;
+mod performance;
 mod photos;
 mod procedures;
 mod proxy_auth;

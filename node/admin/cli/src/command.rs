@@ -106,6 +106,8 @@ pub enum ApiCommand {
     /// Enable, disable and move the services of all nodes.
     #[command(subcommand)]
     Service(crate::services::ServiceCommand),
+    /// Show the history of processor, memory and disk use, and of connections.
+    Performance(crate::performance::PerformanceArguments),
     /// List and disconnect the client connections and web sessions of all nodes.
     #[command(subcommand)]
     Connection(connections::ConnectionCommand),
@@ -260,6 +262,9 @@ pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Resul
         ApiCommand::Message(wanted) => mail::message(&session()?, wanted).await,
         ApiCommand::Job(command) => crate::jobs::job(&session()?, command).await,
         ApiCommand::Service(command) => crate::services::service(&session()?, command).await,
+        ApiCommand::Performance(arguments) => {
+            crate::performance::performance(&session()?, arguments).await
+        }
         ApiCommand::Alert(command) => alerts::alert(&session()?, command).await,
         ApiCommand::Connection(command) => connections::connection(&session()?, command).await,
         ApiCommand::Device(command) => devices::device(&session()?, command).await,

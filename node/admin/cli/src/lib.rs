@@ -72,6 +72,7 @@ mod notice_languages;
 mod outlook;
 mod output;
 mod passwords;
+mod performance;
 mod procedures;
 mod prompt;
 mod quarantine;

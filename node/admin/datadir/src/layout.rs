@@ -70,6 +70,10 @@ impl DataDirectory {
     pub fn server_log(&self) -> PathBuf {
         self.data.join("server-log")
     }
+    /// Returns the database with the history of processor, memory and disk use.
+    pub fn performance_history(&self) -> PathBuf {
+        self.data.join("performance.sqlite")
+    }
     /// Returns the file that lists the source locations of recent panics.
     pub fn panics(&self) -> PathBuf {
         self.data.join("panics.txt")

@@ -27,6 +27,7 @@ mod mailbox_moves;
 mod mailbox_transfer;
 pub mod message_tracking;
 mod operations;
+mod performance;
 mod recovery;
 mod registration;
 mod replica_health;
@@ -193,6 +194,7 @@ impl Cluster {
         tasks.spawn_job("pending-blocks", self, blocks::run);
         tasks.spawn_job("disabled-users", self, source_blocks::run);
         tasks.spawn_job("node-status", self, status::run);
+        tasks.spawn_job("performance-history", self, performance::run);
         tasks.spawn_job("cluster-controller", self, controller::run);
         tasks.spawn_job("guarded-time", self, expiry::guard_time);
         tasks.spawn_job("session-expiry", self, expiry::run);

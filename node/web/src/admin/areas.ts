@@ -90,6 +90,7 @@ export const AREAS: Area[] = [
     { to: "/audit", label: t("Audit log"), needs: "read" },
     { to: "/certificate", label: t("TLS certificate"), needs: "read" },
     { to: "/cluster", label: t("Cluster"), needs: "read" },
+    { to: "/performance", label: t("Performance"), needs: "read" },
     { to: "/disks", label: t("Disks"), needs: "read" },
     { to: "/services", label: t("Services"), needs: "read" },
     { to: "/connections", label: t("Connections"), needs: "seeAccounts" },

@@ -59,6 +59,7 @@ import { ResourcesPage } from "./pages/resources";
 import { SendingPage } from "./pages/sending";
 import { ServiceAccountsPage } from "./pages/service-accounts/service-accounts";
 import { AddressBookPage, FilterPage, LimitsPage, PasswordsPage, RelayPage, SessionsPage, SettingsPage } from "./pages/settings";
+import { PerformancePage } from "./pages/performance";
 import { ServicesPage } from "./pages/services";
 import { SetupPage } from "./pages/setup/setup";
 import { SharedMailboxesPage } from "./pages/shared-mailboxes";
@@ -140,6 +141,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/alerts", component: AlertsPage }),
   createRoute({ getParentRoute: () => shell, path: "/jobs", component: JobsPage }),
   createRoute({ getParentRoute: () => shell, path: "/connections", component: ConnectionsPage }),
+  createRoute({ getParentRoute: () => shell, path: "/performance", component: PerformancePage }),
   createRoute({ getParentRoute: () => shell, path: "/disks", component: DisksPage }),
   createRoute({ getParentRoute: () => shell, path: "/updates", component: UpdatesPage }),
   createRoute({ getParentRoute: () => shell, path: "/backup", component: BackupPage }),

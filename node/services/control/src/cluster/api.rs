@@ -6,7 +6,8 @@ use posthouse_alerts::Finding;
 use posthouse_api_types::{
     BackgroundJobList, ClusterOrder, ClusterOutcome, ClusterStatus, ConnectionList,
     ConnectionSearch, DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView,
-    InviteState, InviteView, MoveView, NewInvite, NodeServices,
+    InviteState, InviteView, MoveView, NewInvite, NodeServices, PerformanceHistory,
+    PerformancePeriod,
 };
 use posthouse_cluster::{env::BoxFuture, join::InviteCode, network::Network};
 use posthouse_directory::{Actor, Change, ChangeError, Invite, key};
@@ -207,6 +208,11 @@ impl ClusterControl for ClusterApi {
     fn services(&self) -> BoxFuture<(Vec<NodeServices>, Vec<String>)> {
         let cluster = self.0.clone();
         Box::pin(async move { cluster.query_peers(&NodeRequest::Services).await })
+    }
+
+    fn performance(&self, period: PerformancePeriod) -> BoxFuture<PerformanceHistory> {
+        let cluster = self.0.clone();
+        Box::pin(async move { cluster.performance(period).await })
     }
 
     fn disconnect(&self, id: String) -> BoxFuture<DisconnectOutcome> {

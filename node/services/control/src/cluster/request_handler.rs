@@ -85,6 +85,11 @@ impl RequestHandler for NodeRequestHandler {
                     let host = cluster.config.host.clone();
                     message_tracking::encode_response(&[NodeServices { host, items }])
                 }
+                NodeRequest::Performance { period, until } => {
+                    message_tracking::encode_response(&[cluster
+                        .local_performance(period, until)
+                        .await])
+                }
                 NodeRequest::Antivirus { update } => {
                     message_tracking::encode_response(&cluster.local_antivirus(update).as_slice())
                 }

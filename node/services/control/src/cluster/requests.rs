@@ -84,6 +84,11 @@ pub(super) enum NodeRequest {
     Jobs,
     /// Returns the status of the node's services.
     Services,
+    /// Returns the node's performance history for the period that ends with `until`.
+    Performance {
+        period: posthouse_api_types::PerformancePeriod,
+        until: posthouse_cluster::Timestamp,
+    },
     /// Acts on a diverged replica that the node keeps.
     Diverged { id: String, action: super::diverged::DivergedAction },
     /// Merges these blocks into the node's own, and returns the result.

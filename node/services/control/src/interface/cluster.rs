@@ -7,7 +7,7 @@ use posthouse_alerts::Finding;
 use posthouse_api_types::{
     BackgroundJobList, ClusterOrder, ClusterOutcome, ClusterPlan, ClusterStatus, ConnectionList,
     ConnectionSearch, DisconnectOutcome, FailoverTest, FailureList, FloatingAddressView,
-    InviteView, MoveView, NewInvite, NodeServices,
+    InviteView, MoveView, NewInvite, NodeServices, PerformanceHistory, PerformancePeriod,
 };
 use posthouse_cluster::{Timestamp, env::BoxFuture};
 use posthouse_directory::{Actor, new_id};
@@ -87,6 +87,12 @@ pub trait ClusterControl: Send + Sync {
     /// Returns the services of the other nodes, and the nodes that did not respond.
     fn services(&self) -> BoxFuture<(Vec<NodeServices>, Vec<String>)> {
         Box::pin(std::future::ready(Default::default()))
+    }
+
+    /// Returns the performance history of all nodes, including this one.
+    fn performance(&self, period: PerformancePeriod) -> BoxFuture<PerformanceHistory> {
+        let _ = period;
+        Box::pin(std::future::ready(PerformanceHistory::default()))
     }
 
     /// Ends a connection or web session on all other nodes that know it.

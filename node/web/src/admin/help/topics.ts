@@ -64,6 +64,7 @@ export const TOPICS: Record<string, string> = {
   "/connections": "guide/monitoring#see-who-is-connected",
   "/newsgroups": "guide/newsgroups",
   "/services": "guide/ports#checking-the-ports",
+  "/performance": "guide/monitoring#review-the-load-of-the-nodes",
   "/disks": "guide/data-disk",
   "/updates": "guide/updates",
   "/backup": "guide/backup",

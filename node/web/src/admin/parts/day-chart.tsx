@@ -26,8 +26,8 @@ interface Row {
 }
 
 const DAY = 86_400_000;
-const COLORS = ["var(--mantine-color-anchor)", "var(--mantine-color-orange-7)"];
-const MARGIN = { top: 8, right: 8, bottom: 22, left: 48 };
+export const COLORS = ["var(--mantine-color-anchor)", "var(--mantine-color-orange-7)"];
+export const MARGIN = { top: 8, right: 8, bottom: 22, left: 48 };
 /** The width in pixels that a date label needs. */
 const LABEL_WIDTH = 72;
 
@@ -43,7 +43,7 @@ function dailyRows(days: number, series: Series[]): Row[] {
 }
 
 /** Returns up to five round, whole values from 0 to at least `peak`. */
-function axisTicks(peak: number): number[] {
+export function axisTicks(peak: number): number[] {
   const magnitude = 10 ** Math.floor(Math.log10(Math.max(1, peak / 4)));
   const step = magnitude * ([1, 2, 5].find((factor) => factor * magnitude * 4 >= peak) ?? 10);
   return Array.from({ length: Math.ceil(peak / step) + 1 }, (_, index) => index * step);

@@ -65,6 +65,7 @@ export const KEYWORDS: Record<string, string> = {
   "/newsgroups": "NNTP, news, Usenet, newsreader, anonymous access, anonymer Zugriff",
   "/services": "services, ports, listeners, protocols, SMTP, IMAP, POP3, firewall, Dienste, Protokolle",
   "/alerts": "notification, webhook, Teams, Slack, heartbeat, silence, monitoring, Alarm, Benachrichtigung, Überwachung",
+  "/performance": "CPU, processor, memory, RAM, load, utilisation, graphs, Prozessor, Arbeitsspeicher, Auslastung",
   "/disks": "data disk, second disk, storage, volume, space, Datenträger, Festplatte",
   "/updates": "upgrade, version, patch, rollback, maintenance window, Aktualisierung, Wartungsfenster",
   "/backup": "backup, restore, disaster recovery, S3, NFS, NAS, Datensicherung, Wiederherstellung",
