@@ -73,6 +73,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "status",
             "alert",
             "performance",
+            "top-addresses",
             "job",
             "check",
             "connection",

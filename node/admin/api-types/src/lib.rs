@@ -68,6 +68,7 @@ mod time_ranges;
 mod tls;
 mod tls_policies;
 mod token;
+mod top_addresses;
 mod updates;
 mod users;
 pub mod validate;
@@ -211,6 +212,7 @@ pub use tls::{
 };
 pub use tls_policies::{TlsPolicyInput, TlsPolicyLevel, TlsPolicyView};
 pub use token::LocalToken;
+pub use top_addresses::{AddressTotal, TopAddresses};
 pub use updates::{
     AvailableRelease, FetchInput, InstallReleaseInput, InstalledRelease, MANUAL_UPDATE_NOTE,
     NodeUpdate, OfferedUpdate, RoundInput, RoundState, UPDATE_CHECK_JOB, UPDATE_WINDOW_JOB,

@@ -108,6 +108,12 @@ pub enum ApiCommand {
     Service(crate::services::ServiceCommand),
     /// Show the history of processor, memory and disk use, and of connections.
     Performance(crate::performance::PerformanceArguments),
+    /// Show the senders and recipients with the most messages.
+    TopAddresses {
+        /// The number of days up to and including today, at most 30.
+        #[arg(long, default_value_t = 7)]
+        days: u32,
+    },
     /// List and disconnect the client connections and web sessions of all nodes.
     #[command(subcommand)]
     Connection(connections::ConnectionCommand),
@@ -264,6 +270,9 @@ pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Resul
         ApiCommand::Service(command) => crate::services::service(&session()?, command).await,
         ApiCommand::Performance(arguments) => {
             crate::performance::performance(&session()?, arguments).await
+        }
+        ApiCommand::TopAddresses { days } => {
+            crate::top_addresses::top_addresses(&session()?, days).await
         }
         ApiCommand::Alert(command) => alerts::alert(&session()?, command).await,
         ApiCommand::Connection(command) => connections::connection(&session()?, command).await,

@@ -102,6 +102,7 @@ mod target;
 mod templates;
 mod time;
 mod tls_policies;
+mod top_addresses;
 mod units;
 mod updates;
 mod user_filter;

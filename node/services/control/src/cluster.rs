@@ -43,6 +43,7 @@ mod source_blocks;
 mod sources;
 mod status;
 mod store_membership;
+mod top_addresses;
 mod unreachable_sites;
 mod updates;
 mod view;

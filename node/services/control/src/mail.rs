@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use posthouse_api_types::{
     AntivirusStatus, Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines,
     LogSearch, MailCount, MailReport, MessageList, MessageSearch, NodeAntivirus, RelayTest,
-    SearchIndexRebuild,
+    SearchIndexRebuild, TopAddresses,
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{Domain, DomainId, EtrnServer, Relay};
@@ -200,6 +200,11 @@ impl MailControl for MailService {
     fn messages(&self, search: MessageSearch) -> BoxFuture<MessageList> {
         let cluster = self.cluster.clone();
         Box::pin(async move { cluster.search_messages(search).await })
+    }
+
+    fn top_addresses(&self, since: u64) -> BoxFuture<TopAddresses> {
+        let cluster = self.cluster.clone();
+        Box::pin(async move { cluster.top_addresses(since).await })
     }
 
     fn counts(&self, since: u64) -> BoxFuture<Vec<MailCount>> {

@@ -6,7 +6,7 @@ use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{
     Correction, DnsRecords, LogLines, LogSearch, MailCount, MailReport, MessageList, MessageSearch,
-    SpamTrainingInput,
+    SpamTrainingInput, TopAddresses,
 };
 use posthouse_directory::Change;
 use serde::Deserialize;
@@ -22,6 +22,8 @@ use crate::{
 
 /// The maximum number of messages in a response.
 const MAX_MESSAGES: usize = 500;
+/// The number of days for which message tracking keeps its events.
+const TRACKED_DAYS: u64 = 30;
 const MILLIS_PER_DAY: u64 = 24 * 3_600_000;
 
 /// The messages to list.
@@ -123,6 +125,21 @@ async fn mail_counts(
     let today = context.env.clock.now().0 / MILLIS_PER_DAY;
     let since = (today + 1).saturating_sub(days.clamp(1, 400));
     Json(MailCounts { items: context.mail.counts(since).await })
+}
+
+/// Returns the 20 senders and the 20 recipients with the most accepted messages.
+///
+/// The numbers come from message tracking, which covers at most 30 days.
+#[operation(GET "/messages/top-addresses", Read, tag = "mail")]
+async fn top_addresses(
+    State(context): State<Arc<HttpContext>>,
+    Params(Days { days }): Params<Days>,
+) -> Result<Json<TopAddresses>, Problem> {
+    if !(1..=TRACKED_DAYS).contains(&days) {
+        return Err(Problem::invalid("days", format!("enter 1 to {TRACKED_DAYS} days")));
+    }
+    let today = context.env.clock.now().0 / MILLIS_PER_DAY;
+    Ok(Json(context.mail.top_addresses((today + 1).saturating_sub(days) * MILLIS_PER_DAY).await))
 }
 
 /// Returns the reports that other servers have sent about the local domains.

@@ -16,8 +16,8 @@ use super::{Cluster, requests::NodeRequest};
 
 /// The timeout for another node's response. It is short because the web UI is waiting.
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
-/// The timeout for requests that make the other node search mailboxes.
-const MAILBOX_SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
+/// The timeout for requests that make the other node scan mailboxes or its whole tracking log.
+const SCAN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Converts between two types with the same field names, by way of JSON. Missing fields get their
 /// default values.
@@ -122,10 +122,9 @@ impl Cluster {
     ) -> (Vec<T>, Vec<String>) {
         let mut others = self.parts.directory.nodes();
         others.retain(|node| node.is_member() && node.id != self.parts.node);
-        let timeout = if matches!(request, NodeRequest::Correct { .. }) {
-            MAILBOX_SEARCH_TIMEOUT
-        } else {
-            PEER_TIMEOUT
+        let timeout = match request {
+            NodeRequest::Correct { .. } | NodeRequest::TopAddresses(_) => SCAN_TIMEOUT,
+            _ => PEER_TIMEOUT,
         };
         let requests = others.into_iter().map(|node| async move {
             let response = match self.is_reachable(node.id) {

@@ -90,6 +90,9 @@ impl RequestHandler for NodeRequestHandler {
                         .local_performance(period, until)
                         .await])
                 }
+                NodeRequest::TopAddresses(since) => {
+                    message_tracking::encode_response(&[cluster.local_top_addresses(since).await])
+                }
                 NodeRequest::Antivirus { update } => {
                     message_tracking::encode_response(&cluster.local_antivirus(update).as_slice())
                 }

@@ -89,6 +89,8 @@ pub(super) enum NodeRequest {
         period: posthouse_api_types::PerformancePeriod,
         until: posthouse_cluster::Timestamp,
     },
+    /// Ranks the senders and recipients of the messages that the node has accepted since then.
+    TopAddresses(u64),
     /// Acts on a diverged replica that the node keeps.
     Diverged { id: String, action: super::diverged::DivergedAction },
     /// Merges these blocks into the node's own, and returns the result.

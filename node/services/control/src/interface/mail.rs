@@ -5,7 +5,7 @@ use std::future::ready;
 use posthouse_api_types::{
     AntivirusStatus, Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines,
     LogSearch, MailCount, MailReport, MessageList, MessageSearch, NodeAntivirus, RelayTest,
-    SearchIndexRebuild,
+    SearchIndexRebuild, TopAddresses,
 };
 use posthouse_cluster::env::BoxFuture;
 use posthouse_directory::{DomainId, EtrnServer, Relay};
@@ -43,6 +43,11 @@ pub trait MailControl: Send + Sync {
     }
     /// Returns the daily counts from the day `since` onwards.
     fn counts(&self, since: u64) -> BoxFuture<Vec<MailCount>>;
+    /// Ranks the addresses of the messages since `since`, in milliseconds since the Unix epoch.
+    fn top_addresses(&self, since: u64) -> BoxFuture<TopAddresses> {
+        let _ = since;
+        Box::pin(ready(TopAddresses::default()))
+    }
     /// Returns when each mail rule last matched on any node.
     fn rule_use(&self) -> BoxFuture<MailRuleUse>;
     /// Returns the reports received from other servers since `since`, in seconds since the Unix

@@ -1,5 +1,7 @@
 //! The SQLite database of the message tracking log.
 
+mod top_addresses;
+
 use std::{collections::HashSet, path::Path, time::Duration};
 
 use posthouse_cluster::Timestamp;

@@ -9,6 +9,7 @@ import { Empty, Loaded } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { DayChart, totalMessages } from "../parts/day-chart";
 import { Sortable } from "../parts/sortable";
+import { TopAddresses } from "../parts/top-addresses";
 import { useMailCounts } from "./dashboard/queries";
 import { MissingCounts } from "./dashboard/traffic";
 
@@ -39,6 +40,7 @@ export function FiguresPage() {
           </SimpleGrid>
         )}
       </Loaded>
+      <TopAddresses days={Number(days)} />
       <Reports days={Number(days)} />
     </Page>
   );
