@@ -33,6 +33,7 @@ mod leaver;
 mod machine;
 mod mail_limits;
 mod mailing_list;
+mod message_removal;
 pub mod name;
 mod networks;
 mod notice_translation;
@@ -97,6 +98,7 @@ pub use mailing_list::{
     GroupFolder, ListAddress, ListFunction, ListMember, MailingList, MemberStatus, PostingRule,
     ReplyToMode, SubscriptionPolicy,
 };
+pub use message_removal::{MessageRemoval, RemovalProgress, RemovedMessage};
 pub use networks::{NetworkGroup, network_group_names, parse_networks};
 pub use notice_translation::NoticeTranslation;
 pub use person::{Person, PersonView};

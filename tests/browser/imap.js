@@ -17,3 +17,23 @@ export async function authenticate(port, mechanism, initial, options = {}) {
     socket.destroy();
   }
 }
+
+/** Logs in, runs commands that must all succeed, and returns their untagged responses. */
+export async function run(port, name, password, commands) {
+  const socket = connect({ host: "127.0.0.1", port, rejectUnauthorized: false });
+  const pending = [`LOGIN ${name} ${JSON.stringify(password)}`, ...commands];
+  const responses = [];
+  try {
+    await once(socket, "secureConnect");
+    socket.write(`a ${pending.shift()}\r\n`);
+    for await (const line of createInterface({ input: socket })) {
+      if (!line.startsWith("a ")) responses.push(line);
+      else if (!line.startsWith("a OK")) throw new Error(line);
+      else if (pending.length === 0) return responses.join("\n");
+      else socket.write(`a ${pending.shift()}\r\n`);
+    }
+    throw new Error("the server closed the connection");
+  } finally {
+    socket.destroy();
+  }
+}

@@ -1,10 +1,10 @@
-// A stolen password and a leaver, handled in the console. Each scenario verifies the effect with real mail.
+// Phishing, a stolen password and a leaver, handled in the console. Each scenario verifies the effect with real mail.
 import assert from "node:assert/strict";
 import { after, before } from "node:test";
 
 import { assertAccessible, launch, need, shot } from "./browser.js";
 import { api, openConsole } from "./console.js";
-import { authenticate } from "./imap.js";
+import { authenticate, run } from "./imap.js";
 import { newGroup, newUsers } from "./new-users.js";
 import { expect, scenario } from "./scenario.js";
 import { deliver } from "./smtp.js";
@@ -23,6 +23,45 @@ async function openProcedure(id, title, procedure) {
   await page.getByRole("button", { name: procedure }).click();
   return { page, dialog: page.getByRole("dialog", { name: procedure }) };
 }
+
+scenario("phishing mail is removed from all mailboxes, its sender is blocked, and both can be undone", async () => {
+  const [fritz, greta, hanna] = await newUsers("fritz", "greta", "hanna");
+  await newGroup("accounting", [fritz, greta]);
+  const phishing = { from: "billing@phish.example", subject: "Overdue invoice" };
+  await deliver("accounting@example.test", 1, phishing);
+  await deliver("hanna@example.test", 1, phishing);
+  await deliver("fritz@example.test");
+  const asUser = (name, ...commands) => run(Number(need("POSTHOUSE_IMAPS")), name, need("POSTHOUSE_PASSWORD"), commands);
+  await asUser("greta", "SELECT INBOX", "STORE 1 +FLAGS (\\Seen)", "MOVE 1 Archive");
+  await expect.poll(async () => (await api("GET", "/messages?text=overdue")).items.length).toBe(2);
+
+  const { page } = await openConsole(browser, { path: "/messages", title: "Message tracking" });
+  await page.getByLabel("Sender, recipient or subject").fill("overdue");
+  await page.getByRole("button", { name: "Search", exact: true }).click();
+  await expect(page.getByRole("table", { name: "Messages" }).getByRole("row")).toHaveCount(3);
+  await page.getByRole("checkbox", { name: "Select all on this page" }).check();
+  await page.getByRole("button", { name: "Remove 2 messages from all mailboxes…" }).click();
+  const dialog = page.getByRole("dialog", { name: "Remove from all mailboxes" });
+  await expect(dialog.getByRole("table", { name: "Copies in mailboxes" }).getByRole("row")).toHaveText(
+    [/^Mailbox/, /^fritz@example.testINBOXUnread$/, /^greta@example.testArchiveRead$/, /^hanna@example.testINBOXUnread$/]);
+  await dialog.getByRole("checkbox", { name: phishing.from }).check();
+  await assertAccessible(page);
+  await shot(page, "message-removal");
+  await dialog.getByRole("button", { name: "Remove from all mailboxes" }).click();
+  await dialog.getByText("3 copies have been removed.").waitFor();
+  assert.deepEqual(await Promise.all([fritz, greta, hanna].map(messages)), [1, 0, 0]);
+  assert.match(await asUser("fritz", "EXAMINE INBOX", "FETCH 1 ENVELOPE"), /"Test"/);
+  await assert.rejects(deliver("hanna@example.test", 1, phishing), /'55\d /);
+
+  const { page: list } = await openConsole(browser, { path: "/message-removals", title: "Removed messages" });
+  await list.getByRole("button", { name: "Overdue invoice and 1 more" }).click();
+  await list.getByRole("button", { name: "Undo the removal" }).click();
+  await list.getByRole("dialog").getByText("Undone. Copies restored: 3 of 3.").waitFor();
+  await shot(list, "message-removal-undone");
+  assert.match(await asUser("greta", "EXAMINE Archive", "FETCH 1 (FLAGS ENVELOPE)"), /\\Seen.*Overdue invoice/);
+  await deliver("hanna@example.test", 1, phishing);
+  await receives(hanna, 2);
+});
 
 scenario("securing an account ends the intruder's access and forward, and keeps what the administrator clears", async () => {
   const [anna, bob] = await newUsers("anna", "bob", "chen");

@@ -5,15 +5,18 @@ import { createInterface } from "node:readline";
 
 import { need } from "./browser.js";
 
-export async function deliver(to, lineCount = 1) {
+export async function deliver(to, lineCount = 1, { from = "sender@remote.example", subject = "Test" } = {}) {
   const [host, port] = need("POSTHOUSE_SMTP").split(":");
   const socket = connect(Number(port), host);
-  const message = `From: sender@remote.example\r\nTo: ${to}\r\nSubject: Test\r\n\r\n${`${"x".repeat(98)}\r\n`.repeat(lineCount)}.`;
-  const commands = ["HELO remote.example", "MAIL FROM:<sender@remote.example>", `RCPT TO:<${to}>`, "DATA", message];
-  for await (const reply of createInterface({ input: socket })) {
-    assert.match(reply, /^[23]/);
-    if (commands.length === 0) break;
-    socket.write(`${commands.shift()}\r\n`);
+  const message = `From: ${from}\r\nTo: ${to}\r\nSubject: ${subject}\r\n\r\n${`${"x".repeat(98)}\r\n`.repeat(lineCount)}.`;
+  const commands = ["HELO remote.example", `MAIL FROM:<${from}>`, `RCPT TO:<${to}>`, "DATA", message];
+  try {
+    for await (const reply of createInterface({ input: socket })) {
+      assert.match(reply, /^[23]/);
+      if (commands.length === 0) break;
+      socket.write(`${commands.shift()}\r\n`);
+    }
+  } finally {
+    socket.destroy();
   }
-  socket.destroy();
 }

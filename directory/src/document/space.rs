@@ -225,6 +225,10 @@ document_spaces! {
     TlsPolicy: "tls policy", "TLS policy", 50, Nothing;
     /// The address and the scopes of journaling. Key: the nil UUID.
     Journaling: "journaling", "journaling configuration", 50, Nothing;
+    /// A [`crate::MessageRemoval`]. Key: removal id.
+    MessageRemoval: "message removal", "message removal", 51, Nothing;
+    /// The [`crate::RemovalProgress`] of a message removal. Key: removal id.
+    RemovalProgress: "removal progress", "progress of a message removal", 51, Nothing;
     /// The condition that selects the members of a [`crate::DynamicGroup`]. Key: account.
     DynamicGroup: "dynamic group", "membership condition", 53, Account;
     /// The services to which a user cannot sign in. Key: account.
@@ -250,15 +254,16 @@ impl DocumentSpace {
     pub(crate) const fn is_client_state(self) -> bool {
         matches!(self, Self::Device | Self::DeviceSyncState | Self::ListMember)
             || matches!(self, Self::CollectionResult | Self::CollectionLedger | Self::ClientData)
-            || matches!(self, Self::GuardedTime)
+            || matches!(self, Self::GuardedTime | Self::RemovalProgress)
     }
 
     /// Returns whether a write causes a generic audit entry. The device service writes its own
-    /// entries, which name the device and the action, and so do API tokens. Clients renew push
-    /// subscriptions routinely.
+    /// entries, which name the device and the action, and so do API tokens and message removals.
+    /// Clients renew push subscriptions routinely.
     pub(crate) const fn is_audited(self) -> bool {
         !self.is_client_state()
             && !matches!(self, Self::DeviceAccess | Self::DeviceWipe | Self::DeviceUser)
+            && !matches!(self, Self::MessageRemoval)
             && !matches!(self, Self::PushSubscription | Self::ApiToken)
     }
 

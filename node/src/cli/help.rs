@@ -38,6 +38,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "domain",
             "dns",
             "message",
+            "message-removal",
             "resolve",
             "queue",
             "quarantine",

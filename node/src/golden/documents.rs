@@ -83,6 +83,8 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         ],
         DocumentSpace::Networks => vec![json::<directory::NetworkGroup>("")],
         DocumentSpace::Times => vec![json::<directory::TimeRange>("")],
+        DocumentSpace::MessageRemoval => vec![json::<directory::MessageRemoval>("")],
+        DocumentSpace::RemovalProgress => vec![json::<directory::RemovalProgress>("")],
         DocumentSpace::EtrnServer => vec![json::<directory::EtrnServer>("")],
         DocumentSpace::FloatingAddress => vec![json::<directory::FloatingAddresses>("")],
         DocumentSpace::ServiceOverride => vec![json::<directory::ServiceOverride>("")],

@@ -59,6 +59,14 @@ pub struct RequestId(pub u128);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DeliveryId(pub u128);
 
+impl DeliveryId {
+    /// Returns the id that identifies the message in the log, in message tracking and in its
+    /// Received field.
+    pub fn log_id(self) -> String {
+        format!("{:016x}", self.0 >> 64)
+    }
+}
+
 /// The unique identifier of an item in a folder (RFC 9051 §2.3.1.1). UIDs ascend and are never
 /// reused.
 pub type Uid = u32;

@@ -21,6 +21,7 @@ mod mail_flow_rules;
 mod mailbox_documents;
 mod mailbox_sites;
 mod meetings;
+mod message_removal;
 pub(crate) mod nntp;
 mod placement;
 mod privileged;

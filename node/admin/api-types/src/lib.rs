@@ -42,6 +42,7 @@ mod mail;
 mod mailing_lists;
 mod mapping;
 mod memberships;
+mod message_removals;
 mod networks;
 mod newsgroups;
 mod notice_languages;
@@ -152,6 +153,10 @@ pub use mapping::{
     PasswordChangeName,
 };
 pub use memberships::{MailboxRightsView, Memberships, UserGroupView};
+pub use message_removals::{
+    MessageCopyView, MessageRemovalInput, MessageRemovalPreview, MessageRemovalState,
+    MessageRemovalView, MessageSelectionInput, RemovedMessageView,
+};
 pub use networks::{NetworkGroupInput, NetworkGroupView, NetworkGroups};
 pub use newsgroups::{NewsgroupInput, NewsgroupList, NewsgroupView};
 pub use notice_languages::NoticeLanguageView;

@@ -47,6 +47,7 @@ mod logs;
 mod mail_rules;
 mod mailing_lists;
 mod mapping;
+mod message_removals;
 mod message_tracking;
 mod migration_users;
 mod migrations;

@@ -122,6 +122,9 @@ pub enum ApiCommand {
     Device(devices::DeviceCommand),
     /// Track messages: show what happened to them, and why.
     Message(mail::MessageArguments),
+    /// Remove delivered messages, such as phishing, from all mailboxes.
+    #[command(subcommand)]
+    MessageRemoval(crate::message_removals::MessageRemovalCommand),
     /// Compare the DNS records that a domain needs with the published ones.
     Dns {
         /// The domain. Defaults to the primary domain.
@@ -266,6 +269,9 @@ pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Resul
         ApiCommand::Certificate(command) => certificate::certificate(&session()?, command).await,
         ApiCommand::Queue(command) => queue::queue(&session()?, command).await,
         ApiCommand::Message(wanted) => mail::message(&session()?, wanted).await,
+        ApiCommand::MessageRemoval(command) => {
+            crate::message_removals::message_removal(&session()?, command).await
+        }
         ApiCommand::Job(command) => crate::jobs::job(&session()?, command).await,
         ApiCommand::Service(command) => crate::services::service(&session()?, command).await,
         ApiCommand::Performance(arguments) => {

@@ -65,6 +65,7 @@ mod lookup;
 mod mail;
 mod mail_flow;
 mod mailing_lists;
+mod message_removals;
 mod migration;
 mod networks_and_times;
 mod newsgroups;

@@ -207,6 +207,7 @@ impl Cluster {
         tasks.spawn_job("archive", self, archive::run);
         tasks.spawn_job("migrations", self, Self::run_migrations);
         tasks.spawn_job("retention", self, retention::run);
+        tasks.spawn_job("message-removal", self, retention::remove_messages);
         tasks.spawn_job("recoverable-items", self, retention::purge_recoverable_items);
         tasks.spawn_job("diverged-replicas", self, snapshot_jobs::process_diverged);
         tasks.spawn_job("sync-state-renewal", self, snapshot_jobs::renew_sync_states);

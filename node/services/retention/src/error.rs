@@ -29,6 +29,13 @@ pub enum RetentionError {
     Invalid(&'static str, String),
 }
 
+impl RetentionError {
+    /// Returns whether a whole store has not responded.
+    pub(crate) const fn is_outage(&self) -> bool {
+        matches!(self, Self::Store(StoreError::Unreachable(_) | StoreError::Unavailable(_)))
+    }
+}
+
 impl From<RecoverableItemsError> for RetentionError {
     fn from(error: RecoverableItemsError) -> Self {
         match error {

@@ -1,4 +1,5 @@
-//! Mail retention: age-based retention policies, and the retained mailboxes of removed users.
+//! Mail retention: age-based retention policies, the removal of a message from all mailboxes, and
+//! the retained mailboxes of removed users.
 //!
 //! The settings are stored in the directory ([`posthouse_directory::RetentionPolicy`],
 //! [`posthouse_directory::RetainedMailbox`]). Recoverable items are managed by the store.
@@ -6,6 +7,7 @@
 
 mod error;
 pub mod expiry;
+pub mod removal;
 pub mod retained;
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,7 @@
 //! A test fixture with a real directory, a real store and one domain.
 
 mod expiry;
+mod removal;
 mod retained;
 
 use posthouse_archive::Hold;

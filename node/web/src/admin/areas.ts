@@ -42,6 +42,7 @@ export const AREAS: Area[] = [
     { to: "/quarantine", label: t("Quarantine"), needs: "changeAccounts" },
     { to: "/check", label: t("Address lookup"), needs: "seeAccounts" },
     { to: "/forwarding", label: t("Forwarding"), needs: "seeAccounts" },
+    { to: "/message-removals", label: t("Removed messages"), needs: "read" },
     { to: "/sender-lists", label: t("Allow and block lists"), needs: "read" },
     { to: "/mail-flow-rules", label: t("Mail flow rules"), needs: "read" },
     { to: "/filter", label: t("Spam and antivirus"), needs: "read" },

@@ -43,6 +43,7 @@ import { KeptPage } from "./pages/kept/kept";
 import { KerberosPage } from "./pages/kerberos";
 import { LogPage } from "./pages/log";
 import { MailingListsPage } from "./pages/mailing-lists/mailing-lists";
+import { MessageRemovalsPage } from "./pages/message-removals/page";
 import { MessagesPage } from "./pages/messages";
 import { MovingPage } from "./pages/moving/moving";
 import { NetworksPage } from "./pages/networks";
@@ -126,6 +127,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/spam-filter", component: SpamFilterPage }),
   createRoute({ getParentRoute: () => shell, path: "/antivirus", component: AntivirusPage }),
   createRoute({ getParentRoute: () => shell, path: "/messages", component: MessagesPage }),
+  createRoute({ getParentRoute: () => shell, path: "/message-removals", component: MessageRemovalsPage }),
   createRoute({ getParentRoute: () => shell, path: "/networks", component: NetworksPage }),
   createRoute({ getParentRoute: () => shell, path: "/records", component: RecordsPage }),
   createRoute({ getParentRoute: () => shell, path: "/sending", component: SendingPage }),

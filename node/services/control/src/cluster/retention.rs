@@ -1,12 +1,12 @@
-//! Applies retention policies and scans for mailboxes without a user, both on the leader of the
-//! domain group only. Every node also purges the expired recoverable items of the stores that it
-//! leads.
+//! Applies retention policies, removes messages from all mailboxes and scans for mailboxes without
+//! a user, on the leader of the domain group only. Every node also purges the expired recoverable
+//! items of the stores that it leads.
 
 use std::{sync::Arc, time::Duration};
 
-use posthouse_directory::RetentionPolicy;
+use posthouse_directory::{DirectoryUpdate, DocumentSpace, RetentionPolicy};
 use posthouse_jobs::{Job, Leadership, fail_run};
-use posthouse_retention::{catch_up, expiry::ExpiryRunner, retained};
+use posthouse_retention::{catch_up, expiry::ExpiryRunner, removal::RemovalRunner, retained};
 
 use super::Cluster;
 
@@ -21,6 +21,27 @@ const ORPHAN_SCAN_DELAYS: (Duration, Duration) =
 /// The minimum interval between purges. With checks every [`CHECK_INTERVAL`], a purge
 /// runs once an hour.
 const MIN_PURGE_INTERVAL: Duration = Duration::from_secs(55 * 60);
+/// The interval at which an unfinished message removal is continued.
+const REMOVAL_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Carries out message removals until the future is dropped.
+pub(super) async fn remove_messages(cluster: Arc<Cluster>) {
+    let directory = &cluster.parts.directory;
+    let mut runner = RemovalRunner::new(directory.clone(), &cluster.parts.stores);
+    let is_request = |update: &DirectoryUpdate| {
+        matches!(update, DirectoryUpdate::Document(DocumentSpace::MessageRemoval))
+    };
+    let mut job = Job::every(REMOVAL_INTERVAL, &cluster.parts.env)
+        .wake_on(directory.updates(), is_request)
+        .only_on_leader(Leadership::WithQuorum, directory, cluster.parts.node);
+    while job.next_run().await {
+        match runner.run().await {
+            Ok(true) => {}
+            Ok(false) => job.keep_last_result(),
+            Err(error) => fail_run(error),
+        }
+    }
+}
 
 /// Purges expired recoverable items and mailbox audit entries until the future is dropped. Purging
 /// is irreversible, so it first waits until the local directory is current.

@@ -56,6 +56,10 @@ pub enum QuarantineError {
     ScannerUnavailable,
     #[error("the message cannot be deleted while a legal hold covers its mailbox")]
     LegalHold,
+    #[error(
+        "the message was not released, because an administrator has removed it from all mailboxes"
+    )]
+    Removed,
     #[error(transparent)]
     Refused(Refusal),
     #[error(transparent)]
@@ -221,6 +225,9 @@ impl Quarantine {
     /// release of it uses the same delivery id, so the stores discard a repetition.
     pub async fn release(&self, held: &HeldMessage, by: &Requester, skip_scan: bool) -> Result<()> {
         self.authorize(held, by)?;
+        if self.0.directory.is_message_removed(&log_id(held.record.release)) {
+            return Err(QuarantineError::Removed);
+        }
         let message = self.body(held).await?;
         if !(skip_scan && matches!(by, Requester::Administrator(_))) {
             self.scan(held, &message).await?;

@@ -7,7 +7,7 @@ use posthouse_store::DeliveryId;
 /// Returns the id that identifies a message in the log, in its Received field and in the reply to
 /// the client.
 pub fn log_id(delivery: DeliveryId) -> String {
-    format!("{:016x}", delivery.0 >> 64)
+    delivery.log_id()
 }
 
 /// The BLAKE3 context string, which provides domain separation.

@@ -20,6 +20,7 @@ export const TOPICS: Record<string, string> = {
   "/moving": "guide/migrate-imap",
   "/domains": "guide/groups-and-aliases#add-a-domain-or-a-domain-alias",
   "/records": "guide/dns",
+  "/message-removals": "guide/message-removal",
   "/messages": "guide/message-tracking#track-a-message",
   "/check": "guide/groups-and-aliases#check-where-an-address-delivers",
   "/forwarding": "guide/forwarding#list-all-forwards",

@@ -4,13 +4,16 @@ import { type FormEvent, useState } from "react";
 
 import { api, type Schemas } from "../../shared/api/client";
 import { bytes, when } from "../../shared/format";
-import { said, t } from "../../shared/language";
+import { plural, said, t } from "../../shared/language";
 import { Editor } from "../../shared/parts/editor";
 import { Empty, Loaded, ProblemAlert } from "../../shared/parts/feedback";
+import type { Choice } from "../../shared/parts/listing";
 import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 import { Sortable } from "../parts/sortable";
 import { midnight } from "./archive/parts";
+import { RemovalDialog } from "./message-removals/dialog";
+import { RemovalOf } from "./message-removals/status";
 
 type Event = Schemas["MessageEvent"];
 
@@ -44,6 +47,11 @@ export function MessagesPage() {
     enabled: !isReversed,
   });
   const [opened, setOpened] = useState<Event[] | null>(null);
+  const [removing, setRemoving] = useState<string[] | null>(null);
+  const remove = (ids: string[]): void => {
+    setOpened(null);
+    setRemoving(ids);
+  };
   const find = (event: FormEvent) => {
     event.preventDefault();
     if (typed.trim() === search && !isReversed) void messages.refetch();
@@ -66,14 +74,23 @@ export function MessagesPage() {
           </Group>
         </Stack>
       </form>
-      {!isReversed && <Loaded query={messages}>{(found) => <Results found={found} onOpen={setOpened} />}</Loaded>}
-      {opened && <MessageDialog events={opened} close={() => setOpened(null)} />}
+      {!isReversed && <Loaded query={messages}>{(found) => <Results found={found} onOpen={setOpened} onRemove={remove} />}</Loaded>}
+      {opened && <MessageDialog events={opened} close={() => setOpened(null)} onRemove={remove} />}
+      {removing && <RemovalDialog messages={removing} close={() => setRemoving(null)} />}
     </Page>
   );
 }
 
-function Results({ found: { items, silent, partial = [] }, onOpen }: { found: Schemas["MessageList"]; onOpen: (events: Event[]) => void }) {
+function Results({ found: { items, silent, partial = [] }, onOpen, onRemove }: { found: Schemas["MessageList"]; onOpen: (events: Event[]) => void; onRemove: (ids: string[]) => void }) {
   const groups = together(items);
+  const [chosen, setChosen] = useState<string[]>([]);
+  const removable = groups.filter((group) => chosen.includes(idOf(group)) && wasAccepted(group)).map(idOf);
+  const rights = useRights();
+  const choice: Choice<Event[]> = {
+    name: subjectOf,
+    isChosen: (group) => chosen.includes(idOf(group)),
+    choose: (rows, on) => setChosen([...chosen.filter((id) => !rows.some((row) => idOf(row) === id)), ...(on ? rows.map(idOf) : [])]),
+  };
   return (
     <Stack>
       {silent.length + partial.length > 0 && (
@@ -82,10 +99,13 @@ function Results({ found: { items, silent, partial = [] }, onOpen }: { found: Sc
           {partial.length > 0 && <div>{t("These nodes answered only in part: {nodes}. A node with an older version finds only whole addresses and IDs.", { nodes: partial.join(", ") })}</div>}
         </Alert>
       )}
+      {removable.length > 0 && (
+        <Group><Button variant="default" onClick={() => onRemove(removable)}>{plural(removable.length, "Remove {n} message from all mailboxes…", "Remove {n} messages from all mailboxes…")}</Button></Group>
+      )}
       {groups.length === 0 ? (
         <Empty title={t("No messages found")}>{t("No tracked message matches this search. Try a shorter text, other dates or fewer filters. Mail that was rejected before its content was sent has no subject, so search for its sender.")}</Empty>
       ) : (
-        <Sortable label={t("Messages")} rows={groups} rowKey={(group) => group[0]?.id ?? ""} onOpen={onOpen}
+        <Sortable label={t("Messages")} rows={groups} rowKey={(group) => group[0]?.id ?? ""} onOpen={onOpen} choice={rights.full ? choice : undefined}
           columns={[
             { title: t("Subject"), cell: subjectOf, by: true },
             { title: t("From"), cell: (group) => group[0]?.from || group[0]?.host || t("delivery report"), by: true },
@@ -100,6 +120,8 @@ function Results({ found: { items, silent, partial = [] }, onOpen }: { found: Sc
 }
 
 const subjectOf = (events: Event[]) => events.find((one) => one.subject)?.subject || t("(no subject)");
+const idOf = (events: Event[]): string => events[0]?.id ?? "";
+const wasAccepted = (events: Event[]): boolean => events.some((one) => !["refused", "postponed"].includes(one.what ?? ""));
 
 function details(event: Event): string {
   const from = [event.from || t("<> (delivery report)"), event.host, event.user && t("authenticated as {user}", { user: event.user })].filter(Boolean).join(", ");
@@ -126,12 +148,14 @@ function Outcome({ events }: { events: Event[] }) {
   return <Badge variant="light" color={junk ? "yellow" : COLORS[event.what ?? ""]}>{junk ? t("in Junk") : eventLabel(event.what)}</Badge>;
 }
 
-function MessageDialog({ events, close }: { events: Event[]; close: () => void }) {
+function MessageDialog({ events, close, onRemove }: { events: Event[]; close: () => void; onRemove: (ids: string[]) => void }) {
   const first = events[0];
   const judged = events.filter((event) => event.by).pop();
   const rights = useRights();
   return (
     <Editor title={subjectOf(events)} opened onClose={close} keep>
+      <RemovalOf messageId={idOf(events)} />
+      {rights.full && wasAccepted(events) && <Group><Button variant="default" onClick={() => onRemove([idOf(events)])}>{t("Show copies or remove from all mailboxes…")}</Button></Group>}
       <Timeline active={events.length} bulletSize={14}>
         {events.map((event, at) => (
           <Timeline.Item key={at} title={event.junk ? t("{event} (Junk folder)", { event: eventLabel(event.what) }) : eventLabel(event.what)} color={COLORS[event.what ?? ""]}>

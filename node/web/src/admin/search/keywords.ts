@@ -21,6 +21,7 @@ export const KEYWORDS: Record<string, string> = {
   "/moving": "migration, import mail, IMAP sync, cutover, Exchange, Kerio Connect, Microsoft 365, Office 365, Umzug",
   "/domains": "accepted domains, domain alias, split domain, add domain, add a domain, new domain, Domänen, Domäne hinzufügen",
   "/records": "DKIM, SPF, DMARC, MX, PTR, SRV, MTA-STS, Autodiscover, DNS records, DNS-Einträge",
+  "/message-removals": "phishing, remove from all mailboxes, search and destroy, purge, recall, Search-Mailbox, aus allen Postfächern entfernen, zurückrufen",
   "/messages": "message tracking, message trace, delivery report, missing mail, bounce, NDR, false positive, Nachrichtenverfolgung, Nachrichtenablaufverfolgung, Unzustellbarkeit",
   "/forwarding": "forwards, external forwarding, redirect, Weiterleitungen",
   "/check": "address lookup, test address, recipient resolution, Adressprüfung",

@@ -24,7 +24,7 @@ type Json<R> = R extends { content: { "application/json": infer T } } ? T : unde
 type Answer<O> = O extends { responses: infer R }
   ? R extends { 200: infer A }
     ? Json<A>
-    : R extends { 201: infer A }
+    : R extends { 201: infer A } | { 202: infer A }
       ? Json<A>
       : undefined
   : never;

@@ -36,6 +36,7 @@ impl From<QuarantineError> for Problem {
             QuarantineError::NotFound => (StatusCode::NOT_FOUND, "not_found"),
             QuarantineError::Reserved => (StatusCode::FORBIDDEN, "forbidden"),
             QuarantineError::Infected(_) => (StatusCode::CONFLICT, "infected"),
+            QuarantineError::Removed => (StatusCode::CONFLICT, "removed"),
             QuarantineError::LegalHold => (StatusCode::CONFLICT, "held"),
             QuarantineError::ScannerUnavailable => (StatusCode::SERVICE_UNAVAILABLE, "unavailable"),
         };
