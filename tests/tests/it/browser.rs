@@ -153,6 +153,11 @@ fn web_ui_shows_logs_and_services_and_creates_a_support_bundle() -> Result<()> {
 }
 
 #[test]
+fn console_switches_services_and_charts_performance() -> Result<()> {
+    run_console_scenarios("services.test.js")
+}
+
+#[test]
 fn console_installs_a_published_security_update() -> Result<()> {
     use crate::cluster::updates::releases::{publish, serve, start_appliance};
     let releases = tempfile::tempdir()?;

@@ -23,6 +23,7 @@ mod mailbox_sites;
 mod meetings;
 mod message_removal;
 pub(crate) mod nntp;
+mod node_overview;
 mod placement;
 mod privileged;
 mod prometheus;
