@@ -320,7 +320,8 @@ pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
 fn missing_replica_warning(status: &ClusterStatus, store: &ClusterStore) -> Option<String> {
     let is_unknown =
         |replica: &ClusterReplica| status.unreachable_sites.nodes.contains(&replica.node);
-    if !store.quorum || status.nodes.len() < 2 || store.replicas.iter().any(is_unknown) {
+    let members = status.nodes.iter().filter(|node| node.state != ClusterNodeState::Removed);
+    if !store.quorum || members.count() < 2 || store.replicas.iter().any(is_unknown) {
         return None;
     }
     let (id, cause) = (store.id, lack_of_space(status, store));
@@ -468,6 +469,24 @@ mod tests {
                 ..Default::default()
             };
             assert_eq!(warnings(&status), Vec::from_iter(expected));
+        }
+    }
+
+    #[test]
+    fn a_single_node_needs_no_second_replica_after_others_were_removed() {
+        let replica =
+            ClusterReplica { node: 2, reachable: true, complete: true, ..Default::default() };
+        let store =
+            ClusterStore { id: 7, quorum: true, replicas: vec![replica], ..Default::default() };
+        for (state, is_missing) in
+            [(ClusterNodeState::Removed, false), (ClusterNodeState::Active, true)]
+        {
+            let nodes = vec![
+                ClusterNode { id: 1, state, ..Default::default() },
+                ClusterNode { id: 2, ..Default::default() },
+            ];
+            let status = ClusterStatus { nodes, ..Default::default() };
+            assert_eq!(missing_replica_warning(&status, &store).is_some(), is_missing);
         }
     }
 
