@@ -113,6 +113,7 @@ fn describe_policy(RetentionView { set, inherited, .. }: &RetentionView) -> Stri
     let line = |what: &str, own: Option<u32>, inherited: Option<u32>| {
         let days = match own.or(inherited) {
             None | Some(0) => "(off)".to_owned(),
+            Some(1) => "1 day".to_owned(),
             Some(days) => format!("{days} days"),
         };
         format!("{what} {days}{}", if own.is_some() { ", set here" } else { "" })

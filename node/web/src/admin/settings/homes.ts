@@ -104,7 +104,7 @@ export const SECTIONS: Section[] = [
     "attachments.remove_infected": [t("Remove infected attachments and deliver the rest"), t("This applies to external mail. The message is scanned again and is delivered only if it is clean.")],
     "attachments.unpack_tnef": [t("Unpack winmail.dat"), t("The files in winmail.dat (TNEF) become ordinary attachments in the mailbox. Signed and encrypted messages are not changed.")],
     "attachments.unpack_uuencode": [t("Convert uuencoded files"), t("Uuencoded files in the message text become ordinary attachments in the mailbox.")],
-    "attachments.check_sent": [t("Also reject executables from your own users"), ""],
+    "attachments.check_sent": [t("Also reject executables from your own users"), t("Mail that an internal host sends without authentication is not checked. Use an outbound and an internal mail flow rule for it.")],
     "attachments.exempt": [t("Attachment filter exemptions"), t("Enter addresses or domains. The exemption covers mail that is verified as coming from them, and mail to the local addresses in the list, including groups.")],
   } },
   { at: "/filter", title: t("SMTP client checks"), settings: {
