@@ -21,6 +21,9 @@ pub struct BookingPolicy {
     pub is_unavailable: bool,
     /// What organisers are told while the resource is unavailable; may be empty.
     pub unavailable_reason: String,
+    /// The number of conflicting occurrences that the resource declines individually before it
+    /// declines the whole series. Requires [`Self::CONFLICTS_LEVEL`] unless it is zero.
+    pub max_conflicts: u32,
 }
 
 impl Document for BookingPolicy {
@@ -31,6 +34,8 @@ impl Document for BookingPolicy {
 impl BookingPolicy {
     /// The minimum cluster level for [`Self::is_unavailable`], which earlier releases ignore.
     pub const UNAVAILABLE_LEVEL: u32 = 56;
+    /// The minimum cluster level for [`Self::max_conflicts`], which earlier releases ignore.
+    pub const CONFLICTS_LEVEL: u32 = 58;
 
     /// Returns the change that stores this policy. Requires [`crate::Share::LEVEL`].
     pub fn set(&self, room: AccountId) -> Change {

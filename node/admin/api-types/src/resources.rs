@@ -39,6 +39,10 @@ pub struct ResourceView {
     /// What organisers are told while the resource is unavailable.
     #[serde(default)]
     pub unavailable_reason: String,
+    /// The number of conflicting occurrences that the resource declines individually. A series with
+    /// more conflicts is declined as a whole.
+    #[serde(default)]
+    pub max_conflicts: u32,
     #[serde(flatten)]
     pub site: crate::AccountSiteView,
 }
@@ -90,6 +94,10 @@ pub struct ResourceInput {
     /// What organisers are told while the resource is unavailable. If omitted, it is unchanged.
     #[serde(default)]
     pub unavailable_reason: Option<String>,
+    /// The number of conflicting occurrences that the resource declines individually, up to 50. A
+    /// series with more conflicts is declined as a whole. If omitted, it is unchanged.
+    #[serde(default)]
+    pub max_conflicts: Option<u32>,
     /// The site in which the mailbox belongs; empty for none. If omitted, it is unchanged. A new
     /// mailbox is created in this site, but an existing one is not moved.
     #[serde(default)]

@@ -63,6 +63,9 @@ Examples:
         site: Option<String>,
     },
     /// Change fields: `capacity=12 'place=3rd floor' room=true window_days=365 ask_managers=true`.
+    ///
+    /// With `max_conflicts=3`, the resource accepts a series that has up to three conflicts, and
+    /// declines only those occurrences.
     #[command(visible_alias = "edit")]
     Set(SetArguments),
     /// Remove a resource. A resource from an external directory is added again automatically.

@@ -24,6 +24,8 @@ use crate::{
 pub const DEFAULT_WINDOW_DAYS: i64 = 180;
 /// The longest configurable booking window, in days.
 pub const MAX_WINDOW_DAYS: i64 = 1_080;
+/// The highest configurable number of conflicts in an accepted series. Each needs an override.
+pub const MAX_ALLOWED_CONFLICTS: u32 = 50;
 /// The maximum number of instances in one booking: enough for an hourly event over more than a
 /// year.
 const MAX_BOOKED_INSTANCES: usize = 10_000;
@@ -83,6 +85,22 @@ impl fmt::Display for BookingDecision {
     }
 }
 
+/// The instances of a series that a resource declines while it books the others.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ToleratedConflicts {
+    pub recurrence_ids: Vec<i64>,
+    /// The text that tells the organizer all of their dates.
+    pub note: String,
+}
+
+/// The instances of a request that overlap other bookings.
+struct Conflicts<'c> {
+    /// The instances by their start.
+    instances: BTreeMap<i64, Instance<'c>>,
+    /// Whether two unbounded recurrence sets collide, and may thus do so beyond the compared period.
+    is_unbounded: bool,
+}
+
 /// Returns the time range in which a booking can conflict with others. The caller must load the
 /// resource's events in this range.
 pub fn conflict_range(booking: &Calendar<'_>, zones: &TimeZones, now: i64) -> TimeRange {
@@ -117,50 +135,14 @@ impl Room<'_> {
         days: i64,
     ) -> BookingDecision {
         let series = RecurrenceSet::new(booking, self.zones);
-        let span = self.comparison_range(&series);
-        let mut dates: Vec<_> =
-            self.busy_instances(&series, span).take(MAX_BOOKED_INSTANCES + 1).collect();
-        if dates.len() > MAX_BOOKED_INSTANCES {
+        let Some(dates) = self.requested_instances(&series) else {
             return BookingDecision::TooManyInstances;
-        }
-        dates.sort_by_key(|date| date.start);
-        let is_endless = series.bounds().is_some_and(|(_, last)| last == i64::MAX);
-        let mut conflicts = BTreeMap::new();
-        for other in others {
-            let other = RecurrenceSet::new(&other, self.zones);
-            let taken = free_busy::merge(self.busy_periods(&other, span));
-            let overlaps = |date: &&Instance<'_>| {
-                // Merged periods do not overlap, so they are also sorted by end time, as the binary
-                // search requires.
-                let next = taken.partition_point(|busy| busy.to <= date.start);
-                taken.get(next).is_some_and(|busy| busy.from < date.end)
-            };
-            conflicts.extend(dates.iter().filter(overlaps).map(|date| (date.start, *date)));
-            // An unbounded request is expanded only to the end of `span`. If the existing booking
-            // ends later than that, also check its remaining instances for conflicts.
-            let last = other.bounds().map_or(i64::MIN, |(_, last)| last);
-            if is_endless && (span.to..i64::MAX).contains(&last) {
-                for BusyPeriod { from, to, .. } in
-                    self.busy_periods(&other, TimeRange { from: span.to, to: last })
-                {
-                    let conflict = self.busy_instances(&series, TimeRange { from, to }).next();
-                    conflicts.extend(conflict.map(|date| (date.start, date)));
-                }
-            }
-        }
+        };
+        let conflicts = self.find_conflicts(&series, &dates, others).instances;
         if !conflicts.is_empty() {
-            let reader = TimeReader::new(booking, self.zones);
-            let named = conflicts.values().take(MAX_LISTED_CONFLICTS);
-            let named = named.map(|date| {
-                describe::format_instance(
-                    date.component,
-                    &reader,
-                    (date.start, date.end),
-                    date.all_day,
-                )
-            });
+            let dates = self.describe(booking, conflicts.values().take(MAX_LISTED_CONFLICTS));
             let (name, count) = (self.name.to_owned(), conflicts.len());
-            return BookingDecision::Conflict { name, dates: named.collect(), count };
+            return BookingDecision::Conflict { name, dates, count };
         }
         let days = days.clamp(1, MAX_WINDOW_DAYS);
         match dates.first() {
@@ -170,6 +152,95 @@ impl Room<'_> {
             }
             Some(_) => BookingDecision::Accepted,
         }
+    }
+
+    /// Returns the conflicting instances of a series that the resource can decline individually.
+    /// Returns `None` if there are none, if no instance is free, or if there are more than `limit`
+    /// besides those in `declined`, the recurrence IDs that it has declined before.
+    ///
+    /// The caller must still [`decide`](Self::decide) on the series without these instances.
+    pub fn tolerated_conflicts<'t>(
+        &self,
+        booking: &Calendar<'_>,
+        others: impl IntoIterator<Item = Calendar<'t>>,
+        limit: usize,
+        declined: &[i64],
+    ) -> Option<ToleratedConflicts> {
+        let series = RecurrenceSet::new(booking, self.zones);
+        let dates = self.requested_instances(&series)?;
+        let Conflicts { instances, is_unbounded } = self.find_conflicts(&series, &dates, others);
+        let recurrence_ids: Vec<_> = instances.values().map(|date| date.recurrence_id).collect();
+        let new = recurrence_ids.iter().filter(|id| !declined.contains(id)).count();
+        let has_free = dates.iter().any(|date| !instances.contains_key(&date.start));
+        if instances.is_empty() || is_unbounded || !has_free || new > limit {
+            return None;
+        }
+        let note = format!(
+            "{} has declined these dates, on which it is already booked: {}.",
+            self.name,
+            self.describe(booking, instances.values()).join("; ")
+        );
+        Some(ToleratedConflicts { recurrence_ids, note })
+    }
+
+    /// Returns the instances to check in order of their start, or `None` if there are too many.
+    fn requested_instances<'c>(&self, series: &RecurrenceSet<'c>) -> Option<Vec<Instance<'c>>> {
+        let span = self.comparison_range(series);
+        let mut dates: Vec<_> =
+            self.busy_instances(series, span).take(MAX_BOOKED_INSTANCES + 1).collect();
+        dates.sort_by_key(|date| date.start);
+        (dates.len() <= MAX_BOOKED_INSTANCES).then_some(dates)
+    }
+
+    /// Compares `series`, whose [`Self::requested_instances`] are `dates`, with other bookings.
+    fn find_conflicts<'c, 't>(
+        &self,
+        series: &RecurrenceSet<'c>,
+        dates: &[Instance<'c>],
+        others: impl IntoIterator<Item = Calendar<'t>>,
+    ) -> Conflicts<'c> {
+        let span = self.comparison_range(series);
+        let is_endless = series.bounds().is_some_and(|(_, last)| last == i64::MAX);
+        let mut found = Conflicts { instances: BTreeMap::new(), is_unbounded: false };
+        for other in others {
+            let other = RecurrenceSet::new(&other, self.zones);
+            let taken = free_busy::merge(self.busy_periods(&other, span));
+            let overlaps = |date: &&Instance<'_>| {
+                // Merged periods do not overlap, so they are also sorted by end time, as the binary
+                // search requires.
+                let next = taken.partition_point(|busy| busy.to <= date.start);
+                taken.get(next).is_some_and(|busy| busy.from < date.end)
+            };
+            let last = other.bounds().map_or(i64::MIN, |(_, last)| last);
+            for date in dates.iter().filter(overlaps) {
+                found.instances.insert(date.start, *date);
+                found.is_unbounded |= is_endless && last == i64::MAX;
+            }
+            // An unbounded request is expanded only to the end of `span`. If the existing booking
+            // ends later than that, also check its remaining instances for conflicts.
+            if is_endless && (span.to..i64::MAX).contains(&last) {
+                for BusyPeriod { from, to, .. } in
+                    self.busy_periods(&other, TimeRange { from: span.to, to: last })
+                {
+                    let conflict = self.busy_instances(series, TimeRange { from, to }).next();
+                    found.instances.extend(conflict.map(|date| (date.start, date)));
+                }
+            }
+        }
+        found
+    }
+
+    /// Returns readable descriptions of instances of `booking`.
+    fn describe<'i, 'c: 'i>(
+        &self,
+        booking: &Calendar<'_>,
+        dates: impl Iterator<Item = &'i Instance<'c>>,
+    ) -> Vec<String> {
+        let reader = TimeReader::new(booking, self.zones);
+        let format = |date: &Instance<'_>| {
+            describe::format_instance(date.component, &reader, (date.start, date.end), date.all_day)
+        };
+        dates.map(format).collect()
     }
 
     /// Returns whether the resource has already accepted every instance of `booking`. A change such

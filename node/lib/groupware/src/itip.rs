@@ -17,6 +17,7 @@ mod partstat;
 mod personal;
 mod receive;
 mod refresh;
+mod renew;
 mod reply;
 mod state;
 mod status;
@@ -32,6 +33,7 @@ pub use outlook::{is_client_scheduled, with_server_scheduling};
 pub use partstat::{ParticipationStatus, with_partstat};
 pub use receive::{IgnoreReason, ReceiveResult, receive, receive_external};
 pub use refresh::refresh_attendees;
+pub use renew::{RenewedRequest, renew_declined_request};
 pub use state::{has_unsent_change, next_stamp, with_last_sent, with_unsent_change};
 pub use status::{notified_attendees, with_schedule_status};
 

@@ -5,11 +5,14 @@ use std::sync::Arc;
 use posthouse_directory::{Account, AccountKind, DeliveryTarget};
 use posthouse_groupware::{
     Calendar,
-    itip::{self, CalendarOwner, ItipMessage, SchedulingResult, withdrawn},
+    itip::{self, CalendarOwner, ItipMessage, RenewedRequest, SchedulingResult, withdrawn},
 };
 use posthouse_store::{Object, ObjectMetadata, ObjectSelector, Refusal};
 
-use crate::{CalendarError, CalendarService, CollectionView, FolderActor, NotifyScope, Update};
+use crate::{
+    CalendarError, CalendarService, CollectionView, FolderActor, NotifyScope, Update,
+    folders::is_resource,
+};
 
 /// The sender of the scheduling messages for one change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +38,19 @@ impl CalendarService {
         // Outlook also writes to rooms and to removed attendees, which carry no parameter.
         let is_sent = agent == SchedulingAgent::Outlook && itip::is_client_scheduled(new);
         let send_messages = !is_sent && agent != SchedulingAgent::Nobody;
-        let mut scheduled = self.schedule_change((old, new), owner, cancelled, send_messages)?;
+        let renewed = old.filter(|_| send_messages).and_then(|old| {
+            itip::renew_declined_request(old, new, owner, |address| {
+                self.is_resource_address(address)
+            })
+        });
+        let mut scheduled = match renewed {
+            Some(RenewedRequest { old, new }) => {
+                let old = Calendar::parse(&old)?;
+                let new = Calendar::parse(&new)?;
+                self.schedule_change((Some(&old), &new), owner, cancelled, send_messages)?
+            }
+            None => self.schedule_change((old, new), owner, cancelled, send_messages)?,
+        };
         if is_sent {
             let text = scheduled.replacement.take().unwrap_or_else(|| new.to_bytes());
             let merged = Calendar::parse(&text)?;
@@ -103,6 +118,10 @@ impl CalendarService {
             self.directory.address_owner(&address).is_none_or(|holder| is_contact(&holder))
                 && !self.directory.resolve(&address).targets.iter().any(is_local)
         })
+    }
+
+    fn is_resource_address(&self, address: &str) -> bool {
+        self.directory.address_owner(address).is_some_and(|holder| is_resource(&holder))
     }
 
     /// Returns whether an address is in a local domain but does not exist.

@@ -10,7 +10,7 @@ use posthouse_api_types::{ManagersInput, ResourceInput, ResourcePage, ResourceVi
 use posthouse_directory::{
     Account, AccountId, AccountKind, BookingPolicy, Change, ResourceInfo, ResourceKind,
 };
-use posthouse_groupware::booking::{DEFAULT_WINDOW_DAYS, MAX_WINDOW_DAYS};
+use posthouse_groupware::booking::{DEFAULT_WINDOW_DAYS, MAX_ALLOWED_CONFLICTS, MAX_WINDOW_DAYS};
 use uuid::Uuid;
 
 use super::accounts::{self, Page};
@@ -76,10 +76,30 @@ fn booking_changes(
     }
     let reason = input.unavailable_reason.as_ref().unwrap_or(&before.unavailable_reason);
     let unavailable_reason = validate::line("unavailable_reason", reason)?;
-    let after =
-        BookingPolicy { window_days, bookers, ask_managers, is_unavailable, unavailable_reason };
+    let max_conflicts = input.max_conflicts.unwrap_or(before.max_conflicts);
+    validate_max_conflicts(context, max_conflicts)?;
+    let after = BookingPolicy {
+        window_days,
+        bookers,
+        ask_managers,
+        is_unavailable,
+        unavailable_reason,
+        max_conflicts,
+    };
     let is_unreadable = context.directory.get::<BookingPolicy>(room).is_err();
     Ok((after != before || is_unreadable).then(|| after.set(room)).into_iter().collect())
+}
+
+fn validate_max_conflicts(context: &HttpContext, count: u32) -> Result<(), Problem> {
+    if count > MAX_ALLOWED_CONFLICTS {
+        let text = format!("the number of conflicts must be between 0 and {MAX_ALLOWED_CONFLICTS}");
+        return Err(Problem::invalid("max_conflicts", text));
+    }
+    if count > 0 && !context.directory.supports_level(BookingPolicy::CONFLICTS_LEVEL) {
+        let text = "some nodes would still decline the whole series: update all nodes first";
+        return Err(Problem::invalid("max_conflicts", text));
+    }
+    Ok(())
 }
 
 fn resource_view(context: &HttpContext, caller: &Caller, account: &Account) -> ResourceView {
@@ -109,6 +129,7 @@ fn resource_view(context: &HttpContext, caller: &Caller, account: &Account) -> R
         ask_managers: terms.ask_managers,
         unavailable: terms.is_unavailable,
         unavailable_reason: terms.unavailable_reason,
+        max_conflicts: terms.max_conflicts,
         site: sites::view(&context.directory, account),
     }
 }

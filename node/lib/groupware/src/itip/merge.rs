@@ -216,7 +216,7 @@ fn removed_attendees(before: &MeetingItem<'_>, after: &MeetingItem<'_>) -> Vec<S
 }
 
 /// Asks an attendee to reply again. Returns whether the line was modified.
-fn reset_reply(line: &mut IcalLine<'_>, previous: Option<Property<'_>>) -> bool {
+pub(super) fn reset_reply(line: &mut IcalLine<'_>, previous: Option<Property<'_>>) -> bool {
     let has_replied = partstat(Property(line)) != NEEDS_ACTION;
     if has_replied {
         set_parameter(line, "PARTSTAT", NEEDS_ACTION);

@@ -381,6 +381,49 @@ async fn room_follows_booking_policy_and_is_never_double_booked() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn room_declines_the_allowed_conflicts_of_a_series_individually() {
+    let site = TestServer::new().await;
+    let room = add(&site, "room", Some(AccountKind::Resource(ResourceInfo::default()))).await;
+    let allow =
+        |max_conflicts| BookingPolicy { max_conflicts, ..BookingPolicy::default() }.set(room);
+    let daily = |first, count| format!("{}\nRRULE:FREQ=DAILY;COUNT={count}", day(first));
+    let is_refused = |reply: &str| reply.contains("DECLINED") && !reply.contains("ACCEPTED");
+    assert!(book(&site, "ben", "existing", &daily(4, 2)).await.contains("ACCEPTED"));
+    let existing = stored_event(&site, room, "existing").await;
+    for (limit, lines) in [(0, daily(2, 3)), (1, daily(2, 6)), (2, daily(4, 2)), (2, day(4))] {
+        site.change(allow(limit)).await;
+        assert!(is_refused(&book(&site, "anna", "refused", &lines).await), "{limit} {lines}");
+        assert_eq!(stored_event(&site, room, "refused").await, "");
+    }
+
+    let reply = book(&site, "anna", "a", &daily(2, 6)).await;
+    assert_eq!((reply.matches("=ACCEPTED").count(), reply.matches("=DECLINED").count()), (1, 2));
+    for days in [4, 5] {
+        assert!(reply.contains(&day(days).replace("DTSTART", "RECURRENCE-ID")), "{reply}");
+    }
+    assert!(reply.contains("Room Elbe has declined these dates"), "{reply}");
+    assert!(is_refused(&book(&site, "ben", "late", &day(6)).await));
+
+    // A stricter policy does not affect the series until it is moved.
+    site.change(allow(0)).await;
+    book(&site, "anna", "a", &format!("{}\nSEQUENCE:1\nSUMMARY:Other", daily(2, 6))).await;
+    let text = stored_event(&site, room, "a").await;
+    assert!(text.contains("Other") && !text.contains("CANCELLED"), "{text}");
+    assert_eq!(text.matches("=DECLINED").count(), 2, "{text}");
+
+    let cancel = format!("{}\nSEQUENCE:2\nORGANIZER:mailto:anna@example.test", day(2));
+    submit(&site, "anna", "room", &mail("anna@example.test", "CANCEL", "a", &cancel)).await;
+    assert!(book(&site, "ben", "freed", &day(6)).await.contains("ACCEPTED"));
+    assert_eq!(stored_event(&site, room, "existing").await, existing);
+
+    // These series collide four times in the compared ten years, and for ever after that.
+    site.change(allow(50)).await;
+    let every = |days| format!("{}\nRRULE:FREQ=DAILY;INTERVAL={days}", day(20));
+    assert!(book(&site, "ben", "endless", &every(1_000)).await.contains("ACCEPTED"));
+    assert!(is_refused(&book(&site, "anna", "also", &every(500)).await));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unavailable_room_declines_new_bookings_and_keeps_existing_ones() {
     let site = TestServer::new().await;
     let room = add(&site, "room", Some(AccountKind::Resource(ResourceInfo::default()))).await;

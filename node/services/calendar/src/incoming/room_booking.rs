@@ -5,7 +5,7 @@ use std::sync::Arc;
 use posthouse_directory::{AccountId, AccountKind};
 use posthouse_groupware::{
     Calendar,
-    booking::{self, Room},
+    booking::{self, Room, ToleratedConflicts},
     filter::TimeRange,
     imip,
     itip::{self, IgnoreReason, ParticipationStatus},
@@ -160,12 +160,13 @@ impl ItipProcessor {
             now: self.now,
             previous_stamp,
         };
-        let respond = |answer| {
-            apply_response(incoming, open, owner, answer).ok_or("The occurrence does not exist.")
+        let respond = |answer, conflicts: &[i64]| {
+            apply_response(incoming, open, owner, answer, conflicts)
+                .ok_or("The occurrence does not exist.")
         };
         // Conflicts are checked for the meeting as it would be stored on acceptance. It is marked
         // as busy even if the request claims that the time is free.
-        let requested = booking::mark_busy(&respond(ParticipationStatus::Accepted)?);
+        let requested = booking::mark_busy(&respond(ParticipationStatus::Accepted, &[])?);
         let requested = parse(&requested)?;
         let Some(others) = others else {
             return Ok(BookingStep::FetchBookings(booking::conflict_range(
@@ -174,16 +175,25 @@ impl ItipProcessor {
                 self.now,
             )));
         };
-        let (answer, reason) = self.decide(parsed, &requested, others);
-        let response = respond(answer)?;
+        let tolerated = self.tolerated_conflicts(parsed, (open, &requested), others, owner);
+        let conflicts = tolerated.as_ref().map_or(&[][..], |found| &found.recurrence_ids);
+        // The decision checks what remains for conflicts again, so it alone rules out a double
+        // booking.
+        let remaining = booking::mark_busy(&respond(ParticipationStatus::Accepted, conflicts)?);
+        let (answer, mut reason) = self.decide(parsed, &parse(&remaining)?, others);
+        if let Some(found) = tolerated.as_ref().filter(|_| answer != ParticipationStatus::Declined)
+        {
+            reason = format!("{reason} {}", found.note).trim_start().to_owned();
+        }
+        let response = respond(answer, conflicts)?;
         let explained = booking::with_comment(&response, &reason);
         let scheduled = itip::on_store(Some(open), &parse(&explained)?, owner);
         let mail =
             self.build_replies(&scheduled.map_err(|error| error.to_string())?.messages, request.id);
         let result = match answer {
-            ParticipationStatus::Accepted => {
-                BookingResult::handled("The room accepted the booking.")
-            }
+            ParticipationStatus::Accepted => BookingResult::handled(
+                format!("The room accepted the booking. {reason}").trim_end(),
+            ),
             ParticipationStatus::Tentative => BookingResult::for_managers(TENTATIVE_NOTE),
             ParticipationStatus::Declined => {
                 BookingResult::handled(&format!("The room declined the booking. {reason}"))
@@ -204,6 +214,35 @@ impl ItipProcessor {
         let recorded = recorded.and_then(|object| itip::with_last_sent(&object, stamp, self.now));
         to_store.0 = recorded.unwrap_or(to_store.0);
         Ok(BookingStep::Store(CalendarUpdate { mail, ..self.build_update(to_store)? }, result))
+    }
+
+    /// Returns the occurrences of a requested series that the room declines individually.
+    fn tolerated_conflicts(
+        &self,
+        parsed: ParsedBooking<'_>,
+        (open, requested): (&Calendar<'_>, &Calendar<'_>),
+        others: &[Object],
+        owner: itip::CalendarOwner<'_>,
+    ) -> Option<ToleratedConflicts> {
+        let ParsedBooking { request, room, incoming, .. } = parsed;
+        let limit = self.directory.booking_policy(request.room).max_conflicts as usize;
+        let declined = itip::declined_instances(open, owner);
+        let is_series = itip::recurrence_ids(incoming, open, owner.zones).is_none();
+        if !is_series || (limit == 0 && declined.is_empty()) {
+            return None;
+        }
+        room.tolerated_conflicts(requested, self.other_bookings(request, others), limit, &declined)
+    }
+
+    /// Parses the bookings with which a request can conflict.
+    fn other_bookings<'a>(
+        &'a self,
+        request: &'a BookingRequest,
+        others: &'a [Object],
+    ) -> impl Iterator<Item = Calendar<'a>> {
+        let others = others.iter().filter(|other| other.row.facts.ident != request.invitation.uid);
+        let others = others.filter_map(|other| Calendar::parse(other.content.as_deref()?).ok());
+        others.filter(|other| !is_orphaned_booking(&self.directory, other))
     }
 
     /// Returns the room's response and the reason for it.
@@ -230,11 +269,8 @@ impl ItipProcessor {
         if !is_allowed && !can_ask {
             return (ParticipationStatus::Declined, NOT_ALLOWED_NOTE.to_owned());
         }
-        let others = others.iter().filter(|other| other.row.facts.ident != request.invitation.uid);
-        let others = others.filter_map(|other| Calendar::parse(other.content.as_deref()?).ok());
-        let others = others.filter(|other| !is_orphaned_booking(&self.directory, other));
         let days = policy.window_days.map_or(booking::DEFAULT_WINDOW_DAYS, i64::from);
-        match room.decide(requested, others, days) {
+        match room.decide(requested, self.other_bookings(request, others), days) {
             booking::BookingDecision::Accepted if is_allowed => {
                 (ParticipationStatus::Accepted, String::new())
             }
@@ -342,20 +378,25 @@ impl ItipReceiver {
 }
 
 /// Applies a room's response to the requested occurrences: either the whole recurrence set, except
-/// for occurrences that the room declined earlier, or the single occurrences in the message.
+/// for `conflicts` and the occurrences that the room declined earlier, or the single occurrences in
+/// the message.
 fn apply_response(
     incoming: &Calendar<'_>,
     current: &Calendar<'_>,
     owner: itip::CalendarOwner<'_>,
     answer: ParticipationStatus,
+    conflicts: &[i64],
 ) -> Option<Vec<u8>> {
     let dates: Vec<(ParticipationStatus, Option<i64>)> =
         match itip::recurrence_ids(incoming, current, owner.zones) {
             Some(dates) => dates.into_iter().map(|date| (answer, Some(date))).collect(),
             None => {
-                let before = itip::declined_instances(incoming, owner).into_iter();
-                let before = before.map(|date| (ParticipationStatus::Declined, Some(date)));
-                std::iter::once((answer, None)).chain(before).collect()
+                let mut declined = itip::declined_instances(incoming, owner);
+                // A refusal of the series covers its conflicts.
+                declined
+                    .extend(conflicts.iter().filter(|_| answer != ParticipationStatus::Declined));
+                let declined = declined.iter().map(|id| (ParticipationStatus::Declined, Some(*id)));
+                std::iter::once((answer, None)).chain(declined).collect()
             }
         };
     let mut text = current.to_bytes();

@@ -61,6 +61,7 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
   const [place, setPlace] = useState(before?.place ?? "");
   const [managers, setManagers] = useState((before?.managers ?? []).map((id, at) => ({ id, name: before?.manager_names[at] ?? "" })));
   const [days, setDays] = useState<number | string>(before?.window_days ?? "");
+  const [conflicts, setConflicts] = useState<number | string>(before?.max_conflicts ?? 0);
   const [open, setOpen] = useState(before?.open_to_all ?? true);
   const [bookers, setBookers] = useState((before?.bookers ?? []).map((id, at) => ({ id, name: before?.booker_names[at] ?? "" })));
   const [ask, setAsk] = useState(before?.ask_managers ?? false);
@@ -70,7 +71,7 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
   const save = useMutation({
     mutationFn: () => {
       const about = { room, capacity: room && capacity !== "" ? Number(capacity) : null, place, site, managers: managers.map((one) => one.id) };
-      const terms = { window_days: days === "" ? null : Number(days), open_to_all: open, bookers: bookers.map((one) => one.id), ask_managers: ask, unavailable, unavailable_reason: reason };
+      const terms = { window_days: days === "" ? null : Number(days), open_to_all: open, bookers: bookers.map((one) => one.id), ask_managers: ask, max_conflicts: Number(conflicts), unavailable, unavailable_reason: reason };
       const body = { ...accountInput(account, before), addresses: addresses.addresses, ...about, ...terms };
       return before ? api("put", "/resources/{id}", { at: { id: before.id }, body }) : api("post", "/resources", { body });
     },
@@ -108,6 +109,8 @@ function ResourceEditor({ before, close }: { before?: Resource; close: () => voi
         {unavailable && <TextInput label={t("Reason that organisers are given")} value={reason} readOnly={readOnly} error={fieldError(save.error, "unavailable_reason")} onChange={(e) => setReason(e.currentTarget.value)} />}
         <NumberInput label={t("Booking window (days)")} placeholder="180" value={days} onChange={setDays} min={1} max={1080} allowDecimal={false}
           readOnly={readOnly} error={fieldError(save.error, "window_days")} />
+        <NumberInput label={t("Allowed conflicts in a recurring booking")} description={t("The free occurrences are booked and the conflicting ones are declined. A series with more conflicts is declined as a whole.")}
+          value={conflicts} onChange={setConflicts} min={0} max={50} allowDecimal={false} readOnly={readOnly} error={fieldError(save.error, "max_conflicts")} />
         <Switch label={t("Allow all users to book")} checked={open} disabled={readOnly} onChange={(e) => setOpen(e.currentTarget.checked)} />
         {!open && (
           <People title={t("Users who can book")} add={t("Add a user who can book")} description={t("Select users or groups.")} none={t("Booking delegates only")} kinds={["user", "group"]}
