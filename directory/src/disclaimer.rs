@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Document, DocumentSpace, DomainId};
+use crate::{AccountId, Document, DocumentSpace, DomainId};
 
 /// A domain's disclaimer. Both templates can contain placeholders for directory fields. If one
 /// template is empty, it is derived from the other.
@@ -16,6 +16,13 @@ pub struct Disclaimer {
     pub html: String,
     /// Whether recipients in the local domains get the message without the disclaimer.
     pub external_only: bool,
+    /// The users and groups whose mail gets no disclaimer. Requires [`Self::EXEMPTIONS_LEVEL`].
+    pub exempt_senders: Vec<AccountId>,
+}
+
+impl Disclaimer {
+    /// The minimum cluster level for [`Self::exempt_senders`], which earlier releases ignore.
+    pub const EXEMPTIONS_LEVEL: u32 = 58;
 }
 
 impl Document for Disclaimer {

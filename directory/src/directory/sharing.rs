@@ -147,4 +147,10 @@ impl Directory {
     pub fn may_book(&self, user: AccountId, room: AccountId) -> bool {
         self.read(|index| index.may_book(&index.principals_of(user), room))
     }
+
+    /// Returns whether `listed` contains an account or one of its direct or indirect groups.
+    pub fn is_listed(&self, account: AccountId, listed: &[AccountId]) -> bool {
+        let principals = self.read(|index| index.principals_of(account));
+        listed.iter().any(|id| principals.contains(id))
+    }
 }

@@ -1,8 +1,8 @@
 //! The disclaimer that is added to the mail of a domain's users.
 
-use posthouse_directory::Disclaimer;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use uuid::Uuid;
 
 /// A domain's disclaimer. The templates can contain placeholders such as `{name}` and `{phone}`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
@@ -16,12 +16,14 @@ pub struct DisclaimerForm {
     pub html: String,
     /// Whether only recipients outside the local domains get the disclaimer.
     pub external_only: bool,
-}
-
-impl From<Disclaimer> for DisclaimerForm {
-    fn from(Disclaimer { enabled, text, html, external_only }: Disclaimer) -> Self {
-        Self { enabled, text, html, external_only }
-    }
+    /// The users and groups whose mail gets no disclaimer, as far as they are visible to the caller.
+    /// If a request omits the field, they are unchanged. A response omits it if there are none.
+    // Earlier releases of the command line reject unknown fields.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub exempt_senders: Option<Vec<Uuid>>,
+    /// The names of `exempt_senders`, in the same order. The field is ignored in a request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub exempt_sender_names: Option<Vec<String>>,
 }
 
 /// A disclaimer to preview. It need not have been saved.

@@ -67,6 +67,10 @@ pub enum DisclaimerCommand {
         /// Add the disclaimer only for recipients outside the local domains.
         #[arg(long)]
         external_only: Option<bool>,
+        /// Replace the users and groups whose mail gets no disclaimer. Without a name, nobody is
+        /// exempt.
+        #[arg(long, value_name = "NAME", num_args = 0..)]
+        exempt: Option<Vec<String>>,
     },
     /// Show the disclaimer as recipients get it. Templates that are given here are not saved.
     Preview {
@@ -88,14 +92,23 @@ pub(super) async fn disclaimer(session: &CliSession, command: DisclaimerCommand)
     let current = session.get_as::<DisclaimerForm>(&path).await?;
     match command {
         DisclaimerCommand::Show { .. } => {
-            let DisclaimerForm { enabled, text, html, external_only } = &current.body;
-            let flags = format!("Enabled: {enabled}\nExternal recipients only: {external_only}");
+            let DisclaimerForm { enabled, text, html, external_only, .. } = &current.body;
+            let names = current.body.exempt_sender_names.as_ref();
+            let exempt = names.map_or_else(|| "none".to_owned(), |names| names.join(", "));
+            let flags = format!(
+                "Enabled: {enabled}\nExternal recipients only: {external_only}\nExempt senders: {}",
+                sanitized(&exempt)
+            );
             session.print_success(&format!("{flags}\n\n{}", both_forms(text, html)), &current.json)
         }
-        DisclaimerCommand::Set { templates, enabled, external_only, .. } => {
+        DisclaimerCommand::Set { templates, enabled, external_only, exempt, .. } => {
             let mut form = templates.apply(current.body)?;
             form.enabled = enabled.unwrap_or(form.enabled);
             form.external_only = external_only.unwrap_or(form.external_only);
+            form.exempt_senders = match exempt {
+                Some(names) => Some(session.member_ids(&names).await?),
+                None => None,
+            };
             let text = match form.enabled {
                 true => "The disclaimer was saved and is enabled.",
                 false => "The disclaimer was saved and is disabled. Enable it with --enabled true.",

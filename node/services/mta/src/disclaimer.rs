@@ -23,6 +23,8 @@ pub(crate) const PENDING_FIELD: &str = "X-Posthouse-Disclaimer";
 /// The reason why a message does not get its domain's disclaimer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum SkipReason {
+    #[error("the sender is exempt")]
+    Exempt,
     #[error("the message has no external recipient")]
     Internal,
     #[error("it would identify the author on a mailing list that hides authors")]
@@ -97,8 +99,25 @@ impl SenderFields {
         };
         let lines =
             text.lines().flat_map(|line| line.split('\r')).map(str::trim_end).filter(is_kept);
-        let lines: Vec<_> = lines.map(|line| template::fill(line, |name| self.get(name))).collect();
+        let lines: Vec<_> = lines.map(|line| self.fill_line(line)).collect();
         lines.join("\r\n").trim().to_owned()
+    }
+
+    /// Fills in one line. In a comma-separated list, an empty placeholder is omitted with its comma.
+    fn fill_line(&self, line: &str) -> String {
+        let mut filled = String::new();
+        for (index, item) in line.split(", ").enumerate() {
+            let text = template::fill(item, |name| self.get(name));
+            let first = item.strip_prefix('{').and_then(|rest| rest.split_once('}'));
+            // Only markup may follow the placeholder, as in `{name}, {title}<br>`.
+            let is_empty = first.is_some_and(|(name, _)| self.get(name) == Some(""))
+                && (text.is_empty() || text.starts_with("<br") || text.starts_with("</"));
+            if index > 0 && !is_empty && !filled.is_empty() {
+                filled.push_str(", ");
+            }
+            filled.push_str(&text);
+        }
+        filled
     }
 }
 
@@ -162,7 +181,8 @@ pub(crate) struct SelectedDisclaimer {
 }
 
 /// Returns the disclaimer of the From domain, with the fields of the From address's owner. The
-/// submitting user stands in if the address has no owner or is not in a local domain.
+/// submitting user stands in if the address has no owner or is not in a local domain. The message
+/// is exempt if either account is.
 pub(crate) fn select(
     directory: &Directory,
     user: AccountId,
@@ -176,7 +196,12 @@ pub(crate) fn select(
     let stored = directory.get::<Disclaimer>(domain).map_err(|_| SkipReason::Unreadable)?;
     let Some(disclaimer) = stored.filter(|disclaimer| disclaimer.enabled) else { return Ok(None) };
     let address = format!("{local_part}@{host}");
-    let fields = match directory.address_owner(&address).or(user) {
+    let owner = directory.address_owner(&address);
+    let mut senders = owner.iter().chain(&user);
+    if senders.any(|sender| directory.is_listed(sender.id, &disclaimer.exempt_senders)) {
+        return Err(SkipReason::Exempt);
+    }
+    let fields = match owner.or(user) {
         Some(author) => SenderFields::of(&author, &address),
         None => SenderFields::new("", &address, &Person::default()),
     };

@@ -32,3 +32,35 @@ fn jmap_and_activesync_submissions_get_the_previewed_disclaimer() -> Result<()> 
         Ok(())
     })
 }
+
+#[test]
+fn exempt_users_and_group_members_get_no_disclaimer() -> Result<()> {
+    let node = TestNode::start()?;
+    let anna = Client::new(&node, "anna", "example.test")?;
+    let bob = Client::new(&node, "bob", "example.test")?;
+    let phone = Phone::set_up(&node, "anna", "phone")?;
+    anna.cli("group add robots anna")?;
+    anna.cli("disclaimer set example.test --text Footer --enabled true")?;
+    // Without `--exempt`, the request omits the field, as that of an earlier release does.
+    let cases = [
+        ("--exempt anna", false),
+        ("--external-only false", false),
+        ("--exempt bob", true),
+        ("--exempt robots", false),
+        ("--exempt", true),
+    ];
+    for (number, (options, has_footer)) in (1..).zip(cases) {
+        anna.cli(&format!("disclaimer set example.test {options}"))?;
+        let message =
+            format!("From: anna@example.test\r\nTo: bob@example.test\r\n\r\nCase {number}\r\n");
+        let parts = [compose::ClientId.text(number), compose::Mime.opaque(message)];
+        assert_eq!(phone.connection.send(&compose::SendMail.of(parts))?, None);
+        wait(TIMEOUT, || {
+            let body = bob.imap(&["SELECT INBOX", "UID FETCH * BODY.PEEK[TEXT]"])?;
+            ensure!(body.contains(&format!("Case {number}")), "{body}");
+            assert_eq!(body.contains("Footer"), has_footer, "{options}");
+            Ok(())
+        })?;
+    }
+    Ok(())
+}

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{DisclaimerForm, DisclaimerPreview, DisclaimerPreviewInput};
-use posthouse_directory::{Change, Disclaimer, Person};
+use posthouse_directory::{AccountId, Change, Disclaimer, DomainId, Person};
 use posthouse_mta::disclaimer::{
     RenderedDisclaimer, SenderFields, validate_html, validate_placeholders,
 };
 use uuid::Uuid;
 
-use super::{domains, relay::apply_audited};
+use super::{domains, relay::apply_audited, resources::validate_principals};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams, validate};
 
 const MAX_TEMPLATE_BYTES: usize = 16 << 10;
@@ -21,13 +21,44 @@ fn validate_form(form: &DisclaimerForm) -> Result<Disclaimer, Problem> {
     let html = validate::bounded("html", &form.html, MAX_TEMPLATE_BYTES, true)?;
     validate_placeholders(&text).map_err(|error| Problem::invalid("text", error))?;
     validate_html(&html).map_err(|error| Problem::invalid("html", error))?;
-    let disclaimer =
-        Disclaimer { enabled: form.enabled, text, html, external_only: form.external_only };
+    let disclaimer = Disclaimer {
+        enabled: form.enabled,
+        text,
+        html,
+        external_only: form.external_only,
+        exempt_senders: Vec::new(),
+    };
     let sample = RenderedDisclaimer::new(&disclaimer, &sample_fields("example.com"));
     if disclaimer.enabled && sample.text.is_empty() {
         return Err(Problem::invalid("text", "an enabled disclaimer must contain text"));
     }
     Ok(disclaimer)
+}
+
+/// Returns the exempt senders to store, which are the current ones if `wanted` is `None`.
+fn exempt_senders(
+    context: &HttpContext,
+    caller: &Caller,
+    domain: DomainId,
+    wanted: Option<&[Uuid]>,
+) -> Result<Vec<AccountId>, Problem> {
+    // An unreadable disclaimer is repaired by replacing it.
+    let before = context.directory.get::<Disclaimer>(domain).ok().flatten().unwrap_or_default();
+    let Some(wanted) = wanted else { return Ok(before.exempt_senders) };
+    if !wanted.is_empty() && !context.directory.supports_level(Disclaimer::EXEMPTIONS_LEVEL) {
+        let text = "some nodes would still add the disclaimer: update all nodes first";
+        return Err(Problem::invalid("exempt_senders", text));
+    }
+    validate_principals(context, caller, "exempt_senders", &before.exempt_senders, wanted)
+}
+
+fn disclaimer_form(context: &HttpContext, caller: &Caller, stored: Disclaimer) -> DisclaimerForm {
+    let Disclaimer { enabled, text, html, external_only, exempt_senders } = stored;
+    let accounts = exempt_senders.iter().filter_map(|id| context.directory.account(*id));
+    let visible = accounts.filter(|account| caller.can_see(account.domain));
+    let (ids, names): (Vec<_>, Vec<_>) = visible.map(|one| (one.id.0, one.name.clone())).unzip();
+    let (exempt_senders, exempt_sender_names) = (!ids.is_empty()).then_some((ids, names)).unzip();
+    DisclaimerForm { enabled, text, html, external_only, exempt_senders, exempt_sender_names }
 }
 
 fn sample_fields(domain: &str) -> SenderFields {
@@ -55,7 +86,8 @@ async fn get_disclaimer(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<DisclaimerForm>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    Ok(Json(context.directory.get::<Disclaimer>(domain.id)?.unwrap_or_default().into()))
+    let stored = context.directory.get::<Disclaimer>(domain.id)?.unwrap_or_default();
+    Ok(Json(disclaimer_form(&context, &caller, stored)))
 }
 
 /// Replaces the disclaimer of a domain.
@@ -67,12 +99,15 @@ async fn put_disclaimer(
     Input(form): Input<DisclaimerForm>,
 ) -> Result<Json<DisclaimerForm>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
-    let disclaimer = validate_form(&form)?;
+    let exempt_senders =
+        exempt_senders(&context, &caller, domain.id, form.exempt_senders.as_deref())?;
+    let disclaimer = Disclaimer { exempt_senders, ..validate_form(&form)? };
     let state = if disclaimer.enabled { "enabled" } else { "disabled" };
     let text = format!("changed the disclaimer of {}, which is {state}", domain.name);
     let change = Change::put_unless_default(domain.id, &disclaimer);
+    let saved = disclaimer_form(&context, &caller, disclaimer);
     apply_audited(&context, caller, change, text).await?;
-    Ok(Json(disclaimer.into()))
+    Ok(Json(saved))
 }
 
 /// Returns a disclaimer with the directory fields of a sender filled in. This operation changes

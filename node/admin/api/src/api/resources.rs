@@ -254,7 +254,7 @@ fn managers_of(account: &Account) -> &[AccountId] {
 
 /// Validates a list of users and groups. Existing entries that are not visible to the caller are
 /// kept.
-fn validate_principals(
+pub(super) fn validate_principals(
     context: &HttpContext,
     caller: &Caller,
     field: &str,

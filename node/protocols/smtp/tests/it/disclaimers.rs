@@ -13,7 +13,7 @@ const ENDING: &str = "\r\n\r\nHello\r\n\r\nSent by anna\r\n";
 
 async fn enable(site: &TestServer, external_only: bool) {
     let text = "Sent by {name}".to_owned();
-    let disclaimer = Disclaimer { enabled: true, text, html: String::new(), external_only };
+    let disclaimer = Disclaimer { enabled: true, text, external_only, ..Disclaimer::default() };
     site.change(Change::put(site.directory.domains()[0].id, &disclaimer)).await;
 }
 

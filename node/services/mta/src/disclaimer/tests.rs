@@ -42,6 +42,21 @@ fn fields_stay_text_and_lines_with_empty_fields_are_omitted() {
 }
 
 #[test]
+fn empty_field_in_a_list_leaves_no_comma() {
+    for (template, expected) in [
+        ("{name}, {title}", "Anna"),
+        ("{name}, {title}<br>", "Anna<br>"),
+        ("<p>{name}, {title}</p>", "<p>Anna</p>"),
+        ("{title}, {name}", "Anna"),
+        ("{name}, {title}, {mail}", "Anna, anna@x.test"),
+        ("{name}, {title}{mail}", "Anna, anna@x.test"),
+        ("Regards, <b>{name}</b>,", "Regards, <b>Anna</b>,"),
+    ] {
+        assert_eq!(render("", template, &Person::default()).html, expected, "{template}");
+    }
+}
+
+#[test]
 fn unknown_placeholders_documents_and_embedded_images_are_refused() {
     assert_eq!(validate_html("<header>{name}</header><img src='https://x.test/logo.png'>"), Ok(()));
     for (html, error) in [

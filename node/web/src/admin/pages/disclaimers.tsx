@@ -11,6 +11,7 @@ import { Page } from "../../shared/parts/page";
 import { useRights } from "../../shared/session";
 import { useDomains } from "../parts/accounts";
 import { PageForm } from "../parts/page-form";
+import { type Chosen, People } from "../parts/people";
 
 type Disclaimer = Schemas["DisclaimerForm"];
 
@@ -33,9 +34,19 @@ export function DisclaimersPage() {
   );
 }
 
+function exemptSenders(saved: Disclaimer): Chosen[] {
+  return (saved.exempt_senders ?? []).map((id: string, at: number): Chosen => ({ id, name: saved.exempt_sender_names?.[at] ?? "" }));
+}
+
+function idsOf(people: Chosen[]): string[] {
+  return people.map((one: Chosen): string => one.id);
+}
+
 function Fields({ id, saved, readOnly }: { id: string; saved: Disclaimer; readOnly: boolean }) {
-  const [draft, setDraft, changed] = useDraft(saved);
-  useSection(changed, () => api("put", "/domains/{id}/disclaimer", { at: { id }, body: draft }));
+  const [draft, setDraft, changed] = useDraft<Disclaimer>({ ...saved, exempt_senders: null, exempt_sender_names: null });
+  const [exempt, setExempt] = useDraft(exemptSenders(saved));
+  const isExemptChanged = idsOf(exempt).join() !== idsOf(exemptSenders(saved)).join();
+  useSection(changed || isExemptChanged, () => api("put", "/domains/{id}/disclaimer", { at: { id }, body: { ...draft, exempt_senders: isExemptChanged ? idsOf(exempt) : null } }));
   const [sender, setSender] = useState("");
   const preview = useMutation({
     mutationFn: async () => {
@@ -62,6 +73,8 @@ function Fields({ id, saved, readOnly }: { id: string; saved: Disclaimer; readOn
       </Group>
       <ProblemAlert error={preview.error} />
       {preview.data && <Preview {...preview.data} />}
+      <People title={t("Exempt senders")} add={t("Add an exempt sender")} description={t("Mail from these users, shared mailboxes and groups gets no disclaimer.")} none={t("No sender is exempt")}
+        kinds={["user", "group"]} people={exempt} set={setExempt} readOnly={readOnly} />
     </Stack>
   );
 }

@@ -11,12 +11,7 @@ async fn disclaimer_never_names_a_hidden_author() {
     let outer = add_list(&site.server, "all", &options()).await;
     site.subscribe(outer, &[LIST]).await;
     let enable = async |text: &str| {
-        let disclaimer = Disclaimer {
-            enabled: true,
-            text: text.into(),
-            html: String::new(),
-            external_only: false,
-        };
+        let disclaimer = Disclaimer { enabled: true, text: text.into(), ..Disclaimer::default() };
         site.server.change(Change::put(site.server.directory.domains()[0].id, &disclaimer)).await;
     };
     enable("Sent by {mail}").await;
