@@ -9,7 +9,7 @@ use bytes::Bytes;
 use posthouse_directory::{
     Account, AccountId, AccountKind, DeliveryTarget, Directory, ShareAccess,
 };
-use posthouse_groupware::{Calendar, itip, sharing};
+use posthouse_groupware::{Calendar, booking::Room, itip, sharing};
 use posthouse_store::{FolderUse, Object, ObjectSelector};
 
 use crate::{CalendarError, CalendarService, CollectionView, is_cheap_data};
@@ -118,6 +118,60 @@ impl CalendarService {
             Some(owner) => self.directory.account(owner),
             None => is_delegated_mailbox.then(|| recipient.clone()),
         })
+    }
+
+    /// Returns the resource for which `manager` has received an iTIP message, unless the message is
+    /// addressed to the manager as well. Of several, one whose booking awaits approval is preferred.
+    pub async fn received_for_resource(
+        self: &Arc<Self>,
+        manager: &Arc<Account>,
+        message: &[u8],
+    ) -> Result<Option<Arc<Account>>, CalendarError> {
+        let text = Bytes::copy_from_slice(message);
+        let read =
+            move |service: &Self| Ok::<_, CalendarError>(Parties::read(&service.directory, &text));
+        let parties = self.compute(is_cheap_data(message), read).await?;
+        let Some(parties) = parties.filter(|found| !found.addressees.contains(&manager.id)) else {
+            return Ok(None);
+        };
+        let is_managed = |account: &Arc<Account>| match &account.kind {
+            AccountKind::Resource(info) => self.directory.is_listed(manager.id, &info.managers),
+            _ => false,
+        };
+        let addressees = parties.addressees.iter().filter_map(|id| self.directory.account(*id));
+        let resources: Vec<_> = addressees.filter(is_managed).collect();
+        for resource in resources.iter().skip(1) {
+            if self.awaits_approval(manager, resource.id, &parties.uid).await? {
+                return Ok(Some(resource.clone()));
+            }
+        }
+        Ok(resources.into_iter().next())
+    }
+
+    async fn awaits_approval(
+        self: &Arc<Self>,
+        manager: &Arc<Account>,
+        resource: AccountId,
+        uid: &str,
+    ) -> Result<bool, CalendarError> {
+        for view in self.delegated_views(manager, resource).await? {
+            let found = self.object_with_uid(&view, uid).await?;
+            let Some(text) = found.and_then(|object| object.content) else { continue };
+            let is_cheap = is_cheap_data(&text);
+            let check = move |service: &Self| {
+                let booking = Calendar::parse(&text)?;
+                let addresses = service.addresses_in(resource, &[&booking]);
+                let room = Room {
+                    name: "",
+                    addresses: &addresses,
+                    zones: &service.zones,
+                    now: service.now(),
+                };
+                Ok::<_, CalendarError>(room.is_pending(&booking))
+            };
+            return self.compute(is_cheap, check).await;
+        }
+        Ok(false)
     }
 
     /// Selects one of `owners`, unless the message is addressed to their delegate as well.

@@ -52,14 +52,22 @@ fn parse_events(
     (objects.len() <= limits::MAX_IDS).then(|| objects.iter().filter_map(event).collect())
 }
 
-/// Describes the account for which the viewer handles a scheduling message as a delegate.
+/// Describes the account for which the viewer handles a scheduling message as a delegate, or as
+/// the manager of a resource.
 async fn represented_account(
     call: &MethodCall,
     text: &[u8],
 ) -> Result<Option<Value>, CalendarError> {
     let service = &call.context.calendar_service;
     let owner = service.received_for(call.viewer.id(), &call.account.owner, text).await?;
-    Ok(owner.map(|one| json!({ "accountId": JmapAccount::format_id(one.id), "name": one.display_name_or_login() })))
+    let (owner, is_resource) = match owner {
+        Some(owner) => (Some(owner), false),
+        None => (service.received_for_resource(&call.account.owner, text).await?, true),
+    };
+    Ok(owner.map(|one| {
+        let id = JmapAccount::format_id(one.id);
+        json!({ "accountId": id, "name": one.display_name_or_login(), "isResource": is_resource })
+    }))
 }
 
 pub(super) async fn parse(call: &mut MethodCall, arguments: Object) -> MethodResult {

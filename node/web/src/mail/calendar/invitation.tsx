@@ -28,8 +28,8 @@ interface Props { accountId: string; sender: string; invitation: { uid: string; 
 /** So far, in milliseconds, a long event is held against others. */
 const MONTH = 31 * 86_400_000;
 
-/** The account for which the user handles the message as a delegate. */
-interface Owner { accountId: string; name: string }
+/** The account for which the user handles the message as a delegate, or as the manager of a resource. */
+interface Owner { accountId: string; name: string; isResource: boolean }
 interface Parsed { parsed: Record<string, CalendarEvent[]> | null; receivedFor?: Record<string, Owner> }
 
 /** The event as the message has it. */
@@ -93,7 +93,10 @@ export default function Invitation(props: Props) {
   const takesTime = (one: CalendarEvent) => one.uid !== uid && one.status !== "cancelled" && one.freeBusyStatus !== "free"
     && one.participants?.[guestIn(one, identities) ?? ""]?.participationStatus !== "declined" && isReadable(one, zone) && timesIn(one, zone).from < times.to;
   const conflicts = others?.filter(takesTime);
-  const isOpen = !!calendar && !isCounter && !isCancelled && !stored.error && (!!stored.data || (["request", "publish", undefined].includes(method) && !event.recurrenceId));
+  // Only a request that the resource has stored can be approved.
+  const isUnbooked = !!owner?.isResource && !stored.data;
+  const needsApproval = !!owner?.isResource && !isCancelled && !!guest && stored.data?.participants?.[guest]?.participationStatus === "tentative";
+  const isOpen = !!calendar && !isUnbooked && !isCounter && !isCancelled && !stored.error && (!!stored.data || (["request", "publish", undefined].includes(method) && !event.recurrenceId));
   const add = async () => {
     const id = await changing(EVENT, () => create(EVENT, accountId, { ...event, calendarIds: { [calendar.id]: true } }));
     return seriesOf({ ...event, accountId, id, baseEventId: null });
@@ -119,6 +122,7 @@ export default function Invitation(props: Props) {
     <section className="cal-invitation" aria-label={t("Invitation")}>
       <Text fw={600} dir="auto" className="gw-text">{event.title || t("(no title)")}</Text>
       {owner && <Text size="sm" fw={500}>{t("Received for {name}", { name: owner.name })}</Text>}
+      {needsApproval && <Text size="sm" fw={500}>{t("This booking needs your approval. Respond here or in the calendar of {name}.", { name: owner?.name ?? "" })}</Text>}
       {isClosed && <Text size="sm">{t("You do not have permission to edit this person's calendar.")}</Text>}
       {remark && <Text size="sm" fw={500} c="var(--mantine-color-error)">{remark}</Text>}
       {isCounter && <Text size="sm" fw={500}>{t("Proposed time:")}</Text>}
@@ -141,7 +145,7 @@ export default function Invitation(props: Props) {
       <Failure error={action.error ?? stored.error} />
       <Group gap="xs">
         {isOpen && guest && <Answers status={stored.data ? event.participants![guest].participationStatus : undefined} onAnswer={(status) => action.run(() => reply(status))} />}
-        {isOpen && guest && !event.recurrenceRule && <Button size="xs" variant="default" onClick={() => setProposing(true)}>{t("Propose a new time")}</Button>}
+        {isOpen && guest && !owner?.isResource && !event.recurrenceRule && <Button size="xs" variant="default" onClick={() => setProposing(true)}>{t("Propose a new time")}</Button>}
         {update && <Button size="xs" onClick={() => action.run(() => applyUpdate(event, update, guest!))}>{t("Apply the update")}</Button>}
         {isOpen && identities && !guest && !stored.data && <Button size="xs" onClick={() => action.run(add)}>{t("Add to the calendar")}</Button>}
         {stored.data && (isCancelled || method === "cancel") && guest && (

@@ -152,6 +152,30 @@ async fn delegate_learns_the_owner_of_a_copy_and_the_default_reminder() {
 }
 
 #[tokio::test]
+async fn request_to_a_room_is_received_for_it_only_by_a_manager_who_is_not_invited() {
+    let server = TestServer::new().await;
+    let TestServer { anna, ben, .. } = &server;
+    let room = ResourceInfo { managers: vec![ben.id], ..ResourceInfo::default() };
+    let room = server.add_account("room", AccountKind::Resource(room), AccountState::Enabled).await;
+    let for_room = json!([format!("a{}", room.0.simple()), true]);
+    for (reader, guest, expected) in [
+        (ben, "anna", for_room),
+        (ben, "ben", json!([null, null])),
+        (anna, "ben", json!([null, null])),
+    ] {
+        let request = format!(
+            "BEGIN:VCALENDAR\nMETHOD:REQUEST\nBEGIN:VEVENT\nUID:1\nDTSTART:20900313T140000Z\n\
+             ORGANIZER:mailto:olga@far.test\nATTENDEE:mailto:room@example.test\n\
+             ATTENDEE:mailto:{guest}@example.test\nEND:VEVENT\nEND:VCALENDAR\n"
+        );
+        let blob = super::upload(reader, request).await;
+        let parsed = reader.call("CalendarEvent/parse", json!({ "blobIds": [blob] })).await;
+        let owner = &parsed["receivedFor"][&blob];
+        assert_eq!(json!([owner["accountId"], owner["isResource"]]), expected, "{guest}");
+    }
+}
+
+#[tokio::test]
 async fn room_rejects_double_booking_and_reports_availability() {
     let server = TestServer::new().await;
     let room = ResourceInfo {
