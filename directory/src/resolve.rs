@@ -1,5 +1,7 @@
 //! The result of resolving a recipient address.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::AccountId;
@@ -47,4 +49,7 @@ pub struct Resolution {
     pub left: bool,
     /// The limit that cut the resolution short, if any: a depth of 32, or 10,000 targets.
     pub limit: Option<String>,
+    /// The groups, mailing lists and aliases through which the mail passes.
+    #[serde(default)]
+    pub via: BTreeSet<AccountId>,
 }

@@ -277,6 +277,7 @@ impl<'a> Resolver<'a> {
         self.path.push(name.clone());
         for alias in aliases {
             let AccountKindView::Alias(info) = &alias.kind else { continue };
+            self.resolution.via.insert(alias.id);
             self.trace(
                 address,
                 format!("alias {} → {}", alias.name, audit::format_list(&info.targets)),

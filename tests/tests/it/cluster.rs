@@ -18,6 +18,7 @@ pub(crate) mod floating_lease;
 mod internal_errors;
 mod jmap;
 mod mail_flow_rules;
+mod mail_reports;
 mod mailbox_documents;
 mod mailbox_sites;
 mod meetings;

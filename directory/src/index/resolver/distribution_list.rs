@@ -14,6 +14,7 @@ impl<'a> Resolver<'a> {
         if !self.enter_group(account.id) {
             return self.trace(address, format!("group {}, already visited", account.name));
         }
+        self.resolution.via.insert(account.id);
         let (before, spooled) = (self.deliveries, self.index.spool_address(account));
         if self.index.is_mailing_list(account.id) {
             // The queue expands a mailing list after it has applied the posting rules.

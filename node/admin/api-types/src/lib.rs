@@ -32,6 +32,7 @@ mod domains;
 mod etrn;
 mod floating_address;
 mod forwards;
+mod group_activity;
 mod groups;
 mod http_proxy;
 mod imports;
@@ -127,6 +128,7 @@ pub use floating_address::{
     FailoverTest, FloatingAddressInput, FloatingAddressNode, FloatingAddressView,
 };
 pub use forwards::{ForwardList, ForwardSource, ForwardView};
+pub use group_activity::{GroupActivity, GroupActivityKind, GroupActivityReport, RecordingPeriod};
 pub use groups::{
     ConditionMatches, GroupCondition, GroupInput, GroupKind, GroupPage, GroupView, Member,
     MemberChange, NamedSenders, Senders,

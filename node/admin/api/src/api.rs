@@ -34,6 +34,7 @@ mod exports;
 mod findings;
 mod floating_address;
 mod forwards;
+mod group_activity;
 mod groups;
 mod http_proxy;
 mod imports;

@@ -76,6 +76,12 @@ pub enum GroupCommand {
         #[arg(long, value_parser = ["static", "dynamic", "synchronised", "mailing_list"])]
         kind: Option<String>,
     },
+    /// Show when each group, mailing list and alias last received mail, directly or indirectly.
+    Activity {
+        /// Show only those without recorded mail in this number of days, at most 400.
+        #[arg(long, value_name = "DAYS")]
+        idle_days: Option<u16>,
+    },
     /// Show a group and its members.
     Show {
         /// Group name.
@@ -164,6 +170,9 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
             let path = format!("{}{kind}", list.list_path("groups"));
             let page = session.get_as::<GroupPage>(&path).await?;
             session.print_rows(&page.json, &page.items, Some(page.total), GROUPS)
+        }
+        GroupCommand::Activity { idle_days } => {
+            crate::group_activity::show(session, idle_days).await
         }
         GroupCommand::Show { name } => session.print_object(&session.find("groups", &name).await?),
         GroupCommand::Add { name, address, members } => {

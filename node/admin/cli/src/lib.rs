@@ -86,6 +86,7 @@ mod resources;
 mod retained_mailboxes;
 mod retention;
 
+mod group_activity;
 mod rule_targets;
 mod selfcheck;
 mod services;

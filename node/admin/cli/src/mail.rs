@@ -21,8 +21,11 @@ use super::{
     CliSession,
     output::{TableColumn, sanitized},
     recoverable_items::parse_time,
-    time::{format_utc, parse_instant},
+    time::{days_ago, format_utc, parse_instant},
 };
+
+/// The number of days for which message tracking keeps its events.
+const TRACKED_DAYS: u16 = 30;
 
 const RECORDS: &[TableColumn<DnsRecordView>] = &[
     ("STATE", |record| json!(record.state)),
@@ -356,6 +359,13 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
     query.extend(arguments.before.map(|before| format!("&before={before}")));
     let path = format!("{query}&text={}", percent_encode_all(&arguments.text));
     let found = session.get_as::<MessageList>(&path).await?;
+    // The tolerance keeps `--since 30d` from causing the warning, even across a change of DST.
+    if arguments.since.is_some_and(|since| since + 2 * 3_600_000 < days_ago(TRACKED_DAYS)) {
+        eprintln!(
+            "Warning: message tracking covers only the last {TRACKED_DAYS} days. For longer \
+             periods, see `posthouse group activity` and `posthouse statistics`."
+        );
+    }
     if session.json {
         return session.print_object(&found.json);
     }
@@ -370,7 +380,7 @@ pub(super) async fn message(session: &CliSession, arguments: MessageArguments) -
         print_event(event);
     }
     if found.items.is_empty() {
-        say!("No tracked message matches. Tracking covers at most the last 30 days.");
+        say!("No tracked message matches. Tracking covers at most the last {TRACKED_DAYS} days.");
     }
     for host in &found.silent {
         say!("{host} did not respond; its events are not listed.");
@@ -386,6 +396,9 @@ fn print_event(event: &MessageEvent) {
     let from = if from.is_empty() { "<>" } else { from };
     let junk = if event.junk { ", delivered to Junk" } else { "" };
     say!("  {} {what} {from} → {}: {text}{junk}", format_utc(*at), to.join(", "));
+    if !event.groups.is_empty() {
+        say!("    through the groups and aliases {}", event.groups.join(", "));
+    }
     if !event.mailboxes.is_empty() {
         say!("    expanded to the mailboxes {}", event.mailboxes.join(", "));
     }

@@ -16,6 +16,7 @@ mod expiry;
 mod failed_entries;
 mod floating_address;
 mod group_state;
+mod group_use;
 mod handover;
 mod join_approval;
 mod join_handler;

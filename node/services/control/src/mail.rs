@@ -21,7 +21,7 @@ use posthouse_store::MailboxId;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
-use crate::interface::MailControl;
+use crate::interface::{ClusterGroupUse, MailControl};
 
 /// The delay between startup and the first DNS check.
 const INITIAL_DELAY: Duration = Duration::from_secs(120);
@@ -210,6 +210,11 @@ impl MailControl for MailService {
     fn counts(&self, since: u64) -> BoxFuture<Vec<MailCount>> {
         let cluster = self.cluster.clone();
         Box::pin(async move { cluster.counts(since).await })
+    }
+
+    fn group_use(&self) -> BoxFuture<ClusterGroupUse> {
+        let cluster = self.cluster.clone();
+        Box::pin(async move { cluster.group_use().await })
     }
 
     fn rule_use(&self) -> BoxFuture<MailRuleUse> {

@@ -7,11 +7,13 @@
 
 mod database;
 mod discard;
+mod group_use;
 mod reclassify;
 #[cfg(test)]
 mod tests;
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     path::Path,
     sync::{
         Arc,
@@ -34,6 +36,7 @@ use crate::{folder_selector::FolderSelector, message::log_id, queue::delivery_id
 use database::{EVENT_RETENTION, STATS_RETENTION, TrackingDb};
 
 pub use discard::DiscardReason;
+pub use group_use::GroupUse;
 pub use reclassify::ReclassifyResult;
 
 /// Maximum number of records waiting to be written.
@@ -139,6 +142,10 @@ pub struct TrackingEvent {
     /// members of a group.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub mailboxes: Vec<String>,
+    /// The groups, mailing lists and aliases through which the message passed, unless `to` names
+    /// them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<String>,
     /// The client that sent the message, or the host that received it.
     pub host: String,
     /// The authenticated user, if any.
@@ -288,6 +295,8 @@ enum TrackingRecord {
     Tokens(String, Vec<TrainingSample>),
     /// The name of a mail rule that matched a message, and the time in milliseconds.
     RuleUse(String, u64),
+    /// The groups and aliases through which a message passed, and the time in milliseconds.
+    GroupUse(BTreeSet<AccountId>, u64),
 }
 
 /// Records and searches tracking events. Cloning is cheap.
@@ -311,6 +320,9 @@ impl MessageTracker {
                 TrackingDb::open(&path).map_err(|error| error.to_string())?
             }
         };
+        if let Err(error) = table.start_group_use(directory.clock_status().stamp()) {
+            tracing::warn!(target: "warning", %error, "cannot write to the message tracking database");
+        }
         let reader = TrackingDb::open(&path).map_err(|error| error.to_string())?;
         let (sender, receiver) = sync_channel(CHANNEL_CAPACITY);
         std::thread::Builder::new()
@@ -444,6 +456,7 @@ fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>, direct
         let earliest = status.earliest_stamp().unwrap_or_default().0;
         let (mut events, mut reports, mut tokens) = (Vec::new(), Vec::new(), Vec::new());
         let mut rule_use = Vec::new();
+        let mut group_use = BTreeMap::new();
         let until = Instant::now() + BATCH_WINDOW;
         let more = || poll_until(receiver, until);
         for record in std::iter::once(first).chain(std::iter::from_fn(more)).take(MAX_BATCH) {
@@ -454,11 +467,15 @@ fn run_writer(mut table: TrackingDb, receiver: &Receiver<TrackingRecord>, direct
                 TrackingRecord::Report(report) => reports.push(report),
                 TrackingRecord::Tokens(id, samples) => tokens.push((id, samples)),
                 TrackingRecord::RuleUse(name, at) => rule_use.push((name, at.max(earliest))),
+                TrackingRecord::GroupUse(ids, at) => {
+                    group_use.extend(ids.into_iter().map(|id| (id, at.max(earliest))));
+                }
             }
         }
         // The tokens are written first, so that they are available as soon as the event is visible.
         let written = table.write_tokens(&tokens).and_then(|()| table.write(&events));
         let written = written.and_then(|()| table.write_rule_use(&rule_use));
+        let written = written.and_then(|()| table.write_group_use(&group_use));
         if let Err(error) = written.and_then(|()| table.write_reports(&reports)) {
             tracing::warn!(target: "warning", %error, "cannot write to the message tracking database");
         }

@@ -30,6 +30,7 @@ export const AREAS: Area[] = [
     { to: "/contacts", label: t("Contacts"), needs: "seeAccounts" },
     { to: "/devices", label: t("Mobile devices"), needs: "seeAccounts" },
     { to: "/mailing-lists", label: t("Mailing lists"), needs: "seeAccounts" },
+    { to: "/group-activity", label: t("Group activity"), needs: "seeAccounts" },
     { to: "/public-folders", label: t("Public folders"), needs: "seeAccounts" },
     { to: "/kept", label: t("Retained mailboxes"), needs: "seeAccounts" },
     { to: "/outlook", label: t("Outlook setup"), needs: "read" },

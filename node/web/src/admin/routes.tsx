@@ -30,6 +30,7 @@ import { DisclaimersPage } from "./pages/disclaimers";
 import { DomainsPage } from "./pages/domains";
 import { FailuresPage } from "./pages/failures";
 import { FiguresPage } from "./pages/figures";
+import { GroupActivityPage } from "./pages/group-activity";
 import { AntivirusPage } from "./pages/antivirus";
 import { ForwardingPage } from "./pages/forwarding";
 import { JournalingPage } from "./pages/journaling";
@@ -119,6 +120,7 @@ const inside = [
   createRoute({ getParentRoute: () => shell, path: "/archive-rules", component: ArchiveRulesPage }),
   createRoute({ getParentRoute: () => shell, path: "/archive-volumes", component: VolumesPage }),
   createRoute({ getParentRoute: () => shell, path: "/figures", component: FiguresPage }),
+  createRoute({ getParentRoute: () => shell, path: "/group-activity", component: GroupActivityPage }),
   createRoute({ getParentRoute: () => shell, path: "/filter", component: FilterPage }),
   createRoute({ getParentRoute: () => shell, path: "/sender-lists", component: SenderListsPage }),
   createRoute({ getParentRoute: () => shell, path: "/mail-flow-rules", component: MailFlowRulesPage }),

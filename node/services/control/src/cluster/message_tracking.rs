@@ -262,6 +262,7 @@ mod tests {
             from: "f".into(),
             to: vec!["t".into()],
             mailboxes: vec!["m".into()],
+            groups: vec!["g".into()],
             host: "h".into(),
             user: "u".into(),
             subject: "s".into(),

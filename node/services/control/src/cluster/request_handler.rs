@@ -90,6 +90,9 @@ impl RequestHandler for NodeRequestHandler {
                         .local_performance(period, until)
                         .await])
                 }
+                NodeRequest::GroupUse => {
+                    message_tracking::encode_response(&[cluster.local_group_use().await])
+                }
                 NodeRequest::TopAddresses(since) => {
                     message_tracking::encode_response(&[cluster.local_top_addresses(since).await])
                 }

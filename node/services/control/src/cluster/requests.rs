@@ -97,6 +97,8 @@ pub(super) enum NodeRequest {
     Blocks(Vec<posthouse_auth::Block>),
     /// Makes the node poll the status of the sender, which has begun to stop.
     Stopping,
+    /// Returns when each group and alias last received mail on the node.
+    GroupUse,
 }
 
 impl Cluster {

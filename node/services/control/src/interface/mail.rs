@@ -1,16 +1,27 @@
 //! The interface through which the API uses the node's mail service.
 
-use std::future::ready;
+use std::{collections::BTreeMap, future::ready};
 
 use posthouse_api_types::{
     AntivirusStatus, Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines,
-    LogSearch, MailCount, MailReport, MessageList, MessageSearch, NodeAntivirus, RelayTest,
-    SearchIndexRebuild, TopAddresses,
+    LogSearch, MailCount, MailReport, MessageList, MessageSearch, NodeAntivirus, RecordingPeriod,
+    RelayTest, SearchIndexRebuild, TopAddresses,
 };
 use posthouse_cluster::env::BoxFuture;
-use posthouse_directory::{DomainId, EtrnServer, Relay};
+use posthouse_directory::{AccountId, DomainId, EtrnServer, Relay};
 use posthouse_filter::api::MailRuleUse;
 use posthouse_store::MailboxId;
+use serde::{Deserialize, Serialize};
+
+/// The combined records of some nodes about the mail for groups, mailing lists and aliases.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct ClusterGroupUse {
+    /// The time of each account's last mail, in milliseconds since the Unix epoch.
+    pub last_received: BTreeMap<AccountId, u64>,
+    pub nodes: Vec<RecordingPeriod>,
+    /// The nodes whose records are missing.
+    pub silent: Vec<String>,
+}
 
 /// The operations of the mail service.
 pub trait MailControl: Send + Sync {
@@ -47,6 +58,10 @@ pub trait MailControl: Send + Sync {
     fn top_addresses(&self, since: u64) -> BoxFuture<TopAddresses> {
         let _ = since;
         Box::pin(ready(TopAddresses::default()))
+    }
+    /// Returns when each group, mailing list and alias last received mail on any node.
+    fn group_use(&self) -> BoxFuture<ClusterGroupUse> {
+        Box::pin(ready(ClusterGroupUse::default()))
     }
     /// Returns when each mail rule last matched on any node.
     fn rule_use(&self) -> BoxFuture<MailRuleUse>;

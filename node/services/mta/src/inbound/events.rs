@@ -120,6 +120,9 @@ impl Mta {
             reason = rejected.map(|event| event.text.as_str()), "message {label}");
         if event.what == EventKind::Accepted {
             event.mailboxes = self.expanded_mailboxes(&transaction.recipients);
+            if let Some(tracker) = &self.tracker {
+                tracker.track_groups(&self.directory, &mut event);
+            }
         }
         self.record(event);
         discards.into_iter().chain(held).for_each(|event| self.record(event));

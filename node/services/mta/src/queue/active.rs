@@ -31,6 +31,7 @@ use super::{
 use crate::{
     directive::is_persistent,
     message::log_id,
+    spool_flags::FLAG_MAILBOX,
     tracking::{EventKind, TrackingEvent},
 };
 
@@ -334,7 +335,7 @@ impl<'a> ActiveEntry<'a> {
             };
             tracing::info!(target: "mail", id, queue, to = ?address, from = ?sender, attempts = state.attempts + 1, text = ?text, "{label}");
             if let Some(tracker) = &self.context.tracker {
-                let event = TrackingEvent {
+                let mut event = TrackingEvent {
                     id: id.clone(),
                     at: self.now().0,
                     what: kind,
@@ -344,6 +345,10 @@ impl<'a> ActiveEntry<'a> {
                     text: text.clone(),
                     ..TrackingEvent::default()
                 };
+                // Mail that the server generates or redirects is expanded only by the queue.
+                if kind == EventKind::Delivered && state.recipient.notify & FLAG_MAILBOX == 0 {
+                    tracker.track_groups(&self.context.directory, &mut event);
+                }
                 tracker.record(match outcome {
                     DeliveryOutcome::Discarded(reason, _) => event.discarded(*reason),
                     _ => event,

@@ -1,5 +1,6 @@
 //! The SQLite database of the message tracking log.
 
+mod group_use;
 mod top_addresses;
 
 use std::{collections::HashSet, path::Path, time::Duration};
@@ -14,7 +15,7 @@ use super::{DailyCount, EventKind, TrackingEvent, TrackingQuery};
 
 /// The retention period of events.
 pub(super) const EVENT_RETENTION: Duration = Duration::from_millis(30 * DAY);
-/// The retention period of daily totals, received reports and the last use of rules.
+/// The retention period of daily totals, received reports and the last use of rules and groups.
 pub(super) const STATS_RETENTION: Duration = Duration::from_millis(400 * DAY);
 const DAY: u64 = 24 * 3600 * 1000;
 /// Maximum number of stored events.
@@ -38,6 +39,8 @@ const SCHEMA: &str = "
     create table if not exists words (sequence integer primary key, id text not null unique, lessons text not null);
     create table if not exists report (sender text, id text, at integer not null, rows text not null, primary key (sender, id)) without rowid;
     create table if not exists rule_use (name text primary key, at integer not null) without rowid;
+    create table if not exists group_use (account text primary key, at integer not null) without rowid;
+    create table if not exists group_use_start (id integer primary key check (id = 0), at integer not null);
 ";
 
 /// Selects the message ids of the events in the period ?1 to ?2 whose JSON contains ?3 and ?4. The
@@ -66,7 +69,7 @@ fn cutoff(now: Timestamp, retention: Duration) -> i64 {
 
 /// Returns the keys under which an event is indexed: its addresses, their domains and the host.
 fn search_keys(event: &TrackingEvent) -> HashSet<String> {
-    let recipients = event.to.iter().chain(&event.mailboxes);
+    let recipients = event.to.iter().chain(&event.mailboxes).chain(&event.groups);
     let all = recipients.chain([&event.from, &event.user, &event.author, &event.host]);
     let all = all.map(|address| address.to_lowercase()).filter(|address| !address.is_empty());
     all.flat_map(|address| {
@@ -78,7 +81,7 @@ fn search_keys(event: &TrackingEvent) -> HashSet<String> {
 
 /// Stores the text that substring searches read. SQLite itself ignores case only for ASCII.
 fn write_search_text(db: &Connection, sequence: i64, event: &TrackingEvent) -> Result<()> {
-    let recipients = event.to.iter().chain(&event.mailboxes);
+    let recipients = event.to.iter().chain(&event.mailboxes).chain(&event.groups);
     let all = recipients.chain([&event.from, &event.user, &event.author]);
     let addresses = all.map(|address| fold_case(address)).collect::<Vec<_>>().join("\n");
     let sql = "insert or replace into search_text (sequence, addresses, subject) values (?, ?, ?)";
@@ -246,6 +249,7 @@ impl TrackingDb {
     pub(super) fn expire_statistics(&mut self, now: Timestamp) -> Result<()> {
         let before = cutoff(now, STATS_RETENTION);
         self.0.execute("delete from rule_use where at < ?", [before])?;
+        self.expire_group_use(before)?;
         self.0.execute("delete from report where at < ?", [before / 1000])?;
         self.0.execute("delete from daily where day < ?", [before / to_i64(DAY)])?;
         self.0

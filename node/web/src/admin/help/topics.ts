@@ -8,6 +8,7 @@ export const TOPICS: Record<string, string> = {
   "/templates": "guide/users#templates",
   "/groups": "guide/groups-and-aliases#add-a-distribution-group",
   "/aliases": "guide/groups-and-aliases#add-an-alias-or-a-catch-all-address",
+  "/group-activity": "guide/groups-and-aliases#find-unused-groups-and-aliases",
   "/contacts": "guide/groups-and-aliases#add-a-contact",
   "/resources": "guide/rooms",
   "/mailing-lists": "guide/mailing-lists",

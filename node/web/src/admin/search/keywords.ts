@@ -9,6 +9,7 @@ export const KEYWORDS: Record<string, string> = {
   "/templates": "defaults for new users, Vorlagen",
   "/groups": "groups, distribution list, distribution group, mailing list, dynamic distribution group, everyone, all staff, members, allowed senders, delivery management, delivery restrictions, Gruppen, Verteilerliste, Verteilergruppe, Mitglieder, zulässige Absender, Zustellungsverwaltung",
   "/aliases": "catch-all, wildcard, redirect, proxy address, Aliase, Sammeladresse, Umleitung",
+  "/group-activity": "unused groups, inactive distribution lists, last received, last used, idle, ungenutzte Gruppen, inaktive Verteiler",
   "/contacts": "contacts, mail contact, external address, Kontakte, externe Adresse",
   "/resources": "rooms, resources, equipment, meeting room, booking, Räume, Ressourcen, Raumpostfach, Buchung",
   "/mailing-lists": "newsletter, moderation, subscribe, unsubscribe, Mailman, Mailingliste, Abonnenten",

@@ -163,6 +163,9 @@ impl Mta {
         let (mut recipients, mut seen) = (Vec::new(), HashSet::new());
         for member in list.members()?.iter().filter(|one| one.status == MemberStatus::Subscribed) {
             let resolution = self.directory.resolve(&member.address);
+            if let Some(tracker) = &self.tracker {
+                tracker.record_group_use(resolution.via, self.env.clock.now().0);
+            }
             let mut targets = resolution.targets;
             // The queue sends such an address to the other server of a split domain, or bounces it.
             if targets.is_empty() {

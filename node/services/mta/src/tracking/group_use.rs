@@ -1,0 +1,46 @@
+//! Records when mail last passed through each group, mailing list and alias.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use posthouse_directory::{AccountId, Directory};
+
+use super::{MAX_EVENT_RECIPIENTS, MessageTracker, TrackingEvent, TrackingRecord};
+
+/// One node's record of the mail for groups, mailing lists and aliases. Times are in milliseconds
+/// since the Unix epoch.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupUse {
+    /// The start of the period that the record covers.
+    pub since: u64,
+    pub last_received: BTreeMap<AccountId, u64>,
+}
+
+impl MessageTracker {
+    /// Records that mail has passed through these groups and aliases.
+    pub(crate) fn record_group_use(&self, groups: BTreeSet<AccountId>, at: u64) {
+        if !groups.is_empty() {
+            self.send(TrackingRecord::GroupUse(groups, at));
+        }
+    }
+
+    /// Records the use of the groups and aliases to which the recipients of `event` lead, and adds
+    /// their addresses to it.
+    pub(crate) fn track_groups(&self, directory: &Directory, event: &mut TrackingEvent) {
+        let ids: BTreeSet<_> = event.to.iter().flat_map(|to| directory.resolve(to).via).collect();
+        let addresses = ids.iter().filter_map(|id| {
+            let group = directory.account(*id)?;
+            Some(directory.address_of(&group).unwrap_or_else(|| group.name.clone()).to_lowercase())
+        });
+        let mut addresses: BTreeSet<String> = addresses.collect();
+        for named in event.to.iter().take(MAX_EVENT_RECIPIENTS) {
+            addresses.remove(&named.to_lowercase());
+        }
+        event.groups = addresses.into_iter().collect();
+        self.record_group_use(ids, event.at);
+    }
+
+    /// Returns this node's record. This call blocks.
+    pub fn group_use(&self) -> rusqlite::Result<GroupUse> {
+        self.reader.lock().group_use()
+    }
+}
