@@ -74,6 +74,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "status",
             "alert",
             "performance",
+            "statistics",
             "top-addresses",
             "job",
             "check",

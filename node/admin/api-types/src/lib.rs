@@ -40,6 +40,7 @@ mod jobs;
 mod leavers;
 mod login_failures;
 mod mail;
+mod mail_statistics;
 mod mailing_lists;
 mod mapping;
 mod memberships;
@@ -145,6 +146,7 @@ pub use mail::{
     Correction, DnsRecordView, DnsRecords, LogLine, LogLines, LogSearch, MailCount, MailReport,
     MessageEvent, MessageList, MessageReason, MessageSearch, SpamTrainingInput,
 };
+pub use mail_statistics::{MailStatistics, MailTotals, StatisticsInterval};
 pub use mailing_lists::{
     GroupFolderForm, ListMemberChange, ListMemberPage, ListMemberTable, ListMemberView,
     MailingListInput, MailingListPage, MailingListView, MemberImportPreview, MemberImportRow,

@@ -66,6 +66,8 @@ pub struct MessageEvent {
     pub host: String,
     /// The authenticated user.
     pub user: String,
+    /// For `accepted`, whether a user or a local device sent the message.
+    pub submitted: bool,
     /// Subject.
     pub subject: String,
     /// The size in bytes.
@@ -127,6 +129,8 @@ pub struct MailCount {
     pub day: u64,
     /// The counted event, such as `accepted`, `sent` or `junk`. The events `refused`, `postponed`
     /// and `junk` are also counted by cause, as in `refused:virus`.
+    /// Each `accepted` message also counts as `received` or as `submitted`. `deferred` counts
+    /// delivery attempts per recipient.
     pub what: String,
     /// The number of messages.
     pub messages: u64,

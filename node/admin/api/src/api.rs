@@ -46,6 +46,7 @@ mod login_failures;
 mod logos;
 mod logs;
 mod mail_rules;
+mod mail_statistics;
 mod mailing_lists;
 mod mapping;
 mod message_removals;

@@ -108,6 +108,8 @@ pub enum ApiCommand {
     Service(crate::services::ServiceCommand),
     /// Show the history of processor, memory and disk use, and of connections.
     Performance(crate::performance::PerformanceArguments),
+    /// Show daily or monthly totals of received, sent, deferred and failed mail.
+    Statistics(crate::mail_statistics::StatisticsArguments),
     /// Show the senders and recipients with the most messages.
     TopAddresses {
         /// The number of days up to and including today, at most 30.
@@ -276,6 +278,9 @@ pub async fn dispatch(target: &Target, command: ApiCommand, json: bool) -> Resul
         ApiCommand::Service(command) => crate::services::service(&session()?, command).await,
         ApiCommand::Performance(arguments) => {
             crate::performance::performance(&session()?, arguments).await
+        }
+        ApiCommand::Statistics(arguments) => {
+            crate::mail_statistics::statistics(&session()?, arguments).await
         }
         ApiCommand::TopAddresses { days } => {
             crate::top_addresses::top_addresses(&session()?, days).await

@@ -87,6 +87,7 @@ mod retained_mailboxes;
 mod retention;
 
 mod group_activity;
+mod mail_statistics;
 mod rule_targets;
 mod selfcheck;
 mod services;

@@ -6,6 +6,6 @@ mod sources;
 mod updates;
 
 pub use cluster::{ClusterControl, ClusterError, ClusterResult, NoCluster, PeerHealth};
-pub use mail::{ClusterGroupUse, MailControl, NoMail};
+pub use mail::{ClusterCounts, ClusterGroupUse, MailControl, NoMail};
 pub use sources::SourceControl;
 pub use updates::{NoUpdates, UpdateControl};

@@ -9,7 +9,7 @@ use std::{
 use parking_lot::Mutex;
 use posthouse_api_types::{
     AntivirusStatus, Correction, DebugLogging, DebugLoggingInput, DnsRecordView, LogLines,
-    LogSearch, MailCount, MailReport, MessageList, MessageSearch, NodeAntivirus, RelayTest,
+    LogSearch, MailReport, MessageList, MessageSearch, NodeAntivirus, RelayTest,
     SearchIndexRebuild, TopAddresses,
 };
 use posthouse_cluster::env::BoxFuture;
@@ -21,7 +21,7 @@ use posthouse_store::MailboxId;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
-use crate::interface::{ClusterGroupUse, MailControl};
+use crate::interface::{ClusterCounts, ClusterGroupUse, MailControl};
 
 /// The delay between startup and the first DNS check.
 const INITIAL_DELAY: Duration = Duration::from_secs(120);
@@ -207,7 +207,7 @@ impl MailControl for MailService {
         Box::pin(async move { cluster.top_addresses(since).await })
     }
 
-    fn counts(&self, since: u64) -> BoxFuture<Vec<MailCount>> {
+    fn counts(&self, since: u64) -> BoxFuture<ClusterCounts> {
         let cluster = self.cluster.clone();
         Box::pin(async move { cluster.counts(since).await })
     }

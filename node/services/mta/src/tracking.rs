@@ -150,6 +150,9 @@ pub struct TrackingEvent {
     pub host: String,
     /// The authenticated user, if any.
     pub user: String,
+    /// The accepted message came from a user or a local device, and not from another server.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub submitted: bool,
     pub subject: String,
     /// The message size in bytes.
     pub size: u64,
@@ -278,8 +281,8 @@ impl TrackingQuery {
 pub struct DailyCount {
     /// Days since the Unix epoch.
     pub day: u64,
-    /// The event type or `junk`. Events with a cause are also counted with the cause after a colon,
-    /// such as `refused:virus`.
+    /// The event type or `junk`, `received` or `submitted`. Events with a cause are also counted
+    /// with the cause after a colon, such as `refused:virus`.
     pub what: String,
     /// The number of messages.
     pub messages: u64,

@@ -58,3 +58,26 @@ fn group_activity_includes_indirect_mail_and_names_missing_nodes() -> Result<()>
     assert_eq!(idle["silent"], json!([TestCluster::host(3)]));
     Ok(())
 }
+
+#[test]
+fn statistics_tell_received_from_submitted_mail() -> Result<()> {
+    let cluster = TestCluster::start(2)?;
+    // The first field shows that a local gateway has passed on a message from the Internet.
+    let trace = "Received: from mx.far.test (mx.far.test [198.51.100.5]) by gateway.example.test; \
+                 Mon, 4 May 2026 10:00:00 +0000\r\n";
+    deliver(&cluster, 1, "anna")?;
+    for number in [1, 2] {
+        cluster.node(number).json(["setting", "set", "smtp.trusted_networks", "127.0.0.0/8"])?;
+        let text = format!("{trace}{}", message(&format!("via-{number}")));
+        let mut smtp = Smtp::connect(cluster.node(number).port("smtp"))?;
+        let reply = smtp.deliver("anna@example.test", &text)?;
+        assert!(reply.starts_with("250"), "{reply}");
+    }
+    wait(TIMEOUT, || {
+        let months = cluster.node(1).json(["statistics", "--by", "month"])?;
+        let rows = || months["items"].as_array().into_iter().flatten();
+        let total = |name| rows().filter_map(|row| row[name].as_u64()).sum::<u64>();
+        ensure!(["accepted", "received", "submitted"].map(total) == [3, 2, 1], "{months}");
+        Ok(())
+    })
+}

@@ -124,7 +124,7 @@ async fn mail_counts(
 ) -> Json<MailCounts> {
     let today = context.env.clock.now().0 / MILLIS_PER_DAY;
     let since = (today + 1).saturating_sub(days.clamp(1, 400));
-    Json(MailCounts { items: context.mail.counts(since).await })
+    Json(MailCounts { items: context.mail.counts(since).await.items })
 }
 
 /// Returns the 20 senders and the 20 recipients with the most accepted messages.

@@ -218,7 +218,8 @@ async fn virus_is_rejected_and_scanner_outage_defers_mail() {
     assert_eq!((events[0].what, events[0].cause.as_str()), (EventKind::Postponed, "unchecked"));
     let counted: Vec<_> =
         site.tracker.counts(0).into_iter().map(|one| (one.what, one.messages)).collect();
-    let want = ["accepted", "postponed", "postponed:unchecked", "refused", "refused:virus"];
+    let want =
+        ["accepted", "postponed", "postponed:unchecked", "received", "refused", "refused:virus"];
     assert_eq!(counted, want.map(|what| (what.to_owned(), 1)));
     assert_eq!(site.mta.filter_problems().len(), 1);
     site.set(key::FILTER_SCANNERS, "\"\"").await;

@@ -13,6 +13,7 @@ use posthouse_mta::tracking::{MessageTracker, TrackingEvent, TrackingQuery};
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{Cluster, requests::NodeRequest};
+use crate::interface::ClusterCounts;
 
 /// The timeout for another node's response. It is short because the web UI is waiting.
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -166,9 +167,9 @@ impl Cluster {
         MessageList { items, silent: unresponsive, partial }
     }
 
-    pub(crate) async fn counts(&self, since: u64) -> Vec<MailCount> {
+    pub(crate) async fn counts(&self, since: u64) -> ClusterCounts {
         let request = NodeRequest::MailCounts(since);
-        let (mut all, (others, _)) =
+        let (mut all, (others, silent)) =
             tokio::join!(self.local_counts(since), self.query_peers::<MailCount>(&request));
         for count in others {
             match all.iter_mut().find(|one| (one.day, &one.what) == (count.day, &count.what)) {
@@ -180,7 +181,7 @@ impl Cluster {
             }
         }
         all.sort_by(|a, b| (a.day, &a.what).cmp(&(b.day, &b.what)));
-        all
+        ClusterCounts { items: all, silent }
     }
 }
 
@@ -265,6 +266,7 @@ mod tests {
             groups: vec!["g".into()],
             host: "h".into(),
             user: "u".into(),
+            submitted: true,
             subject: "s".into(),
             size: 2,
             text: "x".into(),

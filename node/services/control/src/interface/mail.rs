@@ -23,6 +23,14 @@ pub struct ClusterGroupUse {
     pub silent: Vec<String>,
 }
 
+/// The daily counts of all nodes that responded.
+#[derive(Debug, Default)]
+pub struct ClusterCounts {
+    pub items: Vec<MailCount>,
+    /// The nodes that did not respond.
+    pub silent: Vec<String>,
+}
+
 /// The operations of the mail service.
 pub trait MailControl: Send + Sync {
     /// Looks up the DNS records of a domain now.
@@ -53,7 +61,7 @@ pub trait MailControl: Send + Sync {
         None
     }
     /// Returns the daily counts from the day `since` onwards.
-    fn counts(&self, since: u64) -> BoxFuture<Vec<MailCount>>;
+    fn counts(&self, since: u64) -> BoxFuture<ClusterCounts>;
     /// Ranks the addresses of the messages since `since`, in milliseconds since the Unix epoch.
     fn top_addresses(&self, since: u64) -> BoxFuture<TopAddresses> {
         let _ = since;
@@ -136,8 +144,8 @@ impl MailControl for NoMail {
         Box::pin(ready(MessageList::default()))
     }
 
-    fn counts(&self, _: u64) -> BoxFuture<Vec<MailCount>> {
-        Box::pin(ready(Vec::new()))
+    fn counts(&self, _: u64) -> BoxFuture<ClusterCounts> {
+        Box::pin(ready(ClusterCounts::default()))
     }
 
     fn rule_use(&self) -> BoxFuture<MailRuleUse> {

@@ -119,6 +119,7 @@ impl Mta {
             helo = ?peer.helo, code = reply.code(), cause = rejected.map(|event| event.cause.as_str()),
             reason = rejected.map(|event| event.text.as_str()), "message {label}");
         if event.what == EventKind::Accepted {
+            event.submitted = self.has_local_origin(mail);
             event.mailboxes = self.expanded_mailboxes(&transaction.recipients);
             if let Some(tracker) = &self.tracker {
                 tracker.track_groups(&self.directory, &mut event);

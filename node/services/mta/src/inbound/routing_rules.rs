@@ -58,15 +58,19 @@ impl Mta {
     }
 
     fn scopes(&self, mail: &InboundMail<'_>) -> Vec<MailScope> {
-        let is_local = mail.user.is_some()
-            || mail.collected.is_none() && self.is_device(mail.peer, &mail.transaction.message);
-        let mut scopes = match is_local {
+        let mut scopes = match self.has_local_origin(mail) {
             true => vec![MailScope::Outbound, MailScope::Internal],
             false => vec![MailScope::Inbound],
         };
         scopes
             .retain(|scope| mail.transaction.recipients.iter().any(|to| self.reaches(to, *scope)));
         scopes
+    }
+
+    /// Returns whether a user or a device in the local network has sent the message.
+    pub(super) fn has_local_origin(&self, mail: &InboundMail<'_>) -> bool {
+        mail.user.is_some()
+            || mail.collected.is_none() && self.is_device(mail.peer, &mail.transaction.message)
     }
 
     fn reaches(&self, recipient: &Recipient, scope: MailScope) -> bool {

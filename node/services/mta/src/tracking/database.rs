@@ -112,6 +112,9 @@ fn backfill_search_text(db: &mut Connection) -> Result<()> {
 fn counter_names(event: &TrackingEvent) -> Vec<String> {
     let mut kinds = vec![event.what.as_str().to_owned()];
     let mut last = event.what.as_str();
+    if event.what == EventKind::Accepted {
+        kinds.push(if event.submitted { "submitted" } else { "received" }.to_owned());
+    }
     if event.what == EventKind::Accepted && event.junk {
         last = "junk";
         kinds.push(last.to_owned());

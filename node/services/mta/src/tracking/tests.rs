@@ -53,7 +53,7 @@ fn search_by_address_domain_or_id_returns_all_events() {
     );
     let counts: Vec<(String, u64)> =
         table.counts(0).unwrap().into_iter().map(|count| (count.what, count.messages)).collect();
-    let want = [("accepted", 2), ("junk", 1), ("refused", 1), ("sent", 1)];
+    let want = [("accepted", 2), ("junk", 1), ("received", 2), ("refused", 1), ("sent", 1)];
     assert_eq!(counts, want.map(|(what, count)| (what.to_owned(), count)));
 }
 
@@ -137,5 +137,5 @@ fn events_expire_after_30_days() {
     table.expire_events(Timestamp(40 * DAY)).unwrap();
     table.expire_statistics(Timestamp(40 * DAY)).unwrap();
     assert_eq!(ids(&table, TrackingQuery::default()), ["new"]);
-    assert_eq!(table.counts(0).unwrap().len(), 2, "days stay for a year");
+    assert_eq!(table.counts(0).unwrap().len(), 4, "days stay for a year");
 }

@@ -8,6 +8,7 @@ import { locale, t } from "../../shared/language";
 import { Empty, Loaded } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { DayChart, totalMessages } from "../parts/day-chart";
+import { MonthlyTotals } from "../parts/monthly-totals";
 import { Sortable } from "../parts/sortable";
 import { TopAddresses } from "../parts/top-addresses";
 import { useMailCounts } from "./dashboard/queries";
@@ -16,7 +17,8 @@ import { MissingCounts } from "./dashboard/traffic";
 type Count = Schemas["MailCount"];
 
 const KINDS: [string, string][] = [
-  ["accepted", t("Accepted|messages")], ["sent", t("Sent to other servers")], ["junk", t("Delivered to Junk")], ["refused", t("Rejected")], ["postponed", t("Temporarily rejected")], ["failed", t("Delivery failed")],
+  ["accepted", t("Accepted|messages")], ["received", t("Received from other servers")], ["submitted", t("Submitted by users and devices")], ["sent", t("Sent to other servers")],
+  ["deferred", t("Deferred delivery attempts")], ["junk", t("Delivered to Junk")], ["refused", t("Rejected")], ["postponed", t("Temporarily rejected")], ["failed", t("Delivery failed")],
 ];
 const CAUSES: Record<string, string> = {
   rating: t("Spam score"), policy: t("DMARC or SPF failure"), list: t("Sender list"), rule: t("Mail flow rule"), attachment: t("Attachment"),
@@ -40,6 +42,7 @@ export function FiguresPage() {
           </SimpleGrid>
         )}
       </Loaded>
+      <MonthlyTotals days={Number(days)} />
       <TopAddresses days={Number(days)} />
       <Reports days={Number(days)} />
     </Page>

@@ -39,7 +39,7 @@ export const KEYWORDS: Record<string, string> = {
   "/relay": "SMTP relay, scan to email, copier, Kopierer",
   "/limits": "limits, Grenzwerte, Beschränkungen",
   "/keeping": "retention policy, recoverable items, dumpster, auto-delete, empty trash, Aufbewahrungsrichtlinie, wiederherstellbare Elemente, Löschfrist, Papierkorb leeren",
-  "/figures": "statistics, top senders, top recipients, reports, charts, traffic, Statistik, Berichte, Diagramme",
+  "/figures": "statistics, mail volume, monthly totals, received, deferred, bounced, top senders, top recipients, reports, charts, traffic, Statistik, Berichte, Diagramme",
   "/archive": "eDiscovery, compliance search, Archivsuche",
   "/archive-rules": "archiving, journaling, legal hold, litigation hold, compliance, Archivierung, Beweissicherung, GoBD",
   "/archive-volumes": "verify archive, integrity, Archiv prüfen, Integrität",
