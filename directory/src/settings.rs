@@ -520,6 +520,9 @@ settings! {
     /// Hours between the digests that list newly held mail for each mailbox. 0 disables the
     /// digests.
     QUARANTINE_DIGEST_HOURS = "quarantine.digest_hours", integer(0, 168), "24", since 18;
+    /// Local address that receives a summary of the newly held mail of all users, whenever digests
+    /// are sent. If empty, no summary is sent.
+    QUARANTINE_SUMMARY_TO = "quarantine.summary_to", SettingType::Text { max: 254 }, "\"\"", since 59;
     /// Days after which held mail is deleted from the quarantine.
     QUARANTINE_RETENTION_DAYS = "quarantine.retention_days", integer(1, 30), "30", since 18;
     /// Comma-separated networks of devices and applications that may relay mail to external

@@ -235,6 +235,8 @@ document_spaces! {
     DisabledServices: "disabled services", "list of disabled protocols", 56, Account;
     /// A [`crate::ServiceOverride`]. Key: the name of the service.
     ServiceOverride: "service override", "service configuration", 55, Nothing;
+    /// The [`crate::QuarantineSummaryMark`] of a mailbox. Key: account.
+    QuarantineSummaryMark: "quarantine summary mark", "quarantine summary position", 59, Account;
 }
 
 impl DocumentSpace {
@@ -255,6 +257,7 @@ impl DocumentSpace {
         matches!(self, Self::Device | Self::DeviceSyncState | Self::ListMember)
             || matches!(self, Self::CollectionResult | Self::CollectionLedger | Self::ClientData)
             || matches!(self, Self::GuardedTime | Self::RemovalProgress)
+            || matches!(self, Self::QuarantineSummaryMark)
     }
 
     /// Returns whether a write causes a generic audit entry. The device service writes its own

@@ -54,7 +54,7 @@ pub enum QuarantineCommand {
         #[arg(required = true)]
         ids: Vec<String>,
     },
-    /// Send the digests of newly held mail now.
+    /// Send the digests of newly held mail now, and the summary for `quarantine.summary_to`.
     SendDigests,
 }
 

@@ -57,6 +57,16 @@ async fn find_audited(
     Ok((quarantine, held, Requester::Administrator(name)))
 }
 
+/// Validates the value of `quarantine.summary_to`.
+pub(super) fn check_summary_address(context: &HttpContext, address: &str) -> Result<(), Problem> {
+    let address = address.trim();
+    if address.is_empty() || !Quarantine::summary_readers(&context.directory, address).is_empty() {
+        return Ok(());
+    }
+    let text = format!("{address:?} does not deliver to a mailbox on this server");
+    Err(Problem::invalid("value", text))
+}
+
 /// Lists the mail in the quarantine.
 #[operation(GET "/quarantine", ChangeAccounts, tag = "mail")]
 async fn list_quarantine(
@@ -115,6 +125,8 @@ async fn delete_held_message(
 }
 
 /// Sends the digests now, to all mailboxes that have held mail which no digest has listed yet.
+///
+/// The summary for `quarantine.summary_to` is sent too, and counts as one digest.
 #[operation(POST "/quarantine/digests", Full, tag = "mail")]
 async fn send_quarantine_digests(
     State(context): State<Arc<HttpContext>>,

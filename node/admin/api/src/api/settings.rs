@@ -111,6 +111,12 @@ async fn set_setting(
     if spec.name == key::QUOTA_WARNING_COPY {
         check_local_recipient(&context, input.value.as_str().unwrap_or_default().trim())?;
     }
+    if spec.name == key::QUARANTINE_SUMMARY_TO {
+        super::quarantine::check_summary_address(
+            &context,
+            input.value.as_str().unwrap_or_default(),
+        )?;
+    }
     if spec.name == key::ANTIVIRUS_ENABLED && input.value == true {
         super::antivirus::check_requirements(context.mail.antivirus(false).await)?;
     }

@@ -5,6 +5,7 @@ mod bounce;
 mod digest;
 mod link;
 mod preview;
+mod summary;
 #[cfg(test)]
 mod tests;
 

@@ -165,6 +165,14 @@ texts! {
         "Only the newest {count} messages are listed.",
         "Nur die neuesten {count} Nachrichten sind aufgeführt.";
     DigestAll "digest.all": "All held mail: {url}", "Alle zurückgehaltenen E-Mails: {url}";
+    SummarySubject "digest.summary.subject":
+        "Quarantine summary: {count} newly held", "Quarantäneübersicht: {count} neu zurückgehalten";
+    SummaryIntro "digest.summary.intro":
+        "The following mail was held in the quarantine and not delivered.\n\
+         You can release or delete it in the admin console: {url}",
+        "Die folgenden E-Mails wurden in der Quarantäne zurückgehalten und nicht zugestellt.\n\
+         Sie können sie in der Verwaltung freigeben oder löschen: {url}";
+    SummaryRecipient "digest.summary.recipient": "To: {address}", "An: {address}";
 
     PeriodHour "limit.period.hour": "an hour", "einer Stunde";
     PeriodDay "limit.period.day": "a day", "eines Tages";

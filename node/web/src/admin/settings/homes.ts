@@ -79,6 +79,7 @@ export const SECTIONS: Section[] = [
     "quarantine.viruses": [t("Hold viruses instead of rejecting them"), t("Only administrators can preview or release these messages.")],
     "quarantine.user_release": [t("Mail that users may release"), t("Users see their other held mail in the list, but must ask an administrator for it.")],
     "quarantine.digest_hours": [t("Digest interval"), t("A mailbox receives a digest only if it has newly held mail. 0 disables the digests.")],
+    "quarantine.summary_to": [t("Send a summary to"), t("This local address receives a list of the newly held mail of all users, whenever digests are sent. Leave it empty for no summary.")],
     "quarantine.retention_days": [t("Delete held mail after"), ""],
   } },
   { at: "/filter", title: t("Spam filter"), settings: {

@@ -3,14 +3,14 @@
 import { Alert, Button, Checkbox, Group, Paper, Stack, Text, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { type ReactNode, useState } from "react";
 
 import { api, Problem, type Schemas } from "../api/client";
 import { when } from "../format";
 import { t } from "../language";
 import { Editor } from "./editor";
 import { Empty, Loaded, ProblemAlert } from "./feedback";
-import { type Column, Listing } from "./listing";
+import { type Choice, type Column, Listing } from "./listing";
 import { RemoveButton } from "./remove";
 
 type Held = Schemas["HeldMessageView"];
@@ -22,7 +22,7 @@ interface Scope {
   maySkipScan?: boolean;
 }
 
-const subjectOf = (held: Held) => held.subject || t("(no subject)");
+export const subjectOf = (held: Held) => held.subject || t("(no subject)");
 
 function reasonOf({ reason, detail }: Held): string {
   return {
@@ -44,7 +44,13 @@ const columns = (): Column<Held>[] => [
   { title: t("Date"), cell: (held) => when(held.received) },
 ];
 
-export function HeldMessages(scope: Scope) {
+/** Adds selection boxes to the list. `actions` receives the messages that the list shows. */
+export interface HeldSelection {
+  choice: Choice<Held>;
+  actions: (shown: Held[]) => ReactNode;
+}
+
+export function HeldMessages({ selection, ...scope }: Scope & { selection?: HeldSelection }) {
   const [typed, setTyped] = useState("");
   const [search] = useDebouncedValue(typed.trim(), 300);
   const [opened, setOpened] = useState<Held | null>(null);
@@ -60,7 +66,8 @@ export function HeldMessages(scope: Scope) {
         {({ items, total, incomplete }) => (
           <>
             {incomplete && <Alert color="yellow" variant="light">{t("Part of the quarantine cannot be read at the moment.")}</Alert>}
-            {items.length > 0 && <Listing label={t("Quarantine")} columns={columns()} rows={items} rowKey={(held) => held.id} onOpen={setOpened} />}
+            {selection?.actions(items)}
+            {items.length > 0 && <Listing label={t("Quarantine")} columns={columns()} rows={items} rowKey={(held) => held.id} onOpen={setOpened} choice={selection?.choice} />}
             {items.length === 0 && !incomplete && <Empty title={search ? t("No held message matches the search") : t("The quarantine is empty")} />}
             {total > items.length && <Text size="sm" c="dimmed">{t("The newest {shown} of {total} messages are shown. Search to find the others.", { shown: items.length, total })}</Text>}
           </>

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Maximum number of messages that one digest lists.
-const MAX_LISTED: usize = 100;
+pub(super) const MAX_LISTED: usize = 100;
 /// Maximum length of a text that the sender chose, in characters.
 const MAX_FIELD: usize = 150;
 const HOUR_MILLIS: u64 = 3_600_000;
@@ -27,8 +27,8 @@ impl Quarantine {
         Some(Timestamp(now.0 - now.0.checked_rem(period)?))
     }
 
-    /// Sends the digests of these mailboxes. Returns how many were sent and how many failed. A
-    /// failed digest is sent by a later call.
+    /// Sends the digests of these mailboxes, and their summary for the administrator. Returns how
+    /// many were sent and how many failed. A failed digest is sent by a later call.
     pub async fn send_digests(
         &self,
         mailboxes: &[MailboxId],
@@ -44,6 +44,13 @@ impl Quarantine {
                     tracing::warn!(target: "warning", mailbox = %mailbox.0, %error,
                         "cannot deliver the quarantine digest");
                 }
+            }
+        }
+        match self.send_summary(mailboxes, cutoff, public_url).await {
+            Ok(was_due) => sent += usize::from(was_due),
+            Err(error) => {
+                failed += 1;
+                tracing::warn!(target: "warning", %error, "cannot deliver the quarantine summary");
             }
         }
         (sent, failed)
@@ -84,8 +91,10 @@ impl Quarantine {
         key.map_err(|error| unavailable(&error.to_string()))?;
         let text = self.digest_text(&texts, &new, public_url)?;
         let is_private = self.lists_private_message(&new).await;
-        let sent =
-            self.0.deliver_notification(&owner, digest_id(&new), &subject, &text, is_private).await;
+        let sent = self
+            .0
+            .deliver_notification(&owner, digest_id(&[], &new), &subject, &text, is_private)
+            .await;
         sent.map_err(|error| unavailable(&error))?;
         let uids = new.iter().map(|held| held.uid).collect();
         self.0.stores.mailbox(mailbox).mark_announced(uids).await?;
@@ -94,7 +103,7 @@ impl Quarantine {
 
     /// A digest shows the subject of each message and links to its text. A message that cannot be
     /// read counts as private.
-    async fn lists_private_message(&self, new: &[HeldMessage]) -> bool {
+    pub(super) async fn lists_private_message(&self, new: &[HeldMessage]) -> bool {
         for held in new.iter().rev().take(MAX_LISTED) {
             let Ok(message) = self.body(held).await else { return true };
             if self.0.env.blocking(move || privacy::is_private(&message)).await.unwrap_or(true) {
@@ -102,6 +111,20 @@ impl Quarantine {
             }
         }
         false
+    }
+
+    /// Returns the lines that describe one message in a digest or a summary.
+    pub(super) fn describe(&self, texts: &Catalogue, held: &HeldMessage) -> String {
+        texts.format(
+            Text::DigestMessage,
+            &[
+                ("sender", &defang(&held.summary.sender)),
+                ("subject", &defang(&held.summary.subject)),
+                ("received", &date_time(held.received)),
+                ("reason", &explain_defanged(&held.record.reason)),
+                ("expires", &date_time(self.expiry(held))),
+            ],
+        )
     }
 
     fn digest_text(
@@ -122,16 +145,7 @@ impl Quarantine {
                     .format(Text::DigestExternal, &[("address", &defang(&self.recipient(held)))]),
                 false => texts.get(Text::DigestAskAdministrator).to_owned(),
             };
-            let details = texts.format(
-                Text::DigestMessage,
-                &[
-                    ("sender", &defang(&held.summary.sender)),
-                    ("subject", &defang(&held.summary.subject)),
-                    ("received", &date_time(held.received)),
-                    ("reason", &defang(&explain_hold(&held.record.reason))),
-                    ("expires", &date_time(self.expiry(held))),
-                ],
-            );
+            let details = self.describe(texts, held);
             let _ = write!(text, "\n{details}\n{action}\n");
         }
         if new.len() > MAX_LISTED {
@@ -145,8 +159,25 @@ impl Quarantine {
     }
 }
 
-fn digest_id(messages: &[HeldMessage]) -> DeliveryId {
+/// Explains why a message is held, and defangs the part that the sender chose.
+fn explain_defanged(reason: &HoldReason) -> String {
+    explain_hold(&match reason {
+        HoldReason::DmarcPolicy(domain) => HoldReason::DmarcPolicy(defang(domain)),
+        HoldReason::Spf(domain) => HoldReason::Spf(defang(domain)),
+        HoldReason::Attachment(name) => HoldReason::Attachment(defang(name)),
+        // Some scanners include the name of the file or a URL from the message.
+        HoldReason::Virus(name) => HoldReason::Virus(defang(name)),
+        HoldReason::SpamScore(_) | HoldReason::MailRule(_) | HoldReason::Moderation(_) => {
+            reason.clone()
+        }
+    })
+}
+
+/// Derives a delivery id from the listed messages. `context` distinguishes notifications that list
+/// the same messages.
+pub(super) fn digest_id(context: &[u8], messages: &[HeldMessage]) -> DeliveryId {
     let mut hash = blake3::Hasher::new();
+    hash.update(context);
     for held in messages {
         hash.update(&held.record.release.0.to_be_bytes());
     }
@@ -174,6 +205,21 @@ pub(in crate::inbound) fn defang(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_senders_part_of_a_reason_is_defanged() {
+        for (reason, expected) in [
+            (HoldReason::SpamScore(93), "is 9.3."),
+            (HoldReason::MailRule("v1.2".into()), "\"v1.2\""),
+            (HoldReason::DmarcPolicy("evil.test".into()), "of evil[.]test."),
+            (HoldReason::Spf("evil.test".into()), "of evil[.]test."),
+            (HoldReason::Attachment("evil.com".into()), "\"evil[.]com\""),
+            (HoldReason::Virus("Phish.evil.test".into()), "Phish[.]evil[.]test."),
+        ] {
+            let text = explain_defanged(&reason);
+            assert!(text.contains(expected), "{text}");
+        }
+    }
 
     #[test]
     fn sender_text_has_no_links_and_cannot_add_lines() {

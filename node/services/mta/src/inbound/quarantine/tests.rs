@@ -215,6 +215,30 @@ async fn digest_arrives_once_when_several_nodes_send_it_and_mail_then_expires() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn summary_covers_each_message_once_and_independently_of_the_digest() {
+    let site = TestSite::new().await;
+    let (quarantine, mailboxes) = (&site.quarantine, [site.anna]);
+    let send = async |cutoff| quarantine.send_digests(&mailboxes, cutoff, "https://x.test").await;
+    let send_to = async |address: &str| {
+        let value = Some(format!("{address:?}"));
+        let setting = SettingChange { name: key::QUARANTINE_SUMMARY_TO.into(), value };
+        change(&quarantine.0.directory, Change::Set(setting)).await;
+    };
+    let first = site.hold(HoldReason::SpamScore(150)).await;
+    let later = first.received.after(Duration::from_hours(1));
+    assert_eq!(send(later).await, (1, 0), "there is no summary by default");
+    send_to("boss@far.test").await;
+    assert_eq!(send(later).await, (0, 1), "a summary never leaves the server");
+    send_to("anna@example.test").await;
+    assert_eq!(send(first.received).await, (0, 0), "the message belongs to the next period");
+    assert_eq!(send(later).await, (1, 0));
+    assert_eq!(send(later).await, (0, 0));
+    site.hold(HoldReason::SpamScore(150)).await;
+    assert_eq!(send(later).await, (2, 0));
+    assert_eq!(quarantine.0.stores.mailbox(site.anna).quota().await.unwrap().usage.items, 4);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn legal_hold_prevents_deletion_and_expiry_but_not_release() {
     let site = TestSite::with_retention(DeletedItemRetention { days: 0, on_hold: true }).await;
     let (quarantine, by) = (&site.quarantine, Requester::Administrator("admin".into()));
