@@ -534,6 +534,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/audit/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Exports all matching audit log entries as CSV, newest first. */
+        get: operations["export_audit"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/backup-destinations/test": {
         parameters: {
             query?: never;
@@ -605,6 +622,46 @@ export interface paths {
         get: operations["list_restore_points"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans/{id}/points/{point}/deleted-groups": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists the local groups, mailing lists and aliases that were deleted after a restore point, each
+         *     as it would be restored.
+         */
+        get: operations["list_deleted_groups"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/backup-plans/{id}/points/{point}/deleted-groups/{group}/restore": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Restores a deleted group, mailing list or alias. Its administrative rights, the folders shared
+         *     with it and its memberships in other groups are not restored.
+         */
+        post: operations["restore_deleted_group"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1920,6 +1977,43 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/group-activity": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns when each group, mailing list and alias last received mail.
+         * @description Mail that arrives through an alias, a forward or another group counts too.
+         */
+        get: operations["get_group_activity"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/group-preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the users that a dynamic group with this condition would contain. */
+        get: operations["preview_group"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/groups": {
         parameters: {
             query?: never;
@@ -2425,6 +2519,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/mail-rules/targets": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the local accounts to which enabled mail flow rules or journaling send mail. */
+        get: operations["list_rule_targets"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/mailboxes/{id}/export": {
         parameters: {
             query?: never;
@@ -2434,7 +2545,8 @@ export interface paths {
         };
         /**
          * Exports the mailbox of a user, a room or the public folders, or a retained mailbox, as a ZIP
-         *     file. The export is recorded in the audit log.
+         *     file. A mailbox on legal hold is exported with its recoverable items. The export is recorded in
+         *     the audit log.
          */
         get: operations["export_mailbox"];
         put?: never;
@@ -2574,6 +2686,81 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/message-removals": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the removals, newest first. The newest 200 finished ones are kept. */
+        get: operations["list_message_removals"];
+        put?: never;
+        /**
+         * Moves messages from all mailboxes to their recoverable items, and optionally blocks senders.
+         * @description The removal runs in the background, and waits for stores that are unreachable.
+         */
+        post: operations["create_message_removal"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/message-removals/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Lists the copies of messages in all mailboxes, with their folders and whether they were read. */
+        post: operations["preview_message_removal"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/message-removals/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a removal with its progress. */
+        get: operations["get_message_removal"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/message-removals/{id}/undo": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Puts the removed copies back into their folders, and unblocks the senders that the removal
+         *     blocked.
+         */
+        post: operations["undo_message_removal"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/messages": {
         parameters: {
             query?: never;
@@ -2603,6 +2790,60 @@ export interface paths {
         };
         /** Returns the daily numbers of received, sent, rejected and spam messages. */
         get: operations["mail_counts"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/messages/statistics": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the daily or monthly totals of received, submitted, sent, deferred and failed mail. */
+        get: operations["get_mail_statistics"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/messages/statistics/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the daily or monthly mail totals of the nodes that respond as a CSV file. */
+        get: operations["export_mail_statistics"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/messages/top-addresses": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns the 20 senders and the 20 recipients with the most accepted messages.
+         * @description The numbers come from message tracking, which covers at most 30 days.
+         */
+        get: operations["top_addresses"];
         put?: never;
         post?: never;
         delete?: never;
@@ -3126,6 +3367,40 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/performance": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the history of processor, memory and disk use, and of connections, for each node. */
+        get: operations["get_performance"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/performance/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the performance history of the nodes that respond as a CSV file. */
+        get: operations["export_performance"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/pickups": {
         parameters: {
             query?: never;
@@ -3315,7 +3590,10 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Sends the digests now, to all mailboxes that have held mail which no digest has listed yet. */
+        /**
+         * Sends the digests now, to all mailboxes that have held mail which no digest has listed yet.
+         * @description The summary for `quarantine.summary_to` is sent too, and counts as one digest.
+         */
         post: operations["send_quarantine_digests"];
         delete?: never;
         options?: never;
@@ -3517,7 +3795,10 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Deletes a message from the queue. The message is lost, and no bounce is sent. */
+        /**
+         * Deletes a message from the queue. The message is lost, and no bounce is sent. An entry that is
+         *     still to be journaled stays until its report has been queued.
+         */
         delete: operations["remove_entry"];
         options?: never;
         head?: never;
@@ -4040,9 +4321,31 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the services of this node with the addresses on which they are listening. */
+        /** Lists the services of all nodes with the addresses on which they are listening. */
         get: operations["list_services"];
         put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/services/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Enables, disables or moves a service on all nodes, without a restart.
+         * @description The response shows the result on each node. A node that cannot bind the new address keeps its
+         *     previous listener, lists the address under `unbound` and retries. The services `https`, `admin`
+         *     and `nodes` can be changed only in `node.toml`.
+         */
+        put: operations["put_service"];
         post?: never;
         delete?: never;
         options?: never;
@@ -4383,6 +4686,24 @@ export interface paths {
         get: operations["client_setup"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/colleague-calendars": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the colleagues whose default calendars the caller's clients show. */
+        get: operations["own_colleague_calendars"];
+        put?: never;
+        /** Subscribes to a colleague's default calendar, if the default calendar permission opens it. */
+        post: operations["add_colleague_calendar"];
         delete?: never;
         options?: never;
         head?: never;
@@ -5056,7 +5377,7 @@ export interface paths {
         get?: never;
         /**
          * Subscribes to or unsubscribes from a shared folder or a room's calendar.
-         * @description For a room, give 0 as the folder.
+         * @description For a room or a colleague's default calendar, give 0 as the folder.
          */
         put: operations["subscribe"];
         post?: never;
@@ -5749,6 +6070,43 @@ export interface paths {
         get: operations["get_tls_ca"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/tls/ca/der": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Downloads the certificate of the internal CA in DER, which some phones require. */
+        get: operations["get_tls_ca_der"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/tls/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Returns the uploaded or ACME certificate with its unencrypted private key, in the form that
+         *     `PUT /tls` accepts. The export is recorded in the audit log.
+         */
+        post: operations["export_tls"];
         delete?: never;
         options?: never;
         head?: never;
@@ -7005,6 +7363,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/users/{id}/search-index/rebuild": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Discards the search index of a mailbox on all replicas, which rebuild it in the background.
+         *     Until then, searches may be slow or incomplete.
+         */
+        post: operations["rebuild_search_index"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/users/{id}/secure": {
         parameters: {
             query?: never;
@@ -7133,7 +7511,7 @@ export interface components {
     schemas: {
         /** @description One thing that gives access or sends mail elsewhere. */
         AccessEntry: {
-            /** @description The addresses that receive mail, have access or are blocked. */
+            /** @description The addresses that receive mail, have access, or are allowed or blocked. */
             addresses: string[];
             /** @description The number of messages or meetings. */
             count?: number | null;
@@ -7166,7 +7544,7 @@ export interface components {
          * @description The type of an [`AccessEntry`], and what a procedure does with it.
          * @enum {string}
          */
-        AccessKind: "app_password" | "api_token" | "passkey" | "authenticator_app" | "certificate" | "mobile_device" | "delegate" | "share" | "published_calendar" | "mail_rule" | "sieve_script" | "automatic_reply" | "blocked_senders" | "reply_to" | "automatic_bcc" | "scheduled_message" | "queued_mail" | "administrative_rights" | "group" | "other_mailbox" | "future_meetings";
+        AccessKind: "app_password" | "api_token" | "passkey" | "authenticator_app" | "certificate" | "mobile_device" | "delegate" | "share" | "published_calendar" | "mail_rule" | "sieve_script" | "automatic_reply" | "blocked_senders" | "allowed_senders" | "signature" | "reply_to" | "automatic_bcc" | "scheduled_message" | "queued_mail" | "held_message" | "administrative_rights" | "group" | "other_mailbox" | "future_meetings";
         /**
          * @description The level of access to another user's folder.
          * @enum {string}
@@ -7347,6 +7725,21 @@ export interface components {
         ActiveSyncAccessInput: {
             /** @description Whether the user's devices may synchronise. */
             enabled: boolean;
+        };
+        /** @description The accepted messages of one envelope address. */
+        AddressTotal: {
+            /** @description The address in lower case. */
+            address: string;
+            /**
+             * Format: int64
+             * @description The total size of the messages.
+             */
+            bytes: number;
+            /**
+             * Format: int64
+             * @description The number of messages.
+             */
+            messages: number;
         };
         /** @description A directory administrator's credentials. The password is used once and is not stored. */
         AdministratorInput: {
@@ -7715,6 +8108,8 @@ export interface components {
         };
         /** @description A page of search results. */
         ArchiveFound: {
+            /** @description Whether archiving is turned off, so that only mail from earlier periods can be found. */
+            archiving_disabled?: boolean;
             /**
              * Format: int32
              * @description The number of archive records that were skipped because they have been altered since they
@@ -7842,22 +8237,62 @@ export interface components {
             /** @description The recipients that the address expanded to. */
             reached: string[];
         };
+        /** @description The change of one field. An empty text means that there is no value. */
+        AuditChange: {
+            field: string;
+            /** @enum {string} */
+            kind: "replaced";
+            new: string;
+            old: string;
+        } | {
+            added: string;
+            field: string;
+            /** @enum {string} */
+            kind: "edited";
+            removed: string;
+        } | {
+            field: string;
+            /** @enum {string} */
+            kind: "hidden";
+        };
         /** @description An audit log entry. */
         AuditLine: {
+            /** @description The description of the action alone. */
+            action?: string;
             /**
              * Format: int64
              * @description The time of the entry, in milliseconds since the Unix epoch.
              */
             at: number;
+            /** @description The changed fields. */
+            changes?: components["schemas"]["AuditChange"][];
+            /**
+             * @description The object of the action, followed by others that it affects. Some entries name their object
+             *     only in the text.
+             */
+            objects?: string[];
+            /**
+             * Format: int32
+             * @description The number of further changed fields, which exceeded the size limit of an entry.
+             */
+            omitted_changes?: number;
+            revert?: components["schemas"]["AuditRevert"] | null;
             /**
              * Format: int64
              * @description The sequence number, which increases with each entry.
              */
             sequence: number;
-            /** @description The description of the action. */
+            /** @description The description of the action, followed by the old and new values. */
             text: string;
             /** @description The actor: an address, or the name of an automatic task. */
             who: string;
+        };
+        /** @description The request to `PUT /settings/{name}` that restores the previous value of a setting. */
+        AuditRevert: {
+            /** @description The name of the setting. */
+            name: string;
+            /** @description The previous value, or null for the default. */
+            value: unknown;
         };
         /** @description The fields that every response of an authenticator has. */
         AuthenticatorInput: {
@@ -8047,6 +8482,11 @@ export interface components {
              * @description The number of days between restore tests. With 0, tests run only on request.
              */
             rehearsal_days: number;
+            /**
+             * Format: int64
+             * @description The estimated remaining time of the running job, from the share of mailboxes that are done.
+             */
+            remaining_seconds?: number | null;
             /** @description Which restore points are kept. */
             retention: components["schemas"]["BackupRetention"];
             /** @description The schedule. */
@@ -8633,6 +9073,8 @@ export interface components {
             ews_url?: string | null;
             /** @description The Internet free/busy URL for Outlook; null while publishing is off. */
             free_busy_url?: string | null;
+            /** @description Whether the server's certificate is issued by the internal CA, which clients must then trust. */
+            uses_internal_ca?: boolean;
         };
         /** @description The statement that the clock is correct. */
         ClockConfirmation: {
@@ -9072,6 +9514,18 @@ export interface components {
             /** @description The code. */
             code: string;
         };
+        /** @description The colleague whose calendar is to be shown. */
+        ColleagueCalendarInput: {
+            /** @description The colleague's address, name or ID. */
+            who: string;
+        };
+        /** @description The colleagues' calendars that the default calendar permission opens. */
+        ColleagueCalendars: {
+            /** @description Whether users may read their colleagues' default calendars. */
+            available: boolean;
+            /** @description The colleagues to whose calendars the caller subscribes. */
+            items: components["schemas"]["ColleagueView"][];
+        };
         /**
          * @description A user, group or room. In a share, it can also stand for all users of one domain or of all
          *     domains.
@@ -9377,6 +9831,13 @@ export interface components {
              */
             text: string;
         };
+        /** @description The users who match a condition. */
+        ConditionMatches: {
+            /** @description The first 200 users, by name. */
+            items: components["schemas"]["Member"][];
+            /** @description The number of users who match. */
+            total: number;
+        };
         /**
          * @description Distinguishes network connections from web sessions.
          * @enum {string}
@@ -9548,6 +10009,38 @@ export interface components {
          * @enum {string}
          */
         Decision: "take" | "junk" | "refuse" | "rate" | "hold" | "remove" | "copy" | "redirect";
+        /** @description A deleted group, mailing list or alias, as it would be restored. */
+        DeletedGroup: {
+            /** @description The members or targets that are left out, because they have been deleted too. */
+            deleted_members: string[];
+            /** @description The groups that it was a member of. These memberships are not restored. */
+            former_groups: string[];
+            /** @description Whether the group granted administrative rights. They are not restored. */
+            had_rights: boolean;
+            /**
+             * Format: uuid
+             * @description The account id.
+             */
+            id: string;
+            /** @description The type of the account. */
+            kind: components["schemas"]["DeletedGroupKind"];
+            /** @description The direct members of a group, or the targets of an alias. */
+            members: string[];
+            /** @description The name, with its domain if that still exists. */
+            name: string;
+            /** @description The number of a mailing list's subscribers, who are restored in addition to `members`. */
+            subscribers: number;
+        };
+        /**
+         * @description The type of a deleted account.
+         * @enum {string}
+         */
+        DeletedGroupKind: "group" | "mailing_list" | "alias";
+        /** @description The groups, mailing lists and aliases of a restore point that no longer exist. */
+        DeletedGroupList: {
+            /** @description The accounts, sorted by name. */
+            items: components["schemas"]["DeletedGroup"][];
+        };
         /** @description The demo users to create. */
         DemoInput: {
             /**
@@ -9736,6 +10229,17 @@ export interface components {
              */
             enabled: boolean;
             /**
+             * @description The names of `exempt_senders`, in the same order. The field is ignored in a request.
+             * @default null
+             */
+            exempt_sender_names: string[] | null;
+            /**
+             * @description The users and groups whose mail gets no disclaimer, as far as they are visible to the caller.
+             *     If a request omits the field, they are unchanged. A response omits it if there are none.
+             * @default null
+             */
+            exempt_senders: string[] | null;
+            /**
              * @description Whether only recipients outside the local domains get the disclaimer.
              * @default false
              */
@@ -9869,6 +10373,8 @@ export interface components {
         };
         /** @description A DNS block list. */
         DnsblEntry: {
+            /** @description A description for administrators. If omitted, it is unchanged. An empty text removes it. */
+            description?: string | null;
             enabled: boolean;
             kind: components["schemas"]["DnsblKind"];
             /**
@@ -10206,10 +10712,79 @@ export interface components {
             /** @description The URL, with Outlook's placeholders `%NAME%` and `%SERVER%`; null while publishing is off. */
             url?: string | null;
         };
+        /** @description The last mail of a group, mailing list or alias. */
+        GroupActivity: {
+            /**
+             * Format: int64
+             * @description When the account was created.
+             */
+            created: number;
+            /** @description The name of the domain. */
+            domain_name: string;
+            /**
+             * Format: uuid
+             * @description The ID of the account.
+             */
+            id: string;
+            /** @description The kind of the account. */
+            kind: components["schemas"]["GroupActivityKind"];
+            /**
+             * Format: int64
+             * @description When it last received mail, directly or through an alias, a forward or another group; null
+             *     if no mail is recorded.
+             */
+            last_received?: number | null;
+            /** @description The primary address; empty if there is none. */
+            mail: string;
+            /** @description The name. */
+            name: string;
+        };
+        /**
+         * @description The kind of an account that passes mail on.
+         * @enum {string}
+         */
+        GroupActivityKind: "group" | "mailing_list" | "alias";
+        /** @description The last mail of the groups, mailing lists and aliases. */
+        GroupActivityReport: {
+            /** @description The accounts, beginning with those that have been idle longest. */
+            items: components["schemas"]["GroupActivity"][];
+            /** @description The nodes whose records are included. */
+            nodes: components["schemas"]["RecordingPeriod"][];
+            /** @description The nodes that did not respond or cannot read their record. Their mail is missing. */
+            silent: string[];
+            /**
+             * Format: int64
+             * @description The time since which all nodes in `nodes` have recorded; null if there are none.
+             */
+            since?: number | null;
+        };
+        /**
+         * @description Selects the members of a dynamic group: the enabled users who match every field that is not
+         *     empty. Department, company, office and title ignore case and can contain `*` and `?`.
+         */
+        GroupCondition: {
+            /** @description The company. */
+            company?: string;
+            /** @description The department. */
+            department?: string;
+            /**
+             * Format: uuid
+             * @description The users' domain. The default is all domains, or a domain administrator's own.
+             */
+            domain?: string | null;
+            /** @description The office. */
+            office?: string;
+            /** @description The users' site. */
+            site?: string;
+            /** @description The job title. */
+            title?: string;
+        };
         /** @description A group with its members. */
         GroupDetail: components["schemas"]["GroupView"] & {
             /** @description The direct members that are visible to the caller. */
             members: components["schemas"]["Member"][];
+            /** @description The users and groups in `named_senders`. */
+            sender_accounts: components["schemas"]["Member"][];
         };
         /** @description The public folder that receives the mail of a group, or archives the posts of a mailing list. */
         GroupFolderForm: {
@@ -10221,6 +10796,7 @@ export interface components {
         };
         /** @description A group to create or update. */
         GroupInput: components["schemas"]["AccountInput"] & {
+            condition?: components["schemas"]["GroupCondition"] | null;
             /** @description Direct members: users, groups, contacts. */
             members?: string[];
             /**
@@ -10228,12 +10804,18 @@ export interface components {
              *     unchanged; a new group starts with false.
              */
             members_may_send_as?: boolean | null;
+            named_senders?: components["schemas"]["NamedSenders"] | null;
             /** @description Whether members can exchange mail only within their own domain. */
             own_domain_only?: boolean;
             /** @description The rights that members receive. */
             rights?: components["schemas"]["RightsName"];
             senders?: components["schemas"]["Senders"] | null;
         };
+        /**
+         * @description How the members of a group are maintained.
+         * @enum {string}
+         */
+        GroupKind: "static" | "dynamic" | "synchronised" | "mailing_list";
         /** @description A page of groups. */
         GroupPage: {
             /** @description The groups on this page. */
@@ -10243,10 +10825,15 @@ export interface components {
         };
         /** @description A group. */
         GroupView: components["schemas"]["AccountView"] & {
+            condition?: components["schemas"]["GroupCondition"] | null;
+            /** @description How the members are maintained. */
+            kind: components["schemas"]["GroupKind"];
             /** @description Number of direct members. */
             member_count: number;
             /** @description Whether members may send mail from the group's addresses. */
             members_may_send_as: boolean;
+            /** @description The named senders that are visible to the caller. */
+            named_senders: components["schemas"]["NamedSenders"];
             /** @description Whether members can exchange mail only within their own domain. */
             own_domain_only: boolean;
             /** @description The rights that members receive. */
@@ -10966,6 +11553,8 @@ export interface components {
             /**
              * @description The counted event, such as `accepted`, `sent` or `junk`. The events `refused`, `postponed`
              *     and `junk` are also counted by cause, as in `refused:virus`.
+             *     Each `accepted` message also counts as `received` or as `submitted`. `deferred` counts
+             *     delivery attempts per recipient.
              * @default
              */
             what: string;
@@ -11117,6 +11706,63 @@ export interface components {
          * @enum {string}
          */
         MailScope: "inbound" | "outbound" | "internal";
+        /** @description The mail totals of the cluster. */
+        MailStatistics: {
+            /** @description The days or months, oldest first. */
+            items: components["schemas"]["MailTotals"][];
+            /** @description The nodes that did not respond. Their mail is missing. */
+            silent: string[];
+        };
+        /** @description The totals of one day or month. */
+        MailTotals: {
+            /**
+             * Format: int64
+             * @description The accepted messages. Older releases did not divide them into `received` and `submitted`.
+             */
+            accepted: number;
+            /**
+             * Format: int64
+             * @description The delivery attempts that were deferred, per recipient. One message can count repeatedly.
+             */
+            deferred: number;
+            /**
+             * Format: int64
+             * @description The deliveries that failed permanently, per recipient.
+             */
+            failed: number;
+            /**
+             * Format: int64
+             * @description The accepted messages that were classified as junk.
+             */
+            junk: number;
+            /** @description The day or month, such as `2026-05-04` or `2026-05`. */
+            period: string;
+            /**
+             * Format: int64
+             * @description The temporary rejections.
+             */
+            postponed: number;
+            /**
+             * Format: int64
+             * @description The accepted messages from other servers, including collected mail.
+             */
+            received: number;
+            /**
+             * Format: int64
+             * @description The permanent rejections.
+             */
+            refused: number;
+            /**
+             * Format: int64
+             * @description The deliveries to other servers, per recipient.
+             */
+            sent: number;
+            /**
+             * Format: int64
+             * @description The accepted messages from users and local devices.
+             */
+            submitted: number;
+        };
         /** @description A page of mailboxes. Those in the wrong site come first. */
         MailboxPlacementPage: {
             /** @description The mailboxes on this page. */
@@ -11437,6 +12083,21 @@ export interface components {
             groups: components["schemas"]["UserGroupView"][];
             mailboxes: components["schemas"]["MailboxRightsView"][];
         };
+        /** @description A copy of a message in a mailbox. */
+        MessageCopyView: {
+            /** @description Whether the copy is marked as answered. */
+            answered: boolean;
+            /** @description The folder, or null if the copy is in the quarantine. */
+            folder?: string | null;
+            /** @description The address of the mailbox. */
+            mailbox: string;
+            /** @description Whether a legal hold covers the mailbox, so that a removed copy is never purged. */
+            on_hold: boolean;
+            /** @description Whether the copy is marked as read. */
+            read: boolean;
+            /** @description Whether the mailbox keeps recoverable items, without which a removal cannot be undone. */
+            recoverable: boolean;
+        };
         /** @description A message tracking event. */
         MessageEvent: {
             /**
@@ -11471,6 +12132,12 @@ export interface components {
              * @default
              */
             from: string;
+            /**
+             * @description The groups, mailing lists and aliases through which the message passed, unless `to` names
+             *     them.
+             * @default []
+             */
+            groups: string[];
             /**
              * @description The host from which the message came.
              * @default
@@ -11514,6 +12181,11 @@ export interface components {
              * @default
              */
             subject: string;
+            /**
+             * @description For `accepted`, whether a user or a local device sent the message.
+             * @default false
+             */
+            submitted: boolean;
             /**
              * @description The SMTP reply, the host that accepted the message, or the reason for the failure.
              * @default
@@ -11573,6 +12245,72 @@ export interface components {
              * @default
              */
             text: string;
+        };
+        /** @description A request to remove messages from all mailboxes. */
+        MessageRemovalInput: {
+            /** @description Addresses, domains or networks to add to the global block list. */
+            block?: string[];
+            /** @description The IDs that message tracking shows, at most 100. */
+            messages: string[];
+        };
+        /** @description The copies that a removal would find. */
+        MessageRemovalPreview: {
+            /** @description The copies, sorted by mailbox. */
+            copies: components["schemas"]["MessageCopyView"][];
+            /** @description The selected messages. */
+            messages: components["schemas"]["RemovedMessageView"][];
+            /** @description The external `From` addresses of the copies, as suggestions for the block list. */
+            senders: string[];
+            /** @description The number of mailboxes that could not be searched. A removal processes them later. */
+            unsearched_mailboxes: number;
+        };
+        /**
+         * @description The state of a removal.
+         * @enum {string}
+         */
+        MessageRemovalState: "removing" | "removed" | "restoring" | "restored";
+        /** @description A removal of messages from all mailboxes. */
+        MessageRemovalView: {
+            /** @description The entries that the removal added to the global block list. */
+            blocked: string[];
+            /** @description The administrator who requested the removal. */
+            by: string;
+            /**
+             * Format: uuid
+             * @description The ID of the removal.
+             */
+            id: string;
+            /** @description The messages. */
+            messages: components["schemas"]["RemovedMessageView"][];
+            /**
+             * Format: int64
+             * @description The number of mailboxes that are known to be unprocessed.
+             */
+            remaining_mailboxes: number;
+            /**
+             * Format: int64
+             * @description The number of copies that have been removed.
+             */
+            removed: number;
+            /**
+             * Format: int64
+             * @description The time of the request, in milliseconds since the Unix epoch.
+             */
+            requested: number;
+            /**
+             * Format: int64
+             * @description The number of copies that have been put back.
+             */
+            restored: number;
+            /** @description The state. */
+            state: components["schemas"]["MessageRemovalState"];
+            /** @description What the removal is waiting for, such as an unreachable store. It continues automatically. */
+            waiting_for: string[];
+        };
+        /** @description Messages from message tracking. */
+        MessageSelectionInput: {
+            /** @description The IDs that message tracking shows, at most 100. */
+            messages: string[];
         };
         /**
          * @description The status of a user's current or most recent run.
@@ -12126,6 +12864,19 @@ export interface components {
             /** @description Whether the user must change the password. */
             must_change: boolean;
         };
+        /** @description The senders that a group accepts if `senders` is `some`. */
+        NamedSenders: {
+            /**
+             * @description Users, and groups whose direct and nested members may send.
+             * @default []
+             */
+            accounts: string[];
+            /**
+             * @description External addresses and domains. DKIM or SPF must authenticate their mail.
+             * @default []
+             */
+            external: string[];
+        };
         /** @description A request to register service principal names. */
         NamesInput: components["schemas"]["AdministratorInput"] & {
             /**
@@ -12321,6 +13072,22 @@ export interface components {
             /** @description The reason why the disks are unknown; empty if they are known. */
             note: string;
         };
+        /** @description The history of one node. */
+        NodePerformance: {
+            /** @description The reason why the history cannot be read. */
+            error?: string | null;
+            /** @description The host name of the node. */
+            host: string;
+            /** @description One point for each interval of the period, oldest first. */
+            points: components["schemas"]["PerformancePoint"][];
+        };
+        /** @description The services of another node. */
+        NodeServices: {
+            /** @description The host name of the node. */
+            host: string;
+            /** @description The services. */
+            items: components["schemas"]["ServiceStatus"][];
+        };
         /** @description The installed releases and the update status of one node. */
         NodeUpdate: {
             /** @description Whether the node is an appliance, which updates itself. */
@@ -12378,6 +13145,11 @@ export interface components {
         };
         /** @description The options for offboarding a user. */
         OffboardInput: {
+            /**
+             * @description Only validates the request, and returns an empty result.
+             * @default false
+             */
+            dry_run: boolean;
             /**
              * @description The IDs of the entries to leave as they are. All others are dealt with.
              * @default []
@@ -12735,6 +13507,51 @@ export interface components {
         PendingAccessChange: {
             /** @description The host names of the nodes on which the change does not apply yet. */
             unreachable: string[];
+        };
+        /** @description The histories of all nodes. */
+        PerformanceHistory: {
+            /** @description The nodes that responded, beginning with the one that received the request. */
+            nodes: components["schemas"]["NodePerformance"][];
+            /** @description The nodes that did not respond. */
+            silent: string[];
+        };
+        /** @description The averages of one interval. A value is null if the node did not measure it. */
+        PerformancePoint: {
+            /**
+             * Format: int64
+             * @description The start of the interval, in milliseconds since the Unix epoch.
+             */
+            at: number;
+            /**
+             * Format: double
+             * @description The open connections of all protocols except HTTP.
+             */
+            connections?: number | null;
+            /**
+             * Format: int64
+             * @description The size of the data disk.
+             */
+            disk_total_bytes?: number | null;
+            /**
+             * Format: int64
+             * @description The space that is not available on the data disk.
+             */
+            disk_used_bytes?: number | null;
+            /**
+             * Format: int64
+             * @description The memory of the machine.
+             */
+            memory_total_bytes?: number | null;
+            /**
+             * Format: int64
+             * @description The memory in use on the machine, without caches.
+             */
+            memory_used_bytes?: number | null;
+            /**
+             * Format: double
+             * @description The use of all processors of the machine, from 0 to 100.
+             */
+            processor_percent?: number | null;
         };
         /** @description A person's details in the address book. */
         PersonView: {
@@ -13251,6 +14068,16 @@ export interface components {
              */
             id: string;
         };
+        /** @description The period that one node's record covers. */
+        RecordingPeriod: {
+            /** @description The host name of the node. */
+            host: string;
+            /**
+             * Format: int64
+             * @description When recording began, or the time before which records have expired.
+             */
+            since: number;
+        };
         /** @description Recovery codes, shown once. */
         RecoveryCodes: {
             /** @description The codes. Each can be used once instead of a second-factor code. */
@@ -13378,6 +14205,15 @@ export interface components {
             stays: boolean;
             successor?: components["schemas"]["SuccessorView"] | null;
         };
+        /** @description A message that is removed. */
+        RemovedMessageView: {
+            /** @description The envelope sender. */
+            from: string;
+            /** @description The ID in message tracking. */
+            id: string;
+            /** @description The subject. */
+            subject: string;
+        };
         /**
          * @description Where replies to a post go.
          * @enum {string}
@@ -13429,6 +14265,12 @@ export interface components {
              *     that are visible to the caller. If omitted, the managers are unchanged.
              */
             managers?: string[] | null;
+            /**
+             * Format: int32
+             * @description The number of conflicting occurrences that the resource declines individually, up to 50. A
+             *     series with more conflicts is declined as a whole. If omitted, it is unchanged.
+             */
+            max_conflicts?: number | null;
             /** @description Whether all users may book the resource. Otherwise only its managers and `bookers` may. */
             open_to_all?: boolean | null;
             /** @description The location. */
@@ -13440,6 +14282,10 @@ export interface components {
              *     mailbox is created in this site, but an existing one is not moved.
              */
             site?: string | null;
+            /** @description Whether the resource declines all new bookings. If omitted, it is unchanged. */
+            unavailable?: boolean | null;
+            /** @description What organisers are told while the resource is unavailable. If omitted, it is unchanged. */
+            unavailable_reason?: string | null;
             /**
              * Format: int32
              * @description The booking window: the number of days from now within which a booking must start, up to
@@ -13477,12 +14323,22 @@ export interface components {
              *     visible to the caller.
              */
             managers: string[];
+            /**
+             * Format: int32
+             * @description The number of conflicting occurrences that the resource declines individually. A series with
+             *     more conflicts is declined as a whole.
+             */
+            max_conflicts?: number;
             /** @description Whether all users may book the resource. Otherwise only its managers and `bookers` may. */
             open_to_all: boolean;
             /** @description The location. */
             place: string;
             /** @description True for a room, false for equipment. */
             room: boolean;
+            /** @description Whether the resource declines all new bookings. It keeps the existing ones. */
+            unavailable?: boolean;
+            /** @description What organisers are told while the resource is unavailable. */
+            unavailable_reason?: string;
             /**
              * Format: int32
              * @description The booking window: the number of days from now within which a booking must start.
@@ -13767,6 +14623,20 @@ export interface components {
          * @enum {string}
          */
         RowState: "new" | "made" | "exists" | "bad";
+        /** @description An account whose deletion would leave a mail flow rule or journaling without a recipient. */
+        RuleTarget: {
+            /**
+             * Format: uuid
+             * @description The ID of the user, group or alias.
+             */
+            account: string;
+            /** @description The address to which the mail is sent. */
+            address: string;
+            /** @description Whether this is the journal address. Otherwise a rule copies or redirects mail to it. */
+            journaling: boolean;
+            /** @description The name of the rule. It is absent for journaling, and for a domain administrator. */
+            rule?: string | null;
+        };
         /** @description A folder, calendar or address book in a restore point. */
         SavedFolder: {
             /**
@@ -13934,6 +14804,13 @@ export interface components {
             /** @description The Sieve source (RFC 5228); empty for no script. */
             text: string;
         };
+        /** @description The result of a request to rebuild the search index of a mailbox. */
+        SearchIndexRebuild: {
+            /** @description The nodes that did not respond or could not discard their index. Repeat the request later. */
+            failed: string[];
+            /** @description The nodes that have discarded their index. */
+            nodes: string[];
+        };
         /** @description A grant of the right to search the archive. */
         SearcherInput: {
             /** @description The names of the domains whose mail the user may search; empty for all domains. */
@@ -14006,17 +14883,47 @@ export interface components {
             /** @description The schedule during which mail for external domains is sent; empty for always. */
             schedule: string;
         };
-        /** @description The services of one node. */
+        /** @description The services of the responding node and of the other nodes. */
         ServiceList: {
             /** @description The host name of the node. */
             host: string;
             /** @description The services. */
             items: components["schemas"]["ServiceStatus"][];
+            /** @description The other nodes that responded. */
+            others?: components["schemas"]["NodeServices"][];
+            /** @description The settings of the services that can be changed for all nodes, by name. */
+            settings?: {
+                [key: string]: components["schemas"]["ServiceSetting"];
+            };
+            /** @description The nodes that did not respond. */
+            silent?: string[];
+        };
+        /** @description The setting of a service for all nodes. */
+        ServiceSetting: {
+            /**
+             * @description The IP addresses to listen on; empty for the default. Each node uses those that are assigned
+             *     to it.
+             */
+            addresses?: string[];
+            /** @description Whether the service listens. NNTP also requires the setting `nntp.enabled`. */
+            enabled: boolean;
+            /**
+             * Format: int32
+             * @description The port; null for the default.
+             */
+            port?: number | null;
         };
         /** @description A service of the node. It is turned off if it has neither bound nor unbound addresses. */
         ServiceStatus: {
             /** @description The IP addresses and ports on which the service is listening. */
             addresses: string[];
+            /** @description The cluster-wide setting that the node has last acted on. */
+            applied?: components["schemas"]["ServiceSetting"];
+            /**
+             * @description Whether the node's `node.toml` lists the service. The port and the addresses of the
+             *     cluster-wide setting then do not apply to the node.
+             */
+            configured_locally?: boolean;
             /** @description The name of the service in `node.toml`, such as `imaps`. */
             name: string;
             /** @description How the service uses TLS. */
@@ -14900,6 +15807,15 @@ export interface components {
             /** @description A warning that the certificate expires soon; otherwise null. */
             warning?: string | null;
         };
+        /** @description The addresses with the most accepted messages, in descending order. */
+        TopAddresses: {
+            /** @description The envelope recipients. */
+            recipients: components["schemas"]["AddressTotal"][];
+            /** @description The envelope senders, without the null sender. */
+            senders: components["schemas"]["AddressTotal"][];
+            /** @description The nodes whose messages are missing, because they did not respond or have no readable log. */
+            silent: string[];
+        };
         /**
          * @description An action in the mailbox audit log.
          * @enum {string}
@@ -15152,6 +16068,12 @@ export interface components {
              */
             enabled: boolean | null;
             /**
+             * Format: int64
+             * @description When a local user expires, in milliseconds since the Unix epoch; 0 means never.
+             * @default null
+             */
+            expires: number | null;
+            /**
              * @description The local groups to add the user to.
              * @default []
              */
@@ -15172,6 +16094,13 @@ export interface components {
              */
             person: {
                 [key: string]: string;
+            };
+            /**
+             * @description The protocols to turn on or off, such as `{"pop3": false}`.
+             * @default {}
+             */
+            protocols: {
+                [key: string]: boolean;
             };
             /**
              * @description Whether the user appears in the address book.
@@ -15231,6 +16160,12 @@ export interface components {
             enabled?: boolean | null;
             /**
              * Format: int64
+             * @description When a local user expires, in milliseconds since the Unix epoch; 0 means never. If omitted,
+             *     it is unchanged.
+             */
+            expires?: number | null;
+            /**
+             * Format: int64
              * @description The maximum size in bytes of a message that the user sends. If omitted or 0, the global
              *     limit applies.
              */
@@ -15247,6 +16182,13 @@ export interface components {
             password?: string | null;
             /** @description Personal details. */
             person?: components["schemas"]["PersonView"];
+            /**
+             * @description The protocols to turn on or off for the user, such as `{"pop3": false}`. Those that are
+             *     omitted are unchanged, and are on for a new user.
+             */
+            protocols?: {
+                [key: string]: boolean;
+            };
             /**
              * Format: int64
              * @description The storage quota in bytes; 0 means unlimited. If omitted, the setting `mailbox.quota_bytes`
@@ -15378,6 +16320,10 @@ export interface components {
             has_photo?: boolean | null;
             /** @description The service of the last sign-in: `imap`, `pop3`, `smtp`, `ldap`, `dav`, `jmap`, `http`. */
             last_service?: string | null;
+            /** @description The last sign-in by protocol, for those that the user has used. It can lag by up to a day. */
+            last_sign_ins?: {
+                [key: string]: number;
+            };
             /**
              * Format: int64
              * @description The last sign-in to any service, in milliseconds since the Unix epoch. It can lag by up to
@@ -15417,6 +16363,13 @@ export interface components {
             person: components["schemas"]["PersonView"];
             /** @description Kerberos principals. */
             principals: string[];
+            /**
+             * @description Whether the user may sign in, by protocol: `imap`, `pop3`, `smtp`, `ldap`, `http`, `dav`,
+             *     `jmap`, `activesync`, `ews` and `nntp`. Access rules apply in addition.
+             */
+            protocols?: {
+                [key: string]: boolean;
+            };
             /** @description The purpose of the mailbox. */
             purpose: components["schemas"]["MailboxPurpose"];
             /**
@@ -16849,10 +17802,19 @@ export interface operations {
     list_audit: {
         parameters: {
             query?: {
+                /** @description Matches entries whose text, values or actor contain this text, ignoring case. */
+                search?: string;
+                /**
+                 * @description Matches entries about the object with this name or address, such as a user, a domain or a
+                 *     setting. An account or domain is also found under its former names.
+                 */
+                object?: string;
+                /** @description The start of the period, in milliseconds since the Unix epoch. */
+                since?: number;
+                /** @description The end of the period (exclusive). */
+                until?: number;
                 /** @description Returns only entries with a lower sequence number. */
                 before?: number;
-                /** @description Matches entries whose text or actor contains this text, ignoring case. */
-                search?: string;
                 /** @description The maximum number of entries, up to 500. */
                 limit?: number;
             };
@@ -16868,6 +17830,46 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["AuditLine"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    export_audit: {
+        parameters: {
+            query?: {
+                /** @description Matches entries whose text, values or actor contain this text, ignoring case. */
+                search?: string;
+                /**
+                 * @description Matches entries about the object with this name or address, such as a user, a domain or a
+                 *     setting. An account or domain is also found under its former names.
+                 */
+                object?: string;
+                /** @description The start of the period, in milliseconds since the Unix epoch. */
+                since?: number;
+                /** @description The end of the period (exclusive). */
+                until?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/csv": string;
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -17082,6 +18084,69 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["RestorePoints"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    list_deleted_groups: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                point: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DeletedGroupList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    restore_deleted_group: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+                point: number;
+                group: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DeletedGroup"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -20193,6 +21258,78 @@ export interface operations {
             };
         };
     };
+    get_group_activity: {
+        parameters: {
+            query?: {
+                /** @description Matches those without recorded mail in this number of days, from 1 to 400. */
+                idle_days?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["GroupActivityReport"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_group: {
+        parameters: {
+            query?: {
+                /** @description The users' domain. The default is all domains, or a domain administrator's own. */
+                domain?: string;
+                /** @description The users' site. */
+                site?: string;
+                /** @description The department. */
+                department?: string;
+                /** @description The company. */
+                company?: string;
+                /** @description The office. */
+                office?: string;
+                /** @description The job title. */
+                title?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ConditionMatches"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_groups: {
         parameters: {
             query?: {
@@ -20208,6 +21345,8 @@ export interface operations {
                 sort?: "name" | "display_name" | "mail" | "origin" | "state" | "last_sign_on" | "rights" | "members" | "targets" | "description" | "phone" | "company" | "place" | "used_bytes" | "quota_bytes" | "quota_used" | "site";
                 /** @description Reverses the order given by `sort`. */
                 descending?: boolean;
+                /** @description Matches groups of this kind. */
+                kind?: "static" | "dynamic" | "synchronised" | "mailing_list";
             };
             header?: never;
             path?: never;
@@ -21379,6 +22518,34 @@ export interface operations {
             };
         };
     };
+    list_rule_targets: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["RuleTarget"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     export_mailbox: {
         parameters: {
             query?: {
@@ -21765,6 +22932,158 @@ export interface operations {
             };
         };
     };
+    list_message_removals: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MessageRemovalView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    create_message_removal: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MessageRemovalInput"];
+            };
+        };
+        responses: {
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MessageRemovalView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    preview_message_removal: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MessageSelectionInput"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MessageRemovalPreview"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_message_removal: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MessageRemovalView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    undo_message_removal: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MessageRemovalView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     list_messages: {
         parameters: {
             query?: {
@@ -21830,6 +23149,109 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["MailCounts"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_mail_statistics: {
+        parameters: {
+            query?: {
+                /**
+                 * @description The number of days up to and including today, at most 366. The default is 30. Monthly totals
+                 *     include the whole first month.
+                 */
+                days?: number;
+                /** @description The default is `day`. */
+                by?: "day" | "month";
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MailStatistics"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    export_mail_statistics: {
+        parameters: {
+            query?: {
+                /**
+                 * @description The number of days up to and including today, at most 366. The default is 30. Monthly totals
+                 *     include the whole first month.
+                 */
+                days?: number;
+                /** @description The default is `day`. */
+                by?: "day" | "month";
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/csv": string;
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    top_addresses: {
+        parameters: {
+            query?: {
+                /** @description The number of days up to and including today, at most 400. */
+                days?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TopAddresses"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -22973,6 +24395,68 @@ export interface operations {
                 };
                 content: {
                     "application/octet-stream": number[];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    get_performance: {
+        parameters: {
+            query?: {
+                /** @description The default is `hour`. */
+                period?: "hour" | "day" | "week" | "month" | "year";
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PerformanceHistory"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    export_performance: {
+        parameters: {
+            query?: {
+                /** @description The default is `hour`. */
+                period?: "hour" | "day" | "week" | "month" | "year";
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/csv": string;
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
@@ -25011,6 +26495,40 @@ export interface operations {
             };
         };
     };
+    put_service: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ServiceSetting"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ServiceList"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     who_am_i: {
         parameters: {
             query?: never;
@@ -25729,6 +27247,65 @@ export interface operations {
                 content: {
                     "application/json": components["schemas"]["ClientSetupView"];
                 };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    own_colleague_calendars: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ColleagueCalendars"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    add_colleague_calendar: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ColleagueCalendarInput"];
+            };
+        };
+        responses: {
+            /** @description Subscribed */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
             default: {
@@ -28703,6 +30280,62 @@ export interface operations {
             };
         };
     };
+    get_tls_ca_der: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/pkix-cert": number[];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    export_tls: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TlsInput"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     put_tls_pkcs12: {
         parameters: {
             query?: never;
@@ -29235,6 +30868,16 @@ export interface operations {
                 descending?: boolean;
                 /** @description Matches users who have existed, and have not signed in, for at least this many days. */
                 idle_days?: number;
+                /** @description Matches users with this status. */
+                status?: "enabled" | "disabled" | "locked" | "expired" | "shared";
+                /** @description Matches the direct and nested members of this group. */
+                group?: string;
+                /** @description `local`, `directory` for all synchronised users, or the ID of a directory connection. */
+                source?: string;
+                /** @description Matches the users of this site. */
+                site?: string;
+                /** @description Lets `search` also match the department and the job title. */
+                search_job?: boolean;
             };
             header?: never;
             path?: never;
@@ -29298,8 +30941,20 @@ export interface operations {
             query?: {
                 /** @description Exports only the users of this domain. */
                 domain?: string;
-                /** @description Exports only the members of this group, including nested members. */
+                /** @description Exports only the users that the list finds with this text. */
+                search?: string;
+                /** @description Matches users who have existed, and have not signed in, for at least this many days. */
+                idle_days?: number;
+                /** @description Matches users with this status. */
+                status?: "enabled" | "disabled" | "locked" | "expired" | "shared";
+                /** @description Matches the direct and nested members of this group. */
                 group?: string;
+                /** @description `local`, `directory` for all synchronised users, or the ID of a directory connection. */
+                source?: string;
+                /** @description Matches the users of this site. */
+                site?: string;
+                /** @description Lets `search` also match the department and the job title. */
+                search_job?: boolean;
             };
             header?: never;
             path?: never;
@@ -31592,6 +33247,36 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["SortingView"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    rebuild_search_index: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SearchIndexRebuild"];
                 };
             };
             /** @description The request failed. The problem document gives the cause and the remedy. */
