@@ -5,6 +5,7 @@ mod backups;
 mod duplicate;
 mod http_proxy;
 mod listeners;
+mod log_retention;
 mod metrics;
 mod push_client;
 mod quarantine;

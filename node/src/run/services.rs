@@ -26,7 +26,7 @@ use super::{
     VERSION, alerts,
     backups::BackupService,
     listeners::{Listeners, ensure_any_bound, is_fixed, local_addresses, publish},
-    quarantine, signals,
+    log_retention, quarantine, signals,
 };
 use crate::text_extraction::ChildProcessExtractor;
 
@@ -167,6 +167,7 @@ fn start_jobs(
         stores.index_attachments(Arc::new(ChildProcessExtractor))
     });
     posthouse_certificates::start_acme(parts, node.tls.clone(), tasks);
+    tasks.spawn_job("log-retention", parts, log_retention::run);
     let host = node.config.host.clone();
     tasks.spawn_graceful_job("syslog", &parts.directory, move |directory, stop| {
         posthouse_logging::forward_to_syslog(

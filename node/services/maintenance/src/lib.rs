@@ -5,7 +5,6 @@ mod dkim_keys;
 mod documents;
 mod etrn;
 mod folder_cache;
-mod log_retention;
 mod machine_accounts;
 mod quota_warnings;
 mod scrubber;
@@ -39,7 +38,6 @@ pub fn start(
     tasks.spawn_interruptible(low_priority::run("scrub", scrub));
     tasks.spawn_job("write-back", parts, write_back::run);
     tasks.spawn_job("mailbox-documents", parts, documents::run);
-    tasks.spawn_job("log-retention", parts, log_retention::run);
     tasks.spawn_job("snooze", parts, snooze::run);
     tasks.spawn_job("folder-cache", parts, move |parts| folder_cache::run(parts, cache.clone()));
     tasks.spawn_job("machine-accounts", parts, machine_accounts::run);
