@@ -12,7 +12,7 @@ use crate::{AuthError, Service, directory_access::DirectoryAccess};
 #[serde(default)]
 pub struct DisabledServices {
     /// By [`Service::keyword`], so that the services of a newer release are kept.
-    services: BTreeSet<String>,
+    disabled_protocols: BTreeSet<String>,
 }
 
 impl Document for DisabledServices {
@@ -25,23 +25,26 @@ impl DisabledServices {
     pub(crate) fn of(directory: &dyn DirectoryAccess, user: AccountId) -> Self {
         match directory.get::<Self>(user) {
             Ok(stored) => stored.unwrap_or_default(),
-            Err(_) => {
-                Self { services: Service::ALL.iter().map(|one| one.keyword().to_owned()).collect() }
-            }
+            Err(_) => Self {
+                disabled_protocols: Service::ALL
+                    .iter()
+                    .map(|one| one.keyword().to_owned())
+                    .collect(),
+            },
         }
     }
 
     /// Returns whether the service is disabled.
     pub fn contains(&self, service: Service) -> bool {
-        self.services.contains(service.keyword())
+        self.disabled_protocols.contains(service.keyword())
     }
 
     /// Enables or disables a service.
     pub fn set_enabled(&mut self, service: Service, is_enabled: bool) {
         if is_enabled {
-            self.services.remove(service.keyword());
+            self.disabled_protocols.remove(service.keyword());
         } else {
-            self.services.insert(service.keyword().to_owned());
+            self.disabled_protocols.insert(service.keyword().to_owned());
         }
     }
 

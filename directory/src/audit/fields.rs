@@ -6,6 +6,7 @@ use crate::DocumentSpace;
 
 /// The fields that hold milliseconds since the Unix epoch, if they are numbers.
 pub(super) const TIMES: &[&str] = &[
+    "accepted",
     "at",
     "before",
     "created",
@@ -33,6 +34,7 @@ const LABELS: &[(&str, &str)] = &[
     ("external", "external senders"),
     ("forwardOutside", "forwarding to external addresses"),
     ("inside", "authenticated senders only"),
+    ("is_undone", "undone"),
     ("must_change", "must change the password"),
     ("never", "blocked senders"),
     ("only", "allowed senders"),
@@ -69,7 +71,7 @@ pub(super) fn public(space: DocumentSpace) -> &'static [&'static str] {
         Space::Credential => &["name", "services", "label", "subject"],
         Space::DeviceAccess | Space::Share => &["value"],
         Space::DeviceWipe => &["kind", "state"],
-        Space::DisabledServices => &["services"],
+        Space::DisabledServices => &["disabled_protocols"],
         Space::Disclaimer => &["text"],
         Space::DkimPublication => &["selector"],
         Space::DynamicGroup => &["site", "department", "company", "office", "title"],
