@@ -105,6 +105,9 @@ async fn preview(session: &CliSession, messages: Vec<String>) -> Result<()> {
     let found =
         session.post_as::<MessageRemovalPreview>("message-removals/preview", &input).await?;
     session.print_rows(&found.json, &found.copies, None, COPIES)?;
+    if found.copies.iter().any(|copy| !copy.recoverable) {
+        eprintln!("Warning: a copy that is not recoverable is deleted permanently.");
+    }
     if found.unsearched_mailboxes > 0 {
         let count = found.unsearched_mailboxes;
         eprintln!(
@@ -145,8 +148,14 @@ fn summary(removal: &MessageRemovalView) -> String {
     let MessageRemovalView { id, removed, restored, .. } = removal;
     let mut text = match removal.state {
         MessageRemovalState::Removing | MessageRemovalState::Removed => {
-            format!("Copies removed: {removed}. To undo: posthouse message-removal undo {id}")
+            format!(
+                "Copies removed: {removed}. To restore those that are kept as recoverable items: \
+                 posthouse message-removal undo {id}"
+            )
         }
+        MessageRemovalState::Restored if restored < removed => format!(
+            "Copies restored: {restored} of {removed}. The others are not in recoverable items."
+        ),
         MessageRemovalState::Restoring | MessageRemovalState::Restored => {
             format!("Copies restored: {restored} of {removed}.")
         }

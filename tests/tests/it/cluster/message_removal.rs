@@ -68,6 +68,7 @@ fn removal_respects_holds_the_quarantine_and_allow_lists() -> Result<()> {
     let node = TestNode::start()?;
     for line in [
         "archive hold anna@example.test --reason audit",
+        "setting set smtp.trusted_networks 127.0.0.1",
         "setting set attachments.executables hold",
         "sender set allow phish.example",
     ] {
@@ -108,4 +109,25 @@ fn removal_respects_holds_the_quarantine_and_allow_lists() -> Result<()> {
         node.json(["message-removal", "undo", removal["id"].as_str().context("no id")?])?;
     assert_eq!((&undone["state"], &undone["restored"]), (&json!("restored"), &json!(1)));
     release().map(drop)
+}
+
+#[test]
+fn undo_keeps_a_shared_block_and_explains_missing_copies() -> Result<()> {
+    let node = TestNode::start()?;
+    cli(&node, "retention set --bin 0")?;
+    for name in ["first", "second"] {
+        ensure!(send(&node, "anna", name, "")?.starts_with("250"));
+    }
+    let remove = |name| -> Result<Value> {
+        let id = tracked_id(&node, name)?;
+        cli(&node, &format!("message-removal start {id} --block eve@phish.example --yes"))
+    };
+    for (removal, stays_blocked) in [(remove("first")?, true), (remove("second")?, false)] {
+        let id = removal["id"].as_str().context("no id")?;
+        let output = String::from_utf8(node.command(["message-removal", "undo", id])?.stdout)?;
+        assert!(output.contains("0 of 1. The others are not in recoverable items"), "{output}");
+        let lists = cli(&node, "sender list")?.to_string();
+        assert_eq!(lists.contains("eve@phish.example"), stays_blocked, "{lists}");
+    }
+    Ok(())
 }

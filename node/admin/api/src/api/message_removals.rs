@@ -160,7 +160,7 @@ async fn undo_message_removal(
         removal.is_undone = true;
         let text = format!("undid the message removal {id}: {}", describe(&removal.messages));
         let mut changes = vec![Change::put(id, &removal), Change::Audit(text)];
-        changes.extend(blocking::unblock(&context.directory, &removal.blocked)?);
+        changes.extend(blocking::unblock(&context.directory, id, &removal.blocked)?);
         context.directory.change(caller.actor, Change::All(changes)).await?;
     }
     Ok((StatusCode::ACCEPTED, Json(view(&context, id, removal))))

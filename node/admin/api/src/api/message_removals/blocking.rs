@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, net::Ipv4Addr};
 
-use posthouse_directory::{Change, Directory};
+use posthouse_directory::{Change, Directory, MessageRemoval};
 use posthouse_filter::rules::{self, ListMatch, SenderIdentity, SenderList};
 use uuid::Uuid;
 
@@ -24,7 +24,15 @@ fn normalize(block: Vec<String>) -> Result<Vec<String>, Problem> {
     Ok(list.map_err(|(field, error)| Problem::invalid(field, &error))?.block)
 }
 
-/// Returns the entries that are new on the block list, and the changes that add them.
+/// Returns the entries for which removals other than `except` have blocked senders.
+fn blocked_by_removals(directory: &Directory, except: Option<Uuid>) -> BTreeSet<String> {
+    let all = directory.get_all::<MessageRemoval>().into_iter();
+    let active = all.filter(|(id, removal)| !removal.is_undone && Some(*id) != except);
+    active.flat_map(|(_, removal)| removal.blocked).collect()
+}
+
+/// Returns the entries that are on the block list only because of removals, and the changes that
+/// add the new ones.
 pub(super) fn block(
     directory: &Directory,
     entries: Vec<String>,
@@ -35,21 +43,30 @@ pub(super) fn block(
     }
     entries.iter().try_for_each(|entry| check_not_allowed(directory, entry))?;
     let mut list = rules::sender_list(directory, Uuid::nil())?;
-    entries.retain(|entry| !list.block.contains(entry));
-    list.block.extend(entries.iter().cloned());
+    let shared = blocked_by_removals(directory, None);
+    entries.retain(|entry| !list.block.contains(entry) || shared.contains(entry));
+    let new = Vec::from_iter(entries.iter().filter(|entry| !list.block.contains(entry)).cloned());
+    list.block.extend(new.iter().cloned());
     list.block.sort_unstable();
     if list.block.len() > SenderList::MAX {
         let text = format!("the block list can have at most {} entries", SenderList::MAX);
         return Err(Problem::invalid("block", text));
     }
-    let changes = store(&list, &entries, "added to");
+    let changes = store(&list, &new, "added to");
     Ok((entries, changes))
 }
 
-/// Returns the changes that take these entries off the block list.
-pub(super) fn unblock(directory: &Directory, entries: &[String]) -> Result<Vec<Change>, Problem> {
+/// Returns the changes that take a removal's entries off the block list, except for those that
+/// another removal has blocked too.
+pub(super) fn unblock(
+    directory: &Directory,
+    id: Uuid,
+    entries: &[String],
+) -> Result<Vec<Change>, Problem> {
     let mut list = rules::sender_list(directory, Uuid::nil())?;
-    let removed: Vec<String> = list.block.extract_if(.., |entry| entries.contains(entry)).collect();
+    let shared = blocked_by_removals(directory, Some(id));
+    let is_released = |entry: &mut String| entries.contains(entry) && !shared.contains(entry);
+    let removed: Vec<String> = list.block.extract_if(.., is_released).collect();
     Ok(store(&list, &removed, "removed from"))
 }
 

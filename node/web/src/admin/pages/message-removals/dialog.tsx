@@ -19,7 +19,7 @@ function copyState(copy: Copy): string {
 
 function copyNote(copy: Copy): string {
   if (copy.folder == null) return t("Stays there, but cannot be released");
-  if (copy.on_hold) return t("Kept for a legal hold");
+  if (copy.on_hold) return t("Removed, but never purged (legal hold)");
   return copy.recoverable ? "" : t("Cannot be undone");
 }
 

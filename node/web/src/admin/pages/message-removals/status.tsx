@@ -47,6 +47,7 @@ export function RemovalStatus({ removal }: { removal: Removal }): ReactElement {
     <Alert color={isRunning(removal) ? "yellow" : "green"} variant="light" role="status" title={summary(removal)}>
       <Stack gap="xs">
         {removal.waiting_for.length > 0 && <Text size="sm">{t("The rest follows automatically.")} {removal.waiting_for.map(said).join(" ")}</Text>}
+        {removal.state === "restored" && removal.restored < removal.removed && <Text size="sm">{t("The other copies are not in recoverable items.")}</Text>}
         {removal.blocked.length > 0 && !isUndone(removal) && <Text size="sm" className="wrap">{t("Added to the block list: {senders}", { senders: removal.blocked.join(", ") })}</Text>}
         <Text size="sm">{t("Requested by {name}, {time}", { name: said(removal.by), time: when(removal.requested) })}</Text>
         <ProblemAlert error={undo.error} />
