@@ -361,6 +361,13 @@ impl TestNode {
         ensure!(output.status.success(), "{args:?}: {errors}");
         Ok(serde_json::from_slice(&output.stdout)?)
     }
+
+    /// Returns the number of audit entries whose text contains `text`.
+    pub fn count_audit_entries(&self, text: &str) -> Result<usize> {
+        let entries = self.json(["audit"])?;
+        let texts = entries.as_array().into_iter().flatten().map(|entry| entry["text"].as_str());
+        Ok(texts.flatten().filter(|one| one.contains(text)).count())
+    }
 }
 
 fn copy_directory(from: &Path, to: &Path) -> Result<()> {

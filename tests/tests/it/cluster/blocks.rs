@@ -210,7 +210,7 @@ fn blocks_reach_the_whole_site_survive_restarts_and_are_reconciled() -> Result<(
     let audit = cli(cluster.node(4), "audit")?.to_string();
     for action in ["blocked anna@example.test (dismissed)", "signed out bob@example.test"] {
         let entry = format!("{} {action}", TestCluster::host(4));
-        assert_eq!(audit.matches(&entry).count(), 1, "{audit}");
+        assert_eq!(cluster.node(4).count_audit_entries(&entry)?, 1, "{audit}");
     }
     cli(cluster.node(1), "user enable anna")?;
     wait(TIMEOUT, || web(cluster.node(4), "anna").map(drop))

@@ -75,10 +75,7 @@ fn retained_mailboxes_can_be_opened_transferred_and_restored() {
         "anna@example.test: this user was deleted",
     );
     assert_output(one, "kept open anna INBOX 1", true, "Subject: ");
-    assert_eq!(
-        json(one, "audit read").to_string().matches("in the retained mailbox of anna@").count(),
-        1
-    );
+    assert_eq!(one.count_audit_entries("in the retained mailbox of anna@").unwrap(), 1);
 
     json(one, "kept give anna bob");
     wait_for_retained(one, &["chen@example.test"]);

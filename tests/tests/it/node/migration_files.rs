@@ -204,7 +204,7 @@ fn files_import_once_and_export_only_to_authorised_users() -> Result<()> {
         "{listed:?}"
     );
     let audit = node.json(["audit", "exported"])?.to_string();
-    ensure!(audit.matches("exported the mailbox erika@example.test").count() == 2, "{audit}");
+    ensure!(node.count_audit_entries("exported the mailbox erika@example.test")? == 2, "{audit}");
     ensure!(audit.contains("exported all mailboxes of example.test"), "{audit}");
 
     node.json(["user", "remove", "erika"])?;
