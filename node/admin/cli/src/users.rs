@@ -273,6 +273,10 @@ async fn set_state(
     let update = async |name: &str| {
         let id = session.id("users", name).await?;
         let response = session.put(&format!("users/{id}/state"), state).await?;
+        let message = match state.enabled && has_expired(session, &id).await {
+            true => "is enabled, but cannot sign in until you change the expiry date",
+            false => message,
+        };
         let text = format!("{name} {message}.{}", pending_notice(response, &sites));
         if !state.enabled
             && let Some(forwards) = leavers::describe_forwards(session, id).await
@@ -282,6 +286,13 @@ async fn set_state(
         Ok(text)
     };
     session.for_each_name(names, update).await
+}
+
+/// Returns whether an account is known to have expired.
+async fn has_expired(session: &CliSession, id: &str) -> bool {
+    let user = session.get_as::<UserView>(&format!("users/{id}")).await;
+    let now = jiff::Timestamp::now().as_millisecond().unsigned_abs();
+    user.is_ok_and(|user| user.expires.is_some_and(|expires| expires <= now))
 }
 
 /// Returns the sites that the node cannot reach. A change of access must not fail because the status

@@ -143,7 +143,14 @@ fn commands_restrict_a_user_and_check_an_offboarding() -> Result<()> {
     ] {
         anna.cli(&format!("user set USER {fields}"))?;
         assert_eq!(anna.imap(&["NOOP"]).is_ok(), can_sign_in, "{fields}");
+        let enabled = String::from_utf8(node.command(["user", "enable", "anna"])?.stdout)?;
+        assert_eq!(
+            enabled.contains("change the expiry date"),
+            fields.contains("2020"),
+            "{enabled}"
+        );
     }
+    assert_eq!(node.count_audit_entries("disabled protocols: removed imap")?, 1);
     wait(TIMEOUT, || {
         let used = anna.cli("user show USER")?["last_sign_ins"].take();
         ensure!(used["imap"].is_u64() && used["pop3"].is_null(), "{used}");
