@@ -70,7 +70,8 @@ fn check_switchable(list: &ServiceList, name: &str) -> Result<(), Problem> {
         return Ok(());
     }
     if list.items.iter().all(|service| service.name != name) {
-        return Err(Problem::not_found("service"));
+        let names = Vec::from_iter(list.settings.keys().map(String::as_str)).join(", ");
+        return Err(Problem::not_found("service").remedy(format!("Use one of these: {names}.")));
     }
     let message = format!(
         "{name} cannot be changed for all nodes, because the admin console or the cluster depends \
