@@ -184,7 +184,10 @@ fn readable_content(
     let (mut when, mut others) = (String::new(), 0);
     if let (Some(item), Some(calendar)) = (item, calendar) {
         when = describe::format_schedule(item, &TimeReader::new(calendar, zones), zones);
-        others = calendar.items().count().saturating_sub(1);
+        // The schedule of a series already covers its exceptions.
+        if item.properties_named("RRULE").next().is_none() {
+            others = calendar.items().count().saturating_sub(1);
+        }
     }
     if others > 0 {
         let _ = write!(when, ", and {others} other date{}", if others == 1 { "" } else { "s" });
