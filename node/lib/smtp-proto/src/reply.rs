@@ -187,7 +187,6 @@ replies! {
     /// A group names the envelope sender, but the author is another one or is not authenticated.
     SenderNotVerified = 550, "5.7.1", "this group accepts mail only from named senders: the From address must be one of them and pass aligned DKIM or SPF";
     /// A temporary DNS error prevents the verification of a named sender.
-    /// The author of a message to a group with named senders cannot be authenticated at present.
     SenderVerificationUnavailable = 451, "4.4.3", "this group accepts mail only from named senders, and a DNS error prevents their verification: try again later";
     /// The posting rules of a mailing list deny the post.
     ListPostDenied = 550, "5.7.2", "you are not allowed to post to this mailing list";
