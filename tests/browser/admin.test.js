@@ -233,7 +233,7 @@ scenario("a name that was typed but not selected prevents saving, and a refetch 
   const dialog = page.getByRole("dialog");
   const save = dialog.getByRole("button", { name: "Save", exact: true });
   await go(page, "Groups");
-  await page.getByRole("button", { name }).click();
+  await page.getByRole("button", { name, exact: true }).click();
   await dialog.getByLabel("Add a member").fill(NAME);
   await dialog.getByLabel("Add a member").press("Enter");
   await dialog.getByRole("alert").getByText("no entry was selected").waitFor();
@@ -358,7 +358,7 @@ scenario("a group and an alias can be added, changed and removed, and an address
   await page.getByText("Nothing matches").waitFor();
   await go(page, "Groups");
   await search(page, group);
-  await page.getByRole("button", { name: group }).click();
+  await page.getByRole("button", { name: group, exact: true }).click();
   await removeOpened(page, "Delete group");
   await page.getByText("Nothing matches").waitFor();
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before } from "node:test";
 
 import { assertAccessible, launch, need, shot } from "./browser.js";
-import { api, openConsole } from "./console.js";
+import { api, openConsole, overrideSetting } from "./console.js";
 import { authenticate, run } from "./imap.js";
 import { newGroup, newUsers } from "./new-users.js";
 import { expect, scenario } from "./scenario.js";
@@ -25,6 +25,8 @@ async function openProcedure(id, title, procedure) {
 }
 
 scenario("phishing mail is removed from all mailboxes, its sender is blocked, and both can be undone", async () => {
+  // Mail from a loopback address is filtered only if that address is a gateway.
+  await overrideSetting("smtp.trusted_networks", "127.0.0.1");
   const [fritz, greta, hanna] = await newUsers("fritz", "greta", "hanna");
   await newGroup("accounting", [fritz, greta]);
   const phishing = { from: "billing@phish.example", subject: "Overdue invoice" };
