@@ -44,12 +44,24 @@ pub struct ListArguments {
 pub(super) fn set_fields(object: &mut Value, fields: &[String]) -> Result<()> {
     for field in fields {
         let (key, value) = parse_field(field)?;
-        if object.pointer(&format!("/{}", key.replace('.', "/"))).is_none() {
+        let Some(current) = object.pointer(&format!("/{}", key.replace('.', "/"))) else {
             bail!("unknown field {key:?}; `show --json` lists all fields");
-        }
+        };
+        let value = match value.as_str() {
+            Some(text) if current.is_boolean() => json!(parse_switch(&key, text)?),
+            _ => value,
+        };
         set(object, &key, value)?;
     }
     Ok(())
+}
+
+fn parse_switch(name: &str, text: &str) -> Result<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "on" | "yes" => Ok(true),
+        "false" | "off" | "no" => Ok(false),
+        _ => bail!("invalid value {text:?} for {name}: expected true or false"),
+    }
 }
 
 fn parse_field(field: &str) -> Result<(String, Value)> {
@@ -252,6 +264,18 @@ mod tests {
             let (found, left) = arguments.names_and_fields();
             assert_eq!((found, left), (texts(names), &texts(fields)[..]));
         }
+    }
+
+    #[test]
+    fn boolean_fields_accept_usual_words_and_text_fields_keep_them() -> Result<()> {
+        for (text, expected) in [("off", false), ("No", false), ("False", false), ("on", true)] {
+            let mut user = json!({ "published": !expected, "name": "" });
+            set_fields(&mut user, &[format!("published={text}"), format!("name={text}")])?;
+            assert_eq!(user, json!({ "published": expected, "name": text }));
+        }
+        let refusal = set_fields(&mut json!({ "published": true }), &["published=x".to_owned()]);
+        assert!(refusal.is_err_and(|error| error.to_string().contains("true or false")));
+        Ok(())
     }
 
     #[test]
