@@ -35,7 +35,7 @@ fn has_private_part(part: &BodyPart, message: &[u8]) -> bool {
         return has_private_class(&part.content(message));
     }
     if is_tnef(part) {
-        return Tnef::parse(&part.content(message)).is_some_and(|tnef| tnef.is_private);
+        return Tnef::parse(&part.content(message)).is_some_and(|tnef| tnef.has_private_item());
     }
     let has_header = part.message.is_some() || is_returned_header(part);
     let attached = part.message.iter().map(|attached| &attached.root);
@@ -51,8 +51,11 @@ fn is_calendar(part: &BodyPart) -> bool {
         && part.file_name().is_some_and(|name| name.to_ascii_lowercase().ends_with(".ics")))
 }
 
+/// Returns whether a part may be `winmail.dat`, which gateways rename to `ATT00001.dat` or similar.
 fn is_tnef(part: &BodyPart) -> bool {
     matches!((&*part.kind, &*part.subtype), ("application", "ms-tnef" | "vnd.ms-tnef"))
+        || (part.subtype == "octet-stream"
+            && part.file_name().is_some_and(|name| name.to_ascii_lowercase().ends_with(".dat")))
 }
 
 fn is_returned_header(part: &BodyPart) -> bool {
@@ -100,7 +103,19 @@ mod tests {
             assert!(may_have_private_part(&MessageStructure::parse(&message).root));
             assert_eq!(is_private(&message), expected, "{stream:?}");
             // Unpacking must keep the file that states the privacy.
-            assert_eq!(Tnef::parse(&stream).unwrap().has_only_files_and_body(), !expected);
+            assert_eq!(Tnef::parse(&stream).unwrap().has_only_attachments_and_body(), !expected);
+        }
+    }
+
+    #[test]
+    fn private_item_in_renamed_winmail_dat_makes_a_message_private() {
+        let header = b"Content-Type: application/octet-stream; name=ATT00001.DAT\r\n\r\n";
+        for (sensitivity, expected) in [(0, false), (2, true)] {
+            let item =
+                testing::item("x", &[testing::message(&[testing::integer(0x36, sensitivity)])]);
+            let message = [header.as_slice(), &testing::stream(&[item])].concat();
+            assert!(may_have_private_part(&MessageStructure::parse(&message).root));
+            assert_eq!(is_private(&message), expected);
         }
     }
 

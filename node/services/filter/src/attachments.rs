@@ -10,6 +10,7 @@ mod file_names;
 mod hidden_parts;
 mod magic;
 mod markup;
+mod media_type;
 mod office;
 mod pdf;
 mod removal;
@@ -252,8 +253,7 @@ impl Inspector {
 
     /// Classifies a file and, if it is a container, the files inside it.
     fn inspect_file(&mut self, name: &str, bytes: &[u8], declared: AttachmentKind, depth: usize) {
-        self.file_count += 1;
-        if self.file_count > MAX_FILES || Instant::now() > self.deadline {
+        if !self.count_file() {
             return self.record_limit(name);
         }
         // The names of the enclosing containers have been classified already.
@@ -278,6 +278,12 @@ impl Inspector {
             Some(magic::Container::Unsupported) => AttachmentKind::Unchecked,
         });
         self.record(name, kind);
+    }
+
+    /// Counts a file, and returns whether the limits allow it to be inspected.
+    fn count_file(&mut self) -> bool {
+        self.file_count += 1;
+        self.file_count <= MAX_FILES && Instant::now() <= self.deadline
     }
 
     fn record(&mut self, name: &str, kind: AttachmentKind) {

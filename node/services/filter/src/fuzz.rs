@@ -118,11 +118,17 @@ fn modifications(data: &[u8]) {
 
 /// Returns the seeds for [`unpack`]: TNEF streams and a text with a uuencoded file.
 pub fn packed_files() -> Vec<Vec<u8>> {
-    use posthouse_mime::tnef::testing::{binary, file, message, stream, text};
+    use posthouse_mime::tnef::testing::{binary, file, item, message, recipients, stream, text};
 
     let rtf = b"\0\0\0\0\x0c\0\0\0LZFu\0\0\0\0\x19\0\x04ab\x0d\x52\x0d\xb0";
     let image = file("ü a.png", b"png", &[text(0x370e, "image/png"), text(0x3712, "1@x")]);
+    let embedded = [
+        message(&[text(0x0037, "Offer"), text(0x007d, "Received: x\r\nContent-Type: a/b\r\n")]),
+        recipients(&[(1, "Ben", "ben@x.test")]),
+        file("a.sh", b"text", &[]),
+    ];
     vec![
+        stream(&[item("Offer", &embedded)]),
         stream(&[message(&[binary(0x1013, b"<img src=\"cid:1@x\">")]), image]),
         stream(&[message(&[binary(0x1009, rtf)]), file("a.exe.txt", b"text", &[])]),
         b"Hello\r\nbegin 644 a.txt\r\n#86)C\r\n`\r\nend\r\n".to_vec(),

@@ -57,9 +57,17 @@ fn take_counted<'a>(input: &mut &'a [u8]) -> Option<&'a [u8]> {
 
 /// Visits each property of a list. Returns `None` if the list is malformed. The counts in the
 /// input need no limit, because every property and every value consumes input.
-pub(super) fn for_each<'a>(mut input: &'a [u8], mut visit: impl FnMut(Property<'a>)) -> Option<()> {
-    for _ in 0..take_u32(&mut input)? {
-        visit(take_property(&mut input)?);
+pub(super) fn for_each<'a>(mut input: &'a [u8], visit: impl FnMut(Property<'a>)) -> Option<()> {
+    take_list(&mut input, visit)
+}
+
+/// Like [`for_each`], and advances `input` to the end of the list.
+pub(super) fn take_list<'a>(
+    input: &mut &'a [u8],
+    mut visit: impl FnMut(Property<'a>),
+) -> Option<()> {
+    for _ in 0..take_u32(input)? {
+        visit(take_property(input)?);
     }
     Some(())
 }

@@ -12,7 +12,9 @@ use crate::rtf;
 pub(super) const ATT_OEM_CODEPAGE: u32 = 0x0006_9007;
 pub(super) const ATT_MESSAGE_CLASS: u32 = 0x0007_8008;
 pub(super) const ATT_BODY: u32 = 0x0002_800c;
+pub(super) const ATT_SUBJECT: u32 = 0x0001_8004;
 pub(super) const ATT_MSG_PROPS: u32 = 0x0006_9003;
+pub(super) const ATT_RECIP_TABLE: u32 = 0x0006_9004;
 pub(super) const ATT_ATTACH_REND_DATA: u32 = 0x0006_9002;
 pub(super) const ATT_ATTACH_TITLE: u32 = 0x0001_8010;
 pub(super) const ATT_ATTACH_DATA: u32 = 0x0006_800f;
@@ -35,10 +37,17 @@ const ATTACH_CONTENT_ID: u32 = 0x3712;
 
 /// The value of [`SENSITIVITY`] for a private item (MS-OXCMSG §2.2.1.13).
 const SENSITIVITY_PRIVATE: u32 = 2;
+/// The values of [`ATTACH_METHOD`] for a file and for a link to a web service (MS-OXCMSG §2.2.2.9).
+const BY_VALUE: u32 = 1;
+const BY_WEB_REFERENCE: u32 = 7;
+/// The size of the interface identifier that precedes the data of an object.
+pub(super) const INTERFACE_ID_BYTES: usize = 16;
 
 pub(super) const SIGNATURE: &[u8] = &[0x78, 0x9f, 0x3e, 0x22];
 /// The maximum number of attachments that are read from one stream.
 pub(super) const MAX_ATTACHMENTS: usize = 1_000;
+/// The number of levels of embedded items that are converted, searched and checked for privacy.
+pub const MAX_ITEM_DEPTH: usize = 3;
 /// The maximum length of a file name, a media type or a content id, in characters.
 const MAX_NAME: usize = 200;
 
@@ -54,7 +63,11 @@ pub struct Tnef<'a> {
     has_unread_data: bool,
     /// The message class, in lower case.
     class: String,
-    encoding: &'static Encoding,
+    pub(super) encoding: &'static Encoding,
+    /// The undecoded attributes from which [`Self::envelope`] is read.
+    pub(super) properties: &'a [u8],
+    pub(super) recipients: &'a [u8],
+    pub(super) legacy_subject: &'a [u8],
     html_encoding: Option<&'static Encoding>,
     plain: Option<Property<'a>>,
     html: Option<Property<'a>>,
@@ -73,9 +86,31 @@ pub struct TnefAttachment<'a> {
     /// The content id, without angle brackets, by which an HTML body refers to the file.
     pub content_id: Option<String>,
     pub content: Option<&'a [u8]>,
-    /// The attachment is an Outlook item, an OLE object or a link. `content` is then at most a
-    /// placeholder.
-    pub is_object: bool,
+    /// What the attachment is, if it is not a file. `content` is then at most a placeholder.
+    pub object: Option<TnefObject<'a>>,
+}
+
+/// An attachment that is not a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TnefObject<'a> {
+    /// A message or another Outlook item, which is itself a TNEF stream.
+    Item(&'a [u8]),
+    /// The data of an OLE object, which is normally a compound file (MS-CFB).
+    Ole(&'a [u8]),
+    /// A link to a file in a web service.
+    WebLink,
+    /// A reference to a file system, or an object whose data is missing or ambiguous.
+    Unreadable,
+}
+
+impl<'a> TnefObject<'a> {
+    fn from_data(value: &'a [u8]) -> Self {
+        match value.get(INTERFACE_ID_BYTES..) {
+            None | Some([]) => Self::Unreadable,
+            Some(data) if data.starts_with(SIGNATURE) => Self::Item(data),
+            Some(data) => Self::Ole(data),
+        }
+    }
 }
 
 /// The format in which the sender wrote a body.
@@ -107,24 +142,48 @@ impl<'a> Tnef<'a> {
             has_unread_data: false,
             class: String::new(),
             encoding: WINDOWS_1252,
+            properties: &[],
+            recipients: &[],
+            legacy_subject: &[],
             html_encoding: None,
             plain: None,
             html: None,
             rtf: None,
         };
-        while !rest.is_empty() && !tnef.is_truncated {
+        // Some writers end the stream with a line break.
+        while !matches!(rest, b"" | b"\n" | b"\r\n") && !tnef.is_truncated {
             tnef.is_truncated = tnef.read_attribute(&mut rest).is_none();
         }
         Some(tnef)
     }
 
-    /// Returns whether the stream is an ordinary message that consists only of files and a body.
-    /// Meeting requests, tasks, private messages and damaged streams, for example, do not.
-    pub fn has_only_files_and_body(&self) -> bool {
-        let is_file = |file: &TnefAttachment<'_>| file.content.is_some() && !file.is_object;
+    /// Returns whether the stream is an ordinary message, rather than a meeting request, a contact
+    /// or another kind of item.
+    pub fn is_ordinary_message(&self) -> bool {
         matches!(self.class.as_str(), "" | "ipm.note" | "ipm.microsoft mail.note")
+    }
+
+    /// Returns whether the stream is an ordinary message that consists only of a body, files and
+    /// embedded items. Private messages and damaged streams, for example, do not. The content of
+    /// the embedded items is not examined.
+    pub fn has_only_attachments_and_body(&self) -> bool {
+        let is_readable = |file: &TnefAttachment<'_>| match file.object {
+            None => file.content.is_some(),
+            Some(object) => matches!(object, TnefObject::Item(_)),
+        };
+        self.is_ordinary_message()
             && !(self.is_truncated || self.has_unread_data || self.is_private)
-            && self.attachments.iter().all(is_file)
+            && self.attachments.iter().all(is_readable)
+    }
+
+    /// Returns whether the message or an item in it is private.
+    pub fn has_private_item(&self) -> bool {
+        self.has_private_item_within(MAX_ITEM_DEPTH)
+    }
+
+    fn has_private_item_within(&self, levels: usize) -> bool {
+        let mut items = self.attachments.iter().filter_map(TnefAttachment::item);
+        self.is_private || levels > 0 && items.any(|item| item.has_private_item_within(levels - 1))
     }
 
     /// Returns whether the stream wraps a signed or encrypted message (MS-OXOSMIME).
@@ -166,7 +225,10 @@ impl<'a> Tnef<'a> {
             ATT_OEM_CODEPAGE => self.encoding = code_page(value).unwrap_or(encoding),
             ATT_MESSAGE_CLASS => self.class = properties::decode(value, encoding).to_lowercase(),
             ATT_BODY => self.plain = Some(Property { id: BODY, kind: properties::STRING_8, value }),
+            ATT_SUBJECT => self.legacy_subject = value,
+            ATT_RECIP_TABLE => self.recipients = value,
             ATT_MSG_PROPS => {
+                self.properties = value;
                 is_intact &= properties::for_each(value, |one| self.set_property(one)).is_some();
             }
             ATT_ATTACH_REND_DATA if self.attachments.len() >= MAX_ATTACHMENTS => return None,
@@ -183,8 +245,7 @@ impl<'a> Tnef<'a> {
             }
             ATT_ATTACHMENT => {
                 let file = self.current_attachment()?;
-                let read = properties::for_each(value, |one| file.set_property(one, encoding));
-                is_intact &= read.is_some();
+                is_intact &= file.read_properties(value, encoding).is_some();
             }
             _ => {}
         }
@@ -216,12 +277,38 @@ impl<'a> Tnef<'a> {
 }
 
 impl<'a> TnefAttachment<'a> {
+    /// Parses the attachment if it is an embedded item.
+    pub fn item(&self) -> Option<Tnef<'a>> {
+        match self.object? {
+            TnefObject::Item(stream) => Tnef::parse(stream),
+            _ => None,
+        }
+    }
+
+    /// Reads a property list. Returns `None` if it is malformed.
+    fn read_properties(&mut self, list: &'a [u8], encoding: &'static Encoding) -> Option<()> {
+        let mut method = None;
+        let result = properties::for_each(list, |property| match property.id {
+            ATTACH_METHOD => method = property.integer(),
+            _ => self.set_property(property, encoding),
+        });
+        self.object = self.object.or(match method {
+            None | Some(..=BY_VALUE) => None,
+            Some(BY_WEB_REFERENCE) => Some(TnefObject::WebLink),
+            Some(_) => Some(TnefObject::Unreadable),
+        });
+        result
+    }
+
     fn set_property(&mut self, property: Property<'a>, encoding: &'static Encoding) {
         match (property.id, property.kind) {
             (ATTACH_DATA, BINARY) => self.content = self.content.or(Some(property.value)),
-            (ATTACH_DATA, OBJECT) => self.is_object = true,
-            // Method 1 attaches a file by value.
-            (ATTACH_METHOD, _) => self.is_object |= property.integer() > Some(1),
+            (ATTACH_DATA, OBJECT) => {
+                let object = TnefObject::from_data(property.value);
+                // Clients may differ in which of two objects they open.
+                let is_ambiguous = self.object.is_some_and(|earlier| earlier != object);
+                self.object = Some(if is_ambiguous { TnefObject::Unreadable } else { object });
+            }
             (ATTACH_LONG_FILENAME, _) => {
                 let name = file_name(&property.text(encoding));
                 if !name.is_empty() {
@@ -262,7 +349,7 @@ fn media_type(text: &str) -> Option<String> {
 }
 
 /// Returns whether `text` is safe in a header field. `extra` lists further allowed characters.
-fn is_token(text: &str, extra: &str) -> bool {
+pub(super) fn is_token(text: &str, extra: &str) -> bool {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "+-._".contains(c) || extra.contains(c);
     (1..=MAX_NAME).contains(&text.len()) && text.chars().all(is_allowed)
 }

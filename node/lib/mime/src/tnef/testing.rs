@@ -1,10 +1,10 @@
 //! Writes TNEF streams for tests and for the seeds of fuzz targets.
 
 use super::{
-    properties::{BINARY, UNICODE},
+    properties::{BINARY, OBJECT, UNICODE},
     reader::{
         ATT_ATTACH_DATA, ATT_ATTACH_REND_DATA, ATT_ATTACH_TITLE, ATT_ATTACHMENT, ATT_MSG_PROPS,
-        SIGNATURE, checksum,
+        ATT_RECIP_TABLE, INTERFACE_ID_BYTES, SIGNATURE, checksum,
     },
 };
 
@@ -36,8 +36,44 @@ pub fn text(id: u16, text: &str) -> Vec<u8> {
     property(UNICODE, id, &units.flat_map(u16::to_le_bytes).collect::<Vec<_>>())
 }
 
+pub fn integer(id: u16, value: u32) -> Vec<u8> {
+    [&[3, 0][..], &id.to_le_bytes(), &value.to_le_bytes()].concat()
+}
+
+fn counted(elements: &[Vec<u8>]) -> Vec<u8> {
+    [&length(elements.len())[..], &elements.concat()].concat()
+}
+
 fn list(id: u32, properties: &[Vec<u8>]) -> Vec<u8> {
-    attribute(id, &[&length(properties.len())[..], &properties.concat()].concat())
+    attribute(id, &counted(properties))
+}
+
+/// Returns the table of recipients. Each has a type, which is 1 for To, a name and an address.
+pub fn recipients(rows: &[(u32, &str, &str)]) -> Vec<u8> {
+    let row = |(kind, name, address): &(u32, &str, &str)| {
+        counted(&[integer(0x0c15, *kind), text(0x3001, name), text(0x3003, address)])
+    };
+    list(ATT_RECIP_TABLE, &rows.iter().map(row).collect::<Vec<_>>())
+}
+
+/// Returns the property with the data of an embedded item or OLE object.
+pub fn object_data(data: &[u8]) -> Vec<u8> {
+    property(OBJECT, 0x3701, &[&[0; INTERFACE_ID_BYTES][..], data].concat())
+}
+
+/// Returns the attributes of an attachment that has only a title and these properties.
+pub fn object(title: &str, properties: &[Vec<u8>]) -> Vec<u8> {
+    [
+        attribute(ATT_ATTACH_REND_DATA, &[0; 14]),
+        attribute(ATT_ATTACH_TITLE, title.as_bytes()),
+        list(ATT_ATTACHMENT, properties),
+    ]
+    .concat()
+}
+
+/// Returns the attributes of an embedded item that consists of these attributes.
+pub fn item(title: &str, attributes: &[Vec<u8>]) -> Vec<u8> {
+    object(title, &[integer(0x3705, 5), object_data(&stream(attributes))])
 }
 
 /// Returns the attribute with the properties of the message.

@@ -2,6 +2,7 @@ use proptest::{collection::vec, prelude::*};
 
 use super::{
     TnefBodyFormat::{Html, Plain, Rtf},
+    TnefMailbox,
     compressed_rtf::decompress,
     reader::*,
     testing::*,
@@ -28,7 +29,7 @@ fn names_are_decoded_with_the_code_page_of_the_stream() {
     assert_eq!((two.name.as_str(), two.short_name.as_str()), ("Übersicht 2026.xlsx", "FILE~1.DAT"));
     assert_eq!(two.media_type.as_deref(), Some("text/csv"));
     assert_eq!((&three.media_type, &three.content_id), (&None, &None));
-    assert!(tnef.has_only_files_and_body());
+    assert!(tnef.has_only_attachments_and_body());
 }
 
 #[test]
@@ -76,9 +77,61 @@ fn content_other_than_files_and_a_body_is_reported() {
     ] {
         let bytes = stream(&[file("a.txt", b"a", &[]), other]);
         let tnef = Tnef::parse(&bytes).unwrap();
-        assert!(!tnef.has_only_files_and_body(), "{tnef:?}");
+        assert!(!tnef.has_only_attachments_and_body(), "{tnef:?}");
         assert_eq!(tnef.attachments[0].name, "a.txt");
     }
+}
+
+#[test]
+fn line_break_after_the_last_attribute_is_not_damage() {
+    for (end, is_truncated) in [("\r\n", false), ("\n", false), ("\r\nmore", true)] {
+        let bytes = stream(&[file("a.txt", b"a", &[]), end.into()]);
+        assert_eq!(Tnef::parse(&bytes).unwrap().is_truncated, is_truncated, "{end:?}");
+    }
+}
+
+#[test]
+fn attachments_that_are_not_files_are_distinguished() {
+    let inner = stream(&[]);
+    let method = |value| integer(0x3705, value);
+    for (properties, expected) in [
+        (vec![method(1)], None),
+        (vec![method(5), object_data(&inner)], Some(TnefObject::Item(&inner))),
+        (vec![object_data(&inner), object_data(&inner)], Some(TnefObject::Item(&inner))),
+        (vec![object_data(b"data"), method(6)], Some(TnefObject::Ole(b"data"))),
+        (vec![method(7)], Some(TnefObject::WebLink)),
+        (vec![method(2)], Some(TnefObject::Unreadable)),
+        (vec![method(5)], Some(TnefObject::Unreadable)),
+        (vec![object_data(&inner), object_data(b"other")], Some(TnefObject::Unreadable)),
+    ] {
+        let bytes = stream(&[object("title", &properties)]);
+        assert_eq!(Tnef::parse(&bytes).unwrap().attachments[0].object, expected);
+    }
+}
+
+#[test]
+fn envelope_has_only_safe_smtp_addresses_and_no_blind_copies() {
+    let sent = [&[0x40, 0, 0x39, 0][..], &116_444_736_600_000_000_u64.to_le_bytes()].concat();
+    let author = [text(0x0042, "Anna"), text(0x0065, "/O=X/CN=ANNA"), text(0x5d02, "anna@x.test")];
+    let bytes = stream(&[
+        attribute(ATT_SUBJECT, b"Gr\xfc\xdfe\0"),
+        message(&[&author[..], &[sent]].concat()),
+        recipients(&[
+            (1, "Ben", "ben@x.test"),
+            (0x1000_0002, "Carla", "/O=X/CN=CARLA"),
+            (2, "Dan", "dan@x.test>\r\nBcc: <y"),
+            (3, "Eve", "eve@x.test"),
+        ]),
+    ]);
+    let envelope = Tnef::parse(&bytes).unwrap().envelope();
+    let mailbox = |name: &str, address: Option<&str>| TnefMailbox {
+        name: name.into(),
+        address: address.map(Into::into),
+    };
+    assert_eq!((envelope.subject.as_str(), envelope.date), ("Grüße", Some(60)));
+    assert_eq!(envelope.from, Some(mailbox("Anna", Some("anna@x.test"))));
+    assert_eq!(envelope.to, [mailbox("Ben", Some("ben@x.test"))]);
+    assert_eq!(envelope.cc, [mailbox("Carla", None), mailbox("Dan", None)]);
 }
 
 #[test]
@@ -94,9 +147,16 @@ proptest! {
         let encoded: Vec<_> = files.iter().map(|(name, data)| file(name, data, &[])).collect();
         let bytes = stream(&encoded);
         let tnef = Tnef::parse(&bytes).unwrap();
-        prop_assert!(tnef.has_only_files_and_body());
+        prop_assert!(tnef.has_only_attachments_and_body());
         let read = tnef.attachments.into_iter().map(|one| (one.name, one.content.unwrap().to_vec()));
         prop_assert_eq!(read.collect::<Vec<_>>(), files);
+    }
+
+    #[test]
+    fn arbitrary_recipient_table_yields_no_more_than_it_holds(table in vec(0..4_u8, 0..200)) {
+        let bytes = stream(&[attribute(ATT_RECIP_TABLE, &table)]);
+        let envelope = Tnef::parse(&bytes).unwrap().envelope();
+        prop_assert!(envelope.to.len() + envelope.cc.len() <= table.len() / 12);
     }
 
     #[test]

@@ -67,6 +67,25 @@ async fn winmail_is_displayed_and_forwarded_but_stored_unchanged() {
 }
 
 #[tokio::test]
+async fn message_embedded_in_renamed_winmail_can_be_opened() {
+    let server = TestServer::new().await;
+    let subject = testing::message(&[testing::text(0x0037, "Offer")]);
+    let item = testing::item("Offer", &[subject, testing::file("a.pdf", b"%PDF-", &[])]);
+    let message = format!(
+        "{FROM}Content-Type: application/octet-stream; name=ATT00001.dat\r\n\
+         Content-Transfer-Encoding: base64\r\n\r\n{}\r\n",
+        STANDARD.encode(testing::stream(&[item]))
+    );
+    let id = server.deliver_to_anna(&message).await;
+    let email = server.anna.get_email(&id, &["files"]).await;
+    assert_eq!(names(&email["files"]), ["Offer.eml"]);
+    let blob = text(&email["files"][0]["blobId"]);
+    let parsed = server.anna.call("Email/parse", json!({ "blobIds": [blob] })).await;
+    assert_eq!(parsed["parsed"][&blob]["subject"], "Offer");
+    assert_eq!(parsed["parsed"][&blob]["attachments"][0]["type"], "application/pdf");
+}
+
+#[tokio::test]
 async fn html_body_of_winmail_replaces_only_a_text_that_it_repeats() {
     let server = TestServer::new().await;
     for (plain, shown, files) in [

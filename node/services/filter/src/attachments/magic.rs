@@ -95,6 +95,17 @@ pub(super) fn matches_extension(bytes: &[u8], extension: &str) -> bool {
     }
 }
 
+/// Returns the media type of the documents and images that mail clients display.
+pub(super) fn media_type(bytes: &[u8]) -> Option<&'static str> {
+    Some(match bytes {
+        [b'%', b'P', b'D', b'F', b'-', ..] => "application/pdf",
+        [0xff, 0xd8, 0xff, ..] => "image/jpeg",
+        [0x89, b'P', b'N', b'G', ..] => "image/png",
+        [b'G', b'I', b'F', b'8', ..] => "image/gif",
+        _ => return None,
+    })
+}
+
 pub(super) fn detect_container(bytes: &[u8]) -> Option<Container> {
     Some(match bytes {
         [b'P', b'K', 3, 4, ..] | [b'P', b'K', 5, 6, ..] => Container::Zip,

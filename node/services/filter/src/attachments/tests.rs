@@ -107,6 +107,41 @@ fn archive_bombs_are_reported_as_unchecked() {
 }
 
 #[test]
+fn items_and_objects_in_winmail_dat_are_checked() {
+    use AttachmentKind::{Executable, Macros, Unchecked};
+    use posthouse_mime::tnef::testing::{
+        file, integer, item, message, object, object_data, stream, text,
+    };
+
+    let ole = |storage: &str| {
+        let mut compound = cfb::CompoundFile::create(Cursor::new(Vec::new())).unwrap();
+        compound.create_storage_all(storage).unwrap();
+        object("Sheet", &[object_data(compound.into_inner().get_ref())])
+    };
+    let program = || file("a.pdf", b"MZ\x90\0", &[]);
+    let behind_placeholder = file("x", b"placeholder", &[object_data(&stream(&[program()]))]);
+    let uuencoded = message(&[text(0x1000, "begin 644 a.exe\r\n#86)C\r\n`\r\nend\r\n")]);
+    let deep = (0..MAX_DEPTH).fold(program(), |inner, _| item("x", &[inner]));
+    for (attributes, expected) in [
+        (item("Offer", &[file("a.txt", b"a", &[])]), None),
+        (item("Your order at example.com", &[]), None),
+        (ole("/Pictures"), None),
+        (object("Plan.docx", &[integer(0x3705, 7)]), None),
+        (item("Offer", &[program()]), Some(("Offer: a.pdf", Executable))),
+        (item("Offer", &[uuencoded]), Some(("Offer: a.exe", Executable))),
+        (behind_placeholder, Some(("x: a.pdf", Executable))),
+        (ole("/Macros/VBA"), Some(("Sheet", Macros))),
+        (item("Offer", &[b"truncated".to_vec()]), Some(("Offer.eml", Unchecked))),
+        (object("Sheet", &[object_data(b"unknown")]), Some(("Sheet", Unchecked))),
+        (object("Plan.docx", &[integer(0x3705, 2)]), Some(("Plan.docx", Unchecked))),
+        (deep, Some(("x: x: x: x: x.eml", Unchecked))),
+    ] {
+        let expected = expected.map(|(name, kind)| (format!("winmail.dat: {name}"), kind));
+        assert_eq!(classify_attachment("winmail.dat", &stream(&[attributes])), expected.as_slice());
+    }
+}
+
+#[test]
 fn files_in_winmail_dat_are_checked() {
     let attribute = |id: u32, value: &[u8]| {
         let length = (value.len() as u32).to_le_bytes();

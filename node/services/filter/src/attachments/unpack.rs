@@ -4,19 +4,22 @@
 //! the message stay as they are. The decoders are those of the inspector, so that the attachment
 //! policy has seen every file that is unpacked.
 
+mod item_header;
 #[cfg(test)]
 mod tests;
+mod tnef;
 
 use memchr::memmem;
 use posthouse_directory::{Directory, key};
 use posthouse_mime::{
     BodyPart, Field, Fields, MessageStructure,
     compose::{MimeWriter, TransferEncoding},
-    html,
-    tnef::{Tnef, TnefAttachment, TnefBody, TnefBodyFormat},
+    html, may_have_winmail,
+    tnef::{Tnef, TnefAttachment, TnefBodyFormat, has_signature},
 };
 
-use super::{MAX_FILES, MAX_NAME, decode_body, uuencode};
+use super::{MAX_FILES, MAX_NAME, decode_body, media_type, uuencode};
+use tnef::TnefParts;
 
 /// The maximum size of a converted message, which is the largest that the store accepts, less room
 /// for delivery fields.
@@ -60,8 +63,9 @@ impl Unpacker {
 
     /// Returns whether [`Self::unpack`] may change the message. This check is fast.
     pub fn may_apply(self, message: &[u8]) -> bool {
-        let marks = ["ms-tnef", "MS-TNEF", "winmail.dat", "Winmail.dat", "WINMAIL.DAT"];
-        self.tnef && marks.iter().any(|mark| memmem::find(message, mark.as_bytes()).is_some())
+        let marks = ["MS-TNEF", "winmail.dat", "Winmail.dat", "WINMAIL.DAT"];
+        let has = |mark: &&str| memmem::find(message, mark.as_bytes()).is_some();
+        self.tnef && (may_have_winmail(message) || marks.iter().any(has))
             || self.uuencode && uuencode::may_be_present(message)
     }
 
@@ -77,8 +81,8 @@ impl Unpacker {
         if text.contains(PGP_ARMOUR) {
             return None;
         }
-        let (part, conversion) = match leaves.iter().find(|part| self.tnef && is_tnef(part)) {
-            Some(part) => (*part, convert_tnef(message, part, &text)?),
+        let (part, conversion) = match find_tnef(message, &leaves).filter(|_| self.tnef) {
+            Some(part) => (part, convert_tnef(message, part, &text)?),
             None if !self.uuencode => return None,
             None => texts().find_map(|part| Some((part, convert_uuencode(message, part)?)))?,
         };
@@ -95,7 +99,7 @@ impl Unpacker {
 pub fn without_repeated_text(message: &[u8]) -> Option<Vec<u8>> {
     let structure = MessageStructure::parse(message);
     let [plain, packed] = structure.root.children.as_slice() else { return None };
-    if !is_body_text(plain) || plain.subtype != "plain" || !is_tnef(packed) {
+    if !is_body_text(plain) || plain.subtype != "plain" || !is_tnef(message, packed) {
         return None;
     }
     let content = packed.content(message);
@@ -122,32 +126,27 @@ fn is_body_text(part: &BodyPart) -> bool {
     is_text && part.file_name().is_none()
 }
 
-fn is_tnef(part: &BodyPart) -> bool {
+fn is_tnef(message: &[u8], part: &BodyPart) -> bool {
+    let is_file = part.message.is_none() && !is_body_text(part);
+    is_declared_tnef(part) || is_file && has_signature(part, message)
+}
+
+fn is_declared_tnef(part: &BodyPart) -> bool {
     let is_named = || part.file_name().is_some_and(|name| name.eq_ignore_ascii_case("winmail.dat"));
     part.message.is_none() && (part.subtype.ends_with("ms-tnef") || is_named())
+}
+
+/// Returns the part to convert. A renamed `winmail.dat` is recognised by its content.
+fn find_tnef<'a>(message: &[u8], leaves: &[&'a BodyPart]) -> Option<&'a BodyPart> {
+    let declared = leaves.iter().find(|part| is_declared_tnef(part));
+    declared.or_else(|| leaves.iter().find(|part| is_tnef(message, part))).copied()
 }
 
 /// Converts a TNEF part. `text` is the body text that the message has outside of it.
 fn convert_tnef(message: &[u8], part: &BodyPart, text: &str) -> Option<Conversion> {
     let encoded = message.get(part.body as usize..part.end as usize)?;
     let content = decode_body(encoded, &part.encoding);
-    let tnef = Tnef::parse(&content)?;
-    let body = tnef.body();
-    if tnef.is_signed_or_encrypted() || body.as_ref().is_some_and(|b| b.text.contains(PGP_ARMOUR)) {
-        return None;
-    }
-    let adds_body = text.trim().is_empty();
-    let is_lossless = tnef.has_only_files_and_body()
-        && body.as_ref().is_none_or(|body| match body.format {
-            TnefBodyFormat::Plain => adds_body || essence(text).contains(&essence(&body.text)),
-            TnefBodyFormat::Html => adds_body,
-            TnefBodyFormat::Rtf => false,
-        });
-    let mut files: Vec<_> = tnef.attachments.iter().filter(|file| !file.is_object).collect();
-    let body = body.filter(|body| adds_body && !body.text.trim().is_empty());
-    let body = body.map(|body| body_part(&body, &mut files));
-    let files = files.into_iter().filter_map(|file| file_part(file, "attachment"));
-    let new_parts: Vec<_> = body.into_iter().chain(files).collect();
+    let TnefParts { parts: new_parts, is_lossless } = tnef::convert(&Tnef::parse(&content)?, text)?;
     let note = match is_lossless {
         true => "winmail.dat was unpacked.",
         false => "winmail.dat was unpacked and kept, because not all of it could be converted.",
@@ -161,41 +160,19 @@ fn essence(text: &str) -> String {
     text.replace(|c: char| !c.is_alphanumeric(), "")
 }
 
-/// Writes the body. An HTML body takes the files that it displays out of `files`.
-fn body_part(body: &TnefBody, files: &mut Vec<&TnefAttachment<'_>>) -> Vec<u8> {
-    let is_html = body.format == TnefBodyFormat::Html;
-    let media_type = if is_html { "text/html" } else { "text/plain" };
-    let lines: Vec<&str> = body.text.lines().collect();
-    let text = MimeWriter::new()
-        .parameter_field("Content-Type", media_type, &[("charset", "utf-8")])
-        .body(TransferEncoding::Base64, lines.join("\r\n").as_bytes());
-    let is_id = |c: char| c.is_ascii_graphic() && !"\"')>".contains(c);
-    let references = body.text.split("cid:").skip(1).filter(|_| is_html).take(MAX_FILES);
-    let ids: Vec<_> = references.filter_map(|rest| rest.split(|c| !is_id(c)).next()).collect();
-    let is_displayed = |file: &mut &TnefAttachment<'_>| {
-        file.content_id.as_deref().is_some_and(|id| ids.contains(&id))
-    };
-    let displayed = files.extract_if(.., is_displayed).filter_map(|file| file_part(file, "inline"));
-    let mut parts: Vec<_> = displayed.collect();
-    if parts.is_empty() {
-        return text;
-    }
-    parts.insert(0, text);
-    MimeWriter::new().multipart("multipart/related; type=\"text/html\"", &boundary(&parts), parts)
+/// Starts a part with a file name.
+fn named_part(media_type: &str, disposition: &str, name: &str) -> MimeWriter {
+    // A client would decode an encoded word into a name that the attachment policy has not seen.
+    let name = name.replace("=?", "=_").replace(|c: char| c == ':' || c.is_control(), "_");
+    let name = if name.is_empty() { "attachment" } else { &name };
+    MimeWriter::new()
+        .parameter_field("Content-Type", media_type, &[("name", name)])
+        .parameter_field("Content-Disposition", disposition, &[("filename", name)])
 }
 
 fn file_part(file: &TnefAttachment<'_>, disposition: &str) -> Option<Vec<u8>> {
-    // A client would decode an encoded word into a name that the attachment policy has not seen.
-    let name = file.name.replace("=?", "=_").replace(|c: char| c == ':' || c.is_control(), "_");
-    let name = if name.is_empty() { "attachment" } else { &name };
-    // Composite types cannot be encoded in base64 (RFC 2045 §6.4).
-    let is_discrete =
-        |kind: &&str| !kind.starts_with("multipart/") && !kind.starts_with("message/");
-    let media_type = file.media_type.as_deref().filter(is_discrete);
-    let media_type = media_type.unwrap_or("application/octet-stream");
-    let mut writer = MimeWriter::new()
-        .parameter_field("Content-Type", media_type, &[("name", name)])
-        .parameter_field("Content-Disposition", disposition, &[("filename", name)]);
+    let media_type = media_type::of(file).unwrap_or(media_type::UNKNOWN);
+    let mut writer = named_part(media_type, disposition, &file.name);
     if let Some(id) = &file.content_id {
         writer = writer.field("Content-ID", &format!("<{id}>"));
     }

@@ -1,4 +1,8 @@
-use posthouse_mime::tnef::testing::{attribute, binary, file, message, stream, text};
+use posthouse_mime::tnef::testing::{
+    attribute, binary, file, integer, item, message, object, object_data, recipients, stream, text,
+};
+
+use posthouse_mime::{Header, decode_words};
 
 use super::*;
 use crate::{
@@ -115,6 +119,115 @@ fn attachment_policy_sees_the_names_and_types_that_are_unpacked() {
     let listed = inspect_all(original.as_bytes());
     assert_eq!(listed[0].file_names, ["invoice.docm", "file~1.dat"]);
     assert_eq!(listed[1].media_types, ["application/hta"]);
+}
+
+/// Returns the parts that replace `winmail.dat` in an unpacked [`mail`].
+fn new_parts(unpacked: &str) -> Vec<BodyPart> {
+    MessageStructure::parse(unpacked.as_bytes()).root.children.remove(1).children
+}
+
+#[test]
+fn embedded_message_becomes_an_attached_message() {
+    let properties = [
+        text(0x0037, "Re: Grüße 1/2"),
+        text(0x0042, "Müller, Anna"),
+        text(0x0065, "anna@x.test"),
+        text(0x1000, "See the offer."),
+    ];
+    let to = recipients(&[(1, "Ben", "ben@x.test"), (1, "Carla", "/O=X/CN=CARLA")]);
+    let embedded = item("x", &[message(&properties), to, file("offer.pdf", b"%PDF-1.4", &[])]);
+    let original = mail("Hello", &[embedded]);
+    assert_eq!(parts(&original).len(), 3, "winmail.dat is removed");
+    let unpacked = unpack(&original).unwrap();
+    let [part] = new_parts(&unpacked).try_into().unwrap();
+    assert_eq!(part.file_name().unwrap(), "Re_ Grüße 1_2.eml");
+    let MessageStructure { envelope, root } = *part.message.unwrap();
+    assert_eq!(decode_words(&envelope.subject.unwrap()), "Re: Grüße 1/2");
+    let [from] = envelope.from.try_into().unwrap();
+    assert_eq!(decode_words(&from.name.unwrap()), "Müller, Anna");
+    assert_eq!(from.mailbox.unwrap(), "anna");
+    assert!(unpacked.contains("To: Ben <ben@x.test>, Carla:;\r\n"), "{unpacked}");
+    let texts: Vec<_> = root.children.iter().map(|part| part.text(unpacked.as_bytes())).collect();
+    assert_eq!(texts, ["See the offer.", "%PDF-1.4"]);
+}
+
+#[test]
+fn embedded_message_keeps_its_received_header_but_not_the_old_structure() {
+    let header = "Microsoft Mail Internet Headers Version 2.0\r\nReceived: from a\r\n\tby b\r\n\
+                  Subject: Original\r\n--b: x\r\nContent-Type: application/hta\r\n\r\n--b--\r\n";
+    let properties = [text(0x007d, header), text(0x0037, "Edited"), text(0x1000, "Text")];
+    let unpacked = unpack(&mail("Hello", &[item("x", &[message(&properties)])])).unwrap();
+    let [part] = new_parts(&unpacked).try_into().unwrap();
+    let content = part.content(unpacked.as_bytes());
+    let names: Vec<_> = Header::parse(&content).fields().map(|field| field.name).collect();
+    assert_eq!(names, ["Received", "Subject", "MIME-Version", "Content-Type"]);
+    assert_eq!(part.message.unwrap().root.children[0].text(unpacked.as_bytes()), "Text");
+}
+
+#[test]
+fn winmail_dat_is_kept_if_an_embedded_item_is_not_fully_converted() {
+    let class = |name| message(&[text(0x001a, name)]);
+    let one = || file("a.txt", b"a", &[]);
+    let nested = |levels| (0..levels).fold(one(), |inner, _| item("x", &[inner]));
+    for (embedded, messages, is_kept) in [
+        (item("empty", &[]), 1, false),
+        (nested(3), 3, false),
+        (nested(4), 3, true),
+        (item("contact", &[class("IPM.Contact")]), 0, true),
+        (item("meeting", &[class("IPM.Appointment"), one()]), 1, true),
+        (item("signed", &[class("IPM.Note.SMIME"), one()]), 0, true),
+        (item("private", &[message(&[integer(0x0036, 2)])]), 1, true),
+        (item("full", &vec![one(); MAX_FILES]), 0, true),
+        (object("picture", &[object_data(b"data")]), 0, true),
+    ] {
+        let unpacked = unpack(&mail("Hello", &[one(), embedded])).unwrap();
+        let found = (unpacked.matches("message/rfc822").count(), unpacked.contains("winmail.dat"));
+        assert_eq!(found, (messages, is_kept), "{unpacked}");
+    }
+}
+
+#[test]
+fn undeclared_type_is_taken_from_the_name_or_the_content() {
+    let word = "application/vnd.openxmlformats-officedocument.wordprocessingml.document";
+    let unknown = "application/octet-stream";
+    for (name, content, declared, expected) in [
+        ("a.PDF", &b"x"[..], "", "application/pdf"),
+        ("a.jpg", b"x", unknown, "image/jpeg"),
+        ("a.docx", b"x", "", word),
+        ("scan", b"%PDF-1.4", "", "application/pdf"),
+        ("a.dat", b"\xff\xd8\xff\xe0", "", "image/jpeg"),
+        ("a.txt", b"x", "text/csv", "text/csv"),
+        ("a.eml", b"x", "", unknown),
+        // The guessed type would make the file an executable after the policy has passed it.
+        ("a.sh", b"x", "", unknown),
+    ] {
+        let original = mail("Hello", &[file(name, content, &[text(0x370e, declared)])]);
+        let [part] = new_parts(&unpack(&original).unwrap()).try_into().unwrap();
+        assert_eq!(format!("{}/{}", part.kind, part.subtype), expected, "{name}");
+        let seen = inspect_all(original.as_bytes()).remove(0).media_types;
+        assert!(expected == unknown || seen.contains(&expected.to_owned()), "{name}: {seen:?}");
+    }
+}
+
+#[test]
+fn tnef_is_recognised_under_any_name_and_type() {
+    let packed = stream(&[file("a.txt", b"a", &[])]);
+    let quoted: String = packed.iter().skip(4).map(|byte| format!("={byte:02X}=\r\n")).collect();
+    let quoted = format!("Content-Transfer-Encoding: quoted-printable\r\n\r\nx=9F>\"{quoted}");
+    let base64 = MimeWriter::new().body(TransferEncoding::Base64, &packed);
+    let base64 = String::from_utf8(base64).unwrap();
+    for (media_type, body) in [
+        ("application/octet-stream; name=ATT00001.dat", &base64),
+        ("application/octet-stream", &quoted),
+        ("text/plain; name=noname", &base64),
+    ] {
+        let original =
+            format!("{BEFORE}Hello\r\n--b\r\nContent-Type: {media_type}\r\n{body}{AFTER}");
+        assert!(Unpacker { uuencode: false, ..BOTH }.may_apply(original.as_bytes()), "{original}");
+        assert_eq!(parts(&original), ["plain=Hello", "a.txt=a", "other"]);
+    }
+    let other = format!("{BEFORE}Hello\r\n--b\r\nContent-Type: a/b; name=ATT1.dat\r\n\r\nx{AFTER}");
+    assert_eq!(unpack(&other), None);
 }
 
 #[test]
