@@ -54,8 +54,12 @@ pub(crate) fn command() -> Result<()> {
 pub(crate) struct ChildProcessExtractor;
 
 impl AttachmentExtractor for ChildProcessExtractor {
-    fn is_supported(&self, file: &[u8]) -> bool {
-        posthouse_document_text::is_supported(file)
+    fn version(&self) -> u32 {
+        posthouse_document_text::VERSION
+    }
+
+    fn is_supported(&self, kind: &str, file: &[u8]) -> bool {
+        posthouse_document_text::is_supported(kind, file)
     }
 
     fn extract(&self, file: Vec<u8>) -> BoxFuture<'_, io::Result<String>> {

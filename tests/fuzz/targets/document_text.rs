@@ -1,4 +1,4 @@
-//! Fuzzes the extraction of text from a PDF content stream and from the XML of Office files.
+//! Fuzzes the extraction of text from a PDF content stream, the XML of Office files and text files.
 #![no_main]
 
 use posthouse_document_text::{MAX_TEXT_BYTES, extract, testing};
@@ -12,7 +12,7 @@ const SEEDS: &[&str] = &[
 libfuzzer_sys::fuzz_target!(init: posthouse_fuzz::seed(SEEDS), |data: &[u8]| {
     let xml = String::from_utf8_lossy(data);
     let parts = [("word/document.xml", &*xml), ("content.xml", &*xml)];
-    for file in [testing::pdf(data), testing::archive(&parts)] {
+    for file in [testing::pdf(data), testing::archive(&parts), Ok(data.to_vec())] {
         assert!(extract(&file.expect("the file is built in memory")).len() <= MAX_TEXT_BYTES);
     }
 });

@@ -5,6 +5,8 @@
 //! extraction of `lopdf` ignores positions, and it skips form XObjects.
 
 mod font;
+mod form;
+mod repair;
 
 use std::{collections::HashMap, ops::Range, rc::Rc};
 
@@ -101,7 +103,10 @@ impl State<'_> {
 
 pub(crate) fn extract(file: &[u8], text: &mut Text) {
     let options = LoadOptions::with_max_decompressed_size(MAX_STREAM_BYTES);
-    let Ok(document) = Document::load_mem_with_options(file, options) else { return };
+    let Ok(mut document) = Document::load_mem_with_options(file, options) else { return };
+    repair::repair_fonts(&mut document);
+    // What a person has entered comes first, so that a long form cannot displace it.
+    form::extract(&document, text);
     let mut interpreter = Interpreter {
         document: &document,
         text,

@@ -6,7 +6,7 @@ use lopdf::{Document, Object, Stream, dictionary};
 use zip::{ZipWriter, write::SimpleFileOptions};
 
 /// A ToUnicode map from the codes 1 to 26 to the letters `a` to `z`.
-const TO_UNICODE: &str = "/CIDInit /ProcSet findresource begin\n12 dict begin\nbegincmap\n\
+pub(crate) const TO_UNICODE: &str = "/CIDInit /ProcSet findresource begin\n12 dict begin\nbegincmap\n\
     /CMapType 2 def\n1 begincodespacerange\n<0000> <FFFF>\nendcodespacerange\n\
     1 beginbfrange\n<0001> <001A> <0061>\nendbfrange\n\
     endcmap\nCMapName currentdict /CMap defineresource pop\nend\nend\n";
@@ -16,6 +16,12 @@ const TO_UNICODE: &str = "/CIDInit /ProcSet findresource begin\n12 dict begin\nb
 /// The glyphs of the simple font `F1` are 0.5 em wide. In the composite font `F2`, `a` and `b` are
 /// 0.8 em wide and the other letters 0.4 em. The form `X1` shows `stamp` and then draws itself.
 pub fn pdf(content: &[u8]) -> io::Result<Vec<u8>> {
+    let mut file = Vec::new();
+    pdf_document(content).save_modern(&mut file)?;
+    Ok(file)
+}
+
+pub(crate) fn pdf_document(content: &[u8]) -> Document {
     let mut document = Document::with_version("1.7");
     let stream = |content: &[u8]| Stream::new(dictionary! {}, content.to_vec());
     let simple = dictionary! {
@@ -43,9 +49,7 @@ pub fn pdf(content: &[u8]) -> io::Result<Vec<u8>> {
         document.add_object(dictionary! { "Type" => "Pages", "Kids" => kids, "Count" => 1 });
     let catalog = document.add_object(dictionary! { "Type" => "Catalog", "Pages" => pages });
     document.trailer.set("Root", catalog);
-    let mut file = Vec::new();
-    document.save_modern(&mut file)?;
-    Ok(file)
+    document
 }
 
 /// Returns a ZIP archive with these names and contents.

@@ -28,6 +28,8 @@ const BATCH_MESSAGES: u32 = 64;
 const BATCH_BYTES: usize = 8 << 20;
 /// The maximum number of files per message from which text is extracted.
 const MAX_FILES: usize = 20;
+/// The metadata key for the highest [`AttachmentExtractor::version`] that has used the index.
+const EXTRACTOR_VERSION_KEY: &str = "extractor_version";
 
 /// The table of the documents whose attachments have not been examined. Triggers maintain it, so
 /// it stays correct while a release that does not know it uses the index.
@@ -42,8 +44,13 @@ CREATE TRIGGER document_removed AFTER DELETE ON documents
 
 /// Extracts the text of attachments for [`crate::Stores::index_attachments`].
 pub trait AttachmentExtractor: Send + Sync {
-    /// Returns whether a decoded MIME part should be passed to [`Self::extract`].
-    fn is_supported(&self, file: &[u8]) -> bool;
+    /// Returns a number that grows when the extractor finds more text. Messages that were examined
+    /// with a lower number are examined again.
+    fn version(&self) -> u32;
+
+    /// Returns whether a decoded MIME part should be passed to [`Self::extract`]. `kind` is its
+    /// top-level media type.
+    fn is_supported(&self, kind: &str, file: &[u8]) -> bool;
 
     /// Returns the text of a file, which is empty if the file is unreadable or exceeds a limit.
     /// An error means that the failure was not caused by the file, so the message is retried.
@@ -101,8 +108,10 @@ impl FullTextIndexes {
         let Some((mailbox, position)) = self.extraction_queue.lock().pop_front() else {
             return Ok(None);
         };
-        let backlog =
-            self.with_backlog(mailbox, |db, source| list_backlog(db, source, position))?;
+        let backlog = self.with_backlog(mailbox, |db, source| {
+            refill_backlog(db, extractor.version())?;
+            list_backlog(db, source, position)
+        })?;
         let (examined, files, mut size) = (Vec::new(), Vec::new(), 0);
         let (message, signed_text) = (None, String::new());
         let mut batch =
@@ -194,6 +203,18 @@ fn create_backlog(index: &mut MailboxIndex) -> rusqlite::Result<()> {
     transaction.commit()
 }
 
+/// Puts all documents back into the backlog if an older extractor has examined them. Their terms
+/// stay searchable until they are replaced.
+fn refill_backlog(db: &Connection, version: u32) -> rusqlite::Result<()> {
+    if database::metadata(db, EXTRACTOR_VERSION_KEY)? >= i64::from(version) {
+        return Ok(());
+    }
+    let transaction = db.unchecked_transaction()?;
+    db.execute("INSERT OR IGNORE INTO unextracted SELECT id FROM documents", [])?;
+    database::set_metadata(db, EXTRACTOR_VERSION_KEY, version.into())?;
+    transaction.commit()
+}
+
 /// Returns the next documents below `position`, each with its body if the store still has it.
 fn list_backlog(
     db: &Connection,
@@ -228,7 +249,7 @@ fn collect_files(
     }
     if part.children.is_empty() && part.message.is_none() && files.len() < MAX_FILES {
         let content = part.content(message);
-        if extractor.is_supported(&content) {
+        if extractor.is_supported(&part.kind, &content) {
             files.push(content.into_owned());
         }
     }

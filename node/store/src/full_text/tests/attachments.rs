@@ -14,16 +14,23 @@ use SearchField::{Any, Body, FileName, Subject};
 type Extraction = (Vec<u8>, oneshot::Sender<io::Result<String>>);
 
 /// Passes each file to the test, and waits for its response.
-struct FakeExtractor(mpsc::UnboundedSender<Extraction>);
+struct FakeExtractor {
+    files: mpsc::UnboundedSender<Extraction>,
+    version: u32,
+}
 
 impl AttachmentExtractor for FakeExtractor {
-    fn is_supported(&self, file: &[u8]) -> bool {
-        file.starts_with(b"%")
+    fn version(&self) -> u32 {
+        self.version
+    }
+
+    fn is_supported(&self, _kind: &str, file: &[u8]) -> bool {
+        file.starts_with(b"%") || self.version > 0 && file.starts_with(b"<")
     }
 
     fn extract(&self, file: Vec<u8>) -> BoxFuture<'_, io::Result<String>> {
         let (sender, response) = oneshot::channel();
-        self.0.send((file, sender)).unwrap();
+        self.files.send((file, sender)).unwrap();
         Box::pin(async move { response.await.map_err(io::Error::other)? })
     }
 }
@@ -37,7 +44,12 @@ fn with_attachment(content: &str) -> String {
 
 /// Processes all batches with each file's content as its text, and returns the number of files.
 fn extract_all(indexes: &FullTextIndexes) -> usize {
-    let (extractor, mut count) = (FakeExtractor(mpsc::unbounded_channel().0), 0);
+    extract_with_version(indexes, 0)
+}
+
+fn extract_with_version(indexes: &FullTextIndexes, version: u32) -> usize {
+    let extractor = FakeExtractor { files: mpsc::unbounded_channel().0, version };
+    let mut count = 0;
     while let Some(mut batch) = indexes.next_attachments(&extractor).unwrap() {
         let files = std::mem::take(&mut batch.files);
         count += files.len();
@@ -85,6 +97,22 @@ fn attachment_text_is_added_once_to_an_existing_index_and_purged_with_its_messag
         run_maintenance(&indexes, bench.now.after(Duration::from_secs(days * 24 * 3600)));
     }
     assert!(!is_on_disk(&indexes, "zwalnut"));
+}
+
+#[test]
+fn newer_extractor_examines_indexed_mail_once_more() {
+    let mut bench = TestBench::with_ada();
+    let xml = with_attachment("almond").replace('%', "<");
+    bench.append(ADA, "INBOX", &[with_attachment("pecan").as_str(), xml.as_str()]);
+    let indexes = indexes(&bench);
+    for (version, extracted, found) in
+        [(0, 1, vec![]), (1, 2, vec![2]), (1, 0, vec![2]), (0, 0, vec![2])]
+    {
+        run_maintenance(&indexes, bench.now);
+        assert_eq!(extract_with_version(&indexes, version), extracted);
+        assert_eq!(find(&bench, &indexes, WITH_UPDATE, (Any, "almond")), (found, true));
+        assert_eq!(find(&bench, &indexes, WITH_UPDATE, (Any, "pecan")).0, [1]);
+    }
 }
 
 #[test]
@@ -141,7 +169,9 @@ async fn blocked_extractor_delays_neither_append_nor_query_and_only_errors_are_r
         .unwrap();
     let (sender, mut extractions) = mpsc::unbounded_channel();
     let stores = Stores::single(store.clone());
-    let task = tokio::spawn(stores.index_attachments(Arc::new(FakeExtractor(sender))));
+    let task = tokio::spawn(
+        stores.index_attachments(Arc::new(FakeExtractor { files: sender, version: 0 })),
+    );
     let mut next = async |expected: &str| {
         let (file, response) = extractions.recv().await.unwrap();
         assert_eq!(file, expected.as_bytes());
