@@ -171,10 +171,10 @@ impl<'a> Calendar<'a> {
         self.root().components()
     }
 
-    /// Returns the components other than time zones: the event, task or note and its overrides, in
-    /// their stored order.
+    /// Returns the components other than time zones and extensions: the event, task or note and
+    /// its overrides, in their stored order.
     pub fn items(&self) -> impl Iterator<Item = Component<'_>> {
-        self.components().filter(|component| !component.is("VTIMEZONE"))
+        self.components().filter(|component| component.is_item())
     }
 
     /// Returns the first UID among the items.

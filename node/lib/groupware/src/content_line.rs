@@ -37,6 +37,17 @@ impl<'c> Component<'c> {
         self.name().trim().eq_ignore_ascii_case(name)
     }
 
+    /// Returns whether this is a client's own `X-` component.
+    pub(crate) fn is_extension(self) -> bool {
+        self.name().trim().get(..2).is_some_and(|start| start.eq_ignore_ascii_case("X-"))
+    }
+
+    /// Returns whether a component of a VCALENDAR is neither a time zone nor an extension, which is
+    /// stored but has no effect (RFC 5545 §3.6).
+    pub(crate) fn is_item(self) -> bool {
+        !self.is("VTIMEZONE") && !self.is_extension()
+    }
+
     /// Returns the component's own properties, without those of its subcomponents.
     pub fn properties(self) -> impl Iterator<Item = Property<'c>> {
         self.0.items.iter().filter_map(|item| match item {

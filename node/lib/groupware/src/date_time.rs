@@ -12,7 +12,7 @@ use crate::{
 
 /// The maximum number of VTIMEZONE definitions that are read from one object. Times in further
 /// custom zones are treated as floating.
-const MAX_CUSTOM_ZONES: usize = 100;
+pub(crate) const MAX_CUSTOM_ZONES: usize = 100;
 /// The number of seconds in a day.
 pub(crate) const DAY: i64 = 86_400;
 

@@ -6,16 +6,13 @@ mod split;
 
 use std::collections::HashMap;
 
-use ical::tree::{
-    cst::{IcalCst, IcalItem},
-    line::IcalLine,
-};
+use ical::tree::{cst::IcalCst, line::IcalLine};
 
 pub use self::{properties::CalendarProperties, split::read};
 use crate::{
     calendar::{Calendar, InvalidObjectError, MAX_SIZE},
-    content_line::{Component, EditProperties, Property, set_parameter},
-    time_zone::TimeZones,
+    content_line::{Component, EditProperties},
+    time_zone::{TimeZones, rename_tzids},
 };
 
 /// An imported file may be this many times as large as a single object, so that it admits ten years
@@ -56,7 +53,8 @@ pub fn join<'c>(
     // Time zones are written first because some clients parse a file in a single pass.
     let (mut defined, mut items) = (HashMap::<String, Vec<u8>>::new(), Vec::new());
     for calendar in objects {
-        let parts: Vec<IcalCst<'_>> = calendar.items().map(|item| item.to_editable()).collect();
+        let parts = calendar.components().filter(|part| !part.is("VTIMEZONE"));
+        let parts: Vec<IcalCst<'_>> = parts.map(|part| part.to_editable()).collect();
         let mut names = HashMap::new();
         for used in used_tzids(&parts) {
             // A TZID that the server knows always gets the server's definition, so it is written
@@ -111,16 +109,6 @@ pub fn join<'c>(
     (head.begin, head.end) = (None, end);
     text.extend(head.to_bytes());
     text
-}
-
-fn rename_tzids(part: &mut IcalCst<'_>, names: &HashMap<String, String>) {
-    for item in &mut part.items {
-        let IcalItem::Prop(line) = item else { continue };
-        let name = Property(line).parameter("TZID").and_then(|name| names.get(&*name));
-        if let Some(name) = name {
-            set_parameter(line, "TZID", name);
-        }
-    }
 }
 
 #[cfg(test)]

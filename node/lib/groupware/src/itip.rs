@@ -3,6 +3,7 @@
 
 mod add;
 mod address;
+pub mod agent;
 mod attendee;
 mod cancel;
 mod comment;

@@ -27,7 +27,7 @@ pub fn extract_metadata(
     zones: &TimeZones,
 ) -> Result<ObjectMetadata, InvalidObjectError> {
     let (kind, ident) = kind_and_uid(calendar)?;
-    let items = || calendar.items().filter(|item| !is_extension_component(*item));
+    let items = || calendar.items();
     let flag = |is_set: bool, flag: u32| if is_set { flag } else { 0 };
     let is_over = |item: Component<'_>| match kind {
         ObjectKind::Task => {
@@ -57,11 +57,6 @@ pub fn extract_metadata(
     Ok(ObjectMetadata { ident, kind, first, last, flags })
 }
 
-/// Returns whether a component is a client-specific `X-` extension.
-fn is_extension_component(item: Component<'_>) -> bool {
-    item.name().trim().get(..2).is_some_and(|start| start.eq_ignore_ascii_case("X-"))
-}
-
 /// Returns the kind and UID that all components must share, and enforces the per-object limits.
 fn kind_and_uid(calendar: &Calendar<'_>) -> Result<(ObjectKind, String), InvalidObjectError> {
     if calendar.has_trailing_calendar() {
@@ -72,7 +67,7 @@ fn kind_and_uid(calendar: &Calendar<'_>) -> Result<(ObjectKind, String), Invalid
         if index > MAX_COMPONENTS {
             return Err(InvalidObjectError::TooManyInstances);
         }
-        if item.is("VTIMEZONE") || is_extension_component(item) {
+        if !item.is_item() {
             continue;
         }
         let name = item.name();

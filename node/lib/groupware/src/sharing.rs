@@ -125,7 +125,7 @@ pub fn with_owner_alarms(new: &Calendar<'_>, stored: &Calendar<'_>, zones: &Time
     let mut changed = new.editable();
     for (part, item) in components_mut(&mut changed.tree).zip(new.components()) {
         remove_alarms(part);
-        if item.is("VTIMEZONE") {
+        if !item.is_item() {
             continue;
         }
         let id = new_series.recurrence_id_of(item, &new_reader);

@@ -18,6 +18,7 @@ use crate::{
     date_time::TimeReader,
     itip::object::{component_at, create_override, inherit_participants, remove_components},
     recurrence::RecurrenceSet,
+    time_zone::ZoneTransfer,
 };
 
 /// The three versions of an object, or of one of its components.
@@ -68,6 +69,7 @@ pub fn merge_calendars(texts: Versions<&[u8]>, zones: &TimeZones, now: i64) -> O
     let mut merged = Merged::default();
     let mut result = series.merge(&mut merged)?;
     zones.add_missing_vtimezones(&mut result.tree, now);
+    ZoneTransfer::from_source(&edited).define(&mut result);
     merged.text = if merged.changes == 0 { texts.current.to_vec() } else { result.to_bytes() };
     Some(merged)
 }
@@ -90,7 +92,7 @@ impl<'c> Series<'c> {
         for (index, item) in calendar.tree.items.iter().enumerate() {
             let IcalItem::Component(part) = item else { continue };
             let part = Component(part);
-            if !part.is("VTIMEZONE") {
+            if part.is_item() {
                 parts.insert(set.recurrence_id_of(part, &reader), (index, part));
             }
         }

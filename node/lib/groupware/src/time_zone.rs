@@ -4,6 +4,7 @@
 //! clients send incorrect definitions under correct names. An object's own VTIMEZONE is read only
 //! for unknown names.
 
+mod transfer;
 mod vtimezone;
 
 use std::{
@@ -19,6 +20,7 @@ use ical::{
     tzdb,
 };
 
+pub(crate) use self::transfer::{ZoneTransfer, rename_tzids};
 use crate::{calendar::Calendar, content_line::Component};
 
 /// The year up to which transitions are computed. The last offset applies afterwards.

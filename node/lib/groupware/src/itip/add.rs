@@ -1,5 +1,7 @@
 //! Applies an ADD, which adds one instance to an event (RFC 5546 §3.2.4).
 
+use ical::tree::cst::IcalItem;
+
 use super::{
     CalendarOwner, IgnoreReason,
     meeting::Meeting,
@@ -7,7 +9,9 @@ use super::{
     receive::apply_request,
     state,
 };
-use crate::{calendar::Calendar, date_time::TimeReader};
+use crate::{
+    calendar::Calendar, content_line::Component, date_time::TimeReader, time_zone::ZoneTransfer,
+};
 
 /// Applies the message as a REQUEST for the new instance, and adds an RDATE for that instance.
 pub(super) fn apply_add(
@@ -25,7 +29,15 @@ pub(super) fn apply_add(
 
     let mut request = message.calendar.editable();
     let part = component_at(&mut request.tree, item.index).ok_or(IgnoreReason::NoEvent)?;
+    // RECURRENCE-ID is in the time zone of the series, so the request needs the zones of both.
+    let transfer = ZoneTransfer::new(message.calendar, stored.calendar, zones);
+    transfer.rename(part);
     part.push_line(line("RECURRENCE-ID"));
+    request.tree.items.retain(
+        |item| !matches!(item, IcalItem::Component(part) if Component(part).is("VTIMEZONE")),
+    );
+    transfer.define(&mut request);
+    ZoneTransfer::from_source(stored.calendar).define(&mut request);
     let (request, agent) = (Meeting::new(&request, zones), state::sender(stored.calendar));
     let merged = apply_request(&request, Some(stored), agent.as_deref(), owner)?;
 

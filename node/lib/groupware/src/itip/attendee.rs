@@ -21,6 +21,7 @@ use crate::{
     calendar::Calendar,
     calendar_user::{NEEDS_ACTION, email_address},
     content_line::{Component, EditProperties, Property, escape_text},
+    time_zone::ZoneTransfer,
 };
 
 const DECLINED: &str = "DECLINED";
@@ -72,6 +73,7 @@ fn merge_overrides(
     };
     let (previous, status) = (partstat(before, owner), partstat(master, owner));
     let reply = status.filter(|status| Some(status) != previous.as_ref() && status != NEEDS_ACTION);
+    let transfer = ZoneTransfer::new(old.calendar, new.calendar, owner.zones);
     for known in &old.items {
         let Some(id) = known.recurrence_id else { continue };
         match (new.find_override(id), &reply) {
@@ -84,11 +86,14 @@ fn merge_overrides(
             }
             // Only the organizer can undo the move or the cancellation of an instance.
             (None, _) if (known.is_cancelled || new.is_moved(known)) && new.generates(id) => {
-                is_changed |= push_override(&mut changed, known.part.to_editable().into_static());
+                let mut part = known.part.to_editable().into_static();
+                transfer.rename(&mut part);
+                is_changed |= push_override(&mut changed, part);
             }
             _ => {}
         }
     }
+    transfer.define(&mut changed);
     is_changed.then(|| changed.to_bytes())
 }
 

@@ -11,8 +11,6 @@ mod unmapped;
 
 use std::collections::HashSet;
 
-use ical::tree::cst::IcalItem;
-
 pub use identity::{is_same_meeting, with_uid};
 pub use mailed_update::with_mailed_update;
 pub use rooms::{added_rooms, with_room_replies};
@@ -90,22 +88,4 @@ pub(super) fn repair(stored: &Calendar<'_>, owner: CalendarOwner<'_>) -> Option<
     let is_from_add_in = stored.root().text("PRODID")?.starts_with(PRODID_PREFIX);
     (is_from_add_in && is_client_scheduled(stored))
         .then(|| with_server_scheduling(None, stored, owner))
-}
-
-/// Copies the time zones of `source` that `target` refers to but lacks.
-fn copy_time_zones(target: &mut Calendar<'_>, source: &Calendar<'_>) {
-    let lines = target.items().flat_map(|item| item.properties());
-    let mut missing: HashSet<String> =
-        lines.filter_map(|line| Some(line.parameter("TZID")?.into_owned())).collect();
-    for name in target.components().filter_map(|part| part.text("TZID")) {
-        missing.remove(name.trim());
-    }
-    for zone in source.components().filter(|part| part.is("VTIMEZONE")) {
-        if zone.text("TZID").is_some_and(|name| missing.remove(name.trim())) {
-            let first =
-                target.tree.items.iter().position(|one| matches!(one, IcalItem::Component(_)));
-            let zone = IcalItem::Component(Box::new(zone.to_editable().into_static()));
-            target.tree.items.insert(first.unwrap_or(0), zone);
-        }
-    }
 }

@@ -203,7 +203,7 @@ pub(super) fn keep_private(new: &mut IcalCst<'_>, stored: &Calendar<'_>) {
     let Some(strictest) = strictest else { return };
     for item in &mut new.items {
         if let IcalItem::Component(part) = item
-            && !Component(part).is("VTIMEZONE")
+            && Component(part).is_item()
         {
             keep_stricter_class(part, strictest);
         }

@@ -6,6 +6,7 @@ use ical::tree::cst::IcalItem;
 use super::{
     CalendarOwner,
     add::apply_add,
+    agent::is_from_agent,
     cancel::apply_cancel,
     meeting::{Meeting, MeetingItem},
     object::{
@@ -22,6 +23,7 @@ use crate::{
     content_line::{Component, EditProperties, Property, set_parameter},
     date_time::{TimeReader, format_utc, parse_date_time},
     recurrence::RecurrenceSet,
+    time_zone::ZoneTransfer,
 };
 
 /// The result of processing an incoming message.
@@ -148,7 +150,11 @@ fn apply(
 
 /// Returns whether the sender is the organizer or the organizer's delegate, and the organizer is
 /// unchanged.
-fn is_from_organizer(meeting: &Meeting<'_>, stored: Option<&Meeting<'_>>, sender: &str) -> bool {
+pub(super) fn is_from_organizer(
+    meeting: &Meeting<'_>,
+    stored: Option<&Meeting<'_>>,
+    sender: &str,
+) -> bool {
     let organizer = meeting.organizer.as_deref();
     let line = meeting.items.iter().find_map(|item| item.part.property("ORGANIZER"));
     let known =
@@ -171,24 +177,6 @@ fn is_from_organizer(meeting: &Meeting<'_>, stored: Option<&Meeting<'_>>, sender
             .is_some_and(|organizer_domain| domain(sender) == Some(organizer_domain))
     };
     is_same && (organizer == Some(sender) || (acts_for && is_same_domain()))
-}
-
-/// Returns whether an external sender may act in the organizer's place; see [`receive_external`].
-fn is_from_agent(meeting: &Meeting<'_>, stored: Option<&Meeting<'_>>, sender: &str) -> bool {
-    let organizer_parameter = |meeting: &Meeting<'_>, name: &str| {
-        let line = meeting.items.iter().find_map(|item| item.part.property("ORGANIZER"))?;
-        Some(line.parameter(name)?.trim().to_lowercase())
-    };
-    let Some(stored) = stored else {
-        // A SENT-BY that did not hold up is a false claim of delegation.
-        return meeting.organizer.is_some() && organizer_parameter(meeting, "SENT-BY").is_none();
-    };
-    let known = [
-        stored.organizer.clone(),
-        state::sender(stored.calendar),
-        organizer_parameter(stored, "EMAIL"),
-    ];
-    meeting.organizer.is_some() && known.iter().flatten().any(|address| address == sender)
 }
 
 /// Returns the key that orders versions: SEQUENCE, then DTSTAMP.
@@ -330,13 +318,17 @@ fn replace_series<'c>(
         .map(|item| item.index)
         .collect();
     remove_components(&mut new, &replaced);
-    let later =
-        later.into_iter().map(|item| IcalItem::Component(Box::new(item.part.to_editable())));
-    new.tree.items.extend(later);
+    let transfer = ZoneTransfer::new(stored.calendar, message.calendar, owner.zones);
+    for item in later {
+        let mut part = item.part.to_editable();
+        transfer.rename(&mut part);
+        new.tree.items.push(IcalItem::Component(Box::new(part)));
+    }
     let overrides = overrides.into_iter().map(|part| IcalItem::Component(Box::new(part)));
     new.tree.items.extend(overrides);
     state::set_attendee_exdates(&mut new, Some(series.part), &exdates, owner.zones);
     personal::keep_private(&mut new.tree, stored.calendar);
+    transfer.define(&mut new);
     finalise(new, message, Some(stored), owner)
 }
 
@@ -353,6 +345,7 @@ fn update_instances<'c>(
     let mut changed = stored.calendar.editable();
     state::set_sender(&mut changed, state::sender(&new).as_deref());
     let mut declined = state::attendee_exdates(stored.calendar, owner.zones);
+    let transfer = ZoneTransfer::new(message.calendar, stored.calendar, owner.zones);
     let (mut is_older, mut reinstated) = (true, Vec::new());
     for item in &message.items {
         let known = item.recurrence_id.and_then(|id| stored.find_override(id));
@@ -378,6 +371,7 @@ fn update_instances<'c>(
             }
             reinstated.push(id);
         }
+        transfer.rename(part);
         personal::keep_settings(part, item, stored, owner);
         if let Some(slot) = known.and_then(|known| component_at(&mut changed.tree, known.index)) {
             *slot = part.clone();
@@ -399,6 +393,7 @@ fn update_instances<'c>(
         declined.retain(|id| !reinstated.contains(id));
         state::set_attendee_exdates(&mut changed, Some(series.part), &declined, owner.zones);
     }
+    transfer.define(&mut changed);
     Ok(finalise(changed, message, Some(stored), owner))
 }
 

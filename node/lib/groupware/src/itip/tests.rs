@@ -2,6 +2,7 @@ mod addresses;
 mod agreement;
 mod notes;
 mod updates;
+mod zones;
 
 use super::*;
 use crate::date_time::parse_date_time;

@@ -3,7 +3,6 @@
 
 use crate::{
     calendar::Calendar,
-    content_line::Component,
     date_time::parse_date_time,
     itip::{
         CalendarOwner,
@@ -12,6 +11,7 @@ use crate::{
             add_exdates, component_at, inherit_participants, push_override, request_component,
         },
     },
+    time_zone::ZoneTransfer,
 };
 
 /// Returns a REQUEST with the exceptions of the stored series, or `None` if it needs none. A message
@@ -43,17 +43,13 @@ pub(super) fn complete(
         let own = known.attendees_of(item);
         invited.keys().all(|address| own.contains_key(address) || owner.addresses.contains(address))
     };
+    let transfer = ZoneTransfer::new(stored, request, owner.zones);
     for item in known.items.iter().filter(|item| item.recurrence_id.is_some()).filter(is_for_all) {
-        let part = inherit_participants(item.part.to_editable(), Some(series.part.0));
+        let mut part = inherit_participants(item.part.to_editable(), Some(series.part.0));
+        transfer.rename(&mut part);
         push_override(&mut changed, request_component(&part, stamp).into_static());
     }
-    let is_missing = |zone: &Component<'_>| {
-        zone.is("VTIMEZONE")
-            && request.components().all(|own| own.text("TZID") != zone.text("TZID"))
-    };
-    for zone in stored.components().filter(is_missing) {
-        push_override(&mut changed, zone.to_editable().into_static());
-    }
+    transfer.define(&mut changed);
     owner.zones.add_missing_vtimezones(&mut changed.tree, owner.now);
     Some(changed.to_bytes())
 }

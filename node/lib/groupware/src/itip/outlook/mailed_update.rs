@@ -6,7 +6,6 @@
 use ical::tree::cst::{IcalCst, IcalItem};
 
 use super::{
-    copy_time_zones,
     rooms::is_room,
     unmapped::{insert_line, is_outdated},
 };
@@ -20,6 +19,7 @@ use crate::{
         object::{component_at, push_override, remove_components},
         receive::version_key,
     },
+    time_zone::ZoneTransfer,
 };
 
 /// The properties that are taken from the message.
@@ -58,6 +58,7 @@ pub fn with_mailed_update(
     let mut updates = updates.take(known.capacity().max(1)).peekable();
     updates.peek()?;
     let mut changed = stored.editable();
+    let transfer = ZoneTransfer::new(message, stored, owner.zones);
     let mut discarded = Vec::new();
     for (item, before) in updates {
         let mut index = before.index;
@@ -76,10 +77,10 @@ pub fn with_mailed_update(
             }
             _ => {}
         }
-        apply(component_at(&mut changed.tree, index)?, item, before, owner);
+        apply(component_at(&mut changed.tree, index)?, (item, &transfer), before, owner);
     }
     remove_components(&mut changed, &discarded);
-    copy_time_zones(&mut changed, message);
+    transfer.define(&mut changed);
     Some(changed.to_bytes())
 }
 
@@ -101,7 +102,7 @@ fn differs(item: &MeetingItem<'_>, before: &MeetingItem<'_>) -> bool {
 /// Updates `part`, the editable form of `before`, from the mailed `item`.
 fn apply(
     part: &mut IcalCst<'_>,
-    item: &MeetingItem<'_>,
+    (item, transfer): (&MeetingItem<'_>, &ZoneTransfer<'_>),
     before: &MeetingItem<'_>,
     owner: CalendarOwner<'_>,
 ) {
@@ -131,7 +132,9 @@ fn apply(
     let is_added = |line: Property<'_>| {
         line.is("ATTENDEE") && email_address(line).is_some_and(|one| !listed.contains_key(&one))
     };
-    for one in item.part.to_editable().into_static().items {
+    let mut mailed = item.part.to_editable().into_static();
+    transfer.rename(&mut mailed);
+    for one in mailed.items {
         if let IcalItem::Prop(line) = one
             && (is_mailed(Property(&line)) || is_added(Property(&line)))
         {

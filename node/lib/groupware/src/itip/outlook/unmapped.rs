@@ -8,7 +8,7 @@ use ical::tree::{
     line::IcalLine,
 };
 
-use super::{SCHEDULE_AGENT, copy_time_zones, rooms::is_room};
+use super::{SCHEDULE_AGENT, rooms::is_room};
 use crate::{
     calendar::{Calendar, InvalidObjectError, MAX_SIZE},
     calendar_user::email_address,
@@ -17,7 +17,7 @@ use crate::{
         meeting::{Meeting, MeetingItem},
         object::{REPLY_STAMP, attendee_lines, component_at},
     },
-    time_zone::TimeZones,
+    time_zone::{TimeZones, ZoneTransfer},
 };
 
 /// The properties that a save removes by omitting them: those that the add-in maps for events and
@@ -93,7 +93,7 @@ pub fn with_unmapped(
             return Err(InvalidObjectError::TooLarge);
         }
     }
-    copy_time_zones(&mut changed, stored);
+    ZoneTransfer::from_source(stored).define(&mut changed);
     Ok(changed.to_bytes())
 }
 
