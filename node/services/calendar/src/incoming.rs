@@ -4,6 +4,7 @@
 //! The message stays in the spool until processing is complete, and all stored ids derive from the
 //! delivery. A crash at any point therefore neither loses nor duplicates anything.
 
+mod accepted_sender;
 mod addresses;
 mod files;
 mod invitation;
@@ -63,6 +64,8 @@ pub struct MtaHooks {
     pub is_list_member: fn(directory: &Directory, list: &str, member: &str) -> bool,
     /// Derives a delivery id from a text. The result is the same on every node.
     pub derive_id: fn(&str) -> DeliveryId,
+    /// Returns the iTIP message in a delivered mail. This function is CPU-intensive.
+    pub read_invitation: fn(&[u8]) -> Option<Invitation>,
 }
 
 /// Applies delivered iTIP messages to calendars. It has its own worker threads, so that clients
@@ -301,7 +304,10 @@ impl ItipReceiver {
             {
                 return skip("No local user has sent mail to this sender.");
             }
-            let stored = existing.as_ref().and_then(|object| object.content.clone());
+            let stored = match &existing {
+                Some(event) => self.content_with_sender(mailbox, event, invitation).await?,
+                None => None,
+            };
             let (account, message) = (AccountId(mailbox.0), invitation.clone());
             let space = self.space_for_files(mailbox, invitation).await?;
             let plan = move |processor: &ItipProcessor| {

@@ -157,6 +157,55 @@ async fn only_internal_or_authenticated_known_senders_update_calendars() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn sender_of_an_invitation_that_the_user_has_added_can_update_it() {
+    const SERVICE: &str = "noreply@good.test";
+    const OTHER: &str = "other@good.test";
+    let site = TestServer::new().await;
+    site.set(key::SMTP_TRUSTED_NETWORKS, "\"127.0.0.1\"").await;
+    site.dns.text("good.test", "v=spf1 ip4:192.0.2.1 -all");
+    let anna = id(&site, "anna");
+    let lines = |organizer: &str, sequence: i64| {
+        let people = format!("ORGANIZER:mailto:{organizer}\nATTENDEE:mailto:anna@example.test");
+        format!("{}\nSEQUENCE:{sequence}\n{people}", day(3 + sequence))
+    };
+    let receive = async |client: &str, from: &str, method: &str, uid: &str, lines: String| {
+        let hop = format!("Received: from mx.good.test ([{client}]) by relay.test\r\n");
+        let message = hop + &mail(from, method, uid, &lines);
+        let reply = site.transfer().await.mail(from, &["anna@example.test"], &message).await;
+        assert!(reply.starts_with("250"), "{reply}");
+        site.wait_for_spool(<[_]>::is_empty).await;
+    };
+    let (good, host) = ("192.0.2.1", "host@salon.test");
+    for (uid, client, organizer, invited_by, is_applied) in [
+        ("booking", good, host, host, true),
+        ("unproven", "192.0.2.2", host, host, false),
+        ("other-organizer", good, host, "boss@salon.test", false),
+        ("local", good, "ben@example.test", "ben@example.test", false),
+    ] {
+        receive(client, SERVICE, "REQUEST", uid, lines(invited_by, 0)).await;
+        assert_eq!(stored_event(&site, anna, uid).await, "", "{uid}");
+        store_event(&site, anna, uid, &lines(organizer, 0)).await;
+        // A copy of the invitation that arrives after the event has been added proves nothing.
+        for sequence in [0, 2] {
+            receive(good, OTHER, "REQUEST", uid, lines(organizer, sequence)).await;
+        }
+        receive(good, SERVICE, "REQUEST", uid, lines(organizer, 1)).await;
+        let moved = stored_event(&site, anna, uid).await;
+        assert!(moved.contains(&day(3 + i64::from(is_applied))), "{uid}: {moved}");
+        receive(good, SERVICE, "CANCEL", uid, lines(organizer, 2)).await;
+        assert_eq!(stored_event(&site, anna, uid).await.contains("CANCELLED"), is_applied, "{uid}");
+    }
+    // A cancellation can be the first update, and the user may have filed the invitation by then.
+    receive(good, SERVICE, "REQUEST", "filed", lines(host, 0)).await;
+    store_event(&site, anna, "filed", &lines(host, 0)).await;
+    let store = site.stores.mailbox(site.mailbox("anna"));
+    let inbox = store.folder("INBOX").await.unwrap().id;
+    store.move_items(inbox, store.uids(inbox).await.unwrap().uids, "Trash").await.unwrap();
+    receive(good, SERVICE, "CANCEL", "filed", lines(host, 1)).await;
+    assert!(stored_event(&site, anna, "filed").await.contains("CANCELLED"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn delegates_get_copies_and_only_they_can_act_for_the_owner() {
     let site = TestServer::new().await;
     let (anna, ben, chen) = (id(&site, "anna"), id(&site, "ben"), add(&site, "chen", None).await);

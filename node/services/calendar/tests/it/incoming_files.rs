@@ -25,6 +25,7 @@ async fn deliver(
     let origin = MessageOrigin { from, sender: None, is_internal: true, is_authenticated: false };
     let invitation = Invitation::parse(itip, origin).unwrap().with_files_of(mail.as_bytes());
     let hooks = MtaHooks {
+        read_invitation: |_| None,
         is_known_correspondent: |_, _| false,
         is_list_member: |_, _, _| false,
         derive_id: |_| DeliveryId(1),

@@ -25,7 +25,13 @@ use super::{
 };
 use crate::List;
 
-pub(super) const HOOKS: MtaHooks = MtaHooks { is_known_correspondent, is_list_member, derive_id };
+pub(super) const HOOKS: MtaHooks =
+    MtaHooks { is_known_correspondent, is_list_member, derive_id, read_invitation };
+
+fn read_invitation(message: &[u8]) -> Option<Invitation> {
+    let text = posthouse_groupware::calendar_text(message)?;
+    Invitation::parse(text, origin(&Header::parse(message))?).ok()
+}
 
 fn is_list_member(directory: &Directory, list: &str, member: &str) -> bool {
     let list = directory.list_address(list).and_then(|to| List::load(directory, to.group).ok());
