@@ -9,7 +9,7 @@ use std::sync::Arc;
 use posthouse_directory::AccountId;
 use posthouse_mailbox::{
     MailboxError,
-    news::{NewsService, Newsgroup},
+    news::{CrossPosts, NewsService, Newsgroup},
 };
 use posthouse_mime::utc;
 use posthouse_store::Refusal;
@@ -87,6 +87,8 @@ pub struct NntpSession<S> {
     login_name: Option<String>,
     group: Option<Newsgroup>,
     current: Option<u32>,
+    /// The cache for Xref fields, which lasts until the group or the user changes.
+    cross_posts: CrossPosts,
     /// Whether a multi-line response has begun, so that an error can no longer be reported.
     is_in_block: bool,
 }
@@ -103,11 +105,13 @@ impl<S: ResponseSink> NntpSession<S> {
             login_name: None,
             group: None,
             current: None,
+            cross_posts: CrossPosts::default(),
             is_in_block: false,
         }
     }
 
     pub fn set_user(&mut self, user: AccountId) {
+        self.cross_posts = CrossPosts::default();
         self.user = Some(user);
     }
 

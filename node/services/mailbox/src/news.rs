@@ -1,6 +1,7 @@
 //! Public mail folders as newsgroups. The number of an article is its IMAP UID.
 
 mod article;
+mod cross_posts;
 mod names;
 mod post;
 
@@ -15,6 +16,7 @@ use posthouse_store::{
 };
 
 pub use article::{Article, is_message_id};
+pub use cross_posts::CrossPosts;
 pub use names::NewsgroupRecord;
 pub use post::PostError;
 

@@ -166,7 +166,7 @@ fn header_lines_are_dot_stuffed_and_stuffing_is_not_counted(client: &mut Client)
     let fields: Vec<_> = overview.split('\t').collect();
     assert_eq!(fields.len(), client.block("LIST OVERVIEW.FMT", "215")?.len() + 1);
     assert_eq!(fields[..2], ["2", "one two"]);
-    assert_eq!(fields[4..], ["<Filed@a.test>", "", &bytes.to_string(), "1"]);
+    assert_eq!(fields[4..], ["<Filed@a.test>", "", &bytes.to_string(), "1", ""]);
     Ok(())
 }
 

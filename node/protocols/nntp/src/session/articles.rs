@@ -11,8 +11,8 @@ use super::{Failure, MEMORY_UNIT, MEMORY_UNITS, NntpSession, ResponseSink};
 use crate::codec::{ArticlePart, HeaderQuery, Selection};
 
 /// The fields of an overview line, as LIST OVERVIEW.FMT names them (RFC 3977 §8.4).
-pub(super) const OVERVIEW_FORMAT: [&str; 7] =
-    ["Subject:", "From:", "Date:", "Message-ID:", "References:", ":bytes", ":lines"];
+pub(super) const OVERVIEW_FORMAT: [&str; 8] =
+    ["Subject:", "From:", "Date:", "Message-ID:", "References:", ":bytes", ":lines", "Xref:full"];
 /// The number of characters of a field that XPAT examines.
 const MAX_MATCHED_CHARS: usize = 1_000;
 const MEMORY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -72,7 +72,9 @@ impl<S: ResponseSink> NntpSession<S> {
             let Ok(Ok(_memory)) = memory.await else {
                 return Err(Failure::Response("403 the server is busy; try again later"));
             };
-            if let Some(article) = self.news.article(&cursor.group, &item).await? {
+            if let Some(mut article) = self.news.article(&cursor.group, &item).await? {
+                let location = (&cursor.group, &item);
+                self.cross_posts.add_xref(&self.news, self.user, location, &mut article).await?;
                 return Ok(Some(LoadedArticle { number: item.uid, article, _memory }));
             }
         }
@@ -122,7 +124,7 @@ impl<S: ResponseSink> NntpSession<S> {
     pub(super) async fn send_overview(&mut self, selection: &Selection) -> Result<(), Failure> {
         let by_id = matches!(selection, Selection::MessageId(_));
         let line = |number: u32, article: &Article| {
-            let fields = OVERVIEW_FORMAT.map(|name| article.field(name.trim_end_matches(':')));
+            let fields = OVERVIEW_FORMAT.map(|entry| overview_field(article, entry));
             Some(format!("{}\t{}", if by_id { 0 } else { number }, fields.join("\t")))
         };
         self.send_lines(selection, "224 overview", false, line).await
@@ -176,10 +178,35 @@ impl<S: ResponseSink> NntpSession<S> {
     }
 }
 
+/// Returns the field for an entry of [`OVERVIEW_FORMAT`]. With `:full`, it includes the name.
+fn overview_field(article: &Article, entry: &str) -> String {
+    let Some(name) = entry.strip_suffix(":full") else {
+        return article.field(entry.trim_end_matches(':'));
+    };
+    let value = article.field(name);
+    if value.is_empty() { value } else { format!("{name}: {value}") }
+}
+
 fn not_found(selection: &Selection) -> &'static str {
     match selection {
         Selection::Current => NO_CURRENT_ARTICLE,
         Selection::Numbers(_) => "423 no article has such a number",
         Selection::MessageId(_) => "430 no article has this Message-ID",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overview_has_xref_with_its_name_or_an_empty_field() {
+        for (head, expected) in
+            [("Subject: s\r\nXref: h a:1 b:2\r\n", "Xref: h a:1 b:2"), ("Subject: s\r\n", "")]
+        {
+            let article = Article { message_id: "<a@b>".into(), head: head.into(), body: vec![] };
+            let fields = OVERVIEW_FORMAT.map(|entry| overview_field(&article, entry));
+            assert_eq!([&fields[0], &fields[7]], ["s", expected]);
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use posthouse_mailbox::news::{Newsgroup, WaterMarks};
+use posthouse_mailbox::news::{CrossPosts, Newsgroup, WaterMarks};
 
 use super::{AUTHENTICATION_REQUIRED, Failure, NntpSession, ResponseSink};
 use crate::codec::ListKind;
@@ -74,6 +74,7 @@ impl<S: ResponseSink> NntpSession<S> {
         let numbers = self.news.numbers(&group).await?;
         let WaterMarks { count, low, high } = WaterMarks::new(&numbers, group.folder.uid_next);
         (self.group, self.current) = (Some(group), (count > 0).then_some(low));
+        self.cross_posts = CrossPosts::default();
         let status = format!("211 {count} {low} {high} {name}");
         let Some(listed) = listed else { return Ok(self.status(&status).await?) };
         self.begin_block(&status).await?;

@@ -38,7 +38,8 @@ impl Article {
         if own_id.is_none() {
             head.extend_from_slice(format!("Message-ID: {id}\r\n").as_bytes());
         }
-        for field in header.fields() {
+        // Another server's article numbers would make a newsreader mark the wrong articles as read.
+        for field in header.fields().filter(|field| !field.is("Xref")) {
             if own_id.is_none() && field.is("Message-ID") {
                 head.extend_from_slice(b"X-Original-");
             }

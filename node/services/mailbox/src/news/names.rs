@@ -82,7 +82,7 @@ impl NameRegistry {
 /// §3.1.4 allows.
 fn derive(domain: &str, folder: &Folder) -> String {
     let mut name = domain.to_owned();
-    for level in folder.name.split('/').skip(1).map(search_form) {
+    for level in folder.name.split('/').skip(1).map(transliterate) {
         let words = level.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '+'));
         let component = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
         name.push('.');
@@ -90,4 +90,17 @@ fn derive(domain: &str, folder: &Folder) -> String {
     }
     let name: String = name.chars().take(MAX_NAME_LEN).collect();
     name.trim_end_matches('.').to_owned()
+}
+
+/// Returns a text in lower case, without accents, and with the letters of other scripts in ASCII.
+fn transliterate(text: &str) -> String {
+    let mut result = String::new();
+    for c in search_form(text).chars() {
+        match deunicode::deunicode_char(c).filter(|_| !c.is_ascii() && c.is_alphanumeric()) {
+            // Some letters become punctuation, which would divide the word.
+            Some(ascii) => result.extend(ascii.chars().filter(char::is_ascii_alphanumeric)),
+            None => result.push(c),
+        }
+    }
+    result.to_ascii_lowercase()
 }

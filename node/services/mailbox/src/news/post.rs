@@ -12,7 +12,7 @@ use super::{
 use crate::MailboxError;
 
 /// The maximum number of groups in one Newsgroups field.
-const MAX_CROSS_POSTS: usize = 20;
+pub(super) const MAX_CROSS_POSTS: usize = 20;
 /// The fields that ask a server to cancel articles or to manage groups (RFC 5537 §5).
 const CONTROL_FIELDS: [&str; 3] = ["Control", "Also-Control", "Supersedes"];
 

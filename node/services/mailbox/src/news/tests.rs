@@ -44,12 +44,16 @@ fn group_names_are_unique_and_have_no_spaces_or_wildcards() {
         ("company, news!", "a.test.company-news-2"),
         ("Lists/C++ *.h", "a.test.lists.c++-h"),
         ("Büro", "a.test.buro"),
-        ("営業", "a.test.folder"),
-        ("総務", "a.test.folder-2"),
+        ("Новости/Отдел продаж", "a.test.novosti.otdel-prodazh"),
+        ("Письма", "a.test.pisma"),
+        ("Νέα", "a.test.nea"),
+        ("北京", "a.test.beijing"),
+        ("***", "a.test.folder"),
+        ("→", "a.test.folder-2"),
     ]) {
         assert_eq!(group(&mut names, id, path).name(), expected);
     }
-    assert_eq!(group(&mut names, 9, &"x".repeat(500)).name().len(), 200);
+    assert_eq!(group(&mut names, 99, &"x".repeat(500)).name().len(), 200);
 }
 
 #[test]

@@ -4,5 +4,6 @@
 mod access_update;
 mod folders;
 mod messages;
+mod news;
 mod private_mail;
 mod support;
