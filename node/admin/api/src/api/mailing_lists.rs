@@ -126,18 +126,33 @@ fn check_name(context: &HttpContext, group: &Account) -> Result<(), Problem> {
         let text = format!("use at most {MAX_NAME} letters, digits, hyphens and underscores");
         return Err(Problem::invalid("name", text));
     }
-    if ListFunction::split(local).is_some() || name::is_role(local) {
-        return Err(Problem::invalid("name", "this name or its suffix is reserved"));
+    if name::is_role(local) {
+        return Err(Problem::invalid("name", format!("the name {local} is reserved")));
+    }
+    let domain = accounts::domain_name(context, group.domain);
+    let taken = context.directory.list_address(&format!("{local}@{domain}"));
+    if taken.is_some_and(|to| to.function != ListFunction::Post)
+        && let Some((list, suffix)) = local.rsplit_once('-')
+    {
+        let text = format!(
+            "the mailing list {list}@{domain} uses the suffix -{suffix} for one of its addresses: \
+             choose another name"
+        );
+        return Err(Problem::invalid("name", text));
     }
     let suffixed = ListFunction::SUFFIXES.iter().map(|(suffix, _)| format!("{local}-{suffix}"));
     for local in [local.clone()].into_iter().chain(suffixed) {
-        let address = format!("{local}@{}", accounts::domain_name(context, group.domain));
+        let address = format!("{local}@{domain}");
         let owners = context.directory.accounts_by_address(&address);
         let has_it = |one: &Arc<Account>| context.directory.addresses_of(one.id).contains(&address);
         if owners.iter().any(has_it)
             || !context.directory.entries_by_name(group.domain, &local).is_empty()
         {
-            return Err(Problem::invalid("name", format!("{address} is already in use")));
+            let text = match local == group.name {
+                true => format!("{address} is already in use"),
+                false => format!("the list needs the address {address}, which is already in use"),
+            };
+            return Err(Problem::invalid("name", text));
         }
     }
     Ok(())

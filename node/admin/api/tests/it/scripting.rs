@@ -19,6 +19,23 @@ fn collections() -> [(&'static str, Value); 7] {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn list_name_may_have_the_suffix_of_a_command_unless_another_list_needs_it() {
+    let node = TestNode::start().await;
+    let mut admin = node.command_line();
+    for (name, status, expected) in [
+        ("it-help", 201, "it-help@example.test"),
+        ("it", 422, "needs the address it-help@example.test"),
+        ("it-help-owner", 422, "it-help@example.test uses the suffix -owner"),
+        ("it-owner", 201, "it-owner@example.test"),
+        ("postmaster", 422, "reserved"),
+    ] {
+        let body = json!({ "name": name });
+        let response = send(&mut admin, "POST", "mailing-lists", body, status).await;
+        assert!(response.to_string().contains(expected), "{name}: {response}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn creation_names_unknown_fields_and_paths_accept_names() {
     let node = TestNode::start().await;
     node.user("clerk", Rights::OwnDomain, node.domain("other.test").await).await;
