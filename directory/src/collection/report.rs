@@ -66,6 +66,10 @@ pub struct CollectionTest {
     pub folders: Vec<String>,
     /// The fields of the newest message that may name its envelope recipient.
     pub envelope_fields: Vec<EnvelopeSample>,
+    /// Whether the mailbox has mail older than seven days, whose arrival times and flags only a
+    /// migration keeps.
+    #[serde(default)]
+    pub has_old_mail: bool,
 }
 
 /// A header field that may name the envelope recipient.

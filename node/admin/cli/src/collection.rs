@@ -185,6 +185,13 @@ pub(super) async fn collection(session: &CliSession, command: CollectionCommand)
             let input = CollectionTestInput { id: Some(id), account };
             let test = session.post_as::<CollectionTest>("collection/test", &input).await?;
             session.print_object(&test.json)?;
+            if test.has_old_mail {
+                eprintln!(
+                    "Warning: the mailbox contains mail older than seven days. Collected mail \
+                     arrives unread and with today's time. To keep its flags and times, copy it \
+                     with posthouse migration add and remove it at the provider first."
+                );
+            }
             ensure!(test.error.is_empty(), "the test failed: {}", sanitized(&test.error));
             Ok(())
         }
@@ -318,5 +325,37 @@ impl AccountOptions {
                 rules.iter().filter(|it| !it.is_empty()).map(parse).collect::<Result<_>>()?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(subcommand)]
+        command: CollectionCommand,
+    }
+
+    #[test]
+    fn password_comes_from_one_source() {
+        for (line, expected) in [
+            ("add pop.test anna --password-stdin", Some(true)),
+            ("set anna --password-stdin", Some(true)),
+            ("set anna", Some(false)),
+            ("set anna --password-stdin --password-file x", None),
+        ] {
+            let parsed = Line::try_parse_from(["collection"].into_iter().chain(line.split(' ')));
+            let is_given = parsed.ok().map(|parsed| match parsed.command {
+                CollectionCommand::Add { options, .. } | CollectionCommand::Set { options, .. } => {
+                    options.password.is_given()
+                }
+                other => panic!("{other:?}"),
+            });
+            assert_eq!(is_given, expected, "{line}");
+        }
     }
 }

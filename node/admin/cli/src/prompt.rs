@@ -38,12 +38,15 @@ pub struct PasswordArguments {
     /// from standard input.
     #[arg(long)]
     password_file: Option<PathBuf>,
+    /// Read the password from standard input.
+    #[arg(long, conflicts_with = "password_file")]
+    password_stdin: bool,
 }
 
 impl PasswordArguments {
-    /// Returns whether a password file was given.
+    /// Returns whether a source for the password was given.
     pub(super) const fn is_given(&self) -> bool {
-        self.password_file.is_some()
+        self.password_file.is_some() || self.password_stdin
     }
 
     /// Reads the password of `user` from the file, the terminal or standard input.
@@ -54,7 +57,7 @@ impl PasswordArguments {
             let text = Zeroizing::new(text?);
             return Ok(Zeroizing::new(text.lines().next().unwrap_or_default().to_owned()));
         }
-        if std::io::stdin().is_terminal() {
+        if !self.password_stdin && std::io::stdin().is_terminal() {
             let typed = rpassword::prompt_password(format!("Password for {user}: "));
             return Ok(Zeroizing::new(
                 typed.context("supply the password on standard input or with --password-file")?,

@@ -18,9 +18,9 @@ use uuid::Uuid;
 use zeroize::Zeroizing;
 
 use crate::{
-    CollectionAccount, CollectionResult, CollectionTest,
+    CollectionAccount, CollectionResult, CollectionTest, age,
     ledger::{Ledger, actor},
-    provider::ProviderMailbox,
+    provider::{ProviderMailbox, RemoteMessage},
     run::{Run, RunError},
     schedule::PollSchedule,
     sorting,
@@ -146,7 +146,7 @@ impl Collector {
         Ok(ProviderMailbox::new(&account.settings, Zeroizing::new(password)))
     }
 
-    /// Logs in, counts the messages and examines the newest one. Nothing is delivered or deleted.
+    /// Logs in, counts the messages and examines the oldest and the newest one. Nothing is delivered or deleted.
     pub async fn test(&self, account: &CollectionAccount) -> CollectionTest {
         let late = "the server did not respond in time: check the port and the TLS mode";
         let tested = timeout(REQUEST_TIMEOUT, self.inspect(account)).await;
@@ -167,9 +167,33 @@ impl Collector {
         {
             envelope_fields = sorting::envelope_samples(&bytes);
         }
+        let has_old_mail = self.has_old_mail(&mut mailbox, &contents.messages, max_size).await;
         mailbox.close().await;
         let (error, messages) = (contents.problems.join("; "), contents.messages.len() as u64);
-        Ok(CollectionTest { error, messages, folders: contents.folders, envelope_fields })
+        Ok(CollectionTest {
+            error,
+            messages,
+            folders: contents.folders,
+            envelope_fields,
+            has_old_mail,
+        })
+    }
+
+    /// POP3 has no arrival times, so the header of the first message is read too.
+    async fn has_old_mail(
+        &self,
+        mailbox: &mut ProviderMailbox<'_>,
+        messages: &[RemoteMessage],
+        max_size: u64,
+    ) -> bool {
+        let now = self.directory().clock_status().stamp();
+        let mut messages = messages.iter().filter(|it| !it.is_deleted());
+        if messages.clone().any(|it| age::is_old(&it.item, b"", now)) {
+            return true;
+        }
+        let Some(first) = messages.find(|it| it.item.size <= max_size) else { return false };
+        let fetched = mailbox.fetch(first, true, max_size).await;
+        matches!(fetched, Ok(FetchResult::Bytes(header)) if age::is_old(&first.item, &header, now))
     }
 
     /// Removes the ledger and the result of an account that has been removed.

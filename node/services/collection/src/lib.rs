@@ -5,6 +5,7 @@
 //! explains why a message is delivered exactly once.
 #![forbid(unsafe_code)]
 
+mod age;
 mod collector;
 #[doc(hidden)]
 pub mod fuzz;

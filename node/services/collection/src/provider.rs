@@ -1,7 +1,7 @@
 //! One interface to a provider's mailbox for both POP3 and IMAP.
 
 use posthouse_import::{
-    FetchResult, ImportSource, SourceError, SourceFolder, SourceItem,
+    FetchResult, ImportSource, SourceError, SourceFlags, SourceFolder, SourceItem,
     imap::{ImapAccount, ImapSecurity, ImapSource, LoginMethod},
 };
 use uuid::Uuid;
@@ -26,6 +26,11 @@ impl RemoteMessage {
     /// Returns the name of the message in reports.
     pub(crate) fn name(&self) -> String {
         format!("{} {}", self.folder.path.join("/"), self.item.key).trim_start().to_owned()
+    }
+
+    /// Returns whether the message has the IMAP flag `\Deleted`.
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.item.flags.system & SourceFlags::DELETED != 0
     }
 }
 

@@ -3,14 +3,14 @@
 use std::{error::Error, time::Duration};
 
 use posthouse_cluster::{Timestamp, failpoint};
-use posthouse_directory::{Directory, key};
+use posthouse_directory::{AccountId, DeliveryTarget, Directory, key};
 use posthouse_import::{FetchResult, SourceError};
 use posthouse_mta::{CollectedMessage, Mta, Recipient};
 use posthouse_smtp_proto::{Rejection, Reply};
 use uuid::Uuid;
 
 use crate::{
-    CollectionAccount, CollectionResult, identity,
+    CollectionAccount, CollectionResult, age, identity,
     ledger::Ledger,
     provider::{ProviderMailbox, RemoteMessage},
     sorting::{self, Candidate},
@@ -22,6 +22,23 @@ const BATCH_SIZE: usize = 100;
 const MAX_TRANSIENT_FAILURES: u32 = 5;
 
 pub(crate) type RunError = Box<dyn Error + Send + Sync>;
+
+/// The recipients of a message, and the addresses that the users among them have at the provider.
+#[derive(Default)]
+struct Addressees {
+    recipients: Vec<Recipient>,
+    provider_addresses: Vec<(AccountId, String)>,
+}
+
+impl Addressees {
+    /// An address at the provider is a user's own only if its mail goes to nobody else.
+    fn add(&mut self, recipient: Recipient, addresses: Vec<String>) {
+        if let [DeliveryTarget::Mailbox(user)] = recipient.targets[..] {
+            self.provider_addresses.extend(addresses.into_iter().map(|address| (user, address)));
+        }
+        self.recipients.push(recipient);
+    }
+}
 
 pub(crate) struct Run<'a> {
     mta: &'a Mta,
@@ -106,7 +123,10 @@ impl<'a> Run<'a> {
         let mut queue = Vec::new();
         for message in messages {
             let (entry, size) = (self.ledger.entry(message.key), message.item.size);
+            // A collected message has this flag if its deletion was interrupted.
+            let is_discarded = message.is_deleted() && entry.collected.is_none();
             match &entry.failure {
+                _ if is_discarded => {}
                 _ if !entry.needs_download(&self.account.settings, self.deletion_time()) => {}
                 _ if size > max_size => {
                     let reason =
@@ -160,7 +180,7 @@ impl<'a> Run<'a> {
         let (digest, now) = (identity::content_digest(bytes), self.now());
         let earlier = self.ledger.collected_at(message.key, digest);
         if earlier.is_none() {
-            self.deliver(message.key, digest, bytes).await?;
+            self.deliver(message, digest, bytes).await?;
             self.result.collected += 1;
             failpoint::hit("collection-accepted");
         }
@@ -176,9 +196,14 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    async fn deliver(&mut self, key: Uuid, digest: Uuid, message: &[u8]) -> Result<(), Rejection> {
+    async fn deliver(
+        &mut self,
+        remote: &RemoteMessage,
+        digest: Uuid,
+        message: &[u8],
+    ) -> Result<(), Rejection> {
         let settings = &self.account.settings;
-        let recipients = self.recipients(message)?;
+        let Addressees { recipients, provider_addresses } = self.addressees(message)?;
         let content = settings.drop_duplicates.then(|| identity::author_digest(message)).flatten();
         // Every node derives the same id, so the store ignores a repetition of this delivery.
         let identity = match content {
@@ -187,7 +212,7 @@ impl<'a> Run<'a> {
                 let addresses: Vec<String> = recipients.iter().map(sort_key).collect();
                 [content, identity::hash(addresses.iter().map(String::as_bytes))]
             }
-            None => [key, digest],
+            None => [remote.key, digest],
         };
         let id =
             identity::hash([&self.id].into_iter().chain(&identity).map(|it| &it.as_bytes()[..]));
@@ -197,29 +222,40 @@ impl<'a> Run<'a> {
             user: &settings.user,
             protocol: settings.protocol.name(),
             sender_hop: settings.sender_hop,
+            is_catch_all: settings.sorting.is_some(),
+            is_old: age::is_old(&remote.item, message, self.now()),
+            provider_addresses: &provider_addresses,
         };
         self.mta.accept_collected(&collected, recipients, message).await.map(drop)
     }
 
-    fn recipients(&self, message: &[u8]) -> Result<Vec<Recipient>, Rejection> {
+    fn addressees(&self, message: &[u8]) -> Result<Addressees, Rejection> {
         let settings = &self.account.settings;
+        let mut found = Addressees::default();
         for candidates in settings.sorting.iter().flat_map(|it| sorting::candidates(it, message)) {
-            let mut recipients = Vec::new();
-            for Candidate { address, is_configured } in candidates {
+            for Candidate { address, is_configured, original } in candidates {
                 match self.mta.resolve_collected(&address, is_configured) {
-                    Ok(recipient) => recipients.push(recipient),
+                    Ok(recipient) => found.add(recipient, vec![original]),
                     Err(reply) if reply.code() < 500 => return Err(reply.into()),
                     Err(_) => {}
                 }
             }
-            recipients.sort_by_cached_key(sort_key);
-            recipients.dedup_by_key(|recipient| sort_key(recipient));
-            if !recipients.is_empty() {
-                return Ok(recipients);
+            found.recipients.sort_by_cached_key(sort_key);
+            found.recipients.dedup_by_key(|recipient| sort_key(recipient));
+            if !found.recipients.is_empty() {
+                return Ok(found);
             }
         }
         let fallback = self.mta.resolve_collected(&settings.deliver_to, true);
-        Ok(vec![fallback.map_err(|reply| Rejection::new(reply, settings.deliver_to.clone()))?])
+        let fallback =
+            fallback.map_err(|reply| Rejection::new(reply, settings.deliver_to.clone()))?;
+        // Unsorted mail was not written to the user who reads it.
+        let addresses = match settings.sorting {
+            Some(_) => Vec::new(),
+            None => sorting::mailbox_addresses(&settings.user, message),
+        };
+        found.add(fallback, addresses);
+        Ok(found)
     }
 
     /// Downloads collected messages again in a session that can delete them, because their unique

@@ -1,5 +1,7 @@
 //! Determines the recipients of a message in a catch-all mailbox. This module performs no I/O.
 
+use std::collections::BTreeSet;
+
 use posthouse_mime::{Field, Header, MailAddress, parse_addresses};
 use posthouse_smtp_proto::Address;
 
@@ -9,6 +11,8 @@ use crate::{EnvelopeSample, Sorting};
 const MAX_ADDRESSES: usize = 100;
 /// Maximum number of header fields that a connection test examines.
 const MAX_SAMPLED_FIELDS: usize = 200;
+/// Maximum number of addresses that are taken to belong to one mailbox.
+const MAX_MAILBOX_ADDRESSES: usize = 10;
 
 /// An address to which a message may be delivered.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +21,8 @@ pub(crate) struct Candidate {
     /// The administrator entered the address, so it may be external. An address that the message
     /// supplied must be local.
     pub(crate) is_configured: bool,
+    /// The address at the provider, before a rule has mapped it.
+    pub(crate) original: String,
 }
 
 fn format_address(address: MailAddress) -> Option<String> {
@@ -60,6 +66,16 @@ pub(crate) fn envelope_samples(message: &[u8]) -> Vec<EnvelopeSample> {
     fields.iter().enumerate().filter_map(sample).collect()
 }
 
+/// Returns the addresses of a mailbox that is not sorted: the user name if it is an address, and the
+/// envelope recipients that the provider has recorded for this message.
+pub(crate) fn mailbox_addresses(user: &str, message: &[u8]) -> Vec<String> {
+    let samples = envelope_samples(message).into_iter().filter(|sample| sample.position == 1);
+    let login = parse_addresses(user, 1).into_iter().filter_map(format_address);
+    let all = login.chain(samples.map(|sample| sample.address)).take(MAX_MAILBOX_ADDRESSES);
+    let distinct: BTreeSet<_> = all.map(|address| address.to_lowercase()).collect();
+    distinct.into_iter().collect()
+}
+
 /// Returns sets of candidates in the order of preference. The first set in which an address
 /// resolves receives the message.
 pub(crate) fn candidates(sorting: &Sorting, message: &[u8]) -> Vec<Vec<Candidate>> {
@@ -92,6 +108,7 @@ fn apply_rules(sorting: &Sorting, address: &str) -> Candidate {
         Some(pattern) => pattern.eq_ignore_ascii_case(domain),
         None => rule.address.eq_ignore_ascii_case(address),
     });
+    let original = address.to_owned();
     let (address, is_configured) = match rule.map(|rule| rule.deliver_to.as_str()) {
         Some(target) => match target.strip_prefix("*@") {
             Some(domain) => (format!("{local}@{domain}"), false),
@@ -99,7 +116,7 @@ fn apply_rules(sorting: &Sorting, address: &str) -> Candidate {
         },
         None => (address.to_owned(), false),
     };
-    Candidate { address, is_configured }
+    Candidate { address, is_configured, original }
 }
 
 #[cfg(test)]
@@ -142,6 +159,13 @@ mod tests {
                 "Delivered-To 3 forged@x.test"
             ]
         );
+    }
+
+    #[test]
+    fn mailbox_has_its_login_and_the_newest_envelope_recipients_as_addresses() {
+        let recorded = ["bob@x.test", "catchall@provider.test"];
+        assert_eq!(mailbox_addresses("web12p1", MESSAGE), recorded);
+        assert_eq!(mailbox_addresses("Anna@provider.test", b"\r\n"), ["anna@provider.test"]);
     }
 
     #[test]

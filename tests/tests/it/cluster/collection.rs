@@ -205,7 +205,8 @@ fn failing_messages_and_rate_limits_do_not_stall_collection() -> Result<()> {
     let unreadable = provider.store("anna", &message("", "unreadable"))?;
     fs::set_permissions(unreadable, fs::Permissions::from_mode(0o000))?;
     provider.store("anna", &(message("", "oversized") + &"padding\r\n".repeat(8000)))?;
-    provider.store("anna", &(message("", "broken") + "\0\r\n"))?;
+    provider
+        .store("anna", &message(&"Received: by mx.provider.test\r\n".repeat(200), "looping"))?;
     provider.store("anna", &message("", "last"))?;
     add(&node, &provider, 1, "anna", "--deliver-to anna@example.test")?;
     let (first, second) = (run(&node, "anna")?, run(&node, "anna")?);

@@ -26,8 +26,13 @@ fn large_message() -> String {
 }
 
 async fn collect(server: &TestServer, id: u128, to: &str, message: &str) -> Result<(), Reply> {
-    let origin =
-        CollectedMessage { id, host: "pop.test", user: "all", protocol: "POP3", sender_hop: 0 };
+    let origin = CollectedMessage {
+        id,
+        host: "pop.test",
+        user: "all",
+        protocol: "POP3",
+        ..Default::default()
+    };
     let recipients = vec![server.mta.resolve_collected(to, true)?];
     let result = server.mta.accept_collected(&origin, recipients, message.as_bytes()).await;
     result.map(drop).map_err(|rejection| rejection.reply)

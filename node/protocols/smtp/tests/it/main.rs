@@ -4,6 +4,7 @@
 mod addresses;
 mod builtin_resolver;
 mod client_checks;
+mod collected;
 mod dane;
 mod discards;
 mod disclaimers;

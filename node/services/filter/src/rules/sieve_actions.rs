@@ -40,6 +40,11 @@ pub struct SieveInput<'a> {
     pub is_junk: bool,
     /// An authenticated user of the owner's organisation submitted the message.
     pub is_internal: bool,
+    /// The message waited at a provider for so long that it gets no automatic reply.
+    pub is_old: bool,
+    /// The owner's addresses at the provider from which the message was collected. They make it
+    /// personal mail (RFC 5230 §4.5), but the owner cannot send from them.
+    pub provider_addresses: &'a [String],
 }
 
 /// Answers the queries that a running script makes.

@@ -50,7 +50,10 @@ impl Vacation {
         let listed: Vec<String> =
             listed.map(|one| one.address).chain([mail.owner.into()]).collect();
         let is_own = |address: &str| {
-            listed.iter().any(|own| own.eq_ignore_ascii_case(address))
+            listed
+                .iter()
+                .chain(mail.provider_addresses)
+                .any(|own| own.eq_ignore_ascii_case(address))
                 || host.is_own_address(address)
         };
         let header = Header::parse(mail.message);
@@ -60,7 +63,8 @@ impl Vacation {
             .filter_map(|one| Some(format!("{}@{}", one.mailbox?, one.host?)));
         // A line break in the decoded subject is an attempt to inject text into the reply.
         let is_hostile = header.subject().is_some_and(|subject| subject.contains(['\r', '\n']));
-        !is_automated_sender(mail.sender)
+        !mail.is_old
+            && !is_automated_sender(mail.sender)
             && !forbids_reply(&header)
             && !is_hostile
             && !is_own(mail.sender)

@@ -1,28 +1,29 @@
 //! Accepts mail that was collected from a provider's mailbox. The provider has already accepted
 //! it, so it is never bounced. It is external mail, wherever the provider's server is.
 
-use std::net::{IpAddr, Ipv4Addr};
+mod provider_trace;
 
+use std::{
+    net::{IpAddr, Ipv4Addr},
+    time::Duration,
+};
+
+use bytes::Bytes;
 use posthouse_cluster::GroupId;
-use posthouse_directory::key;
+use posthouse_directory::{AccountId, key};
 use posthouse_mime::Header;
 use posthouse_smtp_proto::{Address, ChunkReader, MailFrom, MailParameters, Rejection, Reply};
-use posthouse_store::DeliveryId;
+use posthouse_store::{DeliveryId, Message};
 
-use super::{
-    Accepted, Mta, filter::received, mail::InboundMail, networks::is_internal,
-    restrictions::SenderKind,
-};
+use self::provider_trace::{Arrival, arrival};
+use super::{Accepted, Mta, mail::InboundMail, restrictions::SenderKind};
 use crate::{
-    message::{MAX_HEADER, ReceivedField, log_id, with_trace},
+    message::{MAX_HEADER, ReceivedField, collection_fields, log_id, with_trace},
     transaction::{Peer, Recipient, Transaction},
 };
 
-/// Maximum number of Received fields that are searched for the sending server.
-const MAX_PROVIDER_HOPS: usize = 20;
-
 /// The identity and origin of a collected message.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct CollectedMessage<'a> {
     /// The delivery id. The stores ignore a second message with the same id.
     pub id: u128,
@@ -33,45 +34,84 @@ pub struct CollectedMessage<'a> {
     /// The position of the sending server among the public addresses in the Received fields, or 0
     /// if the sender is not to be checked.
     pub sender_hop: u8,
+    /// The provider's mailbox receives the mail of whole domains.
+    pub is_catch_all: bool,
+    /// The provider received the message more than [`Self::MAX_AGE`] ago.
+    pub is_old: bool,
+    /// The addresses under which local users have received the message at the provider.
+    pub provider_addresses: &'a [(AccountId, String)],
+}
+
+/// A collected message, with what acceptance has found out about it.
+#[derive(Clone, Copy)]
+pub(super) struct CollectedMail<'a> {
+    pub(super) origin: &'a CollectedMessage<'a>,
+    /// The provider has recorded the envelope sender, which may be the null sender.
+    pub(super) has_return_path: bool,
+    had_nul: bool,
 }
 
 impl CollectedMessage<'_> {
+    /// The age beyond which today's DNS records say nothing about a message, and its author expects
+    /// no automatic reply.
+    pub const MAX_AGE: Duration = Duration::from_hours(7 * 24);
+}
+
+impl CollectedMail<'_> {
     /// Returns the IP address and HELO name of the server that sent the message to the provider.
     pub(super) fn original_client(&self, message: &[u8]) -> Option<(IpAddr, String)> {
-        let (header, mut to_skip) = (Header::parse(message), self.sender_hop.checked_sub(1)?);
-        for field in header.all("Received").take(MAX_PROVIDER_HOPS) {
-            let text = header.text(&field);
-            let lower = text.to_ascii_lowercase();
-            // The client chooses the HELO name, so only the words after `by` are trusted.
-            let after_by = lower.split_ascii_whitespace().skip(2).skip_while(|word| *word != "by");
-            let protocol = after_by.skip_while(|word| *word != "with").nth(1).unwrap_or_default();
-            if !lower.trim_start().starts_with("from") || protocol.starts_with("lmtp") {
-                continue;
-            }
-            // The search ends at a field that cannot be parsed, because the sender may have written
-            // the ones below it.
-            let (address, helo) = received::parse_client(&text)?;
-            if is_internal(address) {
-                continue;
-            }
-            if to_skip == 0 {
-                // The address of a customer who authenticated at the provider would fail SPF.
-                let is_submission = protocol.ends_with("smtpa") || protocol.ends_with("smtpsa");
-                return (!is_submission).then_some((address, helo));
-            }
-            to_skip -= 1;
+        match arrival(&Header::parse(message), self.origin.sender_hop) {
+            Arrival::Transfer(address, helo) => Some((address, helo)),
+            Arrival::Submission { .. } | Arrival::Unknown => None,
         }
-        None
+    }
+
+    /// Returns whether the author has signed in at a provider that hosts the author's domain. This
+    /// authenticates nobody, because the provider may let other customers use that address.
+    pub(super) fn is_from_hosted_domain(&self, message: &[u8]) -> bool {
+        let header = Header::parse(message);
+        let Arrival::Submission { login, recipients } = arrival(&header, self.origin.sender_hop)
+        else {
+            return false;
+        };
+        let hosts: Vec<_> = header.addresses("From").take(2).map(|from| from.host).collect();
+        let [Some(domain)] = hosts.as_slice() else { return false };
+        let is_in_domain = |address: &str| {
+            address.rsplit_once('@').is_some_and(|(_, host)| host.eq_ignore_ascii_case(domain))
+        };
+        match login.filter(|login| login.contains('@')) {
+            Some(login) => is_in_domain(&login),
+            None => {
+                self.origin.is_catch_all
+                    || is_in_domain(self.origin.user)
+                    || recipients.iter().any(|to| is_in_domain(to))
+            }
+        }
     }
 
     pub(super) fn tracking_detail(&self) -> String {
-        format!("collected by {} from {} at {}", self.protocol, self.user, self.host)
+        let CollectedMessage { protocol, user, host, is_old, .. } = *self.origin;
+        let mut detail = format!("collected by {protocol} from {user} at {host}");
+        if is_old {
+            detail += "; old mail, which gets no sender checks and no automatic reply";
+        }
+        if self.had_nul {
+            detail += "; NUL bytes were encoded or replaced";
+        }
+        detail
     }
 }
 
+/// Encodes the parts that contain NUL bytes, which SMTP cannot transfer. A NUL in a header or in a
+/// part that is already encoded becomes a space. This function is CPU-intensive.
+fn without_nul(message: Bytes) -> Vec<u8> {
+    let encoded = Message(message).as_stored().0;
+    encoded.iter().map(|byte| if *byte == 0 { b' ' } else { *byte }).collect()
+}
+
 /// Removes the provider's Return-Path field, which is written again on delivery, and returns the
-/// envelope sender from it.
-fn take_sender(message: &mut Vec<u8>) -> MailFrom {
+/// envelope sender from it, or `None` if there is no such field.
+fn take_sender(message: &mut Vec<u8>) -> Option<MailFrom> {
     let header = Header::parse(message);
     let (mut offset, mut found) = (0, None);
     for line in header.lines() {
@@ -84,12 +124,11 @@ fn take_sender(message: &mut Vec<u8>) -> MailFrom {
             Err(line) => offset += line.len(),
         }
     }
-    let path = found.and_then(|(range, text)| {
-        message.drain(range);
-        Address::parse(text.trim().trim_matches(['<', '>']))
-    });
+    let (range, text) = found?;
+    message.drain(range);
+    let path = Address::parse(text.trim().trim_matches(['<', '>']));
     let utf8 = path.as_ref().is_some_and(|path| path.address.needs_utf8());
-    MailFrom { path, parameters: MailParameters { utf8, ..MailParameters::default() } }
+    Some(MailFrom { path, parameters: MailParameters { utf8, ..MailParameters::default() } })
 }
 
 impl Mta {
@@ -118,10 +157,15 @@ impl Mta {
         recipients: Vec<Recipient>,
         message: &[u8],
     ) -> Result<Accepted, Rejection> {
-        let mut reader = ChunkReader::new(self.directory.integer(key::MESSAGE_SIZE_LIMIT));
-        reader.expect(message.len() as u64);
-        reader.feed(message);
-        let mut message = reader.finish().map_err(Reply::from)?;
+        let had_nul = message.contains(&0);
+        let mut message = match had_nul {
+            true => {
+                let original = Bytes::copy_from_slice(message);
+                let encoded = self.env.blocking(move || without_nul(original)).await;
+                self.read_collected(&encoded.map_err(|_| Reply::StoreUnavailable)?)?
+            }
+            false => self.read_collected(message)?,
+        };
         let header = Header::parse(&message);
         if header.bytes().len() > MAX_HEADER {
             return Err(Reply::HeaderTooLarge.into());
@@ -133,22 +177,33 @@ impl Mta {
         if let [only] = recipients.as_slice() {
             self.check_sole_mailbox(&only.targets, message.len() as u64).await?;
         }
-        let mut mail = take_sender(&mut message);
+        let recorded = take_sender(&mut message);
+        let has_return_path = recorded.is_some();
+        let mut mail =
+            recorded.unwrap_or(MailFrom { path: None, parameters: MailParameters::default() });
         mail.parameters.utf8 |= recipients.iter().any(|to| to.address.needs_utf8());
         // There is no SMTP client, so no network setting may apply.
         let (address, helo) = (Ipv4Addr::UNSPECIFIED.into(), collected.host.to_owned());
         let peer = Peer { address, local: None, helo, extended: true, tls: None };
         let mut mail =
             InboundMail::new(&peer, None, Transaction { mail, recipients, message }, None);
-        mail.collected = Some(collected);
+        mail.collected = Some(CollectedMail { origin: collected, has_return_path, had_nul });
         self.process(mail).await
+    }
+
+    /// Applies the size limit and normalises the line endings, as SMTP does.
+    fn read_collected(&self, message: &[u8]) -> Result<Vec<u8>, Reply> {
+        let mut reader = ChunkReader::new(self.directory.integer(key::MESSAGE_SIZE_LIMIT));
+        reader.expect(message.len() as u64);
+        reader.feed(message);
+        reader.finish().map_err(Reply::from)
     }
 
     /// Gives collected mail its delivery id and a store that does not depend on this node. Each
     /// store deduplicates only its own spool, so a repetition must reach the same store.
     pub(super) fn pin_collected(&self, mail: &mut InboundMail<'_>) {
         let Some(collected) = mail.collected else { return };
-        mail.delivery = DeliveryId(collected.id);
+        mail.delivery = DeliveryId(collected.origin.id);
         mail.plan.is_spooled_once = true;
         let of_recipient =
             mail.plan.local.keys().next().map(|mailbox| self.stores.store_of(*mailbox));
@@ -176,12 +231,9 @@ impl Mta {
             at: self.env.clock.now(),
         };
         let sender = mail.transaction.sender().map(ToString::to_string).unwrap_or_default();
-        Ok(with_trace(
-            &sender,
-            mail.plan.delivered_to.as_deref(),
-            &trace,
-            &mail.transaction.message,
-        ))
+        let fields = collection_fields::format(collected.is_old, collected.provider_addresses);
+        let message = [fields.as_bytes(), &mail.transaction.message].concat();
+        Ok(with_trace(&sender, mail.plan.delivered_to.as_deref(), &trace, &message))
     }
 }
 
@@ -189,34 +241,12 @@ impl Mta {
 mod tests {
     use super::*;
 
-    fn client(sender_hop: u8, fields: &[&str]) -> Option<String> {
-        let header: String = fields.iter().map(|field| format!("Received: {field}\r\n")).collect();
-        let collected =
-            CollectedMessage { id: 0, host: "", user: "", protocol: "POP3", sender_hop };
-        collected.original_client(header.as_bytes()).map(|(address, _)| address.to_string())
-    }
-
-    #[test]
-    fn sender_checks_apply_to_the_hop_before_the_provider() {
-        let sender =
-            "from mx.far.test (mx.far.test [192.0.2.1]) by mx.provider.test with ESMTPS id 1";
-        let forged = "from good.test ([192.0.2.99]) by mx.far.test with ESMTP";
-        let lmtp = "from mx.provider.test ([198.51.100.1]) by store.provider.test with LMTP";
-        let private = "from localhost ([127.0.0.1]) by mx.provider.test with ESMTP";
-        let public = "from mx.provider.test ([198.51.100.1]) by store.provider.test with ESMTP";
-        let found = Some("192.0.2.1".to_owned());
-        assert_eq!(client(1, &["by store with HTTP", lmtp, private, sender, forged]), found);
-        assert_eq!(client(2, &[public, sender, forged]), found);
-        assert_eq!(client(0, &[sender]), None);
-        assert_eq!(client(1, &["from unknown (192.0.2.1) by mx with SMTP", forged]), None);
-        assert_eq!(client(1, &[&sender.replace("ESMTPS", "ESMTPSA"), forged]), None);
-    }
-
     #[test]
     fn envelope_sender_is_taken_from_the_first_return_path() {
         let mut message = b"A: 1\r\nReturn-Path:\r\n <eve@far.test>\r\nB: 2\r\n\r\nx".to_vec();
-        assert_eq!(take_sender(&mut message).path.unwrap().address.to_string(), "eve@far.test");
+        let sender = take_sender(&mut message).unwrap();
+        assert_eq!(sender.path.unwrap().address.to_string(), "eve@far.test");
         assert_eq!(message, b"A: 1\r\nB: 2\r\n\r\nx");
-        assert_eq!(take_sender(&mut message).path, None);
+        assert_eq!(take_sender(&mut message), None);
     }
 }

@@ -100,7 +100,7 @@ impl Mta {
             from: sender.clone(),
             to: all.collect(),
             host: match mail.collected {
-                Some(collected) => collected.host.to_owned(),
+                Some(collected) => collected.origin.host.to_owned(),
                 None if user.is_some() => String::new(),
                 None => peer.address.to_string(),
             },

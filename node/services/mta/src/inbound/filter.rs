@@ -33,7 +33,10 @@ use tokio::{
 };
 use uuid::Uuid;
 
-use super::{Mta, mail::InboundMail, networks::is_internal, recipient::is_report_address};
+use super::{
+    Mta, collected::CollectedMail, mail::InboundMail, networks::is_internal,
+    recipient::is_report_address,
+};
 use crate::{
     folder_selector::MAX_AUTHORS,
     mail_flow::belongs_to,
@@ -195,11 +198,12 @@ impl Mta {
         &self,
         peer: &Peer,
         user: Option<&AuthenticatedUser>,
-        collected: Option<&super::CollectedMessage<'_>>,
+        collected: Option<CollectedMail<'_>>,
         transaction: &Transaction,
         message: &Arc<Vec<u8>>,
     ) -> Result<Option<FilterResult>, Reply> {
         let origin = match collected {
+            Some(collected) if collected.origin.is_old => None,
             Some(collected) => collected.original_client(message),
             None => user.is_none().then(|| self.original_client(peer, message)).flatten(),
         };
@@ -211,7 +215,9 @@ impl Mta {
         }
         let check = self.inbound_check(peer, origin, transaction, message).await;
         let mut check = check.map_err(|_| Reply::ConfigurationError)?;
-        check.is_collected = collected.is_some();
+        if let Some(collected) = collected {
+            check.adapt_to_collected(collected, message);
+        }
         let message = message.clone();
         // The size is multiplied by the number of recipient domains, because the message is
         // tokenised once for each domain.
@@ -318,6 +324,7 @@ impl Mta {
                 to.targets.is_empty() && !is_report_address(&self.directory, &to.address)
             }),
             is_collected: false,
+            is_sender_unknown: false,
             only_role_recipients: transaction
                 .recipients
                 .iter()

@@ -7,7 +7,8 @@ use posthouse_store::{
 };
 
 use super::{
-    delivery_plan::DeliveryPlan, disclaimer::DisclaimerOutcome, routing_rules::RuleEffects,
+    collected::CollectedMail, delivery_plan::DeliveryPlan, disclaimer::DisclaimerOutcome,
+    routing_rules::RuleEffects,
 };
 use crate::{
     message::date_time,
@@ -22,7 +23,7 @@ pub(super) struct InboundMail<'a> {
     /// The state of a submission that arrives through [`posthouse_store::SubmissionService`].
     pub(super) submission: Option<&'a mut SubmissionState>,
     /// The origin of a message that was collected from a provider's mailbox.
-    pub(super) collected: Option<&'a super::CollectedMessage<'a>>,
+    pub(super) collected: Option<CollectedMail<'a>>,
     /// The size of the message as it was received, in bytes.
     pub(super) size: usize,
     pub(super) plan: DeliveryPlan,
@@ -71,7 +72,7 @@ impl<'a> InboundMail<'a> {
     pub(super) fn tracking_detail(&self) -> Option<String> {
         let hold = self.submission.as_ref().and_then(|submission| submission.hold_detail());
         let disclaimer = self.disclaimer.map(|outcome| outcome.to_string());
-        let hold = hold.or(self.collected.map(super::CollectedMessage::tracking_detail));
+        let hold = hold.or(self.collected.as_ref().map(CollectedMail::tracking_detail));
         hold.into_iter()
             .chain(self.rules.notes.clone())
             .chain(disclaimer)

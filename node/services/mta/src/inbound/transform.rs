@@ -17,7 +17,7 @@ impl Mta {
     /// and adds the disclaimer.
     pub(super) async fn transform(&self, mail: &mut InboundMail<'_>) -> Result<Vec<u8>, Rejection> {
         if let Some(collected) = mail.collected {
-            return self.trace_collected(mail, collected);
+            return self.trace_collected(mail, collected.origin);
         }
         if mail.user.is_none() && !mail.external.is_empty() && self.may_relay(mail.peer.address) {
             mail.transaction.message =

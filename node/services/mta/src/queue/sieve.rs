@@ -33,6 +33,7 @@ use self::{
 };
 use super::{QueueContext, delivery_id::derive_id, dkim::is_locally_submitted};
 use crate::{
+    message::collection_fields,
     notices::Text,
     tracking::{DiscardReason, EventKind, TrackingEvent},
 };
@@ -99,6 +100,8 @@ impl QueueContext {
         let run = move |environment: &mut SieveEnvironment| {
             // Scripts see the subject as it was sent, so that a subject tag breaks no rule.
             let untagged = posthouse_filter::subject_tag::restore(&message.0);
+            let header = Header::parse(&message.0);
+            let provider_addresses = collection_fields::addresses_of(&header, owner);
             let mail = SieveInput {
                 message: untagged.as_deref().unwrap_or(&message.0),
                 sender: &envelope.sender,
@@ -112,6 +115,8 @@ impl QueueContext {
                 reply_id,
                 is_junk: is_junk(&message.0) || default_folder == FolderUse::Junk,
                 is_internal,
+                is_old: collection_fields::is_old(&header),
+                provider_addresses: &provider_addresses,
             };
             environment.run_scripts(&texts, &mail)
         };

@@ -155,6 +155,7 @@ function TestResult({ test, choose }: { test: Schemas["CollectionTest"]; choose:
     <Alert color={test.error ? "red" : "green"} title={test.error ? t("The connection test failed") : t("The login succeeded. Messages in the mailbox: {count}", { count: test.messages })}>
       <Stack gap="xs" style={{ overflowWrap: "anywhere" }}>
         {test.error && <Text size="sm">{test.error}</Text>}
+        {test.has_old_mail && <Alert color="yellow">{t("The mailbox contains mail older than seven days. Collected mail arrives unread and with today's time. To keep its flags and times, copy it with a migration and remove it at the provider first.")}</Alert>}
         {test.folders.length > 0 && <Text size="sm">{t("Folders on the server: {list}", { list: test.folders.join(", ") })}</Text>}
         {test.envelope_fields.length > 0 && <Text size="sm">{t("For a catch-all mailbox, choose the field that names the real recipient of the newest message:")}</Text>}
         {test.envelope_fields.map(({ field, position, address }) => (

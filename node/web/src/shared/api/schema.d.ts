@@ -9782,6 +9782,11 @@ export interface components {
             /** @description The IMAP folders that the server offers. */
             folders: string[];
             /**
+             * @description Whether the mailbox has mail older than seven days, whose arrival times and flags only a
+             *     migration keeps.
+             */
+            has_old_mail?: boolean;
+            /**
              * Format: int64
              * @description The number of messages in the collected folders.
              */

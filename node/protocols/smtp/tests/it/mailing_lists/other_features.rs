@@ -70,6 +70,17 @@ async fn invitation_reaches_the_members_calendars_unless_the_list_hides_authors(
     assert_eq!(site.held(site.id).await, ["Meeting"]);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn list_whose_name_has_the_suffix_of_a_command_takes_posts_and_commands() {
+    let site = Site::new(options(), &[]).await;
+    let id = add_list(&site.server, "it-help", &options()).await;
+    site.subscribe(id, &[PAL]).await;
+    site.submit(&["it-help@example.test"], "Printer", "").await;
+    assert_eq!(field(&site.only_sent(), "List-Help"), "<mailto:it-help-help@example.test>");
+    site.submit(&["it-help-owner@example.test"], "Question", "").await;
+    assert_eq!(site.subjects("anna").await, ["Question"]);
+}
+
 /// Returns the event with the UID 1 in a user's default calendar.
 async fn event_of(site: &Site, user: &str) -> String {
     let mailbox = MailboxId(site.server.directory.user_by_login(user).unwrap().id.0);

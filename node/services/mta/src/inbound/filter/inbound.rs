@@ -13,7 +13,7 @@ use posthouse_filter::{
     dnsbl::{DnsblKind, Listing},
     rules::{ActiveMailRules, RuleInput, SenderIdentity, SenderList},
     scan::{ScanRequest, ScanResult},
-    sender_auth::{AuthResult, ConnectionInfo, SenderAuth, authenticate},
+    sender_auth::{AuthResult, ConnectionInfo, SenderAuth, authenticate, check_spf},
     spam_score::{self, RuleHit, ScoreInputs, ScoringConfig},
     verdict::{FilterAction, FilterResults, Thresholds, Verdict},
 };
@@ -24,7 +24,10 @@ use super::{
     ExternalFilter, FilterResult, FilterState, ScannerConfig, attachment_policy, not_scanned,
     reject, reputation::is_in_domain,
 };
-use crate::{DnsRouter, inbound::Mta};
+use crate::{
+    DnsRouter,
+    inbound::{Mta, collected::CollectedMail},
+};
 
 /// The timeout for the DNS checks.
 pub(super) const DNS_TIMEOUT: Duration = Duration::from_secs(5);
@@ -128,6 +131,8 @@ pub(super) struct InboundCheck {
     pub(super) only_role_recipients: bool,
     /// The message comes from a provider's mailbox, so it can no longer be rejected.
     pub(super) is_collected: bool,
+    /// The provider has not recorded the envelope sender.
+    pub(super) is_sender_unknown: bool,
 }
 
 /// A message and what the DNS checks found out about its sender.
@@ -140,6 +145,19 @@ struct CheckedMessage<'a> {
 }
 
 impl InboundCheck {
+    pub(super) fn adapt_to_collected(&mut self, collected: CollectedMail<'_>, message: &[u8]) {
+        self.is_collected = true;
+        self.is_sender_unknown = !collected.has_return_path;
+        if collected.origin.is_old {
+            // An external filter would make its own DNS checks.
+            self.external_filter = None;
+        }
+        // Such mail cannot be authenticated, so that is no sign of a forgery.
+        if collected.origin.is_old || collected.is_from_hosted_domain(message) {
+            self.reputation.has_local_from = false;
+        }
+    }
+
     pub(super) async fn run(self, message: Arc<Vec<u8>>) -> FilterResult {
         let (client, helo, sender) = (self.client, self.helo.as_str(), self.sender.as_str());
         let connection = ConnectionInfo { client, helo, host: &self.host, sender };
@@ -347,7 +365,7 @@ impl InboundCheck {
             false => spam_score::link_domains(message, MAX_LINK_HOSTS),
         };
         let (sender, listed, links) = tokio::join!(
-            authenticate(&dns, connection, message, deadline),
+            self.authenticate_sender(&dns, connection, message, deadline),
             self.listings(DnsblKind::Addresses, &self.ip_dnsbls, &[], deadline),
             self.listings(DnsblKind::Domains, &self.uri_dnsbls, &links, deadline),
         );
@@ -360,6 +378,26 @@ impl InboundCheck {
                 ..self.reputation.clone()
             },
         )
+    }
+
+    /// If the envelope sender is unknown, the author stands in for it. Only a pass counts then,
+    /// because the real one may be in another domain.
+    async fn authenticate_sender(
+        &self,
+        dns: &TokioResolver,
+        connection: &ConnectionInfo<'_>,
+        message: &[u8],
+        deadline: Instant,
+    ) -> SenderAuth {
+        let mut connection = *connection;
+        if self.is_sender_unknown
+            && let Some(author) = self.authors.first()
+            && let Some((_, domain)) = author.rsplit_once('@')
+            && check_spf(dns, self.client, &self.helo, domain, deadline).await == AuthResult::Pass
+        {
+            connection.sender = author;
+        }
+        authenticate(dns, &connection, message, deadline).await
     }
 
     fn client_resolver(&self) -> Option<TokioResolver> {

@@ -7,17 +7,35 @@ use std::net::IpAddr;
 pub(crate) fn parse_client(received: &str) -> Option<(IpAddr, String)> {
     let mut words = received.split_ascii_whitespace();
     words.next().filter(|word| word.eq_ignore_ascii_case("from"))?;
-    let helo = words.next()?;
-    let address = |text: &str| {
-        let text = text.rsplit_once('[')?.1.split(']').next()?;
-        text.trim_start_matches("IPv6:").parse().ok()
-    };
-    let seen = words
-        .take_while(|word| !word.eq_ignore_ascii_case("by"))
-        .filter(|word| !word.trim_start_matches('(').to_ascii_lowercase().starts_with("helo="))
-        .filter_map(address)
-        .last();
-    Some((seen.or_else(|| address(helo))?, helo.to_owned()))
+    let first = words.next()?;
+    let mut helo = first;
+    let mut literal = None;
+    let mut bare = None;
+    while let Some(word) = words.next().filter(|word| !word.eq_ignore_ascii_case("by")) {
+        if ["(HELO", "(EHLO"].iter().any(|keyword| word.eq_ignore_ascii_case(keyword)) {
+            helo = words.next()?.trim_end_matches(')');
+        } else if !word.trim_start_matches('(').to_ascii_lowercase().starts_with("helo=") {
+            // The client also chooses the user name before an `@`.
+            let host = word.rsplit('@').next().unwrap_or(word);
+            literal = address_literal(host).or(literal);
+            bare = bare_address(host).filter(|_| word.starts_with('(')).or(bare);
+        }
+    }
+    // Exchange Online writes public addresses in this form for the hops within its own network.
+    let is_exchange = words.any(|word| word == "Microsoft");
+    let bare = bare.filter(|_| !is_exchange);
+    Some((literal.or(bare).or_else(|| address_literal(first))?, helo.to_owned()))
+}
+
+/// Parses an address in square brackets (RFC 5321 §4.1.3).
+fn address_literal(word: &str) -> Option<IpAddr> {
+    let text = word.rsplit_once('[')?.1.split(']').next()?;
+    text.trim_start_matches("IPv6:").parse().ok()
+}
+
+/// Parses an address that is a comment of its own, as qmail writes it.
+fn bare_address(word: &str) -> Option<IpAddr> {
+    word.trim_start_matches('(').strip_suffix(')')?.parse().ok()
 }
 
 #[cfg(test)]
@@ -45,6 +63,12 @@ mod tests {
             ("from x([10.0.0.1]) (x [192.0.2.1]) by relay.test", Some("192.0.2.1 x([10.0.0.1])")),
             ("from mx.x.test by relay.test (relay [192.0.2.1])", None),
             ("by relay.test with HTTP", None),
+            ("from unknown (HELO x.test) (192.0.2.2) by mx with SMTP", Some("192.0.2.2 x.test")),
+            ("from mx.x.test (2001:db8::2)\r\n  by mx with SMTP", Some("2001:db8::2 mx.x.test")),
+            ("from unknown (HELO [192.0.2.9]) (192.0.2.2) by mx", Some("192.0.2.2 [192.0.2.9]")),
+            ("from x.test ([192.0.2.9]@192.0.2.2) by mx", Some("192.0.2.2 x.test")),
+            ("from x.test (HELO 192.0.2.9) by mx", None),
+            ("from a.test (2001:db8::2) by b.test (2001:db8::3) with Microsoft SMTP Server", None),
         ] {
             let got = parse_client(received).map(|(address, helo)| format!("{address} {helo}"));
             assert_eq!(got.as_deref(), want, "{received}");

@@ -69,6 +69,9 @@ impl MailingLists {
         let author =
             mail.author.as_deref().filter(|_| mail.is_authenticated || !mail.is_spam(list));
         match author.filter(|author| list.status(author).is_some()) {
+            Some(_) if mail.is_old() => {
+                self.refer_to_moderators(list, trigger, mail, "it is old mail").await
+            }
             Some(member) => self.request_confirmation(list, trigger, member, false).await,
             // The author may receive the posts through another address.
             None => {

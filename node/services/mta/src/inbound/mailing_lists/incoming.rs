@@ -10,7 +10,9 @@ use super::{
     List,
     rewrite::{LIST_FIELD, LOOP_FIELD, SENDER_FIELD},
 };
-use crate::{folder_selector::FolderSelector, queue::dkim::is_locally_submitted};
+use crate::{
+    folder_selector::FolderSelector, message::collection_fields, queue::dkim::is_locally_submitted,
+};
 
 /// The internal field of a held post. Its value is the id of the list and the delivery id of the
 /// post. A message with this field reaches the spool only by a release from the quarantine.
@@ -129,11 +131,16 @@ impl<'a> Incoming<'a> {
         self.values(SENDER_FIELD).iter().any(|one| one == "calendar")
     }
 
+    /// Returns whether the message was collected after it had waited at a provider for long.
+    pub(super) fn is_old(&self) -> bool {
+        collection_fields::is_old(&self.header())
+    }
+
     /// Returns the author if a person wrote the message, so that it may be a command and get a reply.
     pub(super) fn requester(&self) -> Option<&str> {
         let is_bulk = ["List-Id", "Precedence"].iter().any(|name| self.has(name));
         let is_personal = self.origin() == Origin::Person && !is_bulk && !is_junk(&self.message.0);
-        self.author.as_deref().filter(|_| is_personal)
+        self.author.as_deref().filter(|_| is_personal && !self.is_old())
     }
 
     /// Returns the author if notices about the post cannot become backscatter.
@@ -189,6 +196,7 @@ impl<'a> Incoming<'a> {
                 Decision::Deny(Reply::ListNeedsSubject)
             }
             _ if self.is_spam(list) => Decision::Hold("it is probably spam"),
+            _ if self.is_old() => Decision::Hold("it is old mail from a provider's mailbox"),
             _ if self.may_be_automatic_reply() => Decision::Hold("it may be an automatic reply"),
             _ if list.options.hide_sender && self.is_from_calendar() => {
                 Decision::Hold("a meeting message names its author")
