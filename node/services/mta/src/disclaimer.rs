@@ -1,7 +1,10 @@
 //! Disclaimers: validates a domain's templates, fills in the sender's directory fields and adds the
 //! result to a message.
 
+mod body;
+mod exchange_attributes;
 pub(crate) mod fuzz;
+mod html_template;
 mod quote;
 mod splice;
 #[cfg(test)]
@@ -15,6 +18,7 @@ use posthouse_mime::{
 };
 
 use crate::template;
+pub use exchange_attributes::reject_exchange_attributes;
 
 /// The internal header field that tells the queue to add the disclaimer when it sends the message to
 /// an external recipient. Its value is the id of the submitting account.
@@ -91,14 +95,15 @@ impl SenderFields {
         Self(self.0.each_ref().map(|(name, value)| (*name, escape(value))))
     }
 
-    /// Fills in a template. A line is omitted if it has placeholders and all of them are empty.
+    /// Returns whether a text has placeholders and all of them are empty.
+    fn are_all_empty(&self, text: &str) -> bool {
+        let mut values = template::placeholders(text).map(|name| self.get(name)).peekable();
+        values.peek().is_some() && values.all(|value| value == Some(""))
+    }
+
+    /// Fills in a plain text template. A line is omitted if all its placeholders are empty.
     fn fill(&self, text: &str) -> String {
-        let is_kept = |line: &&str| {
-            let mut values = template::placeholders(line).map(|name| self.get(name)).peekable();
-            values.peek().is_none() || values.any(|value| value != Some(""))
-        };
-        let lines =
-            text.lines().flat_map(|line| line.split('\r')).map(str::trim_end).filter(is_kept);
+        let lines = source_lines(text).filter(|line| !self.are_all_empty(line));
         let lines: Vec<_> = lines.map(|line| self.fill_line(line)).collect();
         lines.join("\r\n").trim().to_owned()
     }
@@ -109,9 +114,9 @@ impl SenderFields {
         for (index, item) in line.split(", ").enumerate() {
             let text = template::fill(item, |name| self.get(name));
             let first = item.strip_prefix('{').and_then(|rest| rest.split_once('}'));
-            // Only markup may follow the placeholder, as in `{name}, {title}<br>`.
+            // Only markup may follow the placeholder, as in `<b>{name}, {title}</b>`.
             let is_empty = first.is_some_and(|(name, _)| self.get(name) == Some(""))
-                && (text.is_empty() || text.starts_with("<br") || text.starts_with("</"));
+                && (text.is_empty() || text.starts_with("</"));
             if index > 0 && !is_empty && !filled.is_empty() {
                 filled.push_str(", ");
             }
@@ -119,6 +124,10 @@ impl SenderFields {
         }
         filled
     }
+}
+
+fn source_lines(template: &str) -> impl Iterator<Item = &str> {
+    template.lines().flat_map(|line| line.split('\r')).map(str::trim_end)
 }
 
 /// Checks that a template uses only known placeholders.
@@ -162,7 +171,7 @@ pub struct RenderedDisclaimer {
 impl RenderedDisclaimer {
     pub fn new(disclaimer: &Disclaimer, fields: &SenderFields) -> Self {
         let mut text = fields.fill(&disclaimer.text);
-        let mut html = fields.escaped().fill(&disclaimer.html);
+        let mut html = html_template::fill(&fields.escaped(), &disclaimer.html);
         if text.is_empty() {
             text = to_text(&html);
         } else if html.is_empty() {

@@ -15,6 +15,11 @@ fn jmap_and_activesync_submissions_get_the_previewed_disclaimer() -> Result<()> 
     let anna = Client::new(&node, "anna", "example.test")?;
     let refused = anna.cli("disclaimer set example.test --text {telephone}").unwrap_err();
     assert!(refused.to_string().contains("{telephone} is not a placeholder"), "{refused}");
+    for command in ["set", "preview"] {
+        let command = format!("disclaimer {command} example.test --text %%DisplayName%%");
+        let refused = anna.cli(&command).unwrap_err().to_string();
+        assert!(refused.contains("replace %%DisplayName%% with {name}"), "{refused}");
+    }
     let file = anna.file("disclaimer.html", "\u{feff}<p>Sent by {mail}</p>\r\n<p>Fax {fax}</p>")?;
     anna.cli(&format!("disclaimer set example.test --html-file {file} --enabled true"))?;
     let preview = anna.cli("disclaimer preview example.test --sender anna@example.test")?;

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_api_macros::operation;
 use posthouse_api_types::{DisclaimerForm, DisclaimerPreview, DisclaimerPreviewInput};
-use posthouse_directory::{AccountId, Change, Disclaimer, DomainId, Person};
+use posthouse_directory::{AccountId, Change, Disclaimer, Person};
 use posthouse_mta::disclaimer::{
-    RenderedDisclaimer, SenderFields, validate_html, validate_placeholders,
+    RenderedDisclaimer, SenderFields, reject_exchange_attributes, validate_html,
+    validate_placeholders,
 };
 use uuid::Uuid;
 
@@ -35,16 +36,25 @@ fn validate_form(form: &DisclaimerForm) -> Result<Disclaimer, Problem> {
     Ok(disclaimer)
 }
 
+/// Refuses Exchange attributes, except in a template that is stored already. That disclaimer can
+/// thus still be turned off or get exempt senders.
+fn validate_attributes(new: &Disclaimer, stored: &Disclaimer) -> Result<(), Problem> {
+    let templates = [("text", &new.text, &stored.text), ("html", &new.html, &stored.html)];
+    templates.into_iter().filter(|(_, new, stored)| new != stored).try_for_each(
+        |(field, new, _)| {
+            reject_exchange_attributes(new).map_err(|error| Problem::invalid(field, error))
+        },
+    )
+}
+
 /// Returns the exempt senders to store, which are the current ones if `wanted` is `None`.
 fn exempt_senders(
     context: &HttpContext,
     caller: &Caller,
-    domain: DomainId,
+    before: &Disclaimer,
     wanted: Option<&[Uuid]>,
 ) -> Result<Vec<AccountId>, Problem> {
-    // An unreadable disclaimer is repaired by replacing it.
-    let before = context.directory.get::<Disclaimer>(domain).ok().flatten().unwrap_or_default();
-    let Some(wanted) = wanted else { return Ok(before.exempt_senders) };
+    let Some(wanted) = wanted else { return Ok(before.exempt_senders.clone()) };
     if !wanted.is_empty() && !context.directory.supports_level(Disclaimer::EXEMPTIONS_LEVEL) {
         let text = "some nodes would still add the disclaimer: update all nodes first";
         return Err(Problem::invalid("exempt_senders", text));
@@ -99,9 +109,12 @@ async fn put_disclaimer(
     Input(form): Input<DisclaimerForm>,
 ) -> Result<Json<DisclaimerForm>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
+    // An unreadable disclaimer is repaired by replacing it.
+    let before = context.directory.get::<Disclaimer>(domain.id).ok().flatten().unwrap_or_default();
     let exempt_senders =
-        exempt_senders(&context, &caller, domain.id, form.exempt_senders.as_deref())?;
+        exempt_senders(&context, &caller, &before, form.exempt_senders.as_deref())?;
     let disclaimer = Disclaimer { exempt_senders, ..validate_form(&form)? };
+    validate_attributes(&disclaimer, &before)?;
     let state = if disclaimer.enabled { "enabled" } else { "disabled" };
     let text = format!("changed the disclaimer of {}, which is {state}", domain.name);
     let change = Change::put_unless_default(domain.id, &disclaimer);
@@ -121,6 +134,7 @@ async fn preview_disclaimer(
 ) -> Result<Json<DisclaimerPreview>, Problem> {
     let domain = domains::find(&context, &caller, id)?;
     let disclaimer = validate_form(&DisclaimerForm { enabled: false, ..input.disclaimer })?;
+    validate_attributes(&disclaimer, &Disclaimer::default())?;
     let fields = match input.sender.as_deref().map(str::trim).filter(|sender| !sender.is_empty()) {
         Some(sender) => {
             let owner = context.directory.address_owner(sender);

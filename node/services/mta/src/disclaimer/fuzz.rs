@@ -1,8 +1,9 @@
 //! The invariants of adding a disclaimer, for the fuzzer and the property tests.
 
+use posthouse_directory::Person;
 use posthouse_mime::{BodyPart, MessageStructure};
 
-use super::{RenderedDisclaimer, validate_html};
+use super::{RenderedDisclaimer, SenderFields, html_template, splice::declare_utf8, validate_html};
 
 /// Seed messages for [`disclaimer`].
 pub const MESSAGES: &[&[u8]] = &[
@@ -11,12 +12,17 @@ pub const MESSAGES: &[&[u8]] = &[
       --a\r\nContent-Transfer-Encoding: base64\r\n\r\naGk=\r\n--a\r\nContent-Type: text/html\r\n\
       Content-Transfer-Encoding: quoted-printable\r\n\r\n<body>{name}<hr>From: x<blockquote type=3Dcite>y</body>\r\n\
       --a--\r\n--m\r\nContent-Type: message/rfc822\r\n\r\nSubject: x\r\n\r\ntext\r\n--m--\r\n",
+    b"Content-Type: multipart/mixed; boundary=m\r\n\r\n--m\r\nContent-Type: text/html\r\n\r\n\
+      <tr><td>Fax:</td><td><b>{fax}<br></b></td></tr>\r\n--m\r\nContent-Type: a/b; name=c\r\n\r\nx\r\n\
+      --m\r\nContent-Type: text/html; charset=iso-2022-jp\r\n\r\n<meta charset=x>\x1b$B<B\x1b(B<p>\r\n--m--\r\n",
 ];
 
 /// Adds a disclaimer to arbitrary input. The structure must stay the same, only text parts may
 /// change, and those must keep their text.
 pub fn disclaimer(data: &[u8]) {
-    let _ = validate_html(&String::from_utf8_lossy(data));
+    let template = String::from_utf8_lossy(data);
+    let _ = validate_html(&template);
+    html_template::fill(&SenderFields::new("", "a@x.test", &Person::default()), &template);
     let rendered = RenderedDisclaimer { text: "Köln 4711".into(), html: "Köln 4711".into() };
     let Ok(changed) = rendered.add_to(data) else { return };
     let (old, new) = (MessageStructure::parse(data), MessageStructure::parse(&changed));
@@ -40,7 +46,10 @@ fn compare((before, old): (&[u8], &BodyPart), (after, new): (&[u8], &BodyPart)) 
             "html" => {
                 let text = |bytes: &[u8]| bytes.iter().copied().map(char::from).collect::<String>();
                 let added = "<div style=\"margin:1em 0\">K&#246;ln 4711</div>";
-                (text(&old.content(before)), text(&new.content(after)), added)
+                match old.content(before).iter().any(|byte| matches!(byte, 0 | 0x1b)) {
+                    true => (declare_utf8(&old.text(before)), new.text(after), added),
+                    false => (text(&old.content(before)), text(&new.content(after)), added),
+                }
             }
             _ => (old.text(before), new.text(after), "Köln 4711"),
         };

@@ -7,10 +7,13 @@ use memchr::memmem;
 use posthouse_mime::{
     BodyPart, Fields, Header, MessageStructure,
     compose::{MimeWriter, TransferEncoding},
-    html::{to_single_line, to_text},
+    html::{
+        to_single_line, to_text,
+        tokenizer::{HtmlToken, HtmlTokenizer},
+    },
 };
 
-use super::{RenderedDisclaimer, SkipReason, quote};
+use super::{RenderedDisclaimer, SkipReason, body::Body, quote};
 use crate::message::{has_long_line, is_composite, quoted_printable};
 
 /// The fields that describe the old bytes of a changed part.
@@ -39,13 +42,14 @@ impl RenderedDisclaimer {
         if !is_complete || !body.multiparts.iter().all(|part| has_blank_line(message, part)) {
             return Err(SkipReason::Malformed);
         }
-        if body.parts.is_empty() {
+        if body.versions.is_empty() {
             return Err(SkipReason::NoText);
         }
         let (mut out, mut copied) = (Vec::with_capacity(message.len() + 4096), 0);
-        for part in body.parts {
+        for version in &body.versions {
+            let Some(part) = self.part_to_change(message, version)? else { continue };
             let header = editable_header(message, part)?;
-            let Some(content) = self.new_content(message, part)? else { continue };
+            let content = self.new_content(message, part).ok_or(SkipReason::Charset)?;
             out.extend(message.get(copied..part.header as usize).ok_or(SkipReason::Malformed)?);
             out.extend(write_part(part, header, &content, &body.delimiters));
             copied = part.end as usize;
@@ -61,14 +65,17 @@ impl RenderedDisclaimer {
         Ok(out)
     }
 
-    /// Returns the new content of a part, or `None` if the part already contains the disclaimer.
-    fn new_content(
+    /// Returns the part of one version of the body that gets the disclaimer, or `None` if that
+    /// version already contains it.
+    fn part_to_change<'m>(
         &self,
         message: &[u8],
-        part: &BodyPart,
-    ) -> Result<Option<NewContent>, SkipReason> {
-        let is_html = part.subtype == "html";
-        let text = if is_html { to_single_line(&part.text(message)) } else { part.text(message) };
+        version: &[&'m BodyPart],
+    ) -> Result<Option<&'m BodyPart>, SkipReason> {
+        let is_html = version.iter().any(|part| part.subtype == "html");
+        let sources: Vec<_> = version.iter().map(|part| part.text(message)).collect();
+        let whole = sources.join("\n");
+        let text = if is_html { to_single_line(&whole) } else { whole };
         let is_armoured = match is_html {
             true => text.contains(PGP_ARMOUR),
             false => text.lines().any(|line| line.starts_with(PGP_ARMOUR)),
@@ -79,12 +86,24 @@ impl RenderedDisclaimer {
         if self.is_in(&text) {
             return Ok(None);
         }
-        let content = match is_html {
-            _ if has_param(part, "charset", "utf-7") => None,
-            true => self.insert_into_html(&part.content(message)),
-            false => self.insert_into_text(message, part),
+        Ok(version.get(quote::part_with_end_of_text(&sources, is_html)).copied())
+    }
+
+    /// Returns the new content of a part, or `None` if its charset does not allow a change.
+    fn new_content(&self, message: &[u8], part: &BodyPart) -> Option<NewContent> {
+        if part.subtype != "html" {
+            return self.insert_into_text(message, part);
+        }
+        if has_param(part, "charset", "utf-7") {
+            return None;
+        }
+        let content = part.content(message);
+        let needs_utf8_label = !extends_ascii(&content);
+        let bytes = match needs_utf8_label {
+            true => self.insert_into_html(declare_utf8(&part.exact_text(message)?).as_bytes()),
+            false => self.insert_into_html(&content),
         };
-        content.map(Some).ok_or(SkipReason::Charset)
+        Some(NewContent { bytes: bytes?, needs_utf8_label })
     }
 
     /// Compares only letters and digits, because clients rewrap and indent the text that they quote.
@@ -102,14 +121,14 @@ impl RenderedDisclaimer {
 
     /// Inserts the disclaimer as ASCII with character references, so that the charset in the MIME
     /// header and in a `meta` element both stay valid.
-    fn insert_into_html(&self, content: &[u8]) -> Option<NewContent> {
-        // These bytes indicate UTF-16 or ISO 2022, in which inserted ASCII would be misread.
-        if memchr::memchr2(0, 0x1b, content).is_some() {
+    fn insert_into_html(&self, content: &[u8]) -> Option<Vec<u8>> {
+        if !extends_ascii(content) {
             return None;
         }
-        let masked =
-            content.iter().map(|byte| if byte.is_ascii() { char::from(*byte) } else { '?' });
-        let offset = quote::insertion_point_in_html(&masked.collect::<String>());
+        let offset = match std::str::from_utf8(content) {
+            Ok(html) => quote::insertion_point_in_html(html),
+            Err(_) => quote::insertion_point_in_html(&mask_non_ascii(content)),
+        };
         let (before, after) = content.split_at_checked(offset)?;
         let mut block = String::from("<div style=\"margin:1em 0\">");
         for character in self.html.chars() {
@@ -119,8 +138,7 @@ impl RenderedDisclaimer {
             };
         }
         block.push_str("</div>");
-        let bytes = [before, block.as_bytes(), after].concat();
-        Some(NewContent { bytes, needs_utf8_label: false })
+        Some([before, block.as_bytes(), after].concat())
     }
 
     fn insert_into_text(&self, message: &[u8], part: &BodyPart) -> Option<NewContent> {
@@ -148,6 +166,44 @@ impl RenderedDisclaimer {
     }
 }
 
+/// Returns false for UTF-16 and ISO 2022, in which ASCII bytes can be parts of other characters.
+fn extends_ascii(content: &[u8]) -> bool {
+    memchr::memchr2(0, 0x1b, content).is_none()
+}
+
+/// Returns text with the same offsets. A no-break space, as in the French `De :`, stays a space.
+fn mask_non_ascii(content: &[u8]) -> String {
+    let mask = |byte: &u8| match byte {
+        0xa0 => ' ',
+        0x80.. => '?',
+        _ => char::from(*byte),
+    };
+    content.iter().map(mask).collect()
+}
+
+/// Replaces the `meta` elements that declare a charset, for a document that is converted to UTF-8.
+pub(super) fn declare_utf8(html: &str) -> String {
+    let lower = html.to_ascii_lowercase();
+    let mut tokens = HtmlTokenizer::new(html, &lower);
+    let mut out = String::with_capacity(html.len());
+    let mut start = 0;
+    while let Some(token) = tokens.next() {
+        let source = start..tokens.position();
+        // The range includes what the tokenizer has skipped before the tag.
+        match lower[source.clone()].rfind("<meta").map(|offset| start + offset) {
+            Some(tag)
+                if matches!(token, HtmlToken::Start("meta", _))
+                    && lower[tag..source.end].contains("charset") =>
+            {
+                out.extend([&html[start..tag], "<meta charset=\"utf-8\">"]);
+            }
+            _ => out.push_str(&html[source]),
+        }
+        start = tokens.position();
+    }
+    out + &html[start..]
+}
+
 fn check_header(header: &Header<'_>) -> Result<(), SkipReason> {
     let has = |name| header.all(name).next().is_some();
     if has("Resent-From") {
@@ -158,66 +214,6 @@ fn check_header(header: &Header<'_>) -> Result<(), SkipReason> {
 
 fn has_param(part: &BodyPart, name: &str, value: &str) -> bool {
     part.param(name).is_some_and(|found| found.eq_ignore_ascii_case(value))
-}
-
-/// The parts that a client displays as the text of a message.
-#[derive(Default)]
-struct Body<'m> {
-    parts: Vec<&'m BodyPart>,
-    /// The multiparts that enclose these parts.
-    multiparts: Vec<&'m BodyPart>,
-    /// The delimiters of the message's multiparts.
-    delimiters: Vec<String>,
-}
-
-impl<'m> Body<'m> {
-    /// Visits a part and its children, but never an attached message. `may_be_body` is false for a
-    /// part whose position makes it an attachment.
-    fn visit(&mut self, part: &'m BodyPart, may_be_body: bool) -> Result<(), SkipReason> {
-        let is_attached = part
-            .disposition
-            .as_ref()
-            .is_some_and(|(kind, _)| kind.eq_ignore_ascii_case("attachment"));
-        let is_body = may_be_body && !is_attached && part.file_name().is_none();
-        match (part.kind.as_str(), part.subtype.as_str()) {
-            ("multipart", "signed" | "encrypted") if may_be_body => Err(SkipReason::Protected),
-            // S/MIME declares the whole message as an attachment named smime.p7m.
-            ("application", "pkcs7-mime" | "x-pkcs7-mime") if may_be_body => {
-                Err(SkipReason::Protected)
-            }
-            ("multipart", "report") if may_be_body => Err(SkipReason::Report),
-            ("application", "ms-tnef" | "vnd.ms-tnef") => Err(SkipReason::Tnef),
-            ("text", "calendar") if part.param("method").is_some() && !is_attached => {
-                Err(SkipReason::Meeting)
-            }
-            ("multipart", _) => self.visit_children(part, is_body),
-            ("text", "plain" | "html") if is_body => {
-                self.parts.push(part);
-                Ok(())
-            }
-            _ => Ok(()),
-        }
-    }
-
-    fn visit_children(&mut self, part: &'m BodyPart, is_body: bool) -> Result<(), SkipReason> {
-        let boundary = part.param("boundary").unwrap_or_default();
-        self.delimiters.push(format!("\n--{}", boundary.trim_end()));
-        let (found_before, start) = (self.parts.len(), part.param("start"));
-        for (index, child) in part.children.iter().enumerate() {
-            let may_be_body = match part.subtype.as_str() {
-                "alternative" => true,
-                // RFC 2387 §3.2 defines the root part.
-                "related" if start.is_some() => child.id == start,
-                "related" => index == 0,
-                _ => self.parts.len() == found_before,
-            };
-            self.visit(child, is_body && may_be_body)?;
-        }
-        if self.parts.len() > found_before {
-            self.multiparts.push(part);
-        }
-        Ok(())
-    }
 }
 
 /// Returns whether a blank line ends the header of a multipart. Without one, a field that is added
@@ -286,5 +282,5 @@ fn new_fields(part: &BodyPart, header: &[u8], content: &NewContent) -> MimeWrite
     let mut parameters = vec![("charset", "utf-8")];
     let flowed = [("format", "flowed"), ("delsp", "yes")];
     parameters.extend(flowed.into_iter().filter(|(name, value)| has_param(part, name, value)));
-    writer.parameter_field("Content-Type", "text/plain", &parameters)
+    writer.parameter_field("Content-Type", &format!("text/{}", part.subtype), &parameters)
 }

@@ -57,6 +57,58 @@ fn empty_field_in_a_list_leaves_no_comma() {
 }
 
 #[test]
+fn empty_field_takes_only_its_own_displayed_line_out_of_html() {
+    for (template, expected) in [
+        ("<p>Phone {phone}</p><p>HRB 4711</p>", "<p>HRB 4711</p>"),
+        ("<p>Phone {phone}<br>HRB 4711</p>", "<p>HRB 4711</p>"),
+        ("<p>HRB 4711<br/>{phone}</p>", "<p>HRB 4711</p>"),
+        ("<p>{name}</p>\n<p>Phone {phone}<br>HRB 4711</p>", "<p>Anna</p>\r\n<p>HRB 4711</p>"),
+        ("{name}<br>Fax {fax}<BR>{mail}<!-- end -->", "Anna<br>anna@x.test<!-- end -->"),
+        ("<div><p><a href=\"tel:{phone}\">Call</a></p></div>HRB", "HRB"),
+        ("<p><b>Fax {fax}<br>HRB</b></p>", "<p><b>HRB</b></p>"),
+        ("<p style=x>{title}<br>\nHRB</p>", "<p style=x>\r\nHRB</p>"),
+        ("<ul><li>Fax {fax}</li><li>HRB</li></ul><p></p>", "<ul><li>HRB</li></ul><p></p>"),
+        ("<p>{title}, {name}</p>", "<p>Anna</p>"),
+        ("<p>Fax {fax}</p>", ""),
+        // A label is omitted with its value.
+        ("<p>Fax:<br>{fax}</p><p>HRB</p>", "<p>HRB</p>"),
+        ("<p>Fax<br>{fax}</p>\nHRB", "HRB"),
+        ("<td>Fax</td><td>{fax}</td>\nHRB", "HRB"),
+        ("<tr><td>Fax</td><td>{fax}</td></tr><tr><td>HRB</td></tr>", "<tr><td>HRB</td></tr>"),
+        ("<tr><td><img src=icon></td><td>{fax}</td></tr>HRB", "HRB"),
+        ("<tr><td>HRB</td></tr><tr><td>{fax}</td></tr>", "<tr><td>HRB</td></tr>"),
+        ("<tr><td>HRB</td><td>Fax {fax}</td></tr>", "<tr><td>HRB</td><td></td></tr>"),
+        ("<td><img src=a></td><td>{title}<br>HRB</td>", "<td><img src=a></td><td>HRB</td>"),
+    ] {
+        assert_eq!(render("", template, &Person::default()).html, expected, "{template}");
+    }
+}
+
+#[test]
+fn html_template_without_empty_fields_is_unchanged() {
+    let mut random = StdRng::seed_from_u64(11);
+    let pieces = ["<p>", "</p>", "<br>", "<td>", "</b>", "<!--x-->", "<", "ü:", "<a x='", "{name}"];
+    for _ in 0..2_000 {
+        let template: String = (0..8).map(|_| *pieces.choose(&mut random).unwrap()).collect();
+        let html = render("", &template, &Person::default()).html;
+        assert_eq!(html, template.replace("{name}", "Anna"));
+    }
+}
+
+#[test]
+fn exchange_attributes_are_refused_with_their_replacements() {
+    assert_eq!(
+        reject_exchange_attributes("%%DisplayName%%%%Notes%% %%email%% %%DisplayName%%")
+            .unwrap_err(),
+        "Exchange attributes are not filled in: replace %%DisplayName%% with {name}; remove \
+         %%Notes%%, which has no equivalent; replace %%email%% with {mail}"
+    );
+    for text in ["100%% sure, 50%% off", "https://x.test/a%C3%A4", "%%%%%%", "%%open"] {
+        assert_eq!(reject_exchange_attributes(text), Ok(()), "{text}");
+    }
+}
+
+#[test]
 fn unknown_placeholders_documents_and_embedded_images_are_refused() {
     assert_eq!(validate_html("<header>{name}</header><img src='https://x.test/logo.png'>"), Ok(()));
     for (html, error) in [
@@ -82,6 +134,58 @@ fn both_alternatives_get_the_disclaimer_and_attachments_do_not() {
     assert!(alternatives[1].text(&message).ends_with("<b>Sitz: K&#246;ln</b></div>"));
     let rest = attachments.join("\r\n--mixed\r\n") + "\r\n--mixed--\r\n";
     assert!(message.ends_with(rest.as_bytes()));
+}
+
+#[test]
+fn text_that_files_interrupt_gets_the_disclaimer_where_it_ends() {
+    let file =
+        "Content-Type: application/pdf\r\nContent-Disposition: inline; filename=a.pdf\r\n\r\nx";
+    let cite = "<blockquote type=cite>Ready?</blockquote>";
+    for (subtype, texts, expected) in [
+        ("plain", &["Here it is:", "Regards"][..], 1),
+        ("plain", &["", "Regards"], 1),
+        ("plain", &["One", "Two", "\u{fffc}"], 1),
+        ("plain", &["", ""], 1),
+        ("plain", &["Yes.\r\n> Ready?", "> Ben"], 0),
+        ("plain", &["Yes.", "\r\n> Ready?"], 0),
+        ("plain", &["Hello\r\n> Ready?", "Yes."], 1),
+        ("plain", &["FYI\r\nFrom: b@x.test\r\nTo: Anna\r\nSubject: x\r\n\r\nOne", "Two"], 0),
+        ("html", &["<body>Here it is:</body>", "<body>Regards</body>"], 1),
+        ("html", &["<body></body>", "<body>Regards</body>", "<body>&nbsp;</body>"], 1),
+        ("html", &[&format!("<body>Yes{cite}</body>"), &format!("<body>{cite}</body>")], 0),
+        ("html", &["<body>Yes</body>", &format!("<body>Regards{cite}</body>")], 1),
+    ] {
+        let part = |text| format!("Content-Type: text/{subtype}; charset=utf-8\r\n\r\n{text}");
+        let parts: Vec<_> = texts.iter().flat_map(|text| [file.to_owned(), part(text)]).collect();
+        let mixed = multipart("mixed", &parts[1..].iter().map(String::as_str).collect::<Vec<_>>());
+        let message = add(multipart("alternative", &[&mixed])).unwrap();
+        let parts = MessageStructure::parse(&message).root.children.remove(0).children;
+        let changed = (0..texts.len()).filter(|n| parts[n * 2].text(&message).contains("Sitz"));
+        assert_eq!(changed.collect::<Vec<_>>(), [expected], "{texts:?}");
+        assert_eq!(add(&message), Err(SkipReason::AlreadyPresent));
+    }
+}
+
+#[test]
+fn html_in_iso_2022_jp_or_utf_16_is_converted_to_utf_8() {
+    let html = "<meta http-equiv=Content-Type content='text/html; charset=x'><body>実験</body>";
+    // The first character is encoded as `<B`, which looks like a tag.
+    let japanese = html.replace("実験", "\x1b$B<B83\x1b(B").into_bytes();
+    let wide: Vec<u8> = html.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for (charset, content) in [("ISO-2022-JP", japanese), ("utf-16le", wide)] {
+        let part =
+            MimeWriter::new().field("Content-Type", &format!("text/html; charset={charset}"));
+        let part = String::from_utf8(part.body(TransferEncoding::Base64, &content)).unwrap();
+        let message = add(multipart("alternative", &["\r\nHello", &part])).unwrap();
+        let [plain, html] = MessageStructure::parse(&message).root.children.try_into().unwrap();
+        assert!(plain.text(&message).contains("Sitz: Köln"));
+        assert_eq!((html.subtype.as_str(), html.param("charset")), ("html", Some("utf-8".into())));
+        assert_eq!(
+            html.text(&message),
+            "<meta charset=\"utf-8\"><body>実験<div style=\"margin:1em 0\"><b>Sitz: K&#246;ln</b></div></body>"
+        );
+    }
+    assert_eq!(add("Content-Type: text/html\r\n\r\n\x1b$B<B"), Err(SkipReason::Charset));
 }
 
 #[test]
@@ -114,6 +218,29 @@ fn disclaimer_follows_the_authors_text_and_precedes_the_quoted_thread() {
         ("Ben wrote:\r\n> Ready?\r\n\r\nYes.\r\n\r\n", ""),
         ("> Ready?\r\n\r\n", ""),
         ("Train\r\nFrom: York\r\nto Leeds\r\n-----\r\nAnna\r\n", ""),
+        // The author's own labels and colons are not a quote.
+        ("Trip\r\nFrom: Berlin\r\nTo: Hamburg\r\nDeparture: 9:00\r\nAnna\r\n", ""),
+        ("Trip\r\n------\r\nFrom: Berlin\r\nTo: Hamburg\r\nDate: 3 May\r\n", ""),
+        ("Urlaub\r\nVon: 1. Mai\r\nBis: 9. Mai\r\nVertretung: ben@x.test\r\nBetreff: x\r\n", ""),
+        ("Trip\r\nFrom: York\r\nTo: Leeds\r\n", "From: Ben\r\nSent: Monday\r\nTo: Anna\r\n"),
+        ("Hello,\r\nplease see point 3:\r\n", "> Ready?\r\n"),
+        ("Hello,\r\nOn 3 May 2027 I am away.\r\n", "Ben wrote:\r\n> Ready?\r\n"),
+        // Attributions and headers wrap, and come in many languages.
+        (
+            "Yes.\r\n\r\n",
+            "On Mon, 4 Jan 2027 at 10:00, Ben <\r\nben@x.test> wrote:\r\n\r\n> Ready?\r\n",
+        ),
+        (
+            "Ja\r\n",
+            "Am 04.01.27 um 10:00 schrieb Ben\r\nBeispiel\r\n<ben@x.test>:\r\n> Fertig?\r\n",
+        ),
+        ("Да\r\n\r\n", "пн, 4 янв. 2027 г. в 10:00, Ben\r\n<ben@x.test>:\r\n> Ready?\r\n"),
+        ("Oui\r\n", "De : Ben\r\nEnvoyé : lundi\r\nÀ : Anna\r\n\r\nPrêt ?\r\n"),
+        (
+            "Yes\r\n",
+            "*From:* Ben\r\n*To:* Anna; Carla;\r\nDan; Eve\r\n*Subject:* x\r\n\r\nReady?\r\n",
+        ),
+        ("FYI\r\n", "----- Forwarded Message -----\r\nSubject: x\r\nDate: y\r\nFrom: b@x.test\r\n"),
     ] {
         let body = body_with_disclaimer("plain", &format!("{own}{quote}"));
         let (before, after) = body.split_once("Sitz: Köln").unwrap();
@@ -127,6 +254,13 @@ fn disclaimer_follows_the_authors_text_and_precedes_the_quoted_thread() {
         ("Ja", "<div style='border:none;border-top:solid'><p><b>Von:</b> Ben</div>Fertig?".into()),
         (&*format!("<body>Hello{cite}Yes"), "</body></html>".into()),
         ("<body>One<hr>Two<blockquote>Indented</blockquote>", "</body>".into()),
+        ("<body>Trip<hr>From: Berlin<br>To: Hamburg<br>Departure: 9:00", "</body>".into()),
+        ("<body>Trip<p style='border-top:1px'>Von: 1. Mai<p>Bis: 9. Mai", "</body>".into()),
+        ("<p>Yes</p>", "<hr><b>From</b>: Ben<br><b>Sent</b>: Monday<br>To: Anna<p>Ready?".into()),
+        ("<p>Oui</p>", "<p>De&nbsp;: Ben<br>Envoyé&nbsp;: lundi<br>À&nbsp;: Anna</p>Prêt".into()),
+        ("Yes<br>", "<div>----- Original -----</div><div>From: b@x.test<br>To: Anna</div>".into()),
+        ("<p>Yes</p>", format!("<p>On 2027-01-04 10:00, <a href=x>Ben</a> wrote:</p>{cite}")),
+        ("<p>Yes</p><p>See this:</p>", cite.into()),
     ] {
         let body = body_with_disclaimer("html", &format!("{own}{rest}\r\n"));
         assert!(body.starts_with(&format!("{own}<div style=\"margin")), "{body}");
