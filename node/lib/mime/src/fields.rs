@@ -220,9 +220,11 @@ pub(crate) fn name(line: &[u8]) -> Option<(&str, usize)> {
     let gap = line.get(end..)?.iter().position(|byte| !matches!(byte, b' ' | b'\t'))?;
     let colon = end + gap;
     let name = std::str::from_utf8(line.get(..end)?).ok()?;
-    let is_field = line.get(colon) == Some(&b':')
-        && name.bytes().any(|byte| !byte.is_ascii_digit())
-        && !line.get(colon + 1..)?.starts_with(b"//");
+    let value = line.get(colon + 1..)?;
+    let is_time = name.bytes().all(|byte| byte.is_ascii_digit())
+        && value.first().is_some_and(u8::is_ascii_digit);
+    let is_field =
+        line.get(colon) == Some(&b':') && !name.is_empty() && !is_time && !value.starts_with(b"//");
     is_field.then_some((name, colon))
 }
 
@@ -323,6 +325,10 @@ mod tests {
                 "https://example.net/tank\r\n\r\n",
             ),
             ("Subject: x\r\n12:30 empty\r\n", &["Subject"], "12:30 empty\r\n"),
+            ("Subject: x\r\n1: milk\r\n2: eggs\r\n", &["Subject"], "1: milk\r\n2: eggs\r\n"),
+            // A name may consist of digits (RFC 5322 §3.6.8).
+            ("A: 1\r\n09: x\r\n10: y\r\nTo: a@x\r\n\r\ntext", &["A", "09", "10", "To"], "text"),
+            ("1:\r\n2:x\r\nTo: a@x\r\n\r\ntext", &["1", "2", "To"], "text"),
             ("Subject: x\r\n \r\ntext\r\n", &["Subject"], "text\r\n"),
             (" folded first\r\nTo: a@x\r\n\r\n", &[], " folded first\r\nTo: a@x\r\n\r\n"),
             // A line was wrapped without indentation.
