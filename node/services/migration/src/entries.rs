@@ -20,6 +20,7 @@ use uuid::Builder;
 pub static ZONES: LazyLock<TimeZones> = LazyLock::new(TimeZones::default);
 
 /// A calendar or address book object that is ready to be stored.
+#[derive(Clone)]
 pub struct ParsedObject {
     /// A label that identifies the object to a reader.
     pub label: String,

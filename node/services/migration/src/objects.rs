@@ -2,6 +2,7 @@
 //! changes and deletions are preserved.
 
 mod folders;
+mod series;
 
 use std::collections::{HashMap, HashSet};
 
@@ -169,40 +170,55 @@ impl ObjectImporter<'_> {
         let listing = source.list(folder).await?;
         run.tracker.report_problems(&display_name(folder), &listing.problems);
         self.is_complete &= listing.problems.is_empty();
+        let is_listing_complete = listing.problems.is_empty();
         let (mut entries, name) = (listing.items, self.local_name(sync));
         let keys = entries.iter().map(|entry| entry.key.clone()).collect();
         let found = MigrationAmount::from_items(folder, &entries);
-        entries.retain(|entry| {
-            self.imported_item(sync.folder_key, entry)
-                .is_none_or(|it| it.version.as_ref() != Some(&entry.version))
-        });
+        let mut series = self.select_items(sync, &mut entries, is_listing_complete);
         run.tracker.add_folder(folder, &name, found, MigrationAmount::from_items(folder, &entries));
         if run.job == MigrationJob::Copy && !self.ledger.folders.contains_key(&sync.folder_key) {
             self.target_folder(sync, None).await?;
         }
         for batch in batches(&entries).into_iter().filter(|_| run.job != MigrationJob::Survey) {
-            let fetched = source.fetch(folder, batch, &[]).await?;
-            let (is_cards, is_server) =
-                (folder.role == FolderRole::Contacts, self.source_run.is_server);
-            let reading =
-                move || fetched.into_iter().map(|it| parse_item(it, is_cards, is_server)).collect();
-            let all: Vec<_> =
-                tokio::task::spawn_blocking(reading).await.or_else(|_| unexpected_response())?;
-            self.store(sync, batch.iter().zip(all).collect(), superseded).await?;
+            let single = series.hold(self.fetch_parsed(source, folder, batch).await?);
+            self.store(sync, single, superseded).await?;
+            if series.is_full() {
+                self.store_series(source, sync, &mut series, superseded).await?;
+            }
             run.tracker.add_processed(folder, batch);
             self.ledger.flush().await?;
         }
+        self.store_series(source, sync, &mut series, superseded).await?;
         Ok(keys)
+    }
+
+    async fn fetch_parsed(
+        &self,
+        source: &mut RetryingSource,
+        folder: &SourceFolder,
+        batch: &[SourceItem],
+    ) -> Result<Vec<(SourceItem, ParsedItem)>, RunError> {
+        let fetched = source.fetch(folder, batch, &[]).await?;
+        let is_cards = folder.role == FolderRole::Contacts;
+        let is_server = self.source_run.is_server;
+        let reading =
+            move || fetched.into_iter().map(|it| parse_item(it, is_cards, is_server)).collect();
+        let all: Vec<_> =
+            tokio::task::spawn_blocking(reading).await.or_else(|_| unexpected_response())?;
+        Ok(batch.iter().cloned().zip(all).collect())
     }
 
     async fn store(
         &mut self,
         sync: &FolderSync<'_>,
-        all: Vec<(&SourceItem, ParsedItem)>,
+        all: Vec<(SourceItem, ParsedItem)>,
         superseded: &mut Vec<ImportedObject>,
     ) -> Result<(), RunError> {
         let (run, folder) = (self.source_run.run, display_name(sync.folder));
-        let (mut items, mut changes) = (Vec::new(), Vec::new());
+        let mut items = Vec::new();
+        // Each change lists the positions of the items that contain its object.
+        let mut changes: Vec<(Vec<usize>, _, _, _)> = Vec::new();
+        let mut planned = HashMap::<_, usize>::new();
         for (entry, found) in all {
             let mut item =
                 ImportedItem { version: Some(entry.version.clone()), objects: Vec::new() };
@@ -216,7 +232,7 @@ impl ObjectImporter<'_> {
             for found in objects {
                 match found {
                     Err((label, reason)) => {
-                        let what = format!("{label} {}", describe_item(sync.folder, entry));
+                        let what = format!("{label} {}", describe_item(sync.folder, &entry));
                         run.tracker.report_missing(&folder, what.trim(), &reason);
                         item.version = None;
                     }
@@ -224,8 +240,15 @@ impl ObjectImporter<'_> {
                     Ok(object) => {
                         let (record, label) =
                             (self.ledger_record(sync, &object).await?, object.label.clone());
+                        if let Some(&at) = planned.get(&record.hash) {
+                            changes[at].0.push(items.len());
+                            continue;
+                        }
                         match self.plan_change(sync, &record, object).await? {
-                            Some(change) => changes.push((items.len(), record, label, change)),
+                            Some(change) => {
+                                planned.insert(record.hash, changes.len());
+                                changes.push((vec![items.len()], record, label, change));
+                            }
                             None => item.objects.push(record),
                         }
                     }
@@ -241,14 +264,13 @@ impl ObjectImporter<'_> {
                 .into_iter()
                 .map(|(at, record, label, put)| ((at, record, label), client.put_object(put)))
                 .unzip();
-            for ((at, record, label), response) in
+            for ((positions, record, label), response) in
                 about.into_iter().zip(self.apply_changes(requests).await?)
             {
-                let Some((_, item)) = items.get_mut(at) else { continue };
                 let reason = match response {
                     None => {
                         run.tracker.progress.lock().imported.objects += 1;
-                        item.objects.push(record);
+                        positions.iter().for_each(|at| items[*at].1.objects.push(record.clone()));
                         continue;
                     }
                     Some(Refusal::OverQuota(_)) => RemainingQuota::FULL_MESSAGE.to_owned(),
@@ -258,11 +280,11 @@ impl ObjectImporter<'_> {
                     Some(other) => other.to_string(),
                 };
                 run.tracker.report_missing(&folder, &label, &reason);
-                item.version = None;
+                positions.iter().for_each(|at| items[*at].1.version = None);
             }
         }
         for (entry, item) in items.into_iter().filter(|_| run.job == MigrationJob::Copy) {
-            self.record_item(sync, entry, item, superseded);
+            self.record_item(sync, &entry, item, superseded);
         }
         Ok(())
     }
@@ -338,7 +360,9 @@ impl ObjectImporter<'_> {
         let (run, folder) = (self.source_run.run, FolderId(record.folder));
         let previously_imported =
             self.previously_imported.get(&record.ident).cloned().unwrap_or_default();
-        let same = previously_imported.iter().find(|it| it.0 == record.folder).map(|it| it.1);
+        // There are several hashes if the object was merged from several items.
+        let in_folder = previously_imported.iter().filter(|it| it.0 == record.folder);
+        let hashes: HashSet<ShortHash> = in_folder.map(|it| it.1).collect();
         let Some((name, body)) =
             self.stored_objects(record.folder).await?.get(&record.ident).cloned()
         else {
@@ -355,10 +379,10 @@ impl ObjectImporter<'_> {
                 Precondition::NotExists,
             )));
         };
-        if body == object.hash || same == Some(record.hash) {
+        if body == object.hash || hashes == HashSet::from([record.hash]) {
             return Ok(None);
         }
-        let is_untouched = same == Some(shorten(body));
+        let is_untouched = hashes.contains(&shorten(body));
         if run.syncs_changes && (is_untouched || self.is_newer(record, &object).await?) {
             return Ok(Some(object.into_put(folder, name, Precondition::Body(body))));
         }

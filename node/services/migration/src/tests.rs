@@ -7,6 +7,7 @@ mod imap_sources;
 mod mail;
 mod object_files;
 mod objects;
+mod occurrences;
 mod permissions;
 mod refusals;
 mod scheduler;

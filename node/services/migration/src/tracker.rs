@@ -46,8 +46,11 @@ pub(crate) fn describe_item(folder: &SourceFolder, entry: &SourceItem) -> String
     let at = entry.received.and_then(|at| u64::try_from(at).ok());
     let at =
         at.map(|at| format!(", received {}", posthouse_mime::format_date(at))).unwrap_or_default();
-    let kind = if folder.role.is_mail() { "message" } else { "entry" };
-    format!("{kind} {}{at}, {} bytes", entry.key, entry.size)
+    match folder.role.is_mail() {
+        true => format!("message {}{at}, {} bytes", entry.key, entry.size),
+        // The size of an object is often a guess.
+        false => format!("entry {}", entry.key),
+    }
 }
 
 impl MigrationAmount {
