@@ -37,6 +37,22 @@ pub struct ImportedUser {
     pub attributes: Vec<(&'static str, String)>,
     /// Whether login was disabled on the source server.
     pub is_disabled: bool,
+    /// The storage quota in bytes.
+    pub quota_bytes: Option<u64>,
+    /// The maximum number of items.
+    pub quota_items: Option<u64>,
+    pub forwarding: Forwarding,
+    /// The values that were not understood, one sentence each.
+    pub warnings: Vec<String>,
+}
+
+/// The forwarding of all mail that a user receives.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Forwarding {
+    /// The addresses. If there are none, mail is not forwarded.
+    pub targets: Vec<String>,
+    /// Whether the mail is not delivered to the user's own mailbox as well.
+    pub skips_mailbox: bool,
 }
 
 /// A group or an alias.

@@ -270,8 +270,7 @@ pub(crate) fn is_address_book(head: &str) -> bool {
 pub fn parse(text: &str) -> Result<Option<ContactTable>, String> {
     let source = Table::new(text);
     let Some(header) = Header::find(&source) else { return Ok(None) };
-    let mut rows = source.records(Some(&header.row))?;
-    rows.retain(|row| row.line > header.row.record.line && row.fields != header.row.record.fields);
+    let rows = source.rows_below(&header.row)?;
     let mut table = ContactTable::default();
     table.report_unread_columns(&header, &rows);
     let order = table.date_order(&header, &rows);

@@ -22,6 +22,15 @@ pub struct Record {
     pub fields: Vec<String>,
 }
 
+impl Record {
+    /// Returns whether the row belongs to the beginning of another export with the same header.
+    pub fn repeats(&self, header: &Self) -> bool {
+        let cells = self.fields.iter().map(|cell| cell.trim_matches(['\u{feff}', '"']));
+        cells.clone().next().is_some_and(|first| first.starts_with("#TYPE "))
+            || cells.eq(header.fields.iter().map(String::as_str))
+    }
+}
+
 /// The text of a table whose separator and header row are not known yet.
 pub struct Table<'a> {
     text: Cow<'a, str>,
@@ -71,23 +80,48 @@ impl<'a> Table<'a> {
     /// Returns all non-empty rows, split at the same separator as `sample`. The error message is
     /// meant for the person who supplied the file.
     pub fn records(&self, sample: Option<&FoundRow>) -> Result<Vec<Record>, String> {
-        if self.is_binary() {
-            return Err("the file is not a text file: save the table as CSV".into());
-        }
+        self.check_is_text()?;
         let separator = sample.map(|row| row.separator).or(self.declared_separator);
         let records = read_records(&self.text, separator.unwrap_or(SEPARATORS[0]));
-        let records = records.take(MAX_RECORDS + 2).collect::<Result<Vec<_>, _>>()?;
-        if records.len() > MAX_RECORDS + 1 {
-            return Err(format!(
-                "the file has more than {MAX_RECORDS} lines: split it into several files"
-            ));
-        }
-        Ok(records)
+        within_limit(records.take(MAX_RECORDS + 2).collect::<Result<_, _>>()?)
+    }
+
+    /// Returns the lines that are not empty rows, with their numbers and without splitting them.
+    pub fn lines(&self) -> Result<Vec<(usize, &str)>, String> {
+        self.check_is_text()?;
+        let is_empty =
+            |line: &str| line.chars().all(|c| c.is_whitespace() || SEPARATORS.contains(&c));
+        let lines = (1..).zip(self.text.lines()).filter(|(_, line)| !is_empty(line));
+        within_limit(lines.take(MAX_RECORDS + 2).collect())
+    }
+
+    /// Returns the rows below the header. A file that was joined from several exports repeats the
+    /// header and PowerShell's `#TYPE` line, and those are omitted.
+    pub fn rows_below(&self, header: &FoundRow) -> Result<Vec<Record>, String> {
+        let mut rows = self.records(Some(header))?;
+        rows.retain(|row| row.line > header.record.line && !row.repeats(&header.record));
+        Ok(rows)
     }
 
     fn is_binary(&self) -> bool {
         self.text.contains('\0')
     }
+
+    fn check_is_text(&self) -> Result<(), String> {
+        match self.is_binary() {
+            true => Err("the file is not a text file: save the table as CSV".into()),
+            false => Ok(()),
+        }
+    }
+}
+
+fn within_limit<T>(rows: Vec<T>) -> Result<Vec<T>, String> {
+    if rows.len() > MAX_RECORDS + 1 {
+        return Err(format!(
+            "the file has more than {MAX_RECORDS} lines: split it into several files"
+        ));
+    }
+    Ok(rows)
 }
 
 /// Converts line endings to line feeds and strips a leading `sep=;` line, which spreadsheets hide.
@@ -290,6 +324,17 @@ mod tests {
             assert!(error.contains(expected), "{error}");
         }
         assert_eq!(parse("", ';').unwrap(), []);
+    }
+
+    #[test]
+    fn joined_exports_yield_only_their_data() {
+        let export = |name: &str| format!("\u{feff}#TYPE User\r\n\"a\",\"b\"\r\n{name},x\r\n");
+        let text = export("anna") + &export("ben") + "\u{feff}\"a\",\"b\"\ncarl,x";
+        let table = Table::new(&text);
+        let header = table.find_row(|cells| usize::from(cells == ["a", "b"])).unwrap();
+        let rows = table.rows_below(&header).unwrap();
+        let names: Vec<_> = rows.iter().map(|row| (row.line, row.fields[0].as_str())).collect();
+        assert_eq!(names, [(3, "anna"), (6, "ben"), (8, "carl")]);
     }
 
     #[test]

@@ -21,7 +21,7 @@ use self::{
 };
 use crate::{
     FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFolder,
-    SourceItem, acl::AclEntry, text::to_crlf,
+    SourceItem, acl::AclEntry, text::object_to_crlf,
 };
 
 /// The characters to encode in a user name or address that becomes part of a path.
@@ -302,7 +302,7 @@ impl DavSource {
         let mut fetched = Vec::with_capacity(entries.len());
         for entry in entries {
             fetched.push(match texts.remove(&last_segment(&entry.key)) {
-                Some(text) => FetchResult::Bytes(to_crlf(Bytes::from(text))),
+                Some(text) => FetchResult::Bytes(object_to_crlf(Bytes::from(text))),
                 None => server.get(&entry.key).await?,
             });
         }

@@ -7,10 +7,12 @@
 mod detect;
 mod gmail_labels;
 mod kerio;
+mod left_behind;
 pub mod maildir;
 pub mod mbox;
 pub mod names;
 mod owners;
+mod primary_calendar;
 mod pst;
 pub mod pst_meetings;
 mod read;
@@ -188,10 +190,13 @@ impl ImportSource for FileSource {
             let mut walk = walk::FolderWalker {
                 files: self,
                 listing: Listing { items: Vec::new(), problems },
+                primary_calendars: Vec::new(),
             };
             for root in items {
                 walk.visit_root(root).await?;
             }
+            let folders = &mut walk.listing.items;
+            primary_calendar::rename(folders, &walk.primary_calendars, &walk.files.user);
             Ok(walk.listing)
         })
     }

@@ -6,5 +6,6 @@ pub fn files(bytes: &[u8]) {
     crate::files::fuzz(bytes);
     let _ = crate::accounts::parse(&String::from_utf8_lossy(bytes));
     let _ = crate::contact_csv::parse(&String::from_utf8_lossy(bytes));
+    let _ = crate::calendar_head::CalendarHead::parse(&String::from_utf8_lossy(bytes));
     let _ = crate::dav::multistatus::parse_multistatus(bytes);
 }

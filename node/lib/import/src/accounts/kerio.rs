@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use posthouse_net::xml::Element;
 
-use super::{ImportedAccounts, ImportedList, ImportedUser, qualify};
+use super::{Forwarding, ImportedAccounts, ImportedList, ImportedUser, qualify};
 use crate::xml;
 
 fn values<'a>(item: &'a Element, name: &'a str) -> impl Iterator<Item = String> {
@@ -36,6 +36,49 @@ fn alias(item: &Element) -> ImportedList {
         members: vec![target],
         ..ImportedList::default()
     }
+}
+
+fn is_disabled(item: &Element, warnings: &mut Vec<String>) -> bool {
+    match value(item, &["Account_enabled"]).as_str() {
+        "" | "1" => false,
+        "0" => true,
+        other => {
+            warnings
+                .push(format!("Account_enabled: {other:?} is unknown, so the user is disabled"));
+            true
+        }
+    }
+}
+
+/// Reads a quota. Kerio writes 0 for none.
+fn limit(item: &Element, name: &str, warnings: &mut Vec<String>) -> Option<u64> {
+    let text = values(item, name).next()?;
+    let number = text.parse::<u64>().ok();
+    if number.is_none() {
+        warnings.push(format!("{name}: {text:?} is not a number, so this quota is not set"));
+    }
+    number.filter(|number| *number > 0)
+}
+
+/// The modes are numbered in the order of `UserForwardMode` in Kerio's administration API.
+fn forwarding(item: &Element, warnings: &mut Vec<String>) -> Forwarding {
+    let skips_mailbox = match value(item, &["ForwardMode"]).as_str() {
+        "" | "0" => return Forwarding::default(),
+        "1" => true,
+        "2" => false,
+        other => {
+            warnings.push(format!("ForwardMode: {other:?} is unknown, so forwarding is not set"));
+            return Forwarding::default();
+        }
+    };
+    let domain = value(item, &["Domain"]);
+    let all = values(item, "ForwardAddress").collect::<Vec<_>>().join(",");
+    let targets = all.split([',', ';', ' ']).filter(|target| !target.is_empty());
+    let targets: Vec<_> = targets.map(|target| qualify(target, &domain)).collect();
+    if targets.is_empty() {
+        warnings.push("ForwardAddress: the address is missing, so forwarding is not set".into());
+    }
+    Forwarding { targets, skips_mailbox }
 }
 
 pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
@@ -72,18 +115,17 @@ pub(super) fn parse(text: &str) -> Result<ImportedAccounts, String> {
                 list.members.push(name.clone());
             }
         }
-        if !matches!(value(item, &["ForwardMode"]).as_str(), "" | "0") {
-            accounts.warnings.push(format!(
-                "{name} has forwarding enabled on the old server. Configure it \
-                    again on this server."
-            ));
-        }
+        let mut warnings = Vec::new();
         accounts.users.push(ImportedUser {
             name,
             addresses,
             display_name: value(item, &["Fullname"]),
             description: value(item, &["Description"]),
-            is_disabled: value(item, &["Account_enabled"]) == "0",
+            is_disabled: is_disabled(item, &mut warnings),
+            quota_bytes: limit(item, "Qstorage", &mut warnings).map(|kb| kb.saturating_mul(1024)),
+            quota_items: limit(item, "Qmessage", &mut warnings),
+            forwarding: forwarding(item, &mut warnings),
+            warnings,
             ..ImportedUser::default()
         });
     }

@@ -119,3 +119,33 @@ fn csv_tables_are_not_recognised() {
         assert!(parse(text).is_none(), "{text}");
     }
 }
+
+#[test]
+fn kerio_quotas_forwarding_and_states_are_read_or_reported() {
+    for (variables, expected, warning) in [
+        ("Qstorage=2048|Qmessage=500", "false Some(2097152) Some(500) [] false", ""),
+        ("Qstorage=0|ForwardMode=0|ForwardAddress=old@y.test", "false None None [] false", ""),
+        ("ForwardMode=1|ForwardAddress=Ben", r#"false None None ["ben@x.test"] true"#, ""),
+        (
+            "ForwardMode=2|ForwardAddress=a@y.test|ForwardAddress=b@y.test",
+            r#"false None None ["a@y.test", "b@y.test"] false"#,
+            "",
+        ),
+        ("ForwardMode=2", "false None None [] false", "ForwardAddress"),
+        ("ForwardMode=7|ForwardAddress=a@y.test", "false None None [] false", "ForwardMode"),
+        ("Qstorage=big", "false None None [] false", "Qstorage"),
+        ("Account_enabled=off", "true None None [] false", "Account_enabled"),
+    ] {
+        let pairs = ["Name=anna", "Domain=x.test"].into_iter().chain(variables.split('|'));
+        let item: String = pairs
+            .filter_map(|pair| pair.split_once('='))
+            .map(|(name, value)| format!("<variable name='{name}'>{value}</variable>"))
+            .collect();
+        let text = format!("<config><list name='User'><listitem>{item}</listitem></list></config>");
+        let user = parse(&text).unwrap().unwrap().users.remove(0);
+        let Forwarding { targets, skips_mailbox } = &user.forwarding;
+        let quotas = format!("{:?} {:?}", user.quota_bytes, user.quota_items);
+        assert_eq!(format!("{} {quotas} {targets:?} {skips_mailbox}", user.is_disabled), expected);
+        assert_eq!(user.warnings.concat().split(':').next(), Some(warning), "{variables}");
+    }
+}

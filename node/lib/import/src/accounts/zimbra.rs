@@ -90,6 +90,7 @@ impl Record<'_> {
             addresses: self.aliases().collect(),
             attributes,
             is_disabled: matches!(self.value("zimbraAccountStatus").as_str(), "closed" | "locked"),
+            ..ImportedUser::default()
         }
     }
 }

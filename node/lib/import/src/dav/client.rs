@@ -14,7 +14,7 @@ use super::{
     DavAccount,
     multistatus::{self, DavResource},
 };
-use crate::{FetchResult, SourceError, text::to_crlf};
+use crate::{FetchResult, SourceError, text::object_to_crlf};
 
 /// The characters to encode in a path with its query. Existing escapes stay as they are.
 const PATH_AND_QUERY: &AsciiSet = &COMPONENT
@@ -180,7 +180,7 @@ impl DavClient {
             other => other?,
         };
         Ok(match response.status().as_u16() {
-            200 => FetchResult::Bytes(to_crlf(response.into_body())),
+            200 => FetchResult::Bytes(object_to_crlf(response.into_body())),
             404 | 410 => FetchResult::Gone,
             _ => {
                 FetchResult::Unreadable(format!("The server responded with {}", response.status()))

@@ -223,3 +223,26 @@ async fn transient_and_permanent_errors_are_distinguished() {
         );
     }
 }
+
+#[tokio::test]
+async fn objects_with_any_line_ending_are_fetched_with_crlf() {
+    const LINES: [&str; 4] = ["BEGIN:VCALENDAR", "X-A:one", " two", "END:VCALENDAR"];
+    for (in_report, in_get) in [("&#13;", "\r"), ("\r", "\n"), ("&#13;\n", "\r\n")] {
+        let data = format!("<calendar-data>{}{in_report}</calendar-data>", LINES.join(in_report));
+        let (url, _) = serve(move |request| match request {
+            "REPORT /a/" => multistatus(&[("/a/1.ics", &data)]),
+            "GET /a/2.ics" => ("200 OK".into(), LINES.join(in_get) + in_get),
+            _ => multistatus(&[("/a/", CALENDAR)]),
+        })
+        .await;
+        let mut source = dav(format!("{url}/{{local}}/"), false);
+        let folder = source.folders().await.unwrap().items.remove(0);
+        let items = ["/a/1.ics", "/a/2.ics"]
+            .map(|key| SourceItem { key: key.into(), ..Default::default() });
+        let expected = FetchResult::Bytes((LINES.join("\r\n") + "\r\n").into());
+        let fetched = source.fetch(&folder, &items, &[]).await.unwrap();
+        assert_eq!(fetched, [expected.clone(), expected], "{in_report:?}");
+    }
+    let with_cr_in_a_value = Bytes::from("BEGIN:VCARD\r\nNOTE:a\rb\r\nEND:VCARD\r\n");
+    assert_eq!(object_to_crlf(with_cr_in_a_value.clone()), with_cr_in_a_value);
+}

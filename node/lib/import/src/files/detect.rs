@@ -1,12 +1,10 @@
 //! Detects the type of directories and files whose names do not reveal it.
 
-use std::collections::HashMap;
-
 use bytes::Bytes;
 use posthouse_remote_storage::{RemoteStorage, StorageEntry, StorageEntryKind};
 
 use super::to_source_error;
-use crate::{SourceError, dav::multistatus::colour};
+use crate::SourceError;
 
 /// The number of bytes in which the properties of a calendar and the header of a table are sought.
 const TEXT_HEAD_SIZE: u64 = 64 << 10;
@@ -28,14 +26,6 @@ pub(super) async fn has_any_subfolder(
     }
 }
 
-/// The properties that an iCalendar file declares for its calendar.
-#[derive(Default)]
-pub(super) struct CollectionHead {
-    pub(super) name: Option<String>,
-    pub(super) colour: Option<String>,
-    pub(super) description: Option<String>,
-}
-
 /// Reads and decodes the complete lines at the beginning of a calendar or contact file.
 pub(super) async fn read_text_head(
     storage: &dyn RemoteStorage,
@@ -48,38 +38,6 @@ pub(super) async fn read_text_head(
     let head = &head[..(cut + usize::from(head.get(cut) == Some(&0))).min(head.len())];
     // A decoding error is reported when the whole file is read.
     Ok(crate::text_file::text(head, "").unwrap_or_else(|_| String::from_utf8_lossy(head).into()))
-}
-
-/// Parses the calendar properties in the result of [`read_text_head`].
-pub(super) fn calendar_properties(head: &str) -> CollectionHead {
-    let (text, mut depth) = (head.replace("\r\n ", "").replace("\r\n\t", ""), 0);
-    let mut properties = HashMap::new();
-    for (head, value) in text.lines().filter_map(|line| line.split_once(':')) {
-        match head.split(';').next().unwrap_or_default().to_ascii_uppercase().as_str() {
-            "BEGIN" => depth += 1,
-            "END" => depth -= 1,
-            name if depth == 1 && !value.trim().is_empty() => {
-                properties.entry(name.to_owned()).or_insert(value.trim());
-            }
-            _ => {}
-        }
-    }
-    let value = |name: &str| properties.get(name).map(|value| unescape_text(value));
-    let is_colour_name = |name: &String| name.bytes().all(|byte| byte.is_ascii_alphabetic());
-    let hexadecimal = value("X-APPLE-CALENDAR-COLOR").as_deref().and_then(colour);
-    CollectionHead {
-        name: value("X-WR-CALNAME").or_else(|| value("NAME")),
-        colour: hexadecimal.or_else(|| value("COLOR").filter(is_colour_name)),
-        description: value("X-WR-CALDESC").or_else(|| value("DESCRIPTION")),
-    }
-}
-
-/// Unescapes a TEXT value (RFC 5545 §3.3.11).
-fn unescape_text(value: &str) -> String {
-    let unescape = |piece: &str| {
-        piece.replace("\\n", "\n").replace("\\N", "\n").replace("\\,", ",").replace("\\;", ";")
-    };
-    value.split("\\\\").map(unescape).collect::<Vec<_>>().join("\\")
 }
 
 /// Returns whether a CSV file is the export of an address book. An unreadable file counts as one,

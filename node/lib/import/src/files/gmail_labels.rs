@@ -34,6 +34,8 @@ struct Language {
     name: &'static str,
     /// The first word of the labels for inbox categories.
     category: &'static str,
+    /// The names that follow that word, in lower case and separated by `|`.
+    categories: &'static str,
     /// The system labels in lower case. `|` separates alternative names.
     labels: [&'static str; MEANINGS.len()],
 }
@@ -42,35 +44,62 @@ struct Language {
 const DEFAULT_LANGUAGES: usize = 2;
 #[rustfmt::skip]
 static LANGUAGES: [Language; 9] = [
-    Language { name: "English", category: "category", labels: [
+    Language { name: "English", category: "category",
+        categories: "personal|primary|social|promotions|updates|forums|purchases|travel|bills|\
+            finance|reservations",
+        labels: [
         "inbox", "sent", "draft|drafts", "trash|bin", "spam",
         "unread", "starred", "important", "opened|archived"] },
-    Language { name: "German", category: "kategorie", labels: [
+    Language { name: "German", category: "kategorie",
+        categories: "persönlich|privat|allgemein|soziale netzwerke|werbung|benachrichtigungen|\
+            neuigkeiten|foren|käufe|einkäufe|reisen|rechnungen|finanzen",
+        labels: [
         "posteingang", "gesendet", "entwurf|entwürfe", "papierkorb", "spam",
         "ungelesen", "markiert", "wichtig", "geöffnet|archiviert"] },
-    Language { name: "French", category: "catégorie", labels: [
+    Language { name: "French", category: "catégorie",
+        categories: "personnel|personnels|e-mails personnels|principale|réseaux sociaux|promotions|\
+            notifications|mises à jour|forums|achats|voyages|factures|finances",
+        labels: [
         "boîte de réception", "envoyé|envoyés|messages envoyés", "brouillon|brouillons",
         "corbeille", "spam", "non lus|non lu", "favoris|suivis|messages suivis", "important",
         "ouvert|ouverts|archivé|archivés|messages archivés"] },
-    Language { name: "Spanish", category: "categoría", labels: [
+    Language { name: "Spanish", category: "categoría",
+        categories: "personal|principal|social|promociones|notificaciones|actualizaciones|foros|\
+            compras|viajes|facturas|finanzas",
+        labels: [
         "recibidos", "enviado|enviados", "borrador|borradores", "papelera", "spam",
         "no leído|no leídos", "destacado|destacados", "importante|importantes",
         "abierto|abiertos|archivado|archivados"] },
-    Language { name: "Italian", category: "categoria", labels: [
+    Language { name: "Italian", category: "categoria",
+        categories: "personale|personali|principale|social|promozioni|aggiornamenti|forum|acquisti|\
+            viaggi|fatture|finanza",
+        labels: [
         "posta in arrivo", "inviati|posta inviata", "bozza|bozze", "cestino", "spam",
         "da leggere|non letti", "speciali", "importante|importanti",
         "aperto|aperti|archiviato|archiviati"] },
-    Language { name: "Portuguese", category: "categoria", labels: [
+    Language { name: "Portuguese", category: "categoria",
+        categories: "pessoal|pessoais|principal|social|redes sociais|promoções|atualizações|fóruns|\
+            compras|viagens|contas|faturas|finanças",
+        labels: [
         "caixa de entrada", "enviado|enviados|enviadas", "rascunho|rascunhos", "lixeira|lixo",
         "spam", "não lida|não lidas|não lidos", "com estrela", "importante",
         "aberto|aberta|abertos|arquivado|arquivados|arquivadas"] },
-    Language { name: "Dutch", category: "categorie", labels: [
+    Language { name: "Dutch", category: "categorie",
+        categories: "persoonlijk|primair|sociaal|reclame|promoties|updates|forums|aankopen|reizen|\
+            rekeningen|facturen|financiën",
+        labels: [
         "inbox|postvak in", "verzonden", "concept|concepten", "prullenbak", "spam",
         "ongelezen", "met ster", "belangrijk", "geopend|gearchiveerd"] },
-    Language { name: "Polish", category: "kategoria", labels: [
+    Language { name: "Polish", category: "kategoria",
+        categories: "osobiste|główne|społeczności|oferty|powiadomienia|aktualizacje|fora|zakupy|\
+            podróże|rachunki|finanse",
+        labels: [
         "odebrane", "wysłane", "wersje robocze", "kosz", "spam",
         "nieprzeczytane", "oznaczone gwiazdką", "ważne", "otwarte|zarchiwizowane"] },
-    Language { name: "Czech", category: "kategorie", labels: [
+    Language { name: "Czech", category: "kategorie",
+        categories: "osobní|primární|sociální sítě|promo akce|promoakce|aktualizace|fóra|nákupy|\
+            cestování|účty|finance",
+        labels: [
         "doručené|doručená pošta", "odesláno|odeslaná pošta", "koncept|koncepty", "koš", "spam",
         "nepřečtené", "s hvězdičkou", "důležité", "otevřeno|otevřené|archivováno"] },
 ];
@@ -80,9 +109,20 @@ pub(super) const UNLABELLED_FOLDER: &str = "Archive";
 const MAX_LABELS: usize = 100;
 
 impl Language {
+    /// Returns whether a label is an inbox category, as opposed to a user's label that begins with
+    /// the same word.
+    fn is_category(&self, label: &str) -> bool {
+        let rest = label.strip_prefix(self.category);
+        let Some(rest) = rest.filter(|rest| rest.starts_with([' ', '\u{a0}', ':'])) else {
+            return false;
+        };
+        let name = rest.trim_matches(|c: char| !c.is_alphanumeric());
+        let mut known = self.categories.split('|').chain(LANGUAGES[0].categories.split('|'));
+        known.any(|known| known == name)
+    }
+
     fn meaning(&self, label: &str) -> Option<SystemLabel> {
-        let after_category = label.strip_prefix(self.category);
-        if after_category.is_some_and(|rest| rest.starts_with([' ', '\u{a0}', ':'])) {
+        if self.is_category(label) {
             return Some(SystemLabel::Redundant);
         }
         let position = self.labels.iter().position(|all| all.split('|').any(|one| one == label));

@@ -21,7 +21,10 @@ const FLAG_LETTERS: [(char, u8); 5] = [
 /// The characters that can separate the unique name from the flags, as the colon does in
 /// `name:2,S`. Windows forbids colons in file names, so network shares and archive tools substitute
 /// other characters.
-const INFO_SEPARATORS: [char; 6] = [':', ';', '!', '_', '\u{f022}', '\u{f03a}'];
+const INFO_SEPARATORS: [&str; 13] = [
+    ":", ";", "!", "_", " ", "-", "%3A", "%3a", "\u{f022}", "\u{f03a}", "\u{ff1a}", "\u{a789}",
+    "\u{2236}",
+];
 
 /// The keywords of a folder, indexed by flag letter.
 #[derive(Debug, Default)]
@@ -107,7 +110,10 @@ impl MaildirKeywords {
 /// Splits a file name into the unique name and the flag letters.
 fn split_file_name(name: &str) -> (&str, &str) {
     let found = name.rsplit_once("2,").and_then(|(before, letters)| {
-        Some((before.strip_suffix(INFO_SEPARATORS)?, letters.split(',').next()?))
+        let unique = INFO_SEPARATORS.iter().find_map(|separator| before.strip_suffix(separator))?;
+        // In `….mail-2,S=1234`, the host name ends with 2 and is followed by the size.
+        let letters = letters.split(',').next().filter(|letters| !letters.contains('='))?;
+        Some((unique, letters))
     });
     found.unwrap_or((name, ""))
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use futures_util::future::BoxFuture;
 use posthouse_remote_storage::{RemoteStorage, StorageEntry, StorageEntryKind, display_path, join};
 
-use super::{detect, kerio, names, to_source_error};
+use super::{detect, kerio, left_behind, names, to_source_error};
 use crate::{ImportProblem, Listing, SourceError};
 
 /// Directories in which servers keep their domains or users.
@@ -61,6 +61,13 @@ pub(super) async fn find_roots(
     let namesakes: Vec<_> =
         other_users.iter().map(|other| other.to_lowercase()).filter(is_namesake).collect();
     items.retain(|(name, _)| !namesakes.contains(name));
+    let mut unsupported = Vec::new();
+    for (name, roots) in &mut items {
+        let found = roots.extract_if(.., |root| left_behind::is_unsupported_mailbox(&root.entry));
+        unsupported
+            .extend(found.filter(|_| *name == user || name.as_str() == local || user == local));
+    }
+    items.retain(|(_, roots)| !roots.is_empty());
     if let Some(other) = namesakes.first().filter(|_| user != local)
         && let Some(at) = items.iter().position(|(name, _)| name == local)
     {
@@ -80,7 +87,14 @@ pub(super) async fn find_roots(
             all.join(" and ")
         )));
     }
-    if items.is_empty() {
+    // An archive beside the user's other files has probably been extracted already.
+    let is_archive =
+        |root: &UserRoot| left_behind::is_archive(&names::extension(&root.entry.name).1);
+    unsupported.retain(|root| items.is_empty() || !is_archive(root));
+    for root in &unsupported {
+        problems.push(ImportProblem::new(display_path(&root.path), left_behind::UNSUPPORTED_TYPE));
+    }
+    if items.is_empty() && unsupported.is_empty() {
         problems.push(ImportProblem {
             subject: user,
             reason: "No folder or file with this name was found".into(),
@@ -218,6 +232,9 @@ impl OwnerSearch<'_> {
                             && detect::is_address_book(self.storage, &inner).await? =>
                     {
                         self.add(stem, &domain, inner, entry);
+                    }
+                    _ if left_behind::is_unsupported_mailbox(&entry) => {
+                        self.add(stem.trim_end_matches(".tar"), &domain, inner, entry);
                     }
                     // The file may be an mbox without an extension, as in `/var/mail`.
                     (StorageEntryKind::File, _) if self.wants(&name) => {

@@ -1,3 +1,4 @@
+mod exports;
 mod meeting_mail;
 mod parsers;
 mod pst_order;

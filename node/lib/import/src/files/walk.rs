@@ -8,13 +8,15 @@ use posthouse_remote_storage::{StorageEntry, StorageEntryKind, display_path, joi
 
 use super::{
     FileSource, FolderLayout, MAX_INDEX_SIZE,
-    detect::{self, CollectionHead, is_mail_root, is_maildir, read_head},
-    gmail_labels, kerio, maildir, mbox, names,
+    detect::{self, is_mail_root, is_maildir, read_head},
+    gmail_labels, kerio, left_behind, maildir, mbox, names,
     owners::UserRoot,
+    primary_calendar::PrimaryCalendar,
     pst, to_source_error,
 };
 use crate::{
-    FolderRole, ImportProblem, Listing, SourceError, SourceFolder, message::looks_like_mail,
+    FolderRole, ImportProblem, Listing, SourceError, SourceFolder, calendar_head::CalendarHead,
+    message::looks_like_mail,
 };
 
 const MAX_DEPTH: usize = 64;
@@ -44,6 +46,7 @@ struct WalkPosition {
 pub(super) struct FolderWalker<'a> {
     pub(super) files: &'a mut FileSource,
     pub(super) listing: Listing<SourceFolder>,
+    pub(super) primary_calendars: Vec<PrimaryCalendar>,
 }
 
 impl FolderWalker<'_> {
@@ -151,6 +154,8 @@ impl FolderWalker<'_> {
             } else {
                 self.visit_files(&at, &entries, is_apple).await?;
             }
+            let rules = left_behind::rules_notes(&*self.files.storage, &at.file, &entries).await?;
+            self.files.notes.extend(rules);
             self.visit_subdirectories(&at, &entries, is_maildir, is_kerio).await?;
             // In a Maildir, a link whose name begins with a dot is usually a shared folder.
             let may_be_folder =
@@ -298,10 +303,7 @@ impl FolderWalker<'_> {
             );
         }
         for extension in unsupported {
-            let reason =
-                "This file type is not supported. Extract archives, and export mail as mbox, \
-                 .eml or .pst"
-                    .to_owned();
+            let reason = left_behind::UNSUPPORTED_TYPE.to_owned();
             self.report_error(
                 &join(&at.file, &format!("*.{extension}")),
                 Err(SourceError::FolderUnreadable(reason)),
@@ -430,22 +432,32 @@ impl FolderWalker<'_> {
             };
             for entry in entries.iter().filter(is_wanted) {
                 let file = join(folder, &entry.name);
-                let CollectionHead { name, colour, description } = match role {
-                    FolderRole::Contacts if last == ADDRESS_BOOKS_DIR => CollectionHead {
+                let head = match role {
+                    FolderRole::Contacts if last == ADDRESS_BOOKS_DIR => CalendarHead {
                         name: Some(names::unescape(names::extension(&entry.name).0)),
-                        ..CollectionHead::default()
+                        ..CalendarHead::default()
                     },
                     _ if role == FolderRole::Contacts || entries.len() > MAX_CALENDARS => {
-                        CollectionHead::default()
+                        CalendarHead::default()
                     }
                     _ => match detect::read_text_head(&*self.files.storage, &file).await {
                         // The error is reported when the file is fetched.
-                        Err(SourceError::FolderUnreadable(_)) => CollectionHead::default(),
-                        head => detect::calendar_properties(&head?),
+                        Err(SourceError::FolderUnreadable(_)) => CalendarHead::default(),
+                        head => CalendarHead::parse(&head?),
                     },
                 };
-                match name {
+                if let Some(warning) = &head.range_warning {
+                    self.note(&file, warning);
+                }
+                match head.name {
                     Some(name) => {
+                        if head.is_primary {
+                            self.primary_calendars.push(PrimaryCalendar {
+                                index: self.listing.items.len(),
+                                file_name: entry.name.clone(),
+                                owner: head.owner,
+                            });
+                        }
                         self.add(
                             format!("{wanted}:{file}"),
                             vec![name],
@@ -453,7 +465,7 @@ impl FolderWalker<'_> {
                             FolderLayout::Objects(vec![(file, entry.clone())]),
                         );
                         if let Some(folder) = self.listing.items.last_mut() {
-                            (folder.colour, folder.description) = (colour, description);
+                            (folder.colour, folder.description) = (head.colour, head.description);
                         }
                     }
                     None => rest.push((file, entry.clone())),
