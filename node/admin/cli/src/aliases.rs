@@ -1,6 +1,6 @@
 //! `posthouse alias`: aliases and their targets.
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use clap::Subcommand;
 use posthouse_api_types::{AccountInput, AliasInput, AliasPage, AliasView, DeadTarget};
 use serde_json::json;
@@ -24,11 +24,14 @@ pub enum AliasCommand {
     List(ListArguments),
     /// Add an alias: a name or a pattern with `*` and `?`.
     #[command(
-        after_help = "Examples:\n  posthouse alias add sales anna bob@other.example\n  posthouse alias add '*' postmaster"
+        after_help = "Examples:\n  posthouse alias add sales anna bob@other.example\n  posthouse alias add '*' postmaster\n  posthouse alias add info@second.example anna@example.com"
     )]
     Add {
-        /// Name or pattern.
+        /// Name or pattern, optionally followed by `@` and the domain.
         name: String,
+        /// Domain of the alias. Defaults to the primary domain.
+        #[arg(long)]
+        domain: Option<String>,
         /// Addresses or names that receive the mail.
         #[arg(required = true)]
         targets: Vec<String>,
@@ -48,8 +51,11 @@ pub(super) async fn alias(session: &CliSession, command: AliasCommand) -> Result
             let page = session.get_as::<AliasPage>(&list.list_path("aliases")).await?;
             session.print_rows(&page.json, &page.items, Some(page.total), ALIASES)
         }
-        AliasCommand::Add { name, targets } => {
-            let input = AliasInput { account: AccountInput::named(&name), targets };
+        AliasCommand::Add { name, domain, targets } => {
+            let (local, host) = split_domain(&name, domain.as_deref())?;
+            let domain = session.optional_uuid("domains", host).await?;
+            let account = AccountInput { domain, ..AccountInput::named(local) };
+            let input = AliasInput { account, targets };
             let created = session.post("aliases", &input).await?;
             session.print_success(
                 &format!("Mail for {name} is delivered to {}.", input.targets.join(", ")),
@@ -61,7 +67,34 @@ pub(super) async fn alias(session: &CliSession, command: AliasCommand) -> Result
     }
 }
 
+/// Returns the name without its domain, and the domain from the name or from `--domain`.
+fn split_domain<'a>(name: &'a str, option: Option<&'a str>) -> Result<(&'a str, Option<&'a str>)> {
+    let Some((local, host)) = name.rsplit_once('@') else { return Ok((name, option)) };
+    if let Some(other) = option.filter(|other| !other.eq_ignore_ascii_case(host)) {
+        bail!("{name} is not in the domain {other}: omit --domain");
+    }
+    Ok((local, Some(host)))
+}
+
 fn format_dead_target(target: &DeadTarget) -> String {
     let removed = if target.removed.is_some() { " (removed user)" } else { "" };
     format!("{}{removed}", target.address)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn domain_comes_from_the_name_or_the_option() {
+        for (name, option, expected) in [
+            ("info", None, Some(("info", None))),
+            ("info", Some("y.test"), Some(("info", Some("y.test")))),
+            ("*@y.test", None, Some(("*", Some("y.test")))),
+            ("info@y.test", Some("Y.test"), Some(("info", Some("y.test")))),
+            ("info@y.test", Some("x.test"), None),
+        ] {
+            assert_eq!(split_domain(name, option).ok(), expected, "{name}");
+        }
+    }
 }

@@ -41,6 +41,9 @@ Example:
         /// Display name.
         #[arg(long, default_value = "")]
         display_name: String,
+        /// Domain of the contact. Defaults to the primary domain.
+        #[arg(long)]
+        domain: Option<String>,
     },
     /// Change fields of a contact: `person.phone=+49-30-1234 published=false`.
     Set(SetArguments),
@@ -60,8 +63,10 @@ pub(super) async fn contact(session: &CliSession, command: ContactCommand) -> Re
         ContactCommand::Show { name } => {
             session.print_object(&session.find("contacts", &name).await?)
         }
-        ContactCommand::Add { name, address, display_name } => {
+        ContactCommand::Add { name, address, display_name, domain } => {
+            let domain = session.optional_uuid("domains", domain.as_deref()).await?;
             let account = AccountInput {
+                domain,
                 addresses: vec![address],
                 display_name,
                 ..AccountInput::named(&name)

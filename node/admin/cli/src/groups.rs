@@ -94,6 +94,9 @@ pub enum GroupCommand {
         /// Local part of the group's address. A group without an address receives no mail.
         #[arg(long)]
         address: Option<String>,
+        /// Domain of the group. Defaults to the primary domain.
+        #[arg(long)]
+        domain: Option<String>,
         /// Members: names of users and groups.
         members: Vec<String>,
     },
@@ -175,10 +178,11 @@ pub(super) async fn group(session: &CliSession, command: GroupCommand) -> Result
             crate::group_activity::show(session, idle_days).await
         }
         GroupCommand::Show { name } => session.print_object(&session.find("groups", &name).await?),
-        GroupCommand::Add { name, address, members } => {
+        GroupCommand::Add { name, address, domain, members } => {
+            let domain = session.optional_uuid("domains", domain.as_deref()).await?;
             let addresses = address.into_iter().collect();
             let members = session.member_ids(&members).await?;
-            let account = AccountInput { addresses, ..AccountInput::named(&name) };
+            let account = AccountInput { domain, addresses, ..AccountInput::named(&name) };
             let body = GroupInput { account, members, ..GroupInput::default() };
             let created = session.post("groups", &body).await?;
             session.print_success(&format!("The group {name} was added."), &created)

@@ -49,6 +49,9 @@ Examples:
         /// Display name.
         #[arg(long, default_value = "")]
         display_name: String,
+        /// Domain of the resource. Defaults to the primary domain.
+        #[arg(long)]
+        domain: Option<String>,
         /// Create equipment instead of a room.
         #[arg(long, conflicts_with = "capacity")]
         equipment: bool,
@@ -111,10 +114,17 @@ pub(super) async fn resource(session: &CliSession, command: ResourceCommand) -> 
             capacity,
             place,
             site,
+            domain,
         } => {
+            let domain = session.optional_uuid("domains", domain.as_deref()).await?;
             let addresses = address.into_iter().collect();
             let body = ResourceInput {
-                account: AccountInput { display_name, addresses, ..AccountInput::named(&name) },
+                account: AccountInput {
+                    domain,
+                    display_name,
+                    addresses,
+                    ..AccountInput::named(&name)
+                },
                 room: !equipment,
                 capacity,
                 place,
