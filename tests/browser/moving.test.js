@@ -35,7 +35,9 @@ scenario("people are found, rehearsed, copied and switched", async () => {
   await press("Add users");
   await dialog.getByRole("textbox", { name: "Users" }).fill(`anna;;${password}\nnobody`);
   await press("Add", dialog);
-  await dialog.getByText("Entry 2 of the list is not a user on this server").waitFor();
+  await dialog.getByText("Line 2: the line names no user on this server").waitFor();
+  await press("Preview", dialog);
+  await dialog.getByRole("row").filter({ hasText: "anna@example.test" }).waitFor();
   await dialog.getByRole("textbox", { name: "Users" }).fill(`anna;;${password}\nbob@example.test\tbob\twrong`);
   await save("Add");
 

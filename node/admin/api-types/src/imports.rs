@@ -14,10 +14,10 @@ pub struct ImportInput {
     /// The text of the file. Use `POST /users/import/text` to convert a file that is not UTF-8. The
     /// first line names the columns: Name (required), Password, FullName, Description, MailAddress,
     /// Groups, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax,
-    /// HomePhone and PostalAddress. The column names in exports of other mail servers are also
-    /// recognised. The text can also be a table of groups (with Members) or aliases (with Target),
-    /// Kerio's `users.cfg`, the output of Zimbra's `zmprov`, a passwd-file, or a Postfix `aliases`
-    /// or `virtual` file.
+    /// HomePhone, PostalAddress, Enabled, Quota, ItemLimit, ForwardTo and RecipientTypeDetails. The
+    /// column names in exports of other mail servers are also recognised. The text can also be a
+    /// table of groups (with Members) or aliases (with Target), Kerio's `users.cfg`, the output of
+    /// Zimbra's `zmprov`, a passwd-file, or a Postfix `aliases` or `virtual` file.
     pub text: String,
     /// The domain for names that have none. The default is the primary domain.
     #[serde(default)]
@@ -49,6 +49,12 @@ pub enum RowKind {
     Group,
     /// An alias, or a list with external members.
     Alias,
+    /// A shared mailbox.
+    SharedMailbox,
+    /// A room.
+    Room,
+    /// A piece of equipment.
+    Equipment,
 }
 
 /// The import status of a row.
@@ -63,6 +69,21 @@ pub enum RowState {
     Exists,
     /// The account cannot be created.
     Bad,
+}
+
+/// The settings that a row gives to a new user.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+pub struct ImportSettings {
+    /// Whether the user is disabled.
+    pub disabled: bool,
+    /// The storage quota in bytes; 0 means unlimited.
+    pub quota_bytes: Option<u64>,
+    /// The maximum number of items; 0 means unlimited.
+    pub quota_items: Option<u64>,
+    /// The addresses to which a mail rule forwards all mail.
+    pub forward_to: Vec<String>,
+    /// Whether that rule also moves the mail to the Trash folder.
+    pub forward_only: bool,
 }
 
 /// A row of the table.
@@ -82,6 +103,12 @@ pub struct ImportRow {
     pub state: RowState,
     /// The reason why the account cannot be created; otherwise empty.
     pub problem: String,
+    /// The state, quotas and forwarding with which the account is created.
+    #[serde(default)]
+    pub settings: ImportSettings,
+    /// The values that are not imported although the account is, one sentence each.
+    #[serde(default)]
+    pub warnings: Vec<String>,
     /// The generated password. It is present only if the user was created.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = Password)]
@@ -141,4 +168,45 @@ pub struct DirectoryTable {
     pub disabled: usize,
     /// Warnings, one sentence each.
     pub notes: Vec<String>,
+}
+
+/// A table of the users to add to a migration.
+// This type holds secrets, so it must not implement `Debug`.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MigrationUserTable {
+    /// CSV with the columns User, Source username and Source password, of which only the first is
+    /// required. Without a header line, the columns are in this order. Use
+    /// `POST /users/import/text` to convert a file that is not UTF-8.
+    pub text: String,
+    /// Only validates the table.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+/// A row of a table of users to migrate.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct MigrationUserRow {
+    /// The line or spreadsheet row.
+    pub line: usize,
+    /// The address of the local user. It is empty if the row is invalid, because the cell might be
+    /// a password.
+    pub address: String,
+    /// The username on the source server. If it is empty, the stored one or the address is used.
+    pub login: String,
+    /// Whether the row has a password.
+    pub has_password: bool,
+    /// The reason why the row is invalid; otherwise empty.
+    pub problem: String,
+    /// What may be unintended in a valid row; otherwise empty.
+    pub warning: String,
+}
+
+/// The result of validating or importing a table of users to migrate.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct MigrationUserPreview {
+    /// The columns that were not recognised and are ignored.
+    pub unknown_columns: Vec<String>,
+    /// The rows.
+    pub rows: Vec<MigrationUserRow>,
 }

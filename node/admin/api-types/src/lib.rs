@@ -136,8 +136,9 @@ pub use groups::{
 };
 pub use http_proxy::{HttpProxyInput, HttpProxyView};
 pub use imports::{
-    DirectoryTable, ImportInput, ImportReport, ImportRow, RowKind, RowState, TABLE_TOO_LARGE,
-    TableReading, TableText, UserTable,
+    DirectoryTable, ImportInput, ImportReport, ImportRow, ImportSettings, MigrationUserPreview,
+    MigrationUserRow, MigrationUserTable, RowKind, RowState, TABLE_TOO_LARGE, TableReading,
+    TableText, UserTable,
 };
 pub use jobs::{BackgroundJob, BackgroundJobList, BackgroundJobState};
 pub use leavers::{LeaverChoice, LeaverMailInput, LeaverMailView};

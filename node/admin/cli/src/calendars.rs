@@ -73,6 +73,9 @@ Examples:
         which: CalendarSelector,
         /// The file to import.
         file: PathBuf,
+        /// Show the result without importing anything.
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Print a calendar as `.ics` or an address book as `.vcf`. The export is recorded in the audit
     /// log.
@@ -125,11 +128,18 @@ async fn list(session: &CliSession, user: &str) -> Result<()> {
     Ok(())
 }
 
-async fn import(session: &CliSession, which: &CalendarSelector, file: &Path) -> Result<()> {
+async fn import(
+    session: &CliSession,
+    which: &CalendarSelector,
+    file: &Path,
+    dry_run: bool,
+) -> Result<()> {
     let content = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
     let path = calendar_path(session, which).await?;
-    let report = session.upload_as::<CalendarImport>(&format!("{path}/import"), content).await?;
-    session.print_success(&describe_import(&report), &report.json)
+    let path = format!("{path}/import?dry_run={dry_run}");
+    let report = session.upload_as::<CalendarImport>(&path, content).await?;
+    let note = if dry_run { "Nothing was imported. The result would be: " } else { "" };
+    session.print_success(&format!("{note}{}", describe_import(&report)), &report.json)
 }
 
 /// Summarises the result of an import.
@@ -171,7 +181,9 @@ pub(super) async fn calendar(session: &CliSession, command: CalendarCommand) -> 
                 &gone,
             )
         }
-        CalendarCommand::Import { which, file } => import(session, &which, &file).await,
+        CalendarCommand::Import { which, file, dry_run } => {
+            import(session, &which, &file, dry_run).await
+        }
         CalendarCommand::Export { which } => {
             let path = calendar_path(session, &which).await?;
             let mut out = std::io::stdout().lock();

@@ -2,10 +2,11 @@
 
 mod progress;
 mod sources;
+mod user_table;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use posthouse_migration::{
     MigrationJob, MigrationPlan, MigrationSettings,
@@ -70,10 +71,16 @@ pub struct AddUsersArguments {
     /// Add all local users who were found in the file source.
     #[arg(long)]
     found: bool,
-    /// A file with lines of the form `local user;source name;source password`, or `-` for
-    /// standard input.
+    /// A CSV file with the columns User, Source username and Source password, or `-` for standard
+    /// input. Without a header line, the columns are in this order.
     #[arg(long)]
     file: Option<PathBuf>,
+    /// Character encoding of the file, such as windows-1252. Detected by default.
+    #[arg(long, value_name = "NAME", requires = "file")]
+    charset: Option<String>,
+    /// Show the result for each line of the file without adding anybody.
+    #[arg(long, requires = "file", conflicts_with_all = ["users", "domain", "found"])]
+    dry_run: bool,
 }
 
 #[derive(Debug, Args)]
@@ -219,30 +226,6 @@ async fn domain_id(session: &CliSession, domain: Option<String>) -> Result<Optio
         Some(domain) => Ok(Some(session.id("domains", &domain).await?.parse()?)),
         None => Ok(None),
     }
-}
-
-/// Reads lines of the form `user;login;password`. The password is the rest of the line and may
-/// contain separators.
-fn read_users_file(file: &Path) -> Result<Vec<MigrationUserInput>> {
-    let all = match file.to_str() {
-        Some("-") => std::io::read_to_string(std::io::stdin()),
-        _ => std::fs::read_to_string(file),
-    };
-    let all = all.with_context(|| format!("cannot read {}", file.display()))?;
-    let person = |line: &str| {
-        let mut parts = line.splitn(3, [';', '\t']);
-        MigrationUserInput {
-            user: parts.next().unwrap_or_default().to_owned(),
-            login: parts.next().unwrap_or_default().to_owned(),
-            password: parts.next().filter(|it| !it.is_empty()).map(|it| it.to_owned().into()),
-        }
-    };
-    Ok(all
-        .trim_start_matches('\u{feff}')
-        .lines()
-        .filter(|line| !line.trim().is_empty())
-        .map(person)
-        .collect())
 }
 
 /// Returns whether `user` is one of `ids`. `None` selects all users.
@@ -402,10 +385,16 @@ async fn list_owners(session: &CliSession, name: &str) -> Result<()> {
 }
 
 async fn add_users(session: &CliSession, arguments: AddUsersArguments) -> Result<()> {
-    let AddUsersArguments { name, users, domain, short_names, found, file } = arguments;
+    let AddUsersArguments { name, users, domain, short_names, found, file, charset, dry_run } =
+        arguments;
     let path = path(session, &name).await?;
-    let mut people = file.as_deref().map(read_users_file).transpose()?.unwrap_or_default();
-    people.extend(users.iter().map(|user| {
+    if let Some(file) = file {
+        user_table::import(session, &path, &file, charset, dry_run).await?;
+    }
+    if dry_run {
+        return Ok(());
+    }
+    let mut people = Vec::from_iter(users.iter().map(|user| {
         let (user, login) = user.split_once('=').unwrap_or((user, ""));
         MigrationUserInput { user: user.to_owned(), login: login.to_owned(), password: None }
     }));

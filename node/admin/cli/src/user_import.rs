@@ -10,8 +10,8 @@ use std::{
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use posthouse_api_types::{
-    DirectoryTable, ImportInput, ImportReport, ImportRow, MAX_BODY, RowState, TABLE_TOO_LARGE,
-    TableReading, TableText, UserTable,
+    DirectoryTable, ImportInput, ImportReport, ImportRow, ImportSettings, MAX_BODY, RowState,
+    TABLE_TOO_LARGE, TableReading, TableText, UserTable,
 };
 use posthouse_import::spreadsheet::escape_formulas;
 use posthouse_net::percent;
@@ -35,7 +35,23 @@ const ROWS: &[TableColumn<ImportRow>] = &[
     ("DISPLAY NAME", |row| json!(row.display_name)),
     ("STATE", |row| json!(row.state)),
     ("PROBLEM", |row| json!(row.problem)),
+    ("SETTINGS", |row| json!(describe_settings(&row.settings))),
 ];
+
+fn describe_settings(settings: &ImportSettings) -> String {
+    let quota = |amount: u64, unit: &str| match amount {
+        0 => format!("unlimited {unit}"),
+        _ => format!("{amount} {unit}"),
+    };
+    let mut parts = Vec::from_iter(settings.disabled.then(|| "disabled".to_owned()));
+    parts.extend(settings.quota_bytes.map(|bytes| quota(bytes.div_ceil(1 << 20), "MB")));
+    parts.extend(settings.quota_items.map(|items| quota(items, "items")));
+    if !settings.forward_to.is_empty() {
+        let verb = if settings.forward_only { "forwards only" } else { "forwards a copy" };
+        parts.push(format!("{verb} to {}", settings.forward_to.join(" ")));
+    }
+    parts.join(", ")
+}
 
 #[derive(Debug, Args)]
 pub struct ImportArguments {
@@ -122,6 +138,11 @@ pub(super) async fn import(session: &CliSession, arguments: ImportArguments) -> 
     }
     let bad = rows.iter().filter(|row| row.state == RowState::Bad).count();
     session.print_rows(&json!(rows), &rows, None, ROWS)?;
+    for row in &rows {
+        for warning in &row.warnings {
+            eprintln!("Line {}: {}", row.line, sanitized(warning));
+        }
+    }
     if bad > 0 {
         bail!("{bad} lines cannot be imported");
     }
@@ -230,15 +251,13 @@ fn charset_candidates(found: &TableText, is_interactive: bool) -> &[TableReading
     if is_interactive || found.charset != "windows-1252" { &found.doubt } else { &[] }
 }
 
-/// Decodes the table from its character encoding. If the encoding is ambiguous, the import fails
-/// until `--charset` is given, except in a dry run.
-pub(super) async fn decode_table(
+/// Has the node decode a file.
+pub(super) async fn decode(
     session: &CliSession,
     content: Vec<u8>,
     domain: Option<Uuid>,
     charset: Option<String>,
-    dry_run: bool,
-) -> Result<String> {
+) -> Result<TableText> {
     let mut query = Vec::new();
     let domain = domain.map(|id| id.to_string());
     for (field, value) in [("charset", &charset), ("domain", &domain)] {
@@ -251,7 +270,19 @@ pub(super) async fn decode_table(
     if content.len() > MAX_BODY {
         bail!(TABLE_TOO_LARGE);
     }
-    let found = session.upload_as::<TableText>(&path, content).await?.body;
+    Ok(session.upload_as::<TableText>(&path, content).await?.body)
+}
+
+/// Decodes the table from its character encoding. If the encoding is ambiguous, the import fails
+/// until `--charset` is given, except in a dry run.
+pub(super) async fn decode_table(
+    session: &CliSession,
+    content: Vec<u8>,
+    domain: Option<Uuid>,
+    charset: Option<String>,
+    dry_run: bool,
+) -> Result<String> {
+    let found = decode(session, content, domain, charset).await?;
     let candidates = charset_candidates(&found, std::io::stderr().is_terminal());
     if !candidates.is_empty() {
         eprintln!(

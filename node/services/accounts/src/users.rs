@@ -8,8 +8,8 @@ use std::{
 use posthouse_api_types::UserInput;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountOrigin, Change, Delegate, Directory, DomainId,
-    MailLimits, Rights, StoreId, User,
+    Account, AccountId, AccountKind, AccountOrigin, AccountState, Change, Delegate, Directory,
+    DomainId, MailLimits, Rights, StoreId, User,
 };
 use posthouse_store::{MailboxId, Quota};
 use uuid::Uuid;
@@ -197,6 +197,19 @@ pub async fn create(
     groups: &[String],
 ) -> Result<Arc<Account>, AccountError> {
     let planned = plan(context, input, groups, &mut GroupCache::default()).await?.0;
+    let (account, changes) = finalise(context, planned).await?;
+    put_new(context, account, changes).await
+}
+
+/// Works like [`create`], but the account is a shared mailbox without members.
+pub async fn create_shared_mailbox(
+    context: &AdminContext,
+    input: UserInput,
+    groups: &[String],
+) -> Result<Arc<Account>, AccountError> {
+    let mut planned = plan(context, input, groups, &mut GroupCache::default()).await?.0;
+    planned.account.state = AccountState::Disabled(AccountState::SHARED.to_owned());
+    planned.password = None;
     let (account, changes) = finalise(context, planned).await?;
     put_new(context, account, changes).await
 }

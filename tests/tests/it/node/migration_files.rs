@@ -94,6 +94,29 @@ fn users_groups_and_aliases_import_from_other_servers_exports() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn table_of_users_to_migrate_is_read_in_a_code_page_and_previewed() -> Result<()> {
+    let node = TestNode::start()?;
+    node.json(["domain", "add", "branch.test"])?;
+    import_users(&node, "Name\nerika\n", &[])?;
+    let alias = node.json(["alias", "add", "info@branch.test", "erika@example.test"])?;
+    ensure!(alias["domain_name"] == "branch.test", "{alias}");
+
+    let folder = node.scratch().join("old");
+    std::fs::create_dir(&folder)?;
+    node.json(["migration", "add", "old", "--files", folder.to_str().unwrap()])?;
+    let file = node.scratch().join("users.csv");
+    std::fs::write(&file, b"User,Source username\rerika,Erika M\xfcller\r")?;
+    let file = file.to_str().unwrap();
+    let preview = node.json(["migration", "users", "old", "--file", file, "--dry-run"])?;
+    ensure!(preview["rows"][0]["login"] == "Erika Müller", "{preview}");
+    let status = || Ok::<_, anyhow::Error>(node.json(["migration", "status", "old"])?.to_string());
+    ensure!(!status()?.contains("erika"));
+    node.json(["migration", "users", "old", "--file", file])?;
+    ensure!(status()?.contains("Erika Müller"));
+    Ok(())
+}
+
 /// Logs in, downloads `path` to the file `taken` in the scratch directory, and returns the HTTP
 /// status.
 fn download(node: &TestNode, (name, password): &(String, String), path: &str) -> Result<String> {

@@ -1,13 +1,18 @@
 //! Imports local users from a table, which can also be generated from an external directory.
 //! Existing users are skipped, so a table can be submitted again.
 
+mod addresses;
 mod columns;
 mod export;
+mod forwarding;
 mod from_directory;
 mod lists;
+mod login_table;
 mod member_columns;
 pub(super) mod member_table;
+mod migration_users;
 mod other_formats;
+mod settings;
 mod table;
 mod text;
 mod user_rows;
@@ -17,7 +22,9 @@ use std::sync::Arc;
 use axum::{Json, extract::State};
 use posthouse_accounts::users;
 use posthouse_api_macros::operation;
-use posthouse_api_types::{ImportInput, ImportReport, ImportRow, MAX_BODY, RowKind, RowState};
+use posthouse_api_types::{
+    ImportInput, ImportReport, ImportRow, ImportSettings, MAX_BODY, RowState,
+};
 use posthouse_import::csv;
 
 use self::{lists::ListImporter, table::ImportTable, user_rows::UserImporter};
@@ -80,25 +87,14 @@ async fn import_user_rows<'a>(
 ) -> Vec<ImportRow> {
     let mut rows = Vec::new();
     for user in &table.users {
-        let (line, display_name) = (user.line, user.display_name.clone());
-        let row = |name, state, problem, password| ImportRow {
-            line,
-            kind: RowKind::User,
-            name,
-            display_name,
-            state,
-            problem,
-            password,
-        };
         if input.make.is_empty() {
-            let (name, state, problem) = importer.validate(user).await;
-            if state == RowState::New {
+            let row = importer.validate(user).await;
+            if row.state == RowState::New {
                 lists.add_pending(&user.name, &user.addresses, true);
             }
-            rows.push(row(name, state, problem, None));
+            rows.push(row);
         } else if input.make.contains(&user.line) {
-            let (name, state, problem, password) = importer.create(user).await;
-            rows.push(row(name, state, problem, password));
+            rows.push(importer.create(user).await);
         }
         if rows.len().is_multiple_of(ROWS_PER_YIELD) {
             tokio::task::yield_now().await;
@@ -125,6 +121,8 @@ async fn import_list_rows(
                 display_name,
                 state,
                 problem,
+                settings: ImportSettings::default(),
+                warnings: Vec::new(),
                 password: None,
             });
             tokio::task::yield_now().await;
@@ -133,11 +131,12 @@ async fn import_list_rows(
     rows
 }
 
-/// Parses arbitrary bytes as a user file and as a member table, for fuzzing.
+/// Parses arbitrary bytes as each kind of table, for fuzzing.
 #[doc(hidden)]
 pub fn fuzz_table(bytes: &[u8]) {
     if let Ok(found) = posthouse_import::charset::decode(bytes, None, "test") {
         let _ = read_table(&found.text);
         let _ = member_table::MemberTable::parse(&found.text);
+        let _ = login_table::LoginTable::parse(&found.text);
     }
 }

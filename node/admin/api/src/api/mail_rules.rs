@@ -256,7 +256,7 @@ async fn rules_view(
 
 /// Generates the web UI's Sieve script and activates it. A hand-written script is deactivated but
 /// kept.
-async fn set_user_rules(
+pub(super) async fn set_user_rules(
     context: &HttpContext,
     actor: Actor,
     account: &Account,

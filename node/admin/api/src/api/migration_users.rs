@@ -17,7 +17,7 @@ use uuid::Uuid;
 use super::{domains, migrations::migrations};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
-fn find_user(context: &HttpContext, name: &str) -> Option<Arc<Account>> {
+pub(super) fn find_user(context: &HttpContext, name: &str) -> Option<Arc<Account>> {
     let directory = &context.directory;
     let found = match name.parse() {
         Ok(id) => directory.account(AccountId(id)),
@@ -26,7 +26,7 @@ fn find_user(context: &HttpContext, name: &str) -> Option<Arc<Account>> {
     found.filter(|account| directory.store_of(account.id).is_some())
 }
 
-fn address(context: &HttpContext, account: &Account) -> String {
+pub(super) fn address(context: &HttpContext, account: &Account) -> String {
     context.directory.address_of(account).unwrap_or_else(|| account.name.clone())
 }
 

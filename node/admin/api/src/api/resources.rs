@@ -157,6 +157,27 @@ async fn get_resource(
     Ok(Json(resource_view(&context, &caller, &account)))
 }
 
+/// Builds a new resource, and the changes that are stored together with it.
+pub(super) fn plan_resource(
+    context: &HttpContext,
+    caller: &Caller,
+    input: &ResourceInput,
+) -> Result<(Account, Vec<Change>), Problem> {
+    let kind = account_kind(input, context, caller, &[])?;
+    let mut account = account::build(&context.admin(caller), None, &input.account, kind)?;
+    // Names are stored in lower case, so the display name preserves the spelling that was entered.
+    let entered = validate::line("name", &input.account.name)?;
+    if account.display_name.is_empty() && entered != account.name {
+        account.display_name = entered;
+    }
+    let admin = context.admin(caller);
+    let store = sites::new_store(&admin, input.site.as_deref())?;
+    let mut changes = Vec::from_iter(context.directory.place_new_room(account.id, store));
+    changes.extend(sites::changes(&admin, &account, input.site.as_deref())?);
+    changes.extend(booking_changes(input, context, caller, account.id)?);
+    Ok((account, changes))
+}
+
 /// Creates a room or a piece of equipment. It receives mail only if it has an address and a
 /// manager.
 #[operation(POST "/resources", ChangeAccounts, tag = "resources",
@@ -166,19 +187,8 @@ async fn create_resource(
     caller: Caller,
     Input(input): Input<ResourceInput>,
 ) -> Result<(StatusCode, Json<ResourceView>), Problem> {
-    let kind = account_kind(&input, &context, &caller, &[])?;
-    let mut account = account::build(&context.admin(&caller), None, &input.account, kind)?;
-    // Names are stored in lower case, so the display name preserves the spelling that was entered.
-    let entered = validate::line("name", &input.account.name)?;
-    if account.display_name.is_empty() && entered != account.name {
-        account.display_name = entered;
-    }
-    let admin = context.admin(&caller);
-    let store = sites::new_store(&admin, input.site.as_deref())?;
-    let mut changes = Vec::from_iter(context.directory.place_new_room(account.id, store));
-    changes.extend(sites::changes(&admin, &account, input.site.as_deref())?);
-    changes.extend(booking_changes(&input, &context, &caller, account.id)?);
-    let account = account::put_with(&admin, account, changes).await?;
+    let (account, changes) = plan_resource(&context, &caller, &input)?;
+    let account = account::put_with(&context.admin(&caller), account, changes).await?;
     Ok((StatusCode::CREATED, Json(resource_view(&context, &caller, &account))))
 }
 

@@ -215,12 +215,25 @@ async fn outlook_csv_is_imported_once_and_unread_columns_are_named() {
     let (_node, mut anna, _) = started().await;
     let path = own(&mut anna, "contacts").await;
     let file = "First Name,Last Name,E-mail Address,Hobby\r\nIda,Holm,ida@y.test,Golf\r\n";
+    let preview = format!("/api/v1/{path}/import?dry_run=true");
+    let preview = anna.send_file("POST", &preview, file.as_bytes()).await.json();
     let found = import(&mut anna, &path, file).await;
     assert_eq!(counts(&found), [1, 0, 0, 0, 0], "{found}");
     assert_eq!(found["warnings"][0]["what"], "Hobby");
+    assert_eq!(preview, found);
     assert_eq!(counts(&import(&mut anna, &path, file).await), [0, 0, 1, 0, 0]);
     let text = get(&mut anna, &format!("{path}/export")).await.text();
     assert!(text.contains("FN:Ida Holm\r\n") && text.contains("EMAIL:ida@y.test\r\n"), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn outlook_export_of_a_date_range_is_imported_with_a_warning() {
+    let (_node, mut anna, _) = started().await;
+    let path = own(&mut anna, "calendar").await;
+    let file = calendar(&["X-CLIPSTART:20260618T220000Z\r\n".to_owned(), event("1", 1, "Tea")]);
+    let found = import(&mut anna, &path, &file).await;
+    assert_eq!(counts(&found), [1, 0, 0, 0, 0], "{found}");
+    assert!(found["warnings"].to_string().contains("only the events from 2026-06-18"), "{found}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

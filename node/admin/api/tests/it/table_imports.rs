@@ -1,9 +1,14 @@
-//! Tests the preview and the import of tables of aliases and groups.
+//! Tests the preview and the import of tables.
 
 use posthouse_directory::Rights;
+use posthouse_migration::MigrationSettings;
+use posthouse_remote_storage::StorageLocation;
 use serde_json::{Value, json};
 
-use crate::support::{Client, TestNode};
+use crate::{
+    calendars::send,
+    support::{Client, TestNode},
+};
 
 async fn started() -> (TestNode, Client) {
     let node = TestNode::start().await;
@@ -39,6 +44,7 @@ async fn preview_names_lines_ignored_columns_and_missing_targets() {
         ("Alias;Ziel\na;b\nb;anna+x, zoe@far.test\n", "2 a new, 3 b new", r#""notes":[]"#),
         ("Alias,Target\na,anna\na,bob,admin\n", "2 a bad", "line 3 has more fields"),
         ("Gruppe;Mitglieder\n\nall;team\nteam;anna\n", "4 team new, 3 all new", r#""group""#),
+        ("Alias;Deliver to\njobs;#public@example.test/Jobs\n", "2 jobs bad", "distribution group"),
         ("# aliases\n\na: anna,\n  bob\nb: nobody\n", "3 a new, 5 b bad", "nobody does not exist"),
     ] {
         let report = import(&mut admin, text, &[]).await;
@@ -74,4 +80,107 @@ async fn an_oversized_table_is_refused_with_the_limit_and_the_remedy() {
     let response = admin.send("POST", "/api/v1/users/import", Some(body)).await;
     assert_eq!(response.status.as_u16(), 413);
     assert!(response.text().contains("Split the data"), "{}", response.text());
+}
+
+async fn get(admin: &mut Client, path: &str) -> Value {
+    send(admin, "GET", path, Value::Null, 200).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn exchange_export_creates_each_kind_of_mailbox() {
+    let (_node, mut admin) = started().await;
+    let text = "#TYPE Selected.Mailbox\n\
+        Name,Alias,PrimarySmtpAddress,EmailAddresses,RecipientTypeDetails,AccountDisabled\n\
+        Eva Lind,elind,eva@example.test,X500:/o=First Org/cn=Eva smtp:el@example.test,UserMailbox,False\n\
+        Old Hand,old,old@example.test,,UserMailbox,True\n\
+        Front Desk,desk,desk@example.test,,SharedMailbox,True\n\
+        Room One,room1,room1@example.test,,RoomMailbox,True\n\
+        The Van,van,van@example.test,,EquipmentMailbox,True\n\
+        Bad One,bad,bad@example.test,smtp:bad@far.test,UserMailbox,False\n";
+    let expected = |state: &str| {
+        ["3 elind", "4 old", "5 desk", "6 room1", "7 van"]
+            .map(|row| format!("{row} {state}"))
+            .join(", ")
+    };
+    let preview = import(&mut admin, text, &[]).await;
+    assert_eq!(rows(&preview), expected("new") + ", 8 bad bad", "{preview}");
+    assert!(preview["rows"][5]["problem"].as_str().unwrap().starts_with("EmailAddresses: "));
+    let body = json!({"text": text, "make": [3, 4, 5, 6, 7], "generate_passwords": true});
+    let report = send(&mut admin, "POST", "users/import", body, 200).await;
+    assert_eq!(rows(&report), expected("made"), "{report}");
+    assert_eq!(report.to_string().matches("\"password\"").count(), 1, "{report}");
+    assert_eq!(get(&mut admin, "users/elind").await["enabled"], true);
+    assert_eq!(get(&mut admin, "users/old").await["enabled"], false);
+    assert_eq!(get(&mut admin, "shared-mailboxes").await["items"][0]["display_name"], "Front Desk");
+    let resources = get(&mut admin, "resources").await;
+    let resources = resources["items"].as_array().unwrap().iter();
+    let resources: Vec<_> =
+        resources.map(|one| format!("{} {}", one["mail"], one["room"])).collect();
+    assert_eq!(resources, [r#""room1@example.test" true"#, r#""van@example.test" false"#]);
+    assert_eq!(rows(&import(&mut admin, text, &[]).await), expected("exists") + ", 8 bad bad");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn kerio_exports_bring_quotas_forwarding_and_states() {
+    let (_node, mut admin) = started().await;
+    let table = "Name;Enable;EmailForwarding;ItemLimit;DiskSizeLimit (kB)\n\
+        carl;No;anna@example.test;500;2048\ndora;Yes;a@@far.test;;lots\n";
+    let variables = [
+        ("Name", "emil"),
+        ("Qstorage", "1024"),
+        ("ForwardMode", "1"),
+        ("ForwardAddress", "e@far.test"),
+    ]
+    .map(|(name, value)| format!("<variable name='{name}'>{value}</variable>"))
+    .concat();
+    let config =
+        format!("<config><list name='User'><listitem>{variables}</listitem></list></config>");
+    let preview = import(&mut admin, table, &[]).await;
+    let report = import(&mut admin, table, &[2, 3]).await;
+    assert_eq!(report.to_string(), preview.to_string().replace("\"new\"", "\"made\""));
+    assert_eq!(report["rows"][1]["warnings"].as_array().unwrap().len(), 2, "{report}");
+    import(&mut admin, &config, &[1]).await;
+    let forward = |to: &str| json!({"do": "forward", "with": to});
+    for (name, expected) in [
+        ("carl", json!([false, 2 << 20, 500, [forward("anna@example.test")]])),
+        ("dora", json!([true, null, null, null])),
+        ("emil", json!([true, 1 << 20, null, [forward("e@far.test"), {"do": "delete"}]])),
+    ] {
+        let user = get(&mut admin, &format!("users/{name}")).await;
+        let rules = get(&mut admin, &format!("users/{name}/rules")).await;
+        let actions = &rules["rules"]["rules"][0]["actions"];
+        let found = json!([user["enabled"], user["quota_bytes"], user["quota_items"], actions]);
+        assert_eq!(found, expected, "{user} {rules}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn table_of_migration_users_is_previewed_and_added_whole() {
+    let (_node, mut admin) = started().await;
+    let folder = tempfile::tempdir().unwrap();
+    let origin = json!({"kind": "files", "place": StorageLocation::folder(folder.path())});
+    let settings = MigrationSettings::new("old", vec![serde_json::from_value(origin).unwrap()]);
+    let migration =
+        send(&mut admin, "POST", "migrations", json!({"settings": settings}), 201).await;
+    let people = format!("migrations/{}/people", migration["id"].as_str().unwrap());
+    let path = format!("{people}/import");
+    let valid = "Staff\rUser,Source username,Source password,Desk\ranna,a.berg,secret-1,7\r";
+    let swapped = format!("{valid}secret-2,bob,bob,8\r");
+    let preview =
+        send(&mut admin, "POST", &path, json!({"text": swapped, "dry_run": true}), 200).await;
+    assert_eq!(preview["unknown_columns"], json!(["Desk"]));
+    assert_eq!(preview["rows"][0]["address"], "anna@example.test");
+    let refusal =
+        admin.send("POST", &format!("/api/v1/{path}"), Some(json!({"text": swapped}))).await;
+    assert!(refusal.text().contains("line 4: the line names no user"), "{}", refusal.text());
+    assert!(!format!("{preview}{}", refusal.text()).contains("secret"), "{preview}");
+    assert_eq!(get(&mut admin, &people).await["items"], json!([]));
+    send(&mut admin, "POST", &path, json!({"text": valid}), 200).await;
+    assert_eq!(get(&mut admin, &people).await["items"][0]["login"], "a.berg");
+    let accounts =
+        "Name;Enabled;RecipientTypeDetails\nleft;no;\ndesk;;SharedMailbox\nhall;;RoomMailbox";
+    import(&mut admin, accounts, &[2, 3, 4]).await;
+    let text = "left@example.test\ndesk@example.test\nhall@example.test";
+    send(&mut admin, "POST", &path, json!({"text": text}), 200).await;
+    assert_eq!(get(&mut admin, &people).await["items"].as_array().unwrap().len(), 4);
 }

@@ -53,6 +53,9 @@ pub(super) async fn preview(
     for column in &preview.unknown_columns {
         eprintln!("The column {} is unknown.", json!(column));
     }
+    if preview.rows.is_empty() {
+        eprintln!("The file contains no members.");
+    }
     if dry_run {
         session.print_rows(&preview.json, &preview.rows, None, ROWS)?;
     } else {

@@ -2984,6 +2984,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/migrations/{id}/people/import": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Validates a table of users with their usernames and passwords on the source server, and adds them
+         *     to a migration. If a line is invalid, no user is added.
+         */
+        post: operations["import_migration_users"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/migrations/{id}/people/{user}": {
         parameters: {
             query?: never;
@@ -11036,10 +11056,10 @@ export interface components {
              * @description The text of the file. Use `POST /users/import/text` to convert a file that is not UTF-8. The
              *     first line names the columns: Name (required), Password, FullName, Description, MailAddress,
              *     Groups, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax,
-             *     HomePhone and PostalAddress. The column names in exports of other mail servers are also
-             *     recognised. The text can also be a table of groups (with Members) or aliases (with Target),
-             *     Kerio's `users.cfg`, the output of Zimbra's `zmprov`, a passwd-file, or a Postfix `aliases`
-             *     or `virtual` file.
+             *     HomePhone, PostalAddress, Enabled, Quota, ItemLimit, ForwardTo and RecipientTypeDetails. The
+             *     column names in exports of other mail servers are also recognised. The text can also be a
+             *     table of groups (with Members) or aliases (with Target), Kerio's `users.cfg`, the output of
+             *     Zimbra's `zmprov`, a passwd-file, or a Postfix `aliases` or `virtual` file.
              */
             text: string;
         };
@@ -11072,8 +11092,31 @@ export interface components {
             password?: string | null;
             /** @description The reason why the account cannot be created; otherwise empty. */
             problem: string;
+            /** @description The state, quotas and forwarding with which the account is created. */
+            settings?: components["schemas"]["ImportSettings"];
             /** @description The import status. */
             state: components["schemas"]["RowState"];
+            /** @description The values that are not imported although the account is, one sentence each. */
+            warnings?: string[];
+        };
+        /** @description The settings that a row gives to a new user. */
+        ImportSettings: {
+            /** @description Whether the user is disabled. */
+            disabled: boolean;
+            /** @description Whether that rule also moves the mail to the Trash folder. */
+            forward_only: boolean;
+            /** @description The addresses to which a mail rule forwards all mail. */
+            forward_to: string[];
+            /**
+             * Format: int64
+             * @description The storage quota in bytes; 0 means unlimited.
+             */
+            quota_bytes?: number | null;
+            /**
+             * Format: int64
+             * @description The maximum number of items; 0 means unlimited.
+             */
+            quota_items?: number | null;
         };
         /** @description The release to install. */
         InstallReleaseInput: {
@@ -12644,6 +12687,42 @@ export interface components {
          * @enum {string}
          */
         MigrationState: "prepared" | "running" | "stopped" | "finished";
+        /** @description The result of validating or importing a table of users to migrate. */
+        MigrationUserPreview: {
+            /** @description The rows. */
+            rows: components["schemas"]["MigrationUserRow"][];
+            /** @description The columns that were not recognised and are ignored. */
+            unknown_columns: string[];
+        };
+        /** @description A row of a table of users to migrate. */
+        MigrationUserRow: {
+            /**
+             * @description The address of the local user. It is empty if the row is invalid, because the cell might be
+             *     a password.
+             */
+            address: string;
+            /** @description Whether the row has a password. */
+            has_password: boolean;
+            /** @description The line or spreadsheet row. */
+            line: number;
+            /** @description The username on the source server. If it is empty, the stored one or the address is used. */
+            login: string;
+            /** @description The reason why the row is invalid; otherwise empty. */
+            problem: string;
+            /** @description What may be unintended in a valid row; otherwise empty. */
+            warning: string;
+        };
+        /** @description A table of the users to add to a migration. */
+        MigrationUserTable: {
+            /** @description Only validates the table. */
+            dry_run?: boolean;
+            /**
+             * @description CSV with the columns User, Source username and Source password, of which only the first is
+             *     required. Without a header line, the columns are in this order. Use
+             *     `POST /users/import/text` to convert a file that is not UTF-8.
+             */
+            text: string;
+        };
         /** @description A failed TLS handshake. */
         MisfitView: {
             /** @description The client's IP address. */
@@ -14622,7 +14701,7 @@ export interface components {
          * @description The kind of account in a row.
          * @enum {string}
          */
-        RowKind: "user" | "group" | "alias";
+        RowKind: "user" | "group" | "alias" | "shared_mailbox" | "room" | "equipment";
         /**
          * @description The import status of a row.
          * @enum {string}
@@ -23612,6 +23691,40 @@ export interface operations {
             };
         };
     };
+    import_migration_users: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["MigrationUserTable"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MigrationUserPreview"];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     remove_mover: {
         parameters: {
             query?: never;
@@ -27052,7 +27165,10 @@ export interface operations {
     };
     import_own_calendar: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description Returns the result that the import would have, and stores nothing. */
+                dry_run?: boolean;
+            };
             header?: never;
             path: {
                 calendar: number;
@@ -31772,7 +31888,10 @@ export interface operations {
     };
     import_user_calendar: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description Returns the result that the import would have, and stores nothing. */
+                dry_run?: boolean;
+            };
             header?: never;
             path: {
                 id: string;

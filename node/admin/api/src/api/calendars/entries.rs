@@ -2,6 +2,8 @@
 
 use std::collections::HashSet;
 
+use posthouse_groupware::FileWarning;
+use posthouse_import::calendar_head::CalendarHead;
 use posthouse_migration::entries::{
     ObjectFileError, ObjectResult, ParsedFile, ParsedObject, parse_calendar, parse_contacts,
 };
@@ -33,6 +35,10 @@ pub(super) fn parse_entries(
         _ => parse_calendar(file, MAX_ENTRIES),
     };
     let mut parsed = all.map_err(parse_error)?;
+    let head = text.split_once("BEGIN:VEVENT").map_or("", |(head, _)| head);
+    if let Some(warning) = CalendarHead::parse(head).range_warning {
+        parsed.warnings.insert(0, FileWarning::new("VCALENDAR", &warning));
+    }
     // An event and a task may share a UID in a file, but not in a folder.
     let mut uids = HashSet::new();
     let check = |entry: ObjectResult| {

@@ -13,12 +13,16 @@ use posthouse_calendar::{
 use posthouse_groupware::{FileWarning, Revision, ics_file};
 use posthouse_migration::entries::{ParsedObject, RejectedObject, content_hash, revision};
 use posthouse_store::{BodyHash, ObjectFolder, ObjectSelector, Precondition, Refusal};
+use serde::Deserialize;
 use tokio::{sync::Semaphore, time::Instant};
+use utoipa::IntoParams;
 use uuid::Uuid;
 
 use super::{entries::parse_entries, naming::display_name, open};
 use crate::{
-    Caller, HttpContext, Problem, api::sharing::mailbox_access::MailboxAccess, problem::PathParams,
+    Caller, HttpContext, Problem,
+    api::sharing::mailbox_access::MailboxAccess,
+    problem::{Params, PathParams},
 };
 
 pub(crate) const MAX_IMPORT_BYTES: usize = 50 << 20;
@@ -35,6 +39,15 @@ static PARSE_PERMITS: Semaphore = Semaphore::const_new(1);
 /// How long one request spends storing entries. The remaining entries are stored when the file is
 /// imported again. Browsers time out after two minutes, which includes the upload.
 const IMPORT_TIME_BUDGET: Duration = Duration::from_secs(60);
+
+/// The options of an import.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct CalendarImportParams {
+    /// Returns the result that the import would have, and stores nothing.
+    #[serde(default)]
+    dry_run: bool,
+}
 
 fn record_rejection(report: &mut CalendarImport, (what, why): RejectedObject) {
     report.refused += 1;
@@ -164,6 +177,7 @@ async fn import(
     home: &MailboxAccess,
     folder: u64,
     file: Bytes,
+    params: CalendarImportParams,
 ) -> Result<Json<CalendarImport>, Problem> {
     let deadline = Instant::now() + IMPORT_TIME_BUDGET;
     let view = Arc::new(open(context, home, folder).await?);
@@ -185,9 +199,15 @@ async fn import(
             Err(reason) => record_rejection(&mut report, reason),
         }
     }
+    let steps = plan(context, home, &folder, (entries, &mut report)).await?;
+    if params.dry_run {
+        report.new = steps.iter().filter(|(_, existing)| existing.is_none()).count();
+        report.changed = steps.len() - report.new;
+        home.audit(context, format!("previewed an import into {}", display_name(&folder))).await?;
+        return Ok(Json(report));
+    }
     let properties = property::from_import(&folder, &parsed.properties);
     context.calendar.update_folder(&view, properties).await?;
-    let steps = plan(context, home, &folder, (entries, &mut report)).await?;
     let target = ImportTarget { calendar: context.calendar.clone(), view, deadline };
     let mut outcomes = stream::iter(steps)
         .map(|step| target.clone().store(step))
@@ -215,9 +235,10 @@ async fn import_own_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams(calendar): PathParams<u64>,
+    Params(params): Params<CalendarImportParams>,
     file: Bytes,
 ) -> Result<Json<CalendarImport>, Problem> {
-    import(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar, file).await
+    import(&context, &MailboxAccess::for_owner(&context, &caller)?, calendar, file, params).await
 }
 
 /// Imports a file of up to 50 MB and 20,000 entries into a user's calendar (`.ics`) or address book
@@ -230,7 +251,9 @@ async fn import_user_calendar(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
     PathParams((id, calendar)): PathParams<(Uuid, u64)>,
+    Params(params): Params<CalendarImportParams>,
     file: Bytes,
 ) -> Result<Json<CalendarImport>, Problem> {
-    import(&context, &MailboxAccess::for_update(&context, &caller, id)?, calendar, file).await
+    import(&context, &MailboxAccess::for_update(&context, &caller, id)?, calendar, file, params)
+        .await
 }

@@ -10,6 +10,8 @@ pub(super) enum Column {
     AlternateLogin,
     /// A login name, or the person's name if another column holds the login name.
     Name,
+    /// Exchange's short name of a mailbox. It is the login name if no other column has one.
+    Alias,
     Password,
     FullName,
     Description,
@@ -17,16 +19,60 @@ pub(super) enum Column {
     Groups,
     Site,
     Person(&'static str),
+    Setting(SettingColumn),
     Unknown,
 }
 
+/// The meaning of a column whose cells must be interpreted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SettingColumn {
+    Enabled,
+    Disabled,
+    /// A word such as `Active` or `Suspended`.
+    Status,
+    /// Exchange's type of recipient.
+    Kind,
+    Quota,
+    ItemLimit,
+    ForwardTo,
+    /// Whether forwarded mail is also delivered to the mailbox.
+    KeepCopy,
+}
+
 use Column::{
-    Addresses, AlternateLogin, Description, FullName, Groups, Login, Name, Password, Person, Site,
+    Addresses, Alias, AlternateLogin, Description, FullName, Groups, Login, Name, Password, Person,
+    Setting, Site,
 };
 
 /// The recognised titles, in lower case and with only letters and digits.
 const KNOWN_TITLES: &[(Column, &[&str])] = &[
     (Name, &["name"]),
+    (Alias, &["alias", "mailnickname"]),
+    (
+        Setting(SettingColumn::Enabled),
+        &["enable", "enabled", "accountenabled", "active", "aktiv", "aktiviert"],
+    ),
+    (
+        Setting(SettingColumn::Disabled),
+        &[
+            "disabled",
+            "accountdisabled",
+            "blockcredential",
+            "blocked",
+            "suspended",
+            "deaktiviert",
+            "gesperrt",
+        ],
+    ),
+    (Setting(SettingColumn::Status), &["status", "accountstatus"]),
+    (Setting(SettingColumn::Kind), &["recipienttypedetails"]),
+    (Setting(SettingColumn::Quota), &["quota", "mailboxquota", "disksizelimit", "kontingent"]),
+    (Setting(SettingColumn::ItemLimit), &["itemlimit"]),
+    (
+        Setting(SettingColumn::ForwardTo),
+        &["forwardto", "forwarding", "emailforwarding", "forwardingsmtpaddress", "weiterleitung"],
+    ),
+    (Setting(SettingColumn::KeepCopy), &["keepcopy", "delivertomailboxandforward"]),
     (Login, &["login", "loginname", "username", "uid", "samaccountname"]),
     (
         AlternateLogin,
@@ -259,7 +305,7 @@ const KNOWN_TITLES: &[(Column, &[&str])] = &[
 
 /// Normalises a title for comparison.
 pub(super) fn normalise_title(title: &str) -> String {
-    let without = title.split(['[', '(']).next().unwrap_or_default();
+    let without = title.split(['[', '(', '［', '（']).next().unwrap_or_default();
     without.chars().filter(|c| c.is_alphanumeric()).collect::<String>().to_lowercase()
 }
 
@@ -283,7 +329,7 @@ impl Column {
             Self::Groups => "groups",
             Self::Site => "site",
             Self::Person(field) => field,
-            Self::Unknown => "",
+            Self::Alias | Self::Setting(_) | Self::Unknown => "",
         }
     }
 }

@@ -43,7 +43,7 @@ pub(super) fn sort_by_dependency(mut lists: Vec<ImportedList>) -> Vec<ImportedLi
 /// it when the entry is imported.
 pub(super) fn add_missing_groups(table: &mut ImportTable, exists: impl Fn(&str) -> bool) {
     let mut groups = std::collections::BTreeMap::<String, ImportedList>::new();
-    for user in &mut table.users {
+    for user in table.users.iter_mut().filter(|user| !user.is_resource()) {
         let domain = user.name.find('@').map_or("", |at| &user.name[at..]);
         user.groups.retain(|group| {
             let name = format!("{}{domain}", group.to_lowercase());
@@ -94,7 +94,7 @@ fn group_of(members: &[ResolvedMember]) -> AccountKind {
 }
 
 /// Formats a problem and its remedy for the report.
-fn describe(error: impl Into<Problem>) -> String {
+pub(super) fn describe(error: impl Into<Problem>) -> String {
     let problem: Problem = error.into();
     format!("{}. {}", problem.message, problem.remedy).trim_end_matches([' ', '.']).to_owned()
 }
@@ -149,6 +149,12 @@ impl ListImporter<'_> {
         list: &ImportedList,
         within: DomainId,
     ) -> Result<ResolvedMember, String> {
+        if member.starts_with("#public") {
+            return Err(format!(
+                "{member} is a public folder: add a distribution group with this address, and \
+                 enter the folder under \"Also deliver to this public folder\""
+            ));
+        }
         if member.starts_with(['|', '/', ':', '#']) {
             return Err(format!(
                 "{member} is a program, a file or a folder, but mail can be delivered only to \

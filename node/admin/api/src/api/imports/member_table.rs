@@ -71,12 +71,14 @@ impl MemberTable {
             *cell = one_line(&unescape_formulas(cell));
         }
         match header_index.and_then(|at| records.split_at_checked(at)) {
-            Some((above, [header, below @ ..])) => Self::with_header(above, &header.fields, below),
+            Some((above, [header, below @ ..])) => Self::with_header(above, header, below),
             _ => Ok(Self { unknown_columns: Vec::new(), rows: rows_without_header(&records) }),
         }
     }
 
-    fn with_header(above: &[Record], titles: &[String], below: &[Record]) -> Result<Self, String> {
+    fn with_header(above: &[Record], header: &Record, below: &[Record]) -> Result<Self, String> {
+        let titles = &header.fields;
+        let below: Vec<_> = below.iter().filter(|row| !row.repeats(header)).collect();
         let columns = identify_columns(titles);
         let lists = below.iter().filter_map(|row| cell(&columns, row, MemberColumn::List));
         if lists.map(str::to_lowercase).collect::<HashSet<_>>().len() > 1 {

@@ -5,9 +5,11 @@ use posthouse_import::accounts::{self, ImportedAccounts, ImportedList};
 use serde_json::Value;
 
 use super::{
+    addresses::addresses,
     columns::{Column, normalise_title},
     csv, lists,
-    table::{ImportTable, UserRow, addresses},
+    settings::RowSettings,
+    table::{ImportTable, UserRow},
 };
 
 const GROUP_ADDRESS: &[&str] =
@@ -49,29 +51,28 @@ fn has_titles(text: &str) -> bool {
 /// Converts parsed accounts to a table. Entries without a line number are numbered in the order in
 /// which they must be created.
 fn table(people: ImportedAccounts) -> ImportTable {
-    let mut notes = people.warnings;
-    let user = |(line, user): (usize, accounts::ImportedUser)| {
-        if user.is_disabled {
-            notes.push(format!(
-                "{} is disabled on the old server and is imported without a password.",
-                user.name
-            ));
-        }
-        UserRow {
-            line: user.line.unwrap_or(line),
-            password: user.password.filter(|_| !user.is_disabled),
+    let notes = people.warnings;
+    let user = |(line, user): (usize, accounts::ImportedUser)| UserRow {
+        line: user.line.unwrap_or(line),
+        password: user.password.filter(|_| !user.is_disabled),
+        settings: RowSettings {
             is_disabled: user.is_disabled,
-            name: user.name,
-            display_name: user.display_name,
-            description: user.description,
-            addresses: user.addresses,
-            person: user
-                .attributes
-                .into_iter()
-                .map(|(field, text)| (field.to_owned(), Value::String(text)))
-                .collect(),
-            ..UserRow::default()
-        }
+            quota_bytes: user.quota_bytes,
+            quota_items: user.quota_items,
+            forwarding: user.forwarding,
+            ..RowSettings::default()
+        },
+        warnings: user.warnings,
+        name: user.name,
+        display_name: user.display_name,
+        description: user.description,
+        addresses: user.addresses,
+        person: user
+            .attributes
+            .into_iter()
+            .map(|(field, text)| (field.to_owned(), Value::String(text)))
+            .collect(),
+        ..UserRow::default()
     };
     let users: Vec<_> = (1..).zip(people.users).map(user).collect();
     let lists = (users.len() + 1..).zip(lists::sort_by_dependency(people.lists));
@@ -143,12 +144,11 @@ fn parse_list_table(text: &str) -> Option<Result<ImportTable, String>> {
     let unused = header.record.fields.iter().enumerate();
     let unused = unused.filter(|(at, title)| !used.contains(&Some(*at)) && !title.is_empty());
     let unknown_columns = unused.map(|(_, title)| title.clone()).collect();
-    Some(source.records(Some(&header)).map(|all| {
-        let records = all.get(header.index + 1..).unwrap_or_default();
+    Some(source.rows_below(&header).map(|records| {
         let accounts = ImportedAccounts {
             users: Vec::new(),
             lists: accounts::merge_lists(records.iter().map(list).collect()),
-            warnings: Vec::from_iter(column(ACTIVE).and_then(|at| inactive_warning(records, at))),
+            warnings: Vec::from_iter(column(ACTIVE).and_then(|at| inactive_warning(&records, at))),
         };
         ImportTable { unknown_columns, ..table(accounts) }
     }))

@@ -1,10 +1,17 @@
 //! Interprets the columns of a user table.
 
+use std::collections::HashMap;
+
+use posthouse_api_types::RowKind;
 use posthouse_directory::{Person, name};
 use posthouse_import::spreadsheet::unescape_formulas;
 use serde_json::{Map, Value};
 
-use super::{columns::Column, csv};
+use super::{addresses::addresses, columns::Column, csv, settings::RowSettings};
+
+/// The beginnings of what PowerShell exports instead of the values of a list.
+const POWERSHELL_TYPES: [&str; 3] =
+    ["Microsoft.Exchange.Data.", "System.Collections.", "System.Object[]"];
 
 /// A user in the table.
 // This type holds a secret, so it must not implement `Debug`.
@@ -17,13 +24,34 @@ pub(super) struct UserRow {
     pub(super) description: String,
     pub(super) password: Option<String>,
     pub(super) addresses: Vec<String>,
+    /// The position of the column from which each address comes.
+    pub(super) address_columns: HashMap<String, usize>,
     pub(super) groups: Vec<String>,
     pub(super) site: String,
     /// Personal details, by API field name.
     pub(super) person: Map<String, Value>,
     pub(super) problem: Option<String>,
-    /// Whether the user is disabled on the source server.
-    pub(super) is_disabled: bool,
+    pub(super) settings: RowSettings,
+    /// The values that were not understood, but do not prevent the import.
+    pub(super) warnings: Vec<String>,
+}
+
+impl UserRow {
+    pub(super) fn is_resource(&self) -> bool {
+        matches!(self.settings.kind, RowKind::Room | RowKind::Equipment)
+    }
+
+    fn is_total(&self) -> bool {
+        ["total", "totals", "sum", "summe", "gesamt"].contains(&self.name.as_str())
+            && self.display_name.is_empty()
+            && self.addresses.is_empty()
+            && self.password.is_none()
+    }
+
+    /// Exchange marks the accounts of rooms and shared mailboxes as disabled too.
+    pub(super) fn is_disabled(&self) -> bool {
+        self.settings.is_disabled && self.settings.kind == RowKind::User
+    }
 }
 
 /// A parsed import file.
@@ -97,42 +125,40 @@ impl ImportTable {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let source = csv::Table::new(text);
         let header = source.find_row(count_user_columns);
-        let mut records = source.records(header.as_ref())?;
-        if records.is_empty() {
-            return Err("the file is empty".into());
-        }
         let Some(header) = header else {
-            let found = records[0].fields.iter().take(10).map(String::as_str).collect::<Vec<_>>();
+            let records = source.records(None)?;
+            let first = records.first().ok_or("the file is empty")?;
+            let found = first.fields.iter().take(10).map(String::as_str).collect::<Vec<_>>();
             return Err(format!(
                 "the first line must contain the column headings, including Name for users, \
                  Group and Members for groups, or Alias and Target for aliases; found: {}",
                 found.join(" | ").chars().take(200).collect::<String>()
             ));
         };
-        records.drain(..=header.index);
+        let records = source.rows_below(&header)?;
         let titles = header.record.fields.into_iter();
         let mut columns: Vec<_> = titles.map(|title| (Column::from_title(&title), title)).collect();
         let name = meaning_of_name(&columns);
         let login = find_login_column(&columns, &records);
         for (at, (column, _)) in columns.iter_mut().enumerate() {
             match column {
-                Column::Name | Column::Login | Column::AlternateLogin if login == Some(at) => {
-                    *column = Column::Name;
-                }
+                _ if login == Some(at) => *column = Column::Name,
                 Column::Name => *column = name,
-                Column::Login | Column::AlternateLogin => *column = Column::Unknown,
+                Column::Login | Column::AlternateLogin | Column::Alias => *column = Column::Unknown,
                 _ => {}
             }
         }
         let unknown = columns.iter().filter(|(column, _)| *column == Column::Unknown);
         let unknown = unknown.map(|(_, title)| title.clone()).filter(|title| !title.is_empty());
         let by_address = login.is_none();
-        Ok(Self {
-            unknown_columns: unknown.collect(),
-            users: records.into_iter().map(|record| user(record, &columns, by_address)).collect(),
-            columns,
-            ..Self::default()
-        })
+        let mut users: Vec<_> =
+            records.into_iter().map(|record| user(record, &columns, by_address)).collect();
+        if let [_, .., last] = users.as_mut_slice()
+            && last.is_total()
+        {
+            last.problem = Some("the line looks like the total of a spreadsheet: remove it".into());
+        }
+        Ok(Self { unknown_columns: unknown.collect(), users, columns, ..Self::default() })
     }
 
     /// Returns the title of the column that fills an API field.
@@ -145,7 +171,9 @@ impl ImportTable {
 /// Returns the number of recognised titles, or 0 if none of them identifies a user.
 fn count_user_columns(titles: &[String]) -> usize {
     let columns: Vec<_> = titles.iter().map(|title| Column::from_title(title)).collect();
-    let is_login = |c: &Column| matches!(c, Column::Login | Column::Name | Column::Addresses);
+    let is_login = |c: &Column| {
+        matches!(c, Column::Login | Column::AlternateLogin | Column::Name | Column::Addresses)
+    };
     let known = columns.iter().filter(|column| **column != Column::Unknown).count();
     if columns.iter().any(is_login) { known } else { 0 }
 }
@@ -158,30 +186,36 @@ fn meaning_of_name(columns: &[(Column, String)]) -> Column {
     if has(given) && !has(surname) { surname } else { Column::FullName }
 }
 
-/// Returns the column that holds the login names. `Name` takes precedence over a
-/// [`Column::AlternateLogin`] column unless its values do not look like login names, so that
-/// importing a table again does not create the same users under different names.
+/// Returns the column that holds the login names, or `None` if they are taken from the addresses.
+/// `Name` takes precedence over a [`Column::AlternateLogin`] column unless its values do not look
+/// like login names, so that importing a table again does not create the same users under different
+/// names.
 fn find_login_column(columns: &[(Column, String)], records: &[csv::Record]) -> Option<usize> {
     let at = |wanted| columns.iter().position(|(column, _)| *column == wanted);
     let beside_first_names = meaning_of_name(columns) != Column::FullName;
-    let is_login = |cell: &&str| {
-        let local = cell.rsplit_once('@').map_or(*cell, |(local, _)| local);
-        let is_surname = beside_first_names && cell.starts_with(char::is_uppercase);
-        !is_surname && name::local(local).is_some()
-    };
-    let has_logins = |at: &usize| {
-        let cells = records.iter().filter_map(|record| record.fields.get(*at));
+    let is_valid =
+        |cell: &str| name::local(cell.rsplit_once('@').map_or(cell, |it| it.0)).is_some();
+    let is_surname = |cell: &str| beside_first_names && cell.starts_with(char::is_uppercase);
+    let most = |at: usize, test: &dyn Fn(&str) -> bool| {
+        let cells = records.iter().filter_map(|record| record.fields.get(at));
         let cells: Vec<_> = cells.map(String::as_str).filter(|cell| !cell.is_empty()).collect();
-        cells.iter().filter(|cell| is_login(cell)).count() * 2 > cells.len()
+        cells.iter().filter(|cell| test(cell)).count() * 2 > cells.len()
     };
     let named = at(Column::Name);
+    let has_valid_names = named.is_some_and(|at| most(at, &is_valid));
+    let has_full_names =
+        named.is_some_and(|at| most(at, &|cell| cell.contains(' ') || !cell.is_ascii()));
     // The last of several login columns wins, so that a repeated import finds the same names.
     columns
         .iter()
         .rposition(|(column, _)| *column == Column::Login)
-        .or_else(|| named.filter(has_logins))
+        .or_else(|| named.filter(|at| most(*at, &|cell| is_valid(cell) && !is_surname(cell))))
         .or_else(|| at(Column::AlternateLogin))
-        .or(named)
+        .or_else(|| {
+            let replaces_name = named.is_some() && !has_valid_names;
+            at(Column::Alias).filter(|at| replaces_name && most(*at, &is_valid))
+        })
+        .or(named.filter(|_| !has_full_names || at(Column::Addresses).is_none()))
 }
 
 fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> UserRow {
@@ -191,7 +225,7 @@ fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> 
         user.problem =
             Some(format!("the line has {has} fields for {of} columns: check the separators"));
     }
-    for (text, (column, _)) in record.fields.into_iter().zip(columns) {
+    for (at, (text, (column, title))) in record.fields.into_iter().zip(columns).enumerate() {
         // Exports never add a formula-escaping apostrophe to a password, so passwords are used as
         // written.
         let text = if *column == Column::Password { text } else { unescape_formulas(&text) };
@@ -202,10 +236,29 @@ fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> 
             Column::Password => user.password = Some(text),
             Column::FullName => fill(&mut user.display_name, one_line(&text)),
             Column::Description => fill(&mut user.description, text),
+            Column::Addresses | Column::Groups
+                if POWERSHELL_TYPES.iter().any(|name| text.starts_with(name)) =>
+            {
+                user.problem = Some(format!(
+                    "{title}: PowerShell exported the type of the list instead of its values: \
+                     join them with -join \",\" and export again"
+                ));
+            }
             Column::Addresses => {
                 for address in addresses(&text) {
-                    if !user.addresses.contains(&address) {
+                    if !user.address_columns.contains_key(&address) {
+                        user.address_columns.insert(address.clone(), at);
                         user.addresses.push(address);
+                    }
+                }
+            }
+            Column::Setting(_) if text.is_empty() => {}
+            Column::Setting(setting) => {
+                if let Err(error) = user.settings.read(*setting, title, &text) {
+                    let message = format!("{title}: \"{:.80}\" {error}", one_line(&text));
+                    match error.rejects_row() {
+                        true => user.problem = Some(message),
+                        false => user.warnings.push(message),
                     }
                 }
             }
@@ -218,7 +271,7 @@ fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> 
                     user.person.insert((*field).to_owned(), Value::String(text));
                 }
             }
-            Column::Login | Column::AlternateLogin | Column::Unknown => {}
+            Column::Login | Column::AlternateLogin | Column::Alias | Column::Unknown => {}
         }
     }
     if user.name.is_empty() && by_address {
@@ -247,47 +300,6 @@ pub(super) fn one_line(text: &str) -> String {
 fn list(text: &str) -> Vec<String> {
     let parts = text.split([',', ';', '|', '\n']).map(str::trim);
     parts.filter(|part| !part.is_empty()).map(str::to_owned).collect()
-}
-
-/// Replaces each `Anna Berg <anna@x.test>` in a list with its address.
-fn without_display_names(mut text: &str) -> String {
-    let mut result = String::new();
-    while let Some((before, rest)) = text.split_once('<')
-        && let Some((address, after)) = rest.split_once('>')
-    {
-        // A quoted display name may contain separators. An unquoted one begins after the last
-        // separator or address.
-        let kept = before.split_once('"').map(|(kept, _)| kept).unwrap_or_else(|| {
-            let words = before.split_inclusive([' ', ',', ';', '|', '\n']).rev();
-            let name = words.take_while(|word| !word.contains(['@', ',', ';', '|', '\n']));
-            &before[..before.len() - name.map(str::len).sum::<usize>()]
-        });
-        result.extend([kept, ",", address, ","]);
-        text = after;
-    }
-    result + text
-}
-
-/// Splits a list of addresses, including the Exchange and Microsoft 365 form
-/// `SMTP:a@x.test+smtp:b@x.test+SIP:a@x.test`. In that form, non-SMTP addresses are dropped, as are
-/// addresses under `onmicrosoft.com`, which stay with that service.
-pub(super) fn addresses(text: &str) -> Vec<String> {
-    const SCHEMES: [&str; 6] = ["sip", "x500", "x400", "eum", "spo", "smtp"];
-    let mut text = without_display_names(text.trim_matches(['{', '}']));
-    for scheme in SCHEMES {
-        for spelling in [scheme.to_owned(), scheme.to_uppercase()] {
-            text = text.replace(&format!("+{spelling}:"), &format!(",{spelling}:"));
-        }
-    }
-    let parts = text.split([',', ';', '|', ' ', '\n', '\t']).filter(|part| !part.is_empty());
-    let address = |part: &str| match part.split_once(':') {
-        Some((scheme, address)) if scheme.eq_ignore_ascii_case("smtp") => {
-            (!address.to_lowercase().ends_with(".onmicrosoft.com")).then(|| address.to_owned())
-        }
-        Some((scheme, _)) if SCHEMES.contains(&scheme.to_lowercase().as_str()) => None,
-        _ => Some(part.to_owned()),
-    };
-    parts.filter_map(address).collect()
 }
 
 #[cfg(test)]
@@ -424,10 +436,51 @@ mod tests {
             ("uid;Login\n1001;anna\n", "anna", 1),
             ("Name;Vorname;Benutzername\nBerg;Anna;aberg\n", "aberg", 0),
             ("Name;Vorname;Benutzername\nanna;Anna;aberg\n", "anna", 1),
+            ("Name;Vorname;E-Mail\nBerg;Anna;a@x.test\n", "berg", 0),
+            ("Name,Alias,PrimarySmtpAddress\nEva Lind,elind,eva@x.test\n", "elind", 0),
+            ("Name,Alias,PrimarySmtpAddress\neva,elind,e@x.test\n", "eva", 1),
+            ("Alias,PrimarySmtpAddress\nelind,eva@x.test\n", "eva@x.test", 1),
+            ("Name,PrimarySmtpAddress\nEva Lind,eva@x.test\n", "eva@x.test", 0),
+            ("Display name,User principal name\nEva Lind,eva@x.test\n", "eva@x.test", 0),
         ] {
             let table = read_table(text).unwrap_or_else(|error| panic!("{error}: {text}"));
             assert_eq!(table.users[0].name, name, "{text}");
             assert_eq!(table.unknown_columns.len(), unknown, "{text}");
+        }
+    }
+
+    #[test]
+    fn states_are_read_or_reported() {
+        for (title, cell, is_disabled, problems, warnings) in [
+            ("Block credential", "True", true, 0, 0),
+            ("Block credential", "FALSCH", false, 0, 0),
+            ("Enable", "No", true, 0, 0),
+            ("Enable", "Yes", false, 0, 0),
+            ("Enabled", "", false, 0, 0),
+            ("AccountDisabled", "1", true, 0, 0),
+            ("Status [READ ONLY]", "Suspended", true, 0, 0),
+            ("Status", "part-time", false, 0, 1),
+            ("Enable", "perhaps", false, 1, 0),
+            ("RecipientTypeDetails", "DiscoveryMailbox", false, 1, 0),
+            ("EmailAddresses", "Microsoft.Exchange.Data.ProxyAddressCollection", false, 1, 0),
+            ("EmailForwarding", "Yes", false, 0, 1),
+            ("ItemLimit", "many", false, 0, 1),
+            ("ItemLimit", "500.0", false, 0, 0),
+        ] {
+            let table = read_table(&format!("Name;{title}\nanna;{cell}\n"));
+            let user = table.unwrap_or_else(|error| panic!("{error}")).users.remove(0);
+            let found = (user.settings.is_disabled, user.problem.iter().len(), user.warnings.len());
+            assert_eq!(found, (is_disabled, problems, warnings), "{title}: {cell}");
+            assert!(user.problem.iter().chain(&user.warnings).all(|it| it.starts_with(title)));
+        }
+    }
+
+    #[test]
+    fn total_row_is_not_a_user() {
+        for (last, is_rejected) in [("Total;;500", true), ("total;Total Ltd;500", false)] {
+            let table = read_table(&format!("Name;FullName;ItemLimit\nanna;;500\n{last}\n"));
+            let users = table.unwrap_or_else(|error| panic!("{error}")).users;
+            assert_eq!(users[1].problem.is_some(), is_rejected, "{last}");
         }
     }
 

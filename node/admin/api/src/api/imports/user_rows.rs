@@ -1,15 +1,31 @@
 //! Validates and imports user rows. Validation and import apply the same checks, so that a row that
 //! validation reports as new can be imported.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
-use posthouse_accounts::users::{self, GroupCache};
-use posthouse_api_types::{ImportInput, RowState, UserInput};
-use posthouse_directory::{DomainId, name};
+use posthouse_accounts::{
+    account,
+    users::{self, GroupCache},
+};
+use posthouse_api_types::{
+    ImportInput, ImportRow, ImportSettings, ResourceInput, RowKind, RowState, UserInput,
+};
+use posthouse_directory::{Account, AccountKind, Change, DomainId, name};
+use posthouse_import::accounts::Forwarding;
 use serde_json::json;
 
-use super::table::{ImportTable, UserRow};
-use crate::{Caller, HttpContext, Problem};
+use super::{
+    forwarding,
+    lists::describe,
+    table::{ImportTable, UserRow},
+};
+use crate::{
+    Caller, HttpContext, Problem,
+    api::{mail_rules::set_user_rules, resources::plan_resource},
+};
 
 /// Processes the user rows of a table in order.
 pub(super) struct UserImporter<'a> {
@@ -32,6 +48,21 @@ struct RowName {
     label: String,
 }
 
+/// Returns the report's row for an account that can be created.
+fn new_row(user: &UserRow) -> ImportRow {
+    ImportRow {
+        line: user.line,
+        kind: user.settings.kind,
+        name: user.name.clone(),
+        display_name: user.display_name.clone(),
+        state: RowState::New,
+        problem: String::new(),
+        settings: ImportSettings::default(),
+        warnings: Vec::new(),
+        password: None,
+    }
+}
+
 impl<'a> UserImporter<'a> {
     pub(super) fn new(
         context: &'a HttpContext,
@@ -45,84 +76,175 @@ impl<'a> UserImporter<'a> {
         Self { context, caller, input, table, domain, group_cache, names, addresses }
     }
 
-    /// Validates a row without importing it. Returns its name, its state and the reason for any
-    /// rejection.
-    pub(super) async fn validate(&mut self, user: &'a UserRow) -> (String, RowState, String) {
-        let resolved = match self.resolve_name(user) {
-            Ok(resolved) => resolved,
-            Err(problem) => return (user.name.clone(), RowState::Bad, problem),
-        };
+    /// Validates a row without importing it.
+    pub(super) async fn validate(&mut self, user: &'a UserRow) -> ImportRow {
+        let mut row = new_row(user);
+        if let Err(problem) = self.try_validate(user, &mut row).await {
+            (row.state, row.problem) = (RowState::Bad, problem);
+        }
+        row
+    }
+
+    async fn try_validate(&mut self, user: &'a UserRow, row: &mut ImportRow) -> Result<(), String> {
+        let resolved = self.resolve_name(user)?;
+        row.name.clone_from(&resolved.label);
         if !self.names.insert(&user.name) {
             let column = self.title("name");
-            let problem = format!(
+            return Err(format!(
                 "{column}: {} appears twice in the table: remove one of the lines",
                 user.name
-            );
-            return (resolved.label, RowState::Bad, problem);
+            ));
         }
-        if self.exists(&resolved) {
-            return (resolved.label, RowState::Exists, String::new());
+        if self.exists(user, &resolved) {
+            row.state = RowState::Exists;
+            return Ok(());
         }
-        if let Err(problem) = self.check(user, &resolved) {
-            return (resolved.label, RowState::Bad, problem);
-        }
-        let planned = match self.body(user, &resolved, None) {
-            Ok(body) => {
-                let admin = self.context.admin(self.caller);
-                users::plan(&admin, body, &user.groups, &mut self.group_cache)
-                    .await
-                    .map_err(Problem::from)
-            }
-            Err(problem) => Err(problem),
-        };
-        let addresses = match planned {
-            Ok((_, addresses)) => addresses,
-            Err(problem) => return (resolved.label, RowState::Bad, self.explain(user, &problem)),
-        };
+        self.check(user, &resolved)?;
+        let planned = self.plan(user, &resolved).await;
+        let addresses = planned.map_err(|problem| self.explain(user, &problem))?;
         let taken = addresses.iter().find_map(|one| Some((one, *self.addresses.get(one)?)));
         if let Some((address, line)) = taken {
             let column = self.column_of(user, address);
-            let problem =
-                format!("{column}: {address} is already used in line {line}: remove one of them");
-            return (resolved.label, RowState::Bad, problem);
+            return Err(format!(
+                "{column}: {address} is already used in line {line}: remove one of them"
+            ));
         }
         self.addresses.extend(addresses.into_iter().map(|address| (address, user.line)));
-        (resolved.label, RowState::New, String::new())
+        self.plan_settings(user, resolved.domain, row);
+        Ok(())
     }
 
-    /// Creates the user of a row. The last value is the generated password, if any.
-    pub(super) async fn create(
-        &mut self,
+    /// Returns the addresses that the account will have.
+    async fn plan(&mut self, user: &UserRow, resolved: &RowName) -> Result<Vec<String>, Problem> {
+        let body = self.body(user, resolved, None)?;
+        if user.is_resource() {
+            let (account, _) = self.plan_resource(user, body)?;
+            return Ok(self.context.directory.validate_new_account(&account)?);
+        }
+        let admin = self.context.admin(self.caller);
+        Ok(users::plan(&admin, body, &user.groups, &mut self.group_cache).await?.1)
+    }
+
+    fn plan_resource(
+        &self,
         user: &UserRow,
-    ) -> (String, RowState, String, Option<String>) {
-        let resolved = match self.resolve_name(user) {
-            Ok(resolved) => resolved,
-            Err(problem) => return (user.name.clone(), RowState::Bad, problem, None),
-        };
-        if self.exists(&resolved) {
-            return (resolved.label, RowState::Exists, String::new(), None);
+        body: UserInput,
+    ) -> Result<(Account, Vec<Change>), Problem> {
+        let mut account = body.account;
+        // Unlike a user's name, that of a resource is not an address by itself.
+        if account.addresses.is_empty() {
+            account.addresses.push(account.name.clone());
         }
-        if let Err(problem) = self.check(user, &resolved) {
-            return (resolved.label, RowState::Bad, problem, None);
-        }
-        let generate =
-            self.input.generate_passwords && user.password.is_none() && !user.is_disabled;
-        let password = generate.then(posthouse_auth::generate_password);
-        let created = match self.body(user, &resolved, password.as_ref()) {
-            Ok(body) => users::create(&self.context.admin(self.caller), body, &user.groups)
-                .await
-                .map_err(Problem::from),
-            Err(problem) => Err(problem),
+        let input = ResourceInput {
+            account,
+            room: user.settings.kind == RowKind::Room,
+            place: body.person.office,
+            site: body.site,
+            ..ResourceInput::default()
         };
-        match created {
-            Ok(_) => (resolved.label, RowState::Made, String::new(), password),
-            Err(problem) => (resolved.label, RowState::Bad, self.explain(user, &problem), None),
+        plan_resource(self.context, self.caller, &input)
+    }
+
+    /// Fills in the settings that the account gets, and warns of those that it cannot have.
+    fn plan_settings(&self, user: &UserRow, domain: DomainId, row: &mut ImportRow) {
+        let wanted = &user.settings;
+        row.warnings.clone_from(&user.warnings);
+        if user.is_resource() {
+            if !user.groups.is_empty() || !wanted.forwarding.targets.is_empty() {
+                row.warnings
+                    .push("groups and forwarding are not set for rooms and equipment".into());
+            }
+            return;
+        }
+        row.settings.disabled = user.is_disabled();
+        row.settings.quota_bytes = wanted.quota_bytes;
+        row.settings.quota_items = wanted.quota_items;
+        if wanted.forwarding.targets.is_empty() {
+            return;
+        }
+        match forwarding::check(&self.context.directory, domain, &wanted.forwarding) {
+            Ok(()) => {
+                row.settings.forward_to.clone_from(&wanted.forwarding.targets);
+                // The rules of a disabled user may not forward, so the mail must stay in the inbox.
+                row.settings.forward_only = wanted.forwarding.skips_mailbox && !user.is_disabled();
+            }
+            Err(reason) => row.warnings.push(format!("forwarding is not set: {reason}")),
         }
     }
 
-    fn exists(&self, resolved: &RowName) -> bool {
+    /// Creates the account of a row.
+    pub(super) async fn create(&mut self, user: &UserRow) -> ImportRow {
+        let mut row = new_row(user);
+        if let Err(problem) = self.try_create(user, &mut row).await {
+            (row.state, row.problem) = (RowState::Bad, problem);
+        }
+        row
+    }
+
+    async fn try_create(&mut self, user: &UserRow, row: &mut ImportRow) -> Result<(), String> {
+        let resolved = self.resolve_name(user)?;
+        row.name.clone_from(&resolved.label);
+        if self.exists(user, &resolved) {
+            row.state = RowState::Exists;
+            return Ok(());
+        }
+        self.check(user, &resolved)?;
+        let can_sign_in = user.settings.kind == RowKind::User && !user.settings.is_disabled;
+        let generate = self.input.generate_passwords && user.password.is_none() && can_sign_in;
+        let password = generate.then(posthouse_auth::generate_password);
+        let stored = self.store(user, &resolved, password.as_ref()).await;
+        let account = stored.map_err(|problem| self.explain(user, &problem))?;
+        row.state = RowState::Made;
+        row.password = password;
+        self.plan_settings(user, resolved.domain, row);
+        self.store_forwarding(&account, row).await;
+        Ok(())
+    }
+
+    async fn store(
+        &self,
+        user: &UserRow,
+        resolved: &RowName,
+        generated: Option<&String>,
+    ) -> Result<Arc<Account>, Problem> {
+        let admin = self.context.admin(self.caller);
+        let body = self.body(user, resolved, generated)?;
+        Ok(match user.settings.kind {
+            RowKind::Room | RowKind::Equipment => {
+                let (account, changes) = self.plan_resource(user, body)?;
+                account::put_with(&admin, account, changes).await?
+            }
+            RowKind::SharedMailbox => {
+                users::create_shared_mailbox(&admin, body, &user.groups).await?
+            }
+            _ => users::create(&admin, body, &user.groups).await?,
+        })
+    }
+
+    /// Rules are stored in the mailbox, so they cannot be created atomically with the account.
+    async fn store_forwarding(&self, account: &Account, row: &mut ImportRow) {
+        let targets = row.settings.forward_to.clone();
+        if targets.is_empty() {
+            return;
+        }
+        let skips_mailbox = row.settings.forward_only;
+        let rules = forwarding::to_rules(&Forwarding { targets, skips_mailbox });
+        let actor = self.caller.actor.clone();
+        if let Err(problem) = set_user_rules(self.context, actor, account, rules).await {
+            let targets = std::mem::take(&mut row.settings.forward_to).join(", ");
+            row.settings.forward_only = false;
+            row.warnings.push(format!("forwarding to {targets} is not set: {}", describe(problem)));
+        }
+    }
+
+    fn exists(&self, user: &UserRow, resolved: &RowName) -> bool {
         let named = self.context.directory.entries_by_name(resolved.domain, &resolved.name);
-        named.iter().any(|entry| entry.view().user().is_some())
+        let is_stored_resource =
+            |account: Account| matches!(account.kind, AccountKind::Resource(_));
+        named.iter().any(|entry| {
+            entry.view().user().is_some()
+                || (user.is_resource() && entry.account().is_some_and(is_stored_resource))
+        })
     }
 
     /// Returns the domain and name of a row, or the reason why the row is unusable.
@@ -156,7 +278,7 @@ impl<'a> UserImporter<'a> {
     /// Validates the addresses and groups of a row, so that an error can name its column.
     fn check(&mut self, user: &UserRow, resolved: &RowName) -> Result<(), String> {
         for address in &user.addresses {
-            self.check_address(address)?;
+            self.check_address(user, address)?;
         }
         for group in &user.groups {
             if self.group_cache.named(&self.context.directory, resolved.domain, group).is_none() {
@@ -170,8 +292,8 @@ impl<'a> UserImporter<'a> {
         Ok(())
     }
 
-    fn check_address(&self, address: &str) -> Result<(), String> {
-        let column = self.title("addresses");
+    fn check_address(&self, user: &UserRow, address: &str) -> Result<(), String> {
+        let column = self.address_title(user, address);
         let host = address.rsplit_once('@').map(|(_, host)| host);
         if let Some(host) = host
             && self.domain_named(host).is_none()
@@ -205,14 +327,18 @@ impl<'a> UserImporter<'a> {
         resolved: &RowName,
         generated: Option<&String>,
     ) -> Result<UserInput, Problem> {
+        let is_user = user.settings.kind == RowKind::User;
         let body = json!({
             "name": resolved.name,
             "domain": resolved.domain.0,
             "display_name": user.display_name,
             "description": user.description,
             "addresses": user.addresses,
-            "password": user.password.as_ref().or(generated),
-            "template": self.input.template,
+            "password": user.password.as_ref().or(generated).filter(|_| is_user),
+            "enabled": !user.is_disabled(),
+            "quota_bytes": user.settings.quota_bytes,
+            "quota_items": user.settings.quota_items,
+            "template": self.input.template.filter(|_| is_user),
             "person": user.person,
             "site": user.site,
         });
@@ -226,17 +352,23 @@ impl<'a> UserImporter<'a> {
         self.table.title(field).or_else(other).unwrap_or(field).to_owned()
     }
 
+    /// Returns the title of the column that has an address, as it is written in the row.
+    fn address_title(&self, user: &UserRow, address: &str) -> String {
+        let column = user.address_columns.get(address).and_then(|at| self.table.columns.get(*at));
+        column.map_or_else(|| self.title("addresses"), |(_, title)| title.clone())
+    }
+
     /// Returns the title of the column from which an address comes.
     fn column_of(&self, user: &UserRow, address: &str) -> String {
         let local = address.split('@').next().unwrap_or_default();
-        let is_match = |text: &String| {
+        let is_match = |text: &&String| {
             let text = text.to_lowercase();
             text == address || text == local
         };
-        match (user.addresses.iter().any(is_match), user.name.split('@').next() == Some(local)) {
+        match (user.addresses.iter().find(is_match), user.name.split('@').next() == Some(local)) {
             (_, true) => self.title("name"),
-            (true, false) => self.title("addresses"),
-            (false, false) => "from the template".to_owned(),
+            (Some(written), false) => self.address_title(user, written),
+            (None, false) => "from the template".to_owned(),
         }
     }
 

@@ -1,11 +1,11 @@
 // Who is added to a move.
 
-import { Alert, Anchor, Checkbox, NativeSelect, Radio, Stack, Text, Textarea } from "@mantine/core";
+import { Alert, Anchor, Checkbox, NativeSelect, Radio, Stack, Text } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 
-import { api, type Schemas, sentence } from "../../../shared/api/client";
+import { api, sentence } from "../../../shared/api/client";
 import { said, t } from "../../../shared/language";
 import { Editor } from "../../../shared/parts/editor";
 import { Loaded } from "../../../shared/parts/feedback";
@@ -13,14 +13,7 @@ import { useDomains } from "../../parts/accounts";
 import { WithElements } from "../../parts/with-elements";
 import { Sortable } from "../../parts/sortable";
 import type { Plan } from "./source";
-
-/** Lines of `user;name there;password`. The password is the rest of its line. */
-function listed(text: string): Schemas["MoverInput"][] {
-  return text.split(/\r?\n/).filter((line) => line.trim() !== "").map((line) => {
-    const [, user = "", login = "", password] = /^([^;\t]*)[;\t]?([^;\t]*)[;\t]?(.*)$/.exec(line) ?? [];
-    return { user, login, password: password || null };
-  });
-}
+import { UserTable } from "./user-table";
 
 export function AddPeople({ plan, close }: { plan: Plan; close: () => void }) {
   const queries = useQueryClient();
@@ -34,9 +27,13 @@ export function AddPeople({ plan, close }: { plan: Plan; close: () => void }) {
   const [list, setList] = useState("");
   const found = useQuery({ queryKey: ["owners", plan.id], queryFn: () => api("get", "/migrations/{id}/found", { at }), enabled: way === "found" });
   const add = useMutation({
-    mutationFn: () => {
+    mutationFn: async () => {
+      if (way === "list") {
+        await api("post", "/migrations/{id}/people/import", { at, body: { text: list, dry_run: false } });
+        return api("get", "/migrations/{id}/people", { at });
+      }
       const known = (found.data?.items ?? []).flatMap(({ user, login }) => (user ? [{ user, login }] : []));
-      const body = way === "domain" ? { domain: domain ?? domains[0]?.id, short_names: short } : { people: way === "list" ? listed(list) : known };
+      const body = way === "domain" ? { domain: domain ?? domains[0]?.id, short_names: short } : { people: known };
       return api("post", "/migrations/{id}/people", { at, body });
     },
     onSuccess: (all) => {
@@ -59,10 +56,7 @@ export function AddPeople({ plan, close }: { plan: Plan; close: () => void }) {
           <Checkbox label={t("The source server uses usernames without the domain")} checked={short} onChange={(e) => setShort(e.currentTarget.checked)} />
         </>
       )}
-      {way === "list" && (
-        <Textarea label={t("Users")} description={t("One per line: user;source username;source password. Only the first field is required. You can paste columns from a spreadsheet.")} autosize minRows={5} maxRows={14}
-          value={list} onChange={(e) => setList(e.currentTarget.value)} autoCapitalize="none" autoComplete="off" spellCheck={false} />
-      )}
+      {way === "list" && <UserTable migrationId={plan.id} text={list} onChange={setList} />}
       {way === "found" && (
         <Loaded query={found}>
           {({ items, problems }) => (

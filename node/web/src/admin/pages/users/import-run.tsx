@@ -1,10 +1,10 @@
-import { Alert, Badge, Button, Chip, Group, Progress, Stack, Text } from "@mantine/core";
+import { Alert, Badge, Button, Chip, Group, Progress, ScrollArea, Stack, Text } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useBlocker } from "@tanstack/react-router";
 import { useState } from "react";
 
 import { api, type Schemas, sentence } from "../../../shared/api/client";
-import { escapeFormulas, saveText } from "../../../shared/format";
+import { bytes, escapeFormulas, saveText } from "../../../shared/format";
 import { plural, said, t } from "../../../shared/language";
 import { Empty, ProblemAlert } from "../../../shared/parts/feedback";
 import { Listing, Pages } from "../../../shared/parts/listing";
@@ -30,13 +30,32 @@ const STATES: Record<Row["state"], [string, string]> = {
   bad: [t("invalid"), "red"],
 };
 
-const KINDS: Record<Row["kind"], string> = { user: t("user"), group: t("group"), alias: t("alias") };
+const KINDS: Record<Row["kind"], string> = {
+  user: t("user"), group: t("group"), alias: t("alias"), shared_mailbox: t("shared mailbox"), room: t("room|import line"), equipment: t("equipment|import line"),
+};
 
 /** Such as "2 users, 1 group". */
 function counted(rows: Row[]): string {
-  const [users, groups, aliases] = ["user", "group", "alias"].map((kind) => rows.filter((row) => row.kind === kind).length);
-  const parts = [plural(users, "{n} user", "{n} users"), plural(groups, "{n} group", "{n} groups"), plural(aliases, "{n} alias", "{n} aliases")];
-  return parts.filter((_, at) => [users, groups, aliases][at] > 0).join(", ") || parts[0];
+  const kinds = [["user"], ["group"], ["alias"], ["shared_mailbox"], ["room", "equipment"]];
+  const counts = kinds.map((names) => rows.filter((row) => names.includes(row.kind)).length);
+  const [users, groups, aliases, shared, resources] = counts;
+  const parts = [
+    plural(users, "{n} user", "{n} users"), plural(groups, "{n} group", "{n} groups"), plural(aliases, "{n} alias", "{n} aliases"),
+    plural(shared, "{n} shared mailbox", "{n} shared mailboxes"), plural(resources, "{n} resource", "{n} resources"),
+  ];
+  return parts.filter((_, at) => counts[at] > 0).join(", ") || parts[0];
+}
+
+function describeSettings({ settings }: Row): string {
+  if (!settings) return "";
+  const to = settings.forward_to.join(", ");
+  const parts = [
+    settings.disabled && t("disabled"),
+    settings.quota_bytes && t("quota of {size}", { size: bytes(settings.quota_bytes) }),
+    settings.quota_items && t("at most {n} items", { n: settings.quota_items }),
+    to && (settings.forward_only ? t("forwards only to {to}", { to }) : t("forwards a copy to {to}", { to })),
+  ];
+  return parts.filter(Boolean).join(", ");
 }
 
 /** What becomes of each line, and making the users in steps: a break in between is gone on from. */
@@ -62,6 +81,8 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
       await queries.invalidateQueries({ queryKey: ["users"] });
       await queries.invalidateQueries({ queryKey: ["groups"] });
       await queries.invalidateQueries({ queryKey: ["aliases"] });
+      await queries.invalidateQueries({ queryKey: ["shared-mailboxes"] });
+      await queries.invalidateQueries({ queryKey: ["resources"] });
     },
   });
   const passwords = rows.filter((row) => row.password);
@@ -77,6 +98,7 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
   const all = done.size + waiting.length;
   const ended = done.size > 0 && waiting.length === 0;
   const made = rows.filter((row) => row.state === "made");
+  const warnings = rows.flatMap((row) => (row.warnings ?? []).map((text) => `${t("Line")} ${row.line}: ${said(text)}`));
   return (
     <Stack>
       {(make.isPending || done.size > 0) && (
@@ -86,6 +108,11 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
         </div>
       )}
       <ProblemAlert error={make.error} />
+      {warnings.length > 0 && (
+        <Alert color="yellow" variant="light" title={t("These values are not imported")}>
+          <ScrollArea.Autosize mah={240}>{warnings.map((text, at) => <Text key={at} size="sm" className="wrap">{text}</Text>)}</ScrollArea.Autosize>
+        </Alert>
+      )}
       {ended && <Alert color="green" variant="light" role="status" title={plural(made.length, "{accounts} was created", "{accounts} were created", { accounts: counted(made) })} />}
       {passwords.length > 0 && (
         <Alert color="yellow" variant="light" title={t("Download the generated passwords now")}>
@@ -129,6 +156,7 @@ function Rows({ rows }: { rows: Row[] }) {
           { title: t("Name"), cell: (row) => row.name || "—" },
           { title: t("Full name"), cell: (row) => row.display_name || "—" },
           ...(rows.some((row) => row.kind !== "user") ? [{ title: t("Type"), cell: (row: Row) => KINDS[row.kind] }] : []),
+          ...(rows.some(describeSettings) ? [{ title: t("Settings"), cell: (row: Row) => describeSettings(row) || "—" }] : []),
           { title: t("Line"), cell: (row) => row.line },
           { title: t("Status"), cell: (row) => <Badge color={STATES[row.state][1]} variant="light">{STATES[row.state][0]}</Badge> },
           { title: t("Problem"), cell: (row) => (row.problem ? said(sentence(row.problem)) : "—") },

@@ -110,7 +110,7 @@ function Explanation() {
         <Text>{t("Save a spreadsheet as CSV, or use a user list exported from Microsoft 365, Google Workspace or Exchange. A header line names the columns, in any order:")}</Text>
         <Code block className="pre">{EXAMPLE}</Code>
         <Text size="sm">
-          {t("Only Name is required. Other optional columns are Description, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone, PostalAddress and MailboxSite. Separate multiple values in a field with commas. Existing users are skipped, so you can import the same file again.")}
+          {t("Only Name is required. Other optional columns are Description, GivenName, Surname, Title, Department, Company, Office, Phone, Mobile, Fax, HomePhone, PostalAddress, Enabled, Quota, ItemLimit, ForwardTo and MailboxSite. Separate multiple values in a field with commas. Existing users are skipped, so you can import the same file again.")}
         </Text>
         <Text size="sm">
           {t("Import groups and aliases in the same way, after their users. You can use a CSV file with a Members or Target column, Kerio's users.cfg, the output of Zimbra's zmprov, or Postfix's aliases and virtual files. Dovecot's passwd-file is also supported.")}

@@ -1,4 +1,5 @@
 import { Alert, Button, Checkbox, Code, CopyButton, FileButton, Group, Stack, Text, TextInput } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
 import { useRef, useState } from "react";
 
 import { request, type Schemas } from "../../api/client";
@@ -73,17 +74,38 @@ export function Files({ path, calendar }: { path: string; calendar: Pick<Calenda
   const again = useRef<() => void>(null);
   const ending = calendar.kind === "contacts" ? ".vcf, .csv" : ".ics";
   const take = useChange((file: File) => request<Schemas["CalendarImport"]>("post", `${path}/import`, file));
+  const preview = useMutation({ mutationFn: (file: File) => request<Schemas["CalendarImport"]>("post", `${path}/import?dry_run=true`, file) });
+  // The columns of a table can be misread, so its result is shown before anything is stored.
+  const choose = (file: File): void => {
+    take.reset();
+    preview.reset();
+    (/\.(csv|tsv|txt)$/i.test(file.name) ? preview : take).mutate(file);
+  };
+  const confirm = (file: File): void => {
+    preview.reset();
+    take.mutate(file);
+  };
   return (
     <Stack gap="xs">
       <Text fw={600} size="sm">{t("Import and export")}</Text>
       <Text size="sm">{t("Importing adds the items in a file ({ending}). No invitations are sent, and existing items are replaced only by newer versions.", { ending })}</Text>
       <Group>
-        <FileButton resetRef={again} onChange={(file) => { if (file) take.mutate(file); again.current?.(); }} accept={ending} inputProps={{ "aria-label": t("File to import") }}>
-          {(button) => <Button {...button} variant="default" loading={take.isPending}>{t("Import a file")}</Button>}
+        <FileButton resetRef={again} onChange={(file) => { if (file) choose(file); again.current?.(); }} accept={ending} inputProps={{ "aria-label": t("File to import") }}>
+          {(button) => <Button {...button} variant="default" loading={take.isPending || preview.isPending}>{t("Import a file")}</Button>}
         </FileButton>
         <Button component="a" href={`/api/v1${path}/export`} variant="default">{t("Export")}</Button>
       </Group>
-      <ProblemAlert error={take.error} />
+      <ProblemAlert error={take.error ?? preview.error} />
+      {preview.isSuccess && (
+        <>
+          <Text size="sm">{t("Nothing has been imported yet. The file would have this result:")}</Text>
+          <Taken found={preview.data} />
+          <Group>
+            <Button onClick={() => confirm(preview.variables)}>{t("Import this file")}</Button>
+            <Button variant="default" onClick={() => preview.reset()}>{t("Cancel")}</Button>
+          </Group>
+        </>
+      )}
       {take.data && <Taken found={take.data} />}
     </Stack>
   );

@@ -1,0 +1,38 @@
+//! Converts the forwarding of an imported user to a mail rule, which the user can change later.
+
+use posthouse_directory::{Directory, DomainId};
+use posthouse_filter::rules::{self, Action, UserRule, UserRules};
+use posthouse_import::accounts::Forwarding;
+
+/// The number of addresses to which delivery redirects one message.
+const MAX_TARGETS: usize = 5;
+
+/// Returns the rule. A rule cannot discard mail, so mail that is only forwarded goes to the Trash
+/// folder.
+pub(super) fn to_rules(forwarding: &Forwarding) -> UserRules {
+    let mut actions: Vec<_> = forwarding.targets.iter().cloned().map(Action::Forward).collect();
+    actions.extend(forwarding.skips_mailbox.then_some(Action::Delete));
+    let name = "Forwarding".to_owned();
+    let rule = UserRule { name, actions, go_on: !forwarding.skips_mailbox, ..UserRule::default() };
+    UserRules { rules: vec![rule], ..UserRules::default() }
+}
+
+/// Checks that a user of the domain may have the rule.
+pub(super) fn check(
+    directory: &Directory,
+    domain: DomainId,
+    forwarding: &Forwarding,
+) -> Result<(), String> {
+    let allow = directory.appearance(domain).allow;
+    if !allow.rules() {
+        return Err("the domain does not allow mail rules".into());
+    }
+    let external = forwarding.targets.iter().find(|to| rules::is_external(directory, to));
+    if let Some(to) = external.filter(|_| !allow.forward_outside()) {
+        return Err(format!("the domain does not allow rules to forward mail to {to}"));
+    }
+    if forwarding.targets.len() > MAX_TARGETS {
+        return Err(format!("a rule can forward to at most {MAX_TARGETS} addresses: use a group"));
+    }
+    to_rules(forwarding).to_script().map(drop)
+}
