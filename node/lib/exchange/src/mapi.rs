@@ -8,7 +8,7 @@ mod table;
 use crate::contact;
 
 /// The property sets of the named properties in the table (MS-OXPROPS §1.3.2).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PropertySet {
     Address,
     Appointment,
@@ -18,7 +18,27 @@ pub enum PropertySet {
     Task,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+impl PropertySet {
+    const GUIDS: [(Self, &[u8; 16]); 6] = [
+        (Self::Address, b"\x04\x20\x06\0\0\0\0\0\xc0\0\0\0\0\0\0\x46"),
+        (Self::Appointment, b"\x02\x20\x06\0\0\0\0\0\xc0\0\0\0\0\0\0\x46"),
+        (Self::Common, b"\x08\x20\x06\0\0\0\0\0\xc0\0\0\0\0\0\0\x46"),
+        (Self::Meeting, b"\x90\xda\xd8\x6e\x0b\x45\x1b\x10\x98\xda\0\xaa\0\x3f\x13\x05"),
+        (Self::PublicStrings, b"\x29\x03\x02\0\0\0\0\0\xc0\0\0\0\0\0\0\x46"),
+        (Self::Task, b"\x03\x20\x06\0\0\0\0\0\xc0\0\0\0\0\0\0\x46"),
+    ];
+
+    /// Returns all sets, each with its GUID in the binary form of MS-DTYP §2.3.4.2.
+    pub fn with_guids() -> impl Iterator<Item = (Self, &'static [u8; 16])> {
+        Self::GUIDS.into_iter()
+    }
+
+    pub fn from_guid(guid: &[u8; 16]) -> Option<Self> {
+        Self::with_guids().find(|(_, known)| *known == guid).map(|(set, _)| set)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PropertyName {
     /// The property id of a tagged property.
     Tag(u16),
@@ -147,6 +167,15 @@ pub enum ItemField {
 /// A MAPI property and the field that it names.
 pub type Property = (PropertyName, PropertyType, ItemField);
 
+impl ItemField {
+    /// Returns the properties that name this field in any class. The principal one comes first.
+    pub fn property_names(self) -> impl Iterator<Item = PropertyName> {
+        use table::{APPOINTMENT, CONTACT, CONTACT_NAME, ITEM, MAIL, MEETING, REMINDER, TASK};
+        let tables = [ITEM, MAIL, MEETING, APPOINTMENT, REMINDER, TASK, CONTACT_NAME, CONTACT];
+        tables.into_iter().flatten().filter(move |row| row.2 == self).map(|row| row.0)
+    }
+}
+
 impl ItemClass {
     pub const ALL: [Self; 6] = [
         Self::Message,
@@ -175,6 +204,13 @@ impl ItemClass {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn field_knows_the_properties_of_all_classes() {
+        for (name, _, field) in ItemClass::ALL.into_iter().flat_map(ItemClass::properties) {
+            assert!(field.property_names().any(|known| known == name), "{name:?}");
+        }
+    }
 
     #[test]
     fn property_names_one_field_of_a_class() {

@@ -21,7 +21,7 @@ use std::borrow::Cow;
 use posthouse_mime::{BodyPart, Header, MailAddress, MessageStructure, decode_words};
 
 pub use body::{Attachment, BodyFormat};
-pub use compose::{Origin, complete_header};
+pub use compose::{NewContent, Origin, complete_header};
 pub use conversation::{ConversationId, conversation_index};
 pub use draft::{DraftPatch, NewAttachment};
 pub use fingerprint::Fingerprint;

@@ -251,7 +251,7 @@ fn font_encoding(charset: i32) -> Option<&'static Encoding> {
 }
 
 /// Returns the encoding of a Windows code page.
-pub(crate) fn code_page(number: i32) -> Option<&'static Encoding> {
+pub fn code_page(number: i32) -> Option<&'static Encoding> {
     match number {
         932 => Some(encoding_rs::SHIFT_JIS),
         936 => Some(encoding_rs::GBK),

@@ -7,7 +7,7 @@ use posthouse_mime::{
     format_date, write_addresses,
 };
 
-use super::{Attachment, BodyFormat, Mailbox, Message};
+use super::{Attachment, BodyFormat, Mailbox, Message, NewAttachment};
 
 /// The values for the header fields that a client has left out.
 #[derive(Clone, Debug)]
@@ -102,11 +102,38 @@ fn copy_fields<'a>(fields: impl Iterator<Item = Field<'a>>) -> Vec<u8> {
     out
 }
 
+/// The content of a message that exists only as an item's properties.
+#[derive(Clone, Debug, Default)]
+pub struct NewContent {
+    pub text: Option<String>,
+    pub html: Option<String>,
+    /// The `text/calendar` entity of a meeting message.
+    pub calendar: Option<Vec<u8>>,
+    pub attachments: Vec<NewAttachment>,
+}
+
+impl NewContent {
+    pub fn into_entity(self) -> Vec<u8> {
+        let mut content = Content {
+            text: self.text.map(|text| text_entity(BodyFormat::Text, &text)),
+            html: self.html.map(|html| text_entity(BodyFormat::Html, &html)),
+            calendar: self.calendar,
+            ..Content::default()
+        };
+        for file in self.attachments {
+            let list = if file.is_inline { &mut content.inline } else { &mut content.attached };
+            list.push(file.to_entity());
+        }
+        content.into_entity()
+    }
+}
+
 /// The entities from which the content of a message is assembled.
 #[derive(Default)]
 pub(super) struct Content {
     pub(super) text: Option<Vec<u8>>,
     pub(super) html: Option<Vec<u8>>,
+    pub(super) calendar: Option<Vec<u8>>,
     pub(super) inline: Vec<Vec<u8>>,
     pub(super) attached: Vec<Vec<u8>>,
 }
@@ -119,11 +146,11 @@ impl Content {
     }
 
     pub(super) fn into_entity(self) -> Vec<u8> {
-        let Self { text, html, mut inline, attached } = self;
+        let Self { text, html, calendar, mut inline, attached } = self;
         let html = html.and_then(|html| {
             multipart("related", [html].into_iter().chain(inline.drain(..)).collect())
         });
-        let body = multipart("alternative", text.into_iter().chain(html).collect());
+        let body = multipart("alternative", text.into_iter().chain(html).chain(calendar).collect());
         // Without an HTML body, the inline parts remain as ordinary attachments.
         multipart("mixed", body.into_iter().chain(inline).chain(attached).collect())
             .unwrap_or_else(|| text_entity(BodyFormat::Text, ""))
