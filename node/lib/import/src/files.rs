@@ -14,7 +14,10 @@ pub mod names;
 mod owners;
 mod primary_calendar;
 mod pst;
+pub mod pst_copies;
+mod pst_folders;
 pub mod pst_meetings;
+mod pst_walk;
 mod read;
 mod status_headers;
 #[cfg(test)]
@@ -30,10 +33,12 @@ use posthouse_remote_storage::{RemoteStorage, StorageError, StorageErrorKind, di
 
 pub use self::{
     owners::{FileOwner, discover_owners},
+    pst_folders::is_pst_folder,
     walk::ADDRESS_BOOKS_DIR,
 };
 use crate::{
-    FetchResult, ImportProblem, ImportSource, Listing, SourceError, SourceFolder, SourceItem,
+    FetchResult, ImportProblem, ImportSource, ImportTarget, Listing, SourceError, SourceFolder,
+    SourceItem,
     acl::{self, AclEntry},
 };
 
@@ -54,6 +59,7 @@ pub struct FileSource {
     other_users: Vec<String>,
     scratch: PathBuf,
     readpst: PathBuf,
+    target: ImportTarget,
     /// The layout of each folder, by folder key.
     layouts: HashMap<String, FolderLayout>,
     /// The items of the most recently listed folder, by item key.
@@ -75,7 +81,9 @@ enum FolderLayout {
     Eml(String),
     Kerio(String),
     Objects(Vec<(String, posthouse_remote_storage::StorageEntry)>),
-    Pst(Vec<PathBuf>),
+    Pst(pst_folders::PstFolder),
+    /// The files into which readpst has unpacked a folder.
+    Readpst(Vec<PathBuf>),
 }
 
 fn to_source_error(error: StorageError) -> SourceError {
@@ -156,7 +164,7 @@ async fn scan_mbox(
 
 impl FileSource {
     /// Creates the source. `user` is a name as [`discover_owners`] returns it. `scratch` is a
-    /// directory for the exclusive use of this server, in which PST files are unpacked.
+    /// directory for the exclusive use of this server, to which PST files are copied.
     pub fn new(storage: Arc<dyn RemoteStorage>, user: &str, scratch: PathBuf) -> Self {
         let (layouts, items, unpacked, notes) = Default::default();
         Self {
@@ -165,6 +173,7 @@ impl FileSource {
             other_users: Vec::new(),
             scratch,
             readpst: pst::READPST.into(),
+            target: ImportTarget::default(),
             layouts,
             items,
             unpacked,
@@ -260,8 +269,13 @@ impl ImportSource for FileSource {
         })
     }
 
+    fn set_target(&mut self, target: ImportTarget) {
+        self.target = target;
+    }
+
     fn close(&mut self) -> BoxFuture<'_, ()> {
         self.layouts.clear();
+        self.items.clear();
         let unpacked = std::mem::take(&mut self.unpacked);
         Box::pin(async { drop(run_blocking(|| drop(unpacked)).await) })
     }
@@ -284,6 +298,7 @@ pub(crate) fn fuzz(bytes: &[u8]) {
         kerio::role_of_message(bytes),
         pst::message(bytes),
         pst::normalize_object(bytes),
+        pst_copies::identities(bytes),
         rtf::extract_body(bytes),
     );
     let name = String::from_utf8_lossy(bytes).into_owned();

@@ -16,6 +16,7 @@ pub mod imap;
 mod message;
 mod source;
 pub mod spreadsheet;
+mod target;
 mod text;
 pub mod text_file;
 mod xml;
@@ -25,3 +26,4 @@ pub use source::{
     FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFlags,
     SourceFolder, SourceItem,
 };
+pub use target::{AddressResolver, ImportTarget, TargetUser};

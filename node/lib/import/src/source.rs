@@ -55,6 +55,9 @@ pub trait ImportSource: Send {
         false
     }
 
+    /// Describes the mailbox into which the source is imported. It precedes all other calls.
+    fn set_target(&mut self, _target: crate::ImportTarget) {}
+
     /// Releases the source. No further calls follow.
     fn close(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(async {})

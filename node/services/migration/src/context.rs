@@ -64,13 +64,16 @@ pub(crate) struct SourceRun<'a> {
     pub is_complete: bool,
 }
 
+/// Returns the key under which the ledger records a folder of the source with the id `origin`.
+pub(crate) fn folder_key(origin: ShortHash, folder: &posthouse_import::SourceFolder) -> ShortHash {
+    let kind = [u8::from(folder.role.is_mail())];
+    crate::ledger::hash(&[origin.as_bytes().as_slice(), &kind, folder.key.as_bytes()].concat())
+}
+
 impl SourceRun<'_> {
     /// Returns the key under which the ledger records a source folder.
     pub(crate) fn folder_key(&self, folder: &posthouse_import::SourceFolder) -> ShortHash {
-        let kind = [u8::from(folder.role.is_mail())];
-        crate::ledger::hash(
-            &[self.origin.as_bytes().as_slice(), &kind, folder.key.as_bytes()].concat(),
-        )
+        folder_key(self.origin, folder)
     }
 
     /// Returns whether a mapping belongs to a folder of this source that is no longer synchronised.

@@ -17,6 +17,7 @@ pub mod entries;
 pub mod export;
 mod folder_names;
 mod imap;
+mod import_target;
 mod ledger;
 mod mail;
 mod objects;

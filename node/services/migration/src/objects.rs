@@ -169,6 +169,10 @@ impl ObjectImporter<'_> {
         let (run, folder) = (self.source_run.run, sync.folder);
         let listing = source.list(folder).await?;
         run.tracker.report_problems(&display_name(folder), &listing.problems);
+        // The notes of a server describe its list of folders, and have been reported with it.
+        if !self.source_run.is_server {
+            run.tracker.report_notes(&display_name(folder), &source.notes());
+        }
         self.is_complete &= listing.problems.is_empty();
         let is_listing_complete = listing.problems.is_empty();
         let (mut entries, name) = (listing.items, self.local_name(sync));

@@ -44,7 +44,8 @@ impl MigrationRun {
             let source_run =
                 SourceRun { run: self, origin: id, is_server, other_sources, is_complete: true };
             let result = match source {
-                Ok(source) => {
+                Ok(mut source) => {
+                    source.set_target(source_run.import_target(&ledger));
                     source_run
                         .execute(RetryingSource::new(source, self.time_unit), &mut ledger)
                         .await

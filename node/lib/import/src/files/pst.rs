@@ -1,5 +1,6 @@
-//! Reads Outlook PST files. `readpst` from libpst unpacks them into a temporary directory, which is
-//! removed when the run ends.
+//! Copies a PST file to a temporary directory, which is removed when the run ends, and unpacks it
+//! there with `readpst` from libpst. Only a file that `posthouse_pst` cannot open is unpacked, or one
+//! that a migration has begun to import in this way.
 
 use std::{
     collections::BTreeMap,
@@ -29,6 +30,13 @@ use crate::{
 };
 
 pub(super) const READPST: &str = "readpst";
+/// The name of the copy in the temporary directory.
+pub(super) const COPY_NAME: &str = "file.pst";
+/// The extensions of the files that readpst writes.
+pub(super) const EXTENSIONS: [(&str, FolderRole); 3] =
+    [("eml", FolderRole::Mail), ("ics", FolderRole::Calendar), ("vcf", FolderRole::Contacts)];
+/// Allows one copy at a time, so that each sees the disk space that the others have taken.
+static COPY_PERMIT: Semaphore = Semaphore::const_new(1);
 /// Allows one unpacking at a time, because each uses a CPU core and much disk space.
 static UNPACK_PERMIT: Semaphore = Semaphore::const_new(1);
 /// The disk space, in bytes, that is left free for incoming mail.
@@ -36,7 +44,7 @@ const DISK_RESERVE: u64 = 1 << 30;
 const CHUNK_SIZE: u64 = 8 << 20;
 const MAX_DEPTH: usize = 64;
 /// The prefix of the random MIME boundaries that readpst generates.
-const BOUNDARY: &[u8] = b"LibPST-iamunique-";
+pub(super) const BOUNDARY: &[u8] = b"LibPST-iamunique-";
 /// The file name under which readpst attaches the RTF body of a message.
 const RTF_BODY: &str = "rtf-body.rtf";
 
@@ -50,12 +58,26 @@ pub(super) struct UnpackedPst {
 }
 
 pub(super) fn role(extension: &str) -> Option<FolderRole> {
-    match extension {
-        "eml" => Some(FolderRole::Mail),
-        "ics" => Some(FolderRole::Calendar),
-        "vcf" => Some(FolderRole::Contacts),
-        _ => None,
+    EXTENSIONS.iter().find(|(known, _)| *known == extension).map(|(_, role)| *role)
+}
+
+pub(super) fn folder_key(file: &str, path: &[String], extension: &str) -> String {
+    format!("pst:{file}:{}:{extension}", path.join("/"))
+}
+
+fn extraction_error(error: io::Error) -> SourceError {
+    SourceError::FolderUnreadable(format!("The PST file cannot be extracted: {error}"))
+}
+
+fn check_free_space(folder: &Path, size: u64) -> io::Result<()> {
+    let needed = size.saturating_add(DISK_RESERVE);
+    if free_space(folder)? < needed {
+        return Err(io::Error::other(format!(
+            "{} MB of free disk space is required on this node",
+            needed >> 20
+        )));
     }
+    Ok(())
 }
 
 fn free_space(folder: &Path) -> io::Result<u64> {
@@ -89,13 +111,7 @@ fn create_work_dir(scratch: &Path, size: u64) -> io::Result<TempDir> {
             fs::remove_dir_all(entry.path())?;
         }
     }
-    let needed = size.saturating_mul(3).saturating_add(DISK_RESERVE);
-    if free_space(scratch)? < needed {
-        return Err(io::Error::other(format!(
-            "{} MB of free disk space is required on this node",
-            needed >> 20
-        )));
-    }
+    check_free_space(scratch, size)?;
     let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
     let directory =
         tempfile::Builder::new().prefix(&*PREFIX).permissions(private).tempdir_in(scratch)?;
@@ -103,15 +119,34 @@ fn create_work_dir(scratch: &Path, size: u64) -> io::Result<TempDir> {
     Ok(directory)
 }
 
-pub(super) async fn unpack(
+/// Copies a file to [`COPY_NAME`] in a new directory. Both readers need random access, which would be
+/// slow on remote storage.
+pub(super) async fn copy(
     storage: &dyn RemoteStorage,
     (path, size): (&str, u64),
     scratch: &Path,
+) -> Result<TempDir, SourceError> {
+    let _permit = COPY_PERMIT.acquire().await;
+    let scratch = scratch.to_owned();
+    let directory = super::run_blocking(move || create_work_dir(&scratch, size)).await?;
+    let directory = directory.map_err(extraction_error)?;
+    let copy = directory.path().join(COPY_NAME);
+    let mut file = tokio::fs::File::create(copy).await.map_err(extraction_error)?;
+    for offset in (0..size).step_by(CHUNK_SIZE as usize) {
+        let chunk = storage.read_range(path, offset, CHUNK_SIZE).await.map_err(to_source_error)?;
+        file.write_all(&chunk).await.map_err(extraction_error)?;
+    }
+    file.flush().await.map_err(extraction_error)?;
+    Ok(directory)
+}
+
+/// Unpacks the result of [`copy`], and removes the copy.
+pub(super) async fn unpack(
+    directory: TempDir,
+    size: u64,
     program: &Path,
 ) -> Result<UnpackedPst, SourceError> {
-    let failed = |error: io::Error| {
-        SourceError::FolderUnreadable(format!("The PST file cannot be extracted: {error}"))
-    };
+    let failed = extraction_error;
     let command = || {
         let mut command = Command::new(program);
         command
@@ -123,24 +158,13 @@ pub(super) async fn unpack(
     };
     if command().arg("-V").output().await.is_err() {
         return Err(SourceError::FolderUnreadable(format!(
-            "Reading Outlook files requires {READPST}, which is not installed on this node. \
-             Install the pst-utils package"
+            "{READPST} is not installed on this node: install the pst-utils package"
         )));
     }
     let _permit = UNPACK_PERMIT.acquire().await;
-    let scratch = scratch.to_owned();
-    let directory =
-        super::run_blocking(move || create_work_dir(&scratch, size)).await?.map_err(failed)?;
-    let (copy, out) = (directory.path().join("file.pst"), directory.path().join("out"));
-    let mut file = tokio::fs::File::create(&copy).await.map_err(failed)?;
-    for offset in (0..size).step_by(CHUNK_SIZE as usize) {
-        file.write_all(
-            &storage.read_range(path, offset, CHUNK_SIZE).await.map_err(to_source_error)?,
-        )
-        .await
-        .map_err(failed)?;
-    }
-    file.flush().await.map_err(failed)?;
+    check_free_space(directory.path(), size.saturating_mul(2)).map_err(failed)?;
+    let copy = directory.path().join(COPY_NAME);
+    let out = directory.path().join("out");
     // The options request one file per item (`-e`), deleted items too (`-D`), UTF-8 (`-8`) and a
     // single process (`-j 0`). `-b` is not used, because it would discard bodies that exist only as
     // RTF.

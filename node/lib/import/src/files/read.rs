@@ -11,7 +11,8 @@ use posthouse_remote_storage::{
 
 use super::{
     FolderLayout, MAX_MESSAGE_SIZE, READ_CONCURRENCY, content_hash, gmail_labels, kerio, maildir,
-    mbox, names, pst, read_optional, run_blocking, scan_mbox, to_source_error,
+    mbox, names, pst, pst_folders::PstFolder, read_optional, run_blocking, scan_mbox,
+    to_source_error,
 };
 use crate::{
     FetchResult, FolderRole, ImportProblem, Listing, SourceError, SourceFlags, SourceItem,
@@ -28,6 +29,7 @@ const HEADER_SIZE: u64 = 64 << 10;
 pub(super) enum ItemLocation {
     File(String, FileFormat),
     Unpacked(PathBuf),
+    Pst(PstFolder, posthouse_pst::ItemLocation),
 }
 
 /// How the content of a file is interpreted.
@@ -41,7 +43,7 @@ pub(super) enum FileFormat {
     Object,
 }
 
-type Items = Listing<(SourceItem, ItemLocation)>;
+pub(super) type Items = Listing<(SourceItem, ItemLocation)>;
 
 async fn files_in(
     storage: &dyn RemoteStorage,
@@ -125,7 +127,13 @@ pub(super) async fn list(
                 (item_from_file(file, false), ItemLocation::File(path.clone(), FileFormat::Object))
             }));
         }
-        FolderLayout::Pst(files) => {
+        FolderLayout::Pst(folder) => {
+            let folder = folder.clone();
+            let (listed, found) = run_blocking(move || folder.list()).await??;
+            items = listed;
+            notes.extend(found);
+        }
+        FolderLayout::Readpst(files) => {
             let files = files.clone();
             let (listed, found) = run_blocking(move || list_pst(files)).await?;
             items = listed;
@@ -224,7 +232,7 @@ fn list_pst(files: Vec<PathBuf>) -> (Items, Option<ImportProblem>) {
         }
     }
     sort_by_arrival(&mut items);
-    let reason = "the PST file has only the names of their senders or recipients, so they cannot be \
+    let reason = "readpst finds only the names of their senders or recipients, so they cannot be \
         answered or found by address, and such a sender appears as MAILER-DAEMON. Migrate over \
         IMAP to keep the addresses";
     let note = ImportProblem::new(format!("{without_address} messages"), reason);
@@ -239,6 +247,9 @@ pub(super) async fn fetch(
 ) -> Result<FetchResult, SourceError> {
     let (path, format_kind) = match item.cloned() {
         None => return Ok(FetchResult::Gone),
+        Some(ItemLocation::Pst(folder, item)) => {
+            return run_blocking(move || folder.fetch(item)).await;
+        }
         Some(ItemLocation::Unpacked(file)) => {
             let read = run_blocking(move || pst::read(&file)).await?;
             return Ok(read.map_or_else(

@@ -12,7 +12,7 @@ use super::{
     gmail_labels, kerio, left_behind, maildir, mbox, names,
     owners::UserRoot,
     primary_calendar::PrimaryCalendar,
-    pst, to_source_error,
+    to_source_error,
 };
 use crate::{
     FolderRole, ImportProblem, Listing, SourceError, SourceFolder, calendar_head::CalendarHead,
@@ -92,11 +92,17 @@ impl FolderWalker<'_> {
         }
     }
 
-    fn note(&mut self, file: &str, reason: &str) {
+    pub(super) fn note(&mut self, file: &str, reason: &str) {
         self.files.notes.push(ImportProblem::new(display_path(file), reason));
     }
 
-    fn add(&mut self, key: String, path: Vec<String>, role: FolderRole, layout: FolderLayout) {
+    pub(super) fn add(
+        &mut self,
+        key: String,
+        path: Vec<String>,
+        role: FolderRole,
+        layout: FolderLayout,
+    ) {
         let (path, role) = match (path.is_empty(), role) {
             (true, FolderRole::Mail) => (vec!["INBOX".to_owned()], FolderRole::Inbox),
             (true, FolderRole::Contacts) => (vec!["Contacts".to_owned()], role),
@@ -380,34 +386,6 @@ impl FolderWalker<'_> {
             ),
         }
         Ok(false)
-    }
-
-    async fn visit_pst(
-        &mut self,
-        file: &str,
-        size: u64,
-        parent: &[String],
-    ) -> Result<(), SourceError> {
-        let files = &*self.files;
-        let unpacked =
-            pst::unpack(&*files.storage, (file, size), &files.scratch, &files.readpst).await?;
-        self.files.unpacked.push(unpacked.directory);
-        self.listing.problems.extend(
-            unpacked
-                .problems
-                .into_iter()
-                .map(|reason| ImportProblem { subject: display_path(file), reason }),
-        );
-        for ((path, extension), all) in unpacked.folders {
-            let key = format!("pst:{file}:{}:{extension}", path.join("/"));
-            self.add(
-                key,
-                [parent, &path].concat(),
-                pst::role(&extension).unwrap_or_default(),
-                FolderLayout::Pst(all),
-            );
-        }
-        Ok(())
     }
 
     /// Adds the calendar and contact files of a directory. A file that names its calendar becomes

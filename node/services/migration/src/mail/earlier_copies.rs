@@ -1,9 +1,10 @@
-//! Recognises the meeting mail that earlier releases imported from PST files. They stored it with
-//! readpst's random values, so its hash matches only after the stored copy has been normalised.
+//! Recognises mail that was imported from a PST file in another form. There are two such forms:
+//! readpst's conversion of a message that is now converted from its MAPI properties, and meeting
+//! mail that earlier releases stored with readpst's random values.
 
 use std::collections::{HashMap, HashSet};
 
-use posthouse_import::files::pst_meetings;
+use posthouse_import::files::{is_pst_folder, pst_copies, pst_meetings};
 use posthouse_store::FolderId;
 
 use super::{FolderSync, MailImporter};
@@ -12,10 +13,11 @@ use crate::{
     target::{RunError, split_refusal},
 };
 
-/// The local meeting messages that no item of the source accounts for. They are loaded on first use.
+/// The messages from readpst that no item of the source accounts for. They are loaded on first use.
 #[derive(Default)]
 pub(super) struct EarlierCopies {
-    /// The local folder and the stored hash of each copy, by the hash of its normalised form.
+    /// The local folder and the stored hash of each copy, by the hash of its normalised form and by
+    /// that of its identity.
     by_hash: HashMap<ShortHash, Vec<(u64, ShortHash)>>,
     /// The target folders whose unmatched messages have been examined.
     targets: HashSet<u64>,
@@ -29,9 +31,13 @@ impl MailImporter<'_> {
         message: &[u8],
         own: ShortHash,
     ) -> Result<Vec<ShortHash>, RunError> {
-        if !pst_meetings::is_meeting(message) {
+        let keys = if is_pst_folder(sync.folder) {
+            pst_copies::identities(message).iter().map(|it| hash(it.as_bytes())).collect()
+        } else if pst_meetings::is_meeting(message) {
+            vec![own]
+        } else {
             return Ok(vec![own]);
-        }
+        };
         let target = self.target_folder(sync).await?.id.0;
         if self.earlier_copies.targets.is_empty() {
             // The user may have moved a copy to any folder.
@@ -45,7 +51,8 @@ impl MailImporter<'_> {
             let unmatched = self.unmatched_messages(target).await?.keys().copied().collect();
             self.find_earlier_copies(target, &unmatched).await?;
         }
-        let mut copies = self.earlier_copies.by_hash.get(&own).cloned().unwrap_or_default();
+        let copies = keys.iter().filter_map(|key| self.earlier_copies.by_hash.get(key));
+        let mut copies: Vec<_> = copies.flatten().copied().collect();
         // Surplus copies count as deleted in the source, so the one that is in place must match.
         copies.sort_by_key(|(folder, _)| *folder != target);
         Ok([own].into_iter().chain(copies.into_iter().map(|(_, stored)| stored)).collect())
@@ -64,11 +71,12 @@ impl MailImporter<'_> {
         let mut items = target.items(FolderId(folder), &uids).await?;
         items.retain(|item| candidates.contains(&shorten(item.body)));
         for item in items {
-            if let Ok(body) = split_refusal(target.client().body(item.body).await)?
-                && pst_meetings::is_meeting(&body)
-            {
-                let normalized = hash(&pst_meetings::normalize(body));
-                let copies = self.earlier_copies.by_hash.entry(normalized).or_default();
+            let Ok(body) = split_refusal(target.client().body(item.body).await)? else { continue };
+            let identity = pst_copies::identity_of_copy(&body).map(|it| hash(it.as_bytes()));
+            let normalized =
+                pst_meetings::is_meeting(&body).then(|| hash(&pst_meetings::normalize(body)));
+            for key in identity.into_iter().chain(normalized) {
+                let copies = self.earlier_copies.by_hash.entry(key).or_default();
                 copies.push((folder, shorten(item.body)));
             }
         }
