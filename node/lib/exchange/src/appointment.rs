@@ -8,6 +8,7 @@ mod attachments;
 mod details;
 mod event;
 mod export;
+mod meeting_state;
 mod occurrences;
 mod patch;
 mod place;
@@ -15,6 +16,7 @@ mod unmapped;
 
 pub use attachments::{AttachmentPatch, EventAttachment};
 pub use event::Event;
+pub use meeting_state::{MeetingState, with_sent_invitations};
 pub use occurrences::Occurrence;
 pub use patch::{AppointmentPatch, DetailsPatch, ExceptionPatch};
 pub use place::{Place, PlacePart};

@@ -5,23 +5,22 @@ pub(crate) mod attachments;
 mod meetings;
 mod original;
 mod parse;
-pub(crate) mod recurrence;
 mod render;
 mod sending;
 mod time_zones;
-mod times;
 mod write;
 
 pub(crate) use meetings::{describe_meeting, respond};
 pub(crate) use original::as_message;
 use posthouse_calendar::{CalendarService, are_cheap};
+pub(crate) use posthouse_ews_types::{recurrence, time_zones::Zone};
 use posthouse_exchange::appointment::{AppointmentError, Event};
 use posthouse_groupware::{Calendar, filter::TimeRange};
 use posthouse_items::{ObjectFolder, objects::OwnerContext};
 use posthouse_store::{Object, ObjectSelector};
 pub(crate) use render::render;
 pub(crate) use sending::Sending;
-pub(crate) use time_zones::{Zone, get_server_time_zones};
+pub(crate) use time_zones::{get_server_time_zones, header_zone};
 pub(crate) use write::{create, delete, update, with_unsent_mark};
 
 use self::time_zones::ViewerZone;

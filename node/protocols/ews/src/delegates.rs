@@ -7,11 +7,12 @@ use posthouse_directory::{
     AccountId, Actor, Directory, Share,
     ShareAccess::{self, Read, Write},
 };
+use posthouse_ews_types::permissions::AUTHOR;
 use posthouse_mailbox::{AccessError, AccessUpdate};
 
 use crate::{
     error::{Error, Result},
-    folders::{AUTHOR, Shares, resolve_user, shares_by_id, user_id},
+    folders::{Shares, resolve_user, shares_by_id, user_id},
     ids::FolderKey,
     lookup,
     response::{batch, message},
@@ -239,7 +240,7 @@ impl<'a> Mailbox<'a> {
                 Some("Editor") => Some(Write),
                 // An Author may change only their own items, which a share cannot express.
                 // A change that takes access away is not refused.
-                Some("Author") if current <= Some(Read) => return Err(AUTHOR),
+                Some("Author") if current <= Some(Read) => return Err(Error::parsed(AUTHOR)),
                 Some("Author" | "Reviewer") => Some(Read),
                 Some("None") => None,
                 Some(_) => return Err(user.invalid()),

@@ -1,5 +1,10 @@
 //! The properties that a client writes. A new item and an update are read into the same form.
 
+use std::ops::{Deref, DerefMut};
+
+use posthouse_ews_types::edit::Edit as NamedEdit;
+pub(crate) use posthouse_ews_types::edit::FieldChange;
+
 use crate::{
     error::{Error, Result},
     extended::{self, ExtendedUri},
@@ -8,25 +13,26 @@ use crate::{
     xml::{Element, ElementExt},
 };
 
-/// A change of one property.
-pub(crate) struct FieldChange<'a> {
-    /// The name of the property's element.
-    pub(crate) name: String,
-    /// The entry and its part that an `IndexedFieldURI` names. Without one, the change concerns all
-    /// entries.
-    pub(crate) index: Option<String>,
-    pub(crate) part: Option<String>,
-    /// The property's element, or `None` if the property is deleted.
-    pub(crate) value: Option<&'a Element>,
-    /// The value is added to the existing one.
-    pub(crate) appends: bool,
-}
-
 #[derive(Default)]
 pub(crate) struct Edit<'a> {
-    pub(crate) fields: Vec<FieldChange<'a>>,
+    /// The properties that the schema names.
+    pub(crate) named: NamedEdit<'a>,
     /// The extended properties, each with its `ExtendedProperty` element unless it is deleted.
     pub(crate) extended: Vec<(ExtendedUri, Option<&'a Element>)>,
+}
+
+impl<'a> Deref for Edit<'a> {
+    type Target = NamedEdit<'a>;
+
+    fn deref(&self) -> &NamedEdit<'a> {
+        &self.named
+    }
+}
+
+impl DerefMut for Edit<'_> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.named
+    }
 }
 
 impl<'a> Edit<'a> {
@@ -66,21 +72,6 @@ impl<'a> Edit<'a> {
             }
             PropertyPath::Extended(uri) => self.extended.push((uri, value)),
         }
-    }
-
-    /// Returns the last change of a property.
-    pub(crate) fn field(&self, name: &str) -> Option<&FieldChange<'a>> {
-        self.fields.iter().rfind(|change| change.name == name)
-    }
-
-    /// Returns the element to which a property is set.
-    pub(crate) fn value(&self, name: &str) -> Option<&'a Element> {
-        self.field(name)?.value
-    }
-
-    /// Returns the new text of a property, which is empty if the property is deleted.
-    pub(crate) fn text(&self, name: &str) -> Option<String> {
-        Some(self.field(name)?.value.map(|value| value.text().into_owned()).unwrap_or_default())
     }
 
     /// Counts the changes of properties other than `stored`, which the caller ignores.

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use posthouse_ews_types::ParseError;
 use posthouse_groupware::js::MAX_ATTACHMENT_BYTES;
 use posthouse_items::{CalendarDenial, ItemError};
 use posthouse_store::SubmissionError;
@@ -40,6 +41,10 @@ impl Error {
 
     pub(crate) fn new(code: &'static str, text: impl Into<Cow<'static, str>>) -> Self {
         Self { code, text: text.into() }
+    }
+
+    pub(crate) fn parsed(ParseError { code, text }: ParseError) -> Self {
+        Self { code, text }
     }
 
     pub(crate) fn invalid_request(text: impl Into<Cow<'static, str>>) -> Self {

@@ -6,6 +6,7 @@
 mod actions;
 pub(crate) mod conditions;
 
+use posthouse_ews_types::rules::effective;
 use posthouse_filter::rules::{UserRule, UserRules};
 use posthouse_items::inbox_rules::{InboxRules, RulesError};
 use posthouse_store::Folder;
@@ -49,11 +50,6 @@ impl Invalid {
             .with(t("OperationIndex").text(index))
             .with(t("ValidationErrors").with(error))
     }
-}
-
-/// Returns the children of a rule's conditions, exceptions or actions that have an effect.
-fn effective<'a>(rule: &'a Element, name: &'static str) -> impl Iterator<Item = &'a Element> {
-    rule.list(name).filter(|child| parse_bool(&child.text()) != Some(false))
 }
 
 fn mailboxes<'a>(name: &'static str, addresses: impl Iterator<Item = &'a str>) -> Option<Xml> {

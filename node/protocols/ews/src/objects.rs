@@ -2,7 +2,6 @@
 
 mod common;
 mod contact;
-mod dates;
 mod group;
 mod note;
 mod task;
@@ -10,13 +9,13 @@ mod task;
 pub(crate) use contact::{contact_fields, contact_path};
 pub(crate) use group::members;
 use posthouse_calendar::{NewContent, are_cheap};
+use posthouse_ews_types::dates::ClientZone;
 use posthouse_exchange::contact::{Contact, ContactPatch};
 use posthouse_groupware::TimeZones;
 use posthouse_items::{Class, ObjectFolder, objects};
 use posthouse_store::ObjectKind;
 use uuid::Uuid;
 
-use self::dates::ClientZone;
 use crate::{
     calendar::Sending,
     edit::Edit,

@@ -1,6 +1,7 @@
 //! GetUserOofSettings and SetUserOofSettings, over the out-of-office reply of the web UI and of JMAP.
 
 use posthouse_directory::{AccountId, Actor};
+use posthouse_ews_types::common::is_html_reply;
 use posthouse_exchange::{merge::is_same_text, note::text_to_html, recurrence::DAY};
 use posthouse_filter::rules::{
     MAX_SCRIPTS, OutOfOffice, OutOfOfficeError, out_of_office, set_out_of_office, user_scripts,
@@ -185,8 +186,7 @@ impl Message {
         if is_same_text(message, sent) || is_same_text(message, &after_tags.collect::<String>()) {
             return Self { text: stored.to_owned(), new_html: None };
         }
-        let lower = message.to_ascii_lowercase();
-        let is_html = ["</", "<br>", "<br/", "<br "].iter().any(|markup| lower.contains(markup));
+        let is_html = is_html_reply(message);
         let text = plain_text(message, is_html, stored).unwrap_or_default();
         let html = if is_html && !text.is_empty() { message } else { "" };
         Self { text, new_html: Some(html.to_owned()) }

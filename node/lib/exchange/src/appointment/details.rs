@@ -269,6 +269,10 @@ fn participant(person: &Person, response: Response) -> Value {
     })
 }
 
+pub(super) fn write_response(participant: &mut Value, response: Response) {
+    participant["participationStatus"] = to_name(&RESPONSES, response);
+}
+
 fn write_kind(participant: &mut Value, kind: AttendeeKind) {
     let role = if kind == AttendeeKind::Optional { "optional" } else { "required" };
     participant["roles"] = json!({ role: true });

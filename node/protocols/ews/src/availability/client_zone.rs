@@ -10,7 +10,7 @@ use posthouse_exchange::{
 };
 
 use crate::{
-    calendar::{Zone, recurrence::parse_weekday},
+    calendar::{Zone, header_zone, recurrence::parse_weekday},
     error::{Error, Result},
     session::Session,
     xml::{Element, ElementExt, format_time},
@@ -25,7 +25,7 @@ impl ClientZone {
     pub(super) fn parse(session: &Session, request: &Element) -> Result<Self> {
         Ok(Self(match request.child_named("TimeZone") {
             Some(zone) => Zone::Custom(parse_rule(zone).ok_or(INVALID)?),
-            None => Zone::of_header(session)?.unwrap_or(Zone::Custom(TimeZoneRule::utc())),
+            None => header_zone(session)?.unwrap_or(Zone::Custom(TimeZoneRule::utc())),
         }))
     }
 

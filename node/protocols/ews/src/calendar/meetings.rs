@@ -2,6 +2,7 @@
 
 use posthouse_calendar::{CalendarService, is_cheap_data};
 use posthouse_directory::{Account, AccountId};
+use posthouse_ews_types::calendar::{BUSY_STATUSES, NOT_ORGANIZER, RESPONSES, body_text};
 use posthouse_exchange::{
     appointment::{Context, Event, Response, Role},
     meeting::{MeetingMessage, MessageKind},
@@ -15,9 +16,8 @@ use posthouse_mailbox::MailboxView;
 use posthouse_store::ObjectSelector;
 
 use super::{
-    Sending, Zone,
-    parse::{NOT_ORGANIZER, body_text},
-    render::{BUSY_STATUSES, REPLIES, RESPONSES, Writer, name_of},
+    Sending, Zone, header_zone,
+    render::{REPLIES, Writer, name_of},
     write::{add_reason, remove},
 };
 use crate::{
@@ -62,7 +62,7 @@ struct Linked {
 
 /// Returns `None` if the text is not a request, a response or a cancellation.
 async fn describe(session: &Session, owner: AccountId, itip: String) -> Result<Option<Described>> {
-    let header = Zone::of_header(session).ok().flatten();
+    let header = header_zone(session).ok().flatten();
     let is_cheap = is_cheap_data(itip.as_bytes());
     let read = move |service: &CalendarService| {
         let calendar = Calendar::parse(itip.as_bytes()).ok()?;
@@ -303,7 +303,7 @@ async fn cancel(
 ) -> Result<()> {
     let (item, role) = with_role(session, target).await?;
     if role == Role::Attendee {
-        return Err(NOT_ORGANIZER);
+        return Err(Error::parsed(NOT_ORGANIZER));
     }
     if !sending.sends() {
         let text = "A cancellation cannot be saved as a draft.";

@@ -2,17 +2,21 @@
 
 use jiff::SignedDuration;
 use posthouse_calendar::modified;
-use posthouse_exchange::{
-    appointment::{
-        Appointment, AttendeeKind, BusyStatus, Details, Event, Person, Response, Role, Sensitivity,
-        Times,
+use posthouse_ews_types::{
+    calendar::{
+        ATTENDEE_LISTS, BUSY_STATUSES, DEFAULT_REMINDER, IMPORTANCES, IS_CANCELLED, IS_MEETING,
+        IS_RECEIVED, RESPONSES, SENSITIVITIES, reminder_minutes,
     },
-    message::{BodyFormat, Importance},
+    time_zones,
+};
+use posthouse_exchange::{
+    appointment::{Appointment, AttendeeKind, BusyStatus, Event, Person, Role, Sensitivity, Times},
+    message::BodyFormat,
     note::text_to_html,
     recurrence::{RecurrenceEnd, date_of},
 };
 
-use super::{ViewerZone, Zone, attachments, recurrence, time_zones};
+use super::{ViewerZone, Zone, attachments, recurrence};
 use crate::{
     error::{Error, Result},
     ids::{ChangeKey, ItemRef, Opaque},
@@ -23,38 +27,7 @@ use crate::{
     xml::{Xml, t},
 };
 
-/// The minutes of a reminder for which the client states none.
-pub(super) const DEFAULT_REMINDER: i32 = 15;
-pub(super) const ATTENDEE_LISTS: [(AttendeeKind, &str); 3] = [
-    (AttendeeKind::Required, "RequiredAttendees"),
-    (AttendeeKind::Optional, "OptionalAttendees"),
-    (AttendeeKind::Resource, "Resources"),
-];
-pub(super) const BUSY_STATUSES: [(BusyStatus, &str); 4] = [
-    (BusyStatus::Free, "Free"),
-    (BusyStatus::Tentative, "Tentative"),
-    (BusyStatus::Busy, "Busy"),
-    (BusyStatus::OutOfOffice, "OOF"),
-];
-pub(super) const SENSITIVITIES: [(Sensitivity, &str); 3] = [
-    (Sensitivity::Normal, "Normal"),
-    (Sensitivity::Private, "Private"),
-    (Sensitivity::Confidential, "Confidential"),
-];
-pub(super) const IMPORTANCES: [(Importance, &str); 3] =
-    [(Importance::Low, "Low"), (Importance::Normal, "Normal"), (Importance::High, "High")];
-pub(super) const RESPONSES: [(Response, &str); 4] = [
-    (Response::NotResponded, "NoResponseReceived"),
-    (Response::Tentative, "Tentative"),
-    (Response::Accepted, "Accept"),
-    (Response::Declined, "Decline"),
-];
 pub(super) const REPLIES: &[&str] = &["AcceptItem", "TentativelyAcceptItem", "DeclineItem"];
-/// The bits of `AppointmentState`.
-const IS_MEETING: u8 = 1;
-const IS_RECEIVED: u8 = 2;
-const IS_CANCELLED: u8 = 4;
-
 pub(super) fn name_of<T: PartialEq>(names: &[(T, &'static str)], value: T) -> &'static str {
     names.iter().find(|(own, _)| *own == value).map_or("", |(_, name)| name)
 }
@@ -69,12 +42,6 @@ pub(crate) async fn render(session: &Session, item: &ObjectItem, shape: &Shape) 
     let write =
         move |item: &_, event: &Event<'_>| element(item, event, &viewer.for_event(event), &shape);
     super::read(session, item, write).await
-}
-
-/// Returns the minutes before the start, which are negative for a reminder after it.
-pub(super) fn reminder_minutes(details: &Details) -> Option<i32> {
-    let signed = |minutes: u32| i32::try_from(minutes).unwrap_or(i32::MAX);
-    details.reminder.map(signed).or(details.late_reminder.map(|minutes| -signed(minutes)))
 }
 
 fn element(item: &ObjectItem, event: &Event<'_>, zone: &Zone, shape: &Shape) -> Result<Xml> {

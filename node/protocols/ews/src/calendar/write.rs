@@ -3,6 +3,7 @@
 use std::future::ready;
 
 use posthouse_calendar::{CalendarService, NewContent, NotifyScope, SchedulingAgent, Update};
+use posthouse_ews_types::times::RequestZones;
 use posthouse_exchange::{
     appointment::{
         AppointmentError, Event, ExceptionPatch, Role, with_cancellation_reason, with_day_zone,
@@ -13,7 +14,7 @@ use posthouse_exchange::{
 use posthouse_groupware::{Calendar, attachment::calendar_with_files, itip};
 use posthouse_items::{ObjectFolder, objects::OwnerContext, send::save_meeting_copies};
 
-use super::{Sending, Zone, parse, parsed, recurrence, times::RequestZones};
+use super::{Sending, Zone, header_zone, parse, parsed, recurrence};
 use crate::{
     edit::{Edit, FieldChange},
     error::{Error, Result},
@@ -46,7 +47,7 @@ async fn convert(
     work: impl FnOnce(&Edit<'_>, &RequestZones, OwnerContext) -> Result<Vec<u8>> + Send + 'static,
 ) -> Result<Vec<u8>> {
     edit.count_unsupported(parse::STORED);
-    let (header, exact) = (Zone::of_header(session)?, exact_zone(session, edit));
+    let (header, exact) = (header_zone(session)?, exact_zone(session, edit));
     let copy = |one: &FieldChange<'_>| (one.name.clone(), one.value.cloned(), one.appends);
     let fields: Vec<_> = edit.fields.iter().map(copy).collect();
     let (mut context, owner) = (OwnerContext::new(session, folder), folder.view.owner);
@@ -56,9 +57,11 @@ async fn convert(
             let (name, value, appends) = (name.clone(), value.as_ref(), *appends);
             FieldChange { name, index: None, part: None, value, appends }
         });
-        let (edit, has_exact) =
-            (Edit { fields: fields.collect(), ..Edit::default() }, exact.is_some());
-        let zones = RequestZones::read(&edit, exact, header, &context)?;
+        let mut edit = Edit::default();
+        edit.fields.extend(fields);
+        let has_exact = exact.is_some();
+        let zones =
+            RequestZones::read(&edit, exact, header, context.model()).map_err(Error::parsed)?;
         match (&object, &zones.start) {
             (Some(object), _) => context = context.for_object(service, owner, object),
             // Of the zones with the same rules, the item model chooses the default one.
@@ -124,7 +127,7 @@ pub(crate) async fn update(
                 return Ok(if is_first { with_forced_invitations(&changed) } else { changed });
             };
             if edit.value("Recurrence").is_some() {
-                return Err(recurrence::INVALID);
+                return Err(Error::parsed(recurrence::INVALID));
             }
             let old = event.occurrence(original_start).ok_or(Error::NO_SUCH_ITEM)?.appointment;
             let details = Some(parse::patch(edit, zones, Some(&old), context.now)?.details);

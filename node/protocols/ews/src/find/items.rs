@@ -147,7 +147,8 @@ impl<'a> Search<'a> {
     /// Translates the query string for a folder of a class.
     fn filter(&self, class: Class) -> Result<Option<EmailFilter>> {
         let Some(text) = &self.query_string else { return Ok(None) };
-        let zone = Zone::of_header(self.session)?.unwrap_or(Zone::Custom(TimeZoneRule::utc()));
+        let zone =
+            calendar::header_zone(self.session)?.unwrap_or(Zone::Custom(TimeZoneRule::utc()));
         let local_now = zone.to_local(self.session.now());
         let context = keywords::Context { class, local_now, to_utc: &|time| zone.to_utc(time) };
         keywords::parse(text, context).map(Some).map_err(|error| {

@@ -9,6 +9,7 @@ use posthouse_directory::{
     AccountId, Directory, Share,
     ShareAccess::{self, Busy, Own, Read, Write},
 };
+use posthouse_ews_types::permissions::{Access, INVALID, excess, requested_access};
 use posthouse_items::Class;
 
 use super::render::class_of;
@@ -17,24 +18,9 @@ use crate::{
     ids::FolderKey,
     lookup::Folder,
     session::Session,
-    xml::{Element, ElementExt, Xml, parse_bool, t},
+    xml::{Element, ElementExt, Xml, t},
 };
 
-const INVALID: &str = "ErrorInvalidPermissionSettings";
-const WRITE_ONLY: Error =
-    Error::of(INVALID, "A user who can create items must also be able to read.");
-pub(crate) const AUTHOR: Error = Error::of(
-    INVALID,
-    "A user can be allowed to change all items or none. Choose Editor or Reviewer.",
-);
-const PUBLISHER: Error = Error::of(
-    INVALID,
-    "Only an owner can create subfolders or change permissions. Choose Editor or Owner.",
-);
-const LIMITED_DETAILS: Error = Error::of(
-    INVALID,
-    "A user can see the subjects of events only with all details. Choose Reviewer or free/busy time.",
-);
 const ANONYMOUS: Error = Error::of(INVALID, "Anonymous users cannot be given access.");
 const DUPLICATE: Error = Error::of("ErrorDuplicateUserIdsSpecified", "A user is listed twice.");
 pub(super) const NOT_SHAREABLE: Error = Error::of(
@@ -162,59 +148,13 @@ fn permission(user: Xml, access: Option<ShareAccess>, is_calendar: bool) -> Xml 
     ])
 }
 
-/// Returns the error for an entry that grants more than `access`, which is the share closest to it.
-fn excess(entry: &Element, access: ShareAccess) -> Option<Error> {
-    let level = entry.children().find(|child| child.local_name().ends_with("PermissionLevel"));
-    let level = level.map(|level| level.text().trim().to_owned()).unwrap_or_default();
-    let text = |name| entry.text_of(name).unwrap_or_default();
-    let has = |name| parse_bool(&text(name)) == Some(true);
-    let changes_items = level.ends_with("Author")
-        || has("CanCreateItems")
-        || ["EditItems", "DeleteItems"]
-            .map(text)
-            .iter()
-            .any(|one| matches!(&**one, "Owned" | "All"));
-    let manages =
-        level.starts_with("Publishing") || has("CanCreateSubFolders") || has("IsFolderOwner");
-    let sees_subjects =
-        [level.clone(), text("ReadItems")].iter().any(|one| one.contains("Subject"));
-    match access {
-        Busy if sees_subjects => Some(LIMITED_DETAILS),
-        Busy | Read if changes_items => Some(AUTHOR),
-        Busy | Read | Write if manages => Some(PUBLISHER),
-        _ => None,
+fn share_access(level: Access) -> ShareAccess {
+    match level {
+        Access::Busy => Busy,
+        Access::Read => Read,
+        Access::Write => Write,
+        Access::Own => Own,
     }
-}
-
-fn requested_access(entry: &Element) -> Result<Option<ShareAccess>> {
-    let level = entry.children().find(|child| child.local_name().ends_with("PermissionLevel"));
-    let Some(level) = level else { return custom_access(entry) };
-    Ok(match level.text().trim() {
-        "Owner" => Some(Own),
-        "PublishingEditor" | "Editor" => Some(Write),
-        "PublishingAuthor" | "Author" | "NoneditingAuthor" | "Reviewer" => Some(Read),
-        "FreeBusyTimeOnly" | "FreeBusyTimeAndSubjectAndLocation" => Some(Busy),
-        "None" => None,
-        "Contributor" => return Err(WRITE_ONLY),
-        "Custom" => return custom_access(entry),
-        _ => return Err(level.invalid()),
-    })
-}
-
-fn custom_access(entry: &Element) -> Result<Option<ShareAccess>> {
-    let text = |name| entry.text_of(name).unwrap_or_default();
-    let has = |name| parse_bool(&text(name)) == Some(true);
-    let may_write =
-        has("CanCreateItems") && text("EditItems") == "All" && text("DeleteItems") == "All";
-    let may_manage = may_write && has("IsFolderOwner") && has("CanCreateSubFolders");
-    Ok(match text("ReadItems").as_str() {
-        "FullDetails" if may_manage => Some(Own),
-        "FullDetails" if may_write => Some(Write),
-        "FullDetails" => Some(Read),
-        _ if has("CanCreateItems") => return Err(WRITE_ONLY),
-        "TimeOnly" | "TimeAndSubjectAndLocation" => Some(Busy),
-        _ => None,
-    })
 }
 
 /// Returns the shares that a `PermissionSet` requests for a folder that now has `existing`.
@@ -236,8 +176,10 @@ pub(super) fn parse(
     let mut requested = Shares::new();
     for entry in entries {
         let user = entry.required("UserId")?;
-        let is_applicable = |access: &_| *access != Busy || class == Class::Calendar;
-        let Some(access) = requested_access(entry)?.filter(is_applicable) else { continue };
+        let is_applicable = |level: &_| *level != Access::Busy || class == Class::Calendar;
+        let level = requested_access(entry).map_err(Error::parsed)?;
+        let Some(level) = level.filter(is_applicable) else { continue };
+        let access = share_access(level);
         let grantee = match user.text_of("DistinguishedUser").as_deref() {
             // An unchanged entry keeps a share for all domains.
             Some("Default") if default.values().max() == Some(&access) => {
@@ -250,8 +192,8 @@ pub(super) fn parse(
         };
         // A change that takes access away is never refused.
         let current = existing.get(&grantee).or(default.get(&grantee));
-        if let Some(error) = excess(entry, access).filter(|_| current <= Some(&access)) {
-            return Err(error);
+        if let Some(error) = excess(entry, level).filter(|_| current <= Some(&access)) {
+            return Err(Error::parsed(error));
         }
         // The owner always has all rights.
         if grantee != owner && requested.insert(grantee, access).is_some() {

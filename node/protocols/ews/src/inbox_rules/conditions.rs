@@ -3,6 +3,7 @@
 //! In EWS all predicates must hold, each for any of its values, and no exception may hold. A stored
 //! rule needs either all of its conditions or any of them, so it cannot mix the two.
 
+use posthouse_ews_types::rules::{self, Comparison, PREDICATES, Test};
 use posthouse_filter::rules::{
     Condition,
     MatchType::{self, Contains, Is, Lacks, Over},
@@ -12,17 +13,17 @@ use posthouse_filter::rules::{
 use super::{Invalid, effective, mailboxes};
 use crate::xml::{Element, ElementExt, Xml, t};
 
-/// The predicates in the order of the schema, each with the fields that it tests.
-const PREDICATES: [(&str, &[&str], MatchType); 8] = [
-    ("ContainsBodyStrings", &["body"], Contains),
-    ("ContainsRecipientStrings", &["to"], Contains),
-    ("ContainsSenderStrings", &["from"], Contains),
-    ("ContainsSubjectOrBodyStrings", &["subject", "body"], Contains),
-    ("ContainsSubjectStrings", &["subject"], Contains),
-    ("FromAddresses", &["from"], Is),
-    ("SentToAddresses", &["to"], Is),
-    ("WithinSizeRange", &["size"], Over),
-];
+fn match_type(comparison: Comparison) -> MatchType {
+    match comparison {
+        Comparison::Contains => Contains,
+        Comparison::Is => Is,
+        Comparison::Over => Over,
+    }
+}
+
+fn predicates() -> impl Iterator<Item = (&'static str, &'static [&'static str], MatchType)> {
+    PREDICATES.into_iter().map(|(name, fields, comparison)| (name, fields, match_type(comparison)))
+}
 
 /// Returns a rule with the `Conditions` and `Exceptions` of an element.
 pub(crate) fn parse(element: &Element) -> Result<UserRule, Invalid> {
@@ -50,19 +51,13 @@ pub(crate) fn parse(element: &Element) -> Result<UserRule, Invalid> {
 /// Returns the conditions of which one must hold for a predicate. There is at least one.
 fn alternatives(predicate: &Element, prefix: &str) -> Result<Vec<Condition>, Invalid> {
     let path = format!("{prefix}:{}", predicate.local_name());
-    let known = PREDICATES.into_iter().find(|(name, ..)| *name == predicate.local_name());
-    let (_, fields, how) = known.ok_or_else(|| Invalid::unsupported(&path))?;
-    let mut all = Vec::new();
-    for value in predicate.children() {
-        let text = match value.local_name() {
-            "MaximumSize" => return Err(Invalid::unsupported(&path)),
-            "Address" => value.text_of("EmailAddress").unwrap_or_default(),
-            _ => value.text().trim().to_owned(),
-        };
-        let condition =
-            |field: &&str| Condition { field: (*field).into(), how, text: text.clone() };
-        all.extend(fields.iter().map(condition));
-    }
+    let tests = rules::alternatives(predicate).ok_or_else(|| Invalid::unsupported(&path))?;
+    let condition = |test: Test| Condition {
+        field: test.field.into(),
+        how: match_type(test.comparison),
+        text: test.text,
+    };
+    let all: Vec<_> = tests.into_iter().map(condition).collect();
     if all.is_empty() || all.iter().any(|one| one.validation_error().is_some()) {
         return Err(Invalid::new(&path, "InvalidValue", &format!("{path} has an invalid value.")));
     }
@@ -73,13 +68,13 @@ fn alternatives(predicate: &Element, prefix: &str) -> Result<Vec<Condition>, Inv
 pub(crate) fn render(rule: &UserRule) -> Option<Vec<Xml>> {
     if rule.any && rule.conditions.len() > 1 {
         let all: Vec<_> = rule.conditions.iter().collect();
-        let predicate = PREDICATES.into_iter().find_map(|row| predicate(row, row.2, &all))?;
+        let predicate = predicates().find_map(|row| predicate(row, row.2, &all))?;
         return Some(vec![t("Conditions").with(predicate)]);
     }
     let mut conditions = Vec::new();
     let mut exceptions = Vec::new();
     let mut shown = 0;
-    for row @ (_, fields, how) in PREDICATES {
+    for row @ (_, fields, how) in predicates() {
         let [field] = fields else { continue };
         let select = |how| {
             let all = rule.conditions.iter();

@@ -103,7 +103,7 @@ pub(crate) async fn create(
 fn with_nested_message(item: &Element) -> Result<Option<Edit<'_>>> {
     let Some(message) = item.child_named("Message") else { return Ok(None) };
     let (mut edit, outer) = (Edit::of_new(message)?, Edit::of_new(item)?);
-    edit.fields.extend(outer.fields.into_iter().filter(|change| change.name != "Message"));
+    edit.fields.extend(outer.named.fields.into_iter().filter(|change| change.name != "Message"));
     edit.extended.extend(outer.extended);
     Ok(Some(edit))
 }

@@ -1,11 +1,11 @@
 //! The properties that contacts, tasks and notes have in common.
 
-use posthouse_exchange::{
-    appointment::Sensitivity,
-    formatted_notes,
-    message::{BodyFormat, html_to_text},
-    note::{NoteBody, is_rendering_of, text_to_html},
+use posthouse_ews_types::common::{self, SENSITIVITIES};
+pub(super) use posthouse_ews_types::{
+    common::{BodyChange, with_formatting},
+    edit::parse_strings,
 };
+use posthouse_exchange::{appointment::Sensitivity, message::BodyFormat, note::text_to_html};
 use posthouse_store::Object;
 
 use crate::{
@@ -23,14 +23,6 @@ pub(super) const NO_ATTACHMENTS: Error = Error::of(
 /// The properties that every class stores or derives.
 pub(super) const FIELDS: &[&str] =
     &["MimeContent", "ItemClass", "Subject", "Sensitivity", "Body", "Categories", "Attachments"];
-/// Evolution sends `Personal` for what it has read as `Confidential`.
-const SENSITIVITIES: [(&str, Sensitivity); 4] = [
-    ("Normal", Sensitivity::Normal),
-    ("Private", Sensitivity::Private),
-    ("Confidential", Sensitivity::Confidential),
-    ("Personal", Sensitivity::Confidential),
-];
-
 /// Returns the time at which this version was stored, in seconds since the Unix epoch.
 pub(super) fn modified(object: &Object) -> i64 {
     i64::try_from(object.changed.0 / 1000).unwrap_or(0)
@@ -101,92 +93,10 @@ pub(super) fn check_supported(edit: &Edit<'_>, has_photo: bool) -> Result<()> {
     attachments.all(|one| has_photo && is_photo(one)).then_some(()).ok_or(NO_ATTACHMENTS)
 }
 
-/// Returns `None` if the edit does not name a property, and `Some(None)` if it deletes it.
-pub(super) fn changed<T>(
-    edit: &Edit<'_>,
-    name: &str,
-    parse: impl FnOnce(&Element) -> Result<T>,
-) -> Result<Option<Option<T>>> {
-    edit.field(name).map(|change| change.value.map(parse).transpose()).transpose()
-}
-
-/// Reads an enumerated property. Its deletion selects the first value of the table.
-pub(super) fn parse_enumerated<T: Copy>(
-    edit: &Edit<'_>,
-    name: &str,
-    table: &[(&str, T)],
-) -> Result<Option<T>> {
-    let found = changed(edit, name, |value| {
-        let text = value.text();
-        table.iter().find(|(known, _)| *known == text.trim()).ok_or_else(|| value.invalid())
-    })?;
-    Ok(found.and_then(|found| found.or(table.first())).map(|(_, value)| *value))
-}
-
-pub(super) fn parse_sensitivity(edit: &Edit<'_>) -> Result<Option<Sensitivity>> {
-    parse_enumerated(edit, "Sensitivity", &SENSITIVITIES)
-}
-
-pub(super) fn parse_strings(edit: &Edit<'_>, name: &str) -> Option<Vec<String>> {
-    let all = edit.field(name)?.value.into_iter().flat_map(Element::children);
-    Some(all.map(|one| one.text().into_owned()).collect())
-}
-
 pub(super) fn parse_mime_content(edit: &Edit<'_>) -> Result<Option<Vec<u8>>> {
     edit.value("MimeContent").map(Element::base64_value).transpose()
 }
 
-/// The notes of a contact or a task.
-pub(super) struct Notes {
-    pub(super) text: String,
-    html: Option<String>,
-}
-
-/// Adds the formatting of new notes to an object that has their text.
-pub(super) fn with_formatting(content: Vec<u8>, notes: Option<Notes>) -> Vec<u8> {
-    match notes {
-        Some(Notes { text, html }) => formatted_notes::write(content, &text, html.as_deref()),
-        None => content,
-    }
-}
-
-/// The body that a client has sent.
-pub(super) struct BodyChange {
-    content: String,
-    is_html: bool,
-    appends: bool,
-}
-
-impl BodyChange {
-    pub(super) fn parse(edit: &Edit<'_>) -> Option<Self> {
-        let (change, content) = edit.field("Body").zip(edit.text("Body"))?;
-        let format = change.value.and_then(|body| body.attribute_named("BodyType"));
-        Some(Self { content, is_html: format == Some("HTML"), appends: change.appends })
-    }
-
-    /// Returns the new notes of the contact or task `content`, whose present ones are `stored`.
-    pub(super) fn into_notes(self, content: &[u8], stored: &str) -> Notes {
-        let stored_html = formatted_notes::read(content, stored);
-        if self.appends && !self.is_html && stored_html.is_none() {
-            return Notes { text: [stored, &self.content].concat(), html: None };
-        }
-        match self.into_formatted(&stored_html.unwrap_or_else(|| text_to_html(stored))) {
-            NoteBody::Text(text) => Notes { text, html: None },
-            NoteBody::Html(html) => {
-                let is_unchanged = is_rendering_of(&html, stored);
-                let text = if is_unchanged { stored.to_owned() } else { html_to_text(&html) };
-                Notes { text, html: Some(html) }
-            }
-        }
-    }
-
-    /// Returns the new body of a sticky note.
-    pub(super) fn into_formatted(self, stored_html: &str) -> NoteBody {
-        match (self.appends, self.is_html) {
-            (false, false) => NoteBody::Text(self.content),
-            (false, true) => NoteBody::Html(self.content),
-            (true, false) => NoteBody::Html([stored_html, &text_to_html(&self.content)].concat()),
-            (true, true) => NoteBody::Html([stored_html, &self.content].concat()),
-        }
-    }
+pub(super) fn parse_sensitivity(edit: &Edit<'_>) -> Result<Option<Sensitivity>> {
+    common::parse_sensitivity(edit).map_err(Error::parsed)
 }

@@ -1,17 +1,19 @@
 //! The properties of tasks. As in Exchange, the start and the due date have no time of day.
 
-use jiff::{Unit, civil::Date};
+use jiff::civil::Date;
+use posthouse_ews_types::task::{
+    self, IMPORTANCES, ParsedTask, REGENERATIONS, STATUSES, task_time,
+};
 use posthouse_exchange::{
     formatted_notes,
-    message::Importance,
-    recurrence::{RecurrenceEnd, date_of, midnight},
-    task::{Regeneration, Task, TaskPatch, TaskStatus, TaskTime},
+    recurrence::date_of,
+    task::{Task, TaskPatch, TaskTime},
 };
 use posthouse_items::ObjectFolder;
 
 use super::{
     Change, Context, Target,
-    common::{self, BodyChange, Common, changed, enumerated, parse_enumerated},
+    common::{self, BodyChange, Common, enumerated},
 };
 use crate::{
     calendar::recurrence,
@@ -20,7 +22,7 @@ use crate::{
     lookup::ObjectItem,
     messages::mime_content,
     shape::Shape,
-    xml::{Element, ElementExt, Xml, t},
+    xml::{Xml, t},
 };
 
 #[rustfmt::skip]
@@ -28,21 +30,6 @@ const FIELDS: &[&str] = &[
     "Importance", "ReminderIsSet", "ReminderDueBy", "StartDate", "DueDate", "Recurrence", "Status",
     "PercentComplete", "IsComplete", "CompleteDate", "ReminderNextTime", "ActualWork", "TotalWork",
     "Owner", "Companies", "Contacts", "Mileage", "BillingInformation",
-];
-const IMPORTANCES: [(&str, Importance); 3] =
-    [("Normal", Importance::Normal), ("Low", Importance::Low), ("High", Importance::High)];
-const STATUSES: [(&str, TaskStatus); 5] = [
-    ("NotStarted", TaskStatus::NotStarted),
-    ("InProgress", TaskStatus::InProgress),
-    ("Completed", TaskStatus::Completed),
-    ("WaitingOnOthers", TaskStatus::WaitingOnOthers),
-    ("Deferred", TaskStatus::Deferred),
-];
-const REGENERATIONS: [(&str, Unit); 4] = [
-    ("DailyRegeneration", Unit::Day),
-    ("WeeklyRegeneration", Unit::Week),
-    ("MonthlyRegeneration", Unit::Month),
-    ("YearlyRegeneration", Unit::Year),
 ];
 const NO_REMINDER_TIME: Error =
     Error::of("ErrorInvalidPropertySet", "A reminder needs a time or a task with a date.");
@@ -101,47 +88,6 @@ fn render_recurrence(task: &Task) -> Option<Xml> {
     Some(element)
 }
 
-/// Reads a `Recurrence` into one of its two kinds, and returns its first date.
-fn parse_recurrence(element: &Element, patch: &mut TaskPatch) -> Result<Date> {
-    let regenerating = |(name, unit)| Some((element.child_named(name)?, unit));
-    let Some((pattern, unit)) = REGENERATIONS.into_iter().find_map(regenerating) else {
-        let (rule, first) = recurrence::parse(element)?;
-        (patch.recurrence, patch.regeneration) = (Some(Some(rule)), Some(None));
-        return Ok(first);
-    };
-    let range = element.children().find(|child| child.child_named("StartDate").is_some());
-    let range = range.ok_or_else(|| element.invalid())?;
-    let date = |date: &Element| {
-        // An `xs:date` may end with an offset.
-        date.text()
-            .trim()
-            .get(..10)
-            .and_then(|text| text.parse().ok())
-            .ok_or_else(|| date.invalid())
-    };
-    let end = match (range.child_named("EndDate"), range.child_named("NumberOfOccurrences")) {
-        (Some(last), _) => RecurrenceEnd::Until(date(last)?),
-        (_, Some(count)) => RecurrenceEnd::Count(count.value()?),
-        _ => RecurrenceEnd::Never,
-    };
-    let rule = Regeneration { unit, interval: pattern.required("Interval")?.value()?, end };
-    if !rule.as_daily().is_valid() {
-        return Err(element.invalid());
-    }
-    patch.regeneration = Some(Some(rule));
-    date(range.required("StartDate")?)
-}
-
-fn task_time(context: &Context, date: Date) -> TaskTime {
-    let local = midnight(date);
-    TaskTime { local, utc: context.zones.default_zone().to_utc(local) }
-}
-
-fn parse_percent(element: &Element) -> Result<u8> {
-    let percent = Some(element.value::<f64>()?).filter(|one| (0.0..=100.0).contains(one));
-    percent.map(|percent| percent as u8).ok_or_else(|| element.invalid())
-}
-
 /// A change of a task, with the parts that depend on the stored one.
 struct TaskChange {
     patch: TaskPatch,
@@ -155,42 +101,17 @@ struct TaskChange {
 
 pub(super) fn parse(context: &Context, folder: &ObjectFolder, edit: &Edit<'_>) -> Result<Change> {
     edit.count_unsupported(&[common::FIELDS, FIELDS].concat());
-    let time = |name| changed(edit, name, |value| context.client.parse_time(value));
-    let date = |name| {
-        changed(edit, name, |value| Ok(task_time(context, context.client.parse_task_date(value)?)))
-    };
-    let flag = |name| {
-        changed(edit, name, Element::bool_value).map(|flag| flag.map(Option::unwrap_or_default))
-    };
-    let (completed, reminder_is_set) = (time("CompleteDate")?, flag("ReminderIsSet")?);
+    let ParsedTask { mut patch, first, is_reminder_set } =
+        task::parse(edit, &context.client, &context.zones).map_err(Error::parsed)?;
     // What a user who does not see the reminders sends back must not remove them.
     let manages_alarms = folder.view.manages_alarms();
-    let reminder = if reminder_is_set == Some(false) { Some(None) } else { time("ReminderDueBy")? };
-    let mut patch = TaskPatch {
-        subject: edit.text("Subject"),
-        categories: common::parse_strings(edit, "Categories"),
-        importance: parse_enumerated(edit, "Importance", &IMPORTANCES)?,
-        sensitivity: common::parse_sensitivity(edit)?,
-        start: date("StartDate")?,
-        due: date("DueDate")?,
-        status: parse_enumerated(edit, "Status", &STATUSES)?,
-        percent_complete: changed(edit, "PercentComplete", parse_percent)?
-            .map(Option::unwrap_or_default),
-        is_complete: flag("IsComplete")?.or(completed.map(|time| time.is_some())),
-        completed: completed.flatten(),
-        reminder: reminder.filter(|_| manages_alarms),
-        ..TaskPatch::default()
-    };
-    let first = changed(edit, "Recurrence", |value| parse_recurrence(value, &mut patch))?;
-    if first == Some(None) {
-        (patch.recurrence, patch.regeneration) = (Some(None), Some(None));
-    }
+    patch.reminder = patch.reminder.filter(|_| manages_alarms);
     let change = TaskChange {
         patch,
         body: BodyChange::parse(edit),
         replacement: common::parse_mime_content(edit)?,
-        first: first.flatten(),
-        needs_reminder: manages_alarms && reminder_is_set == Some(true),
+        first,
+        needs_reminder: manages_alarms && is_reminder_set,
     };
     Ok(Box::new(|context, target| change.apply(context, target)))
 }
@@ -205,7 +126,7 @@ impl TaskChange {
         patch.notes = notes.as_ref().map(|notes| notes.text.clone());
         let date = patch.due.unwrap_or(old.due).or(patch.start.unwrap_or(old.start));
         if let (None, Some(first)) = (date, self.first) {
-            patch.start = Some(Some(task_time(context, first)));
+            patch.start = Some(Some(task_time(zones, first)));
         }
         // The schema approximates some patterns, and their return is not a change.
         let sent = patch.recurrence.flatten().zip(self.first);

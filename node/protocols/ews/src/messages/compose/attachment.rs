@@ -1,5 +1,6 @@
 //! Reads the attachments that a client adds.
 
+use posthouse_ews_types::attachment;
 use posthouse_exchange::{mapi::ItemClass, message::NewAttachment};
 
 use super::ContentEdit;
@@ -7,7 +8,7 @@ use crate::{
     edit::Edit,
     error::{Error, Result},
     extended::Implied,
-    xml::{Element, ElementExt, parse_bool},
+    xml::{Element, ElementExt},
 };
 
 const UNSUPPORTED: Error = Error::of(
@@ -17,29 +18,14 @@ const UNSUPPORTED: Error = Error::of(
 
 /// Reads a `FileAttachment` or an `ItemAttachment`.
 pub(crate) fn parse_attachment(element: &Element) -> Result<NewAttachment> {
-    let text = |name| element.text_of(name).filter(|text| !text.is_empty());
-    // Without a name, an inline text would become a part of the body.
-    let name = text("Name").unwrap_or_else(|| "attachment".to_owned());
-    let (media_type, content) = match element.local_name() {
-        "FileAttachment" => {
-            // The EWS Managed API leaves the media type to the server.
-            let guess = || mime_guess::from_path(&name).first_or_octet_stream().to_string();
-            (
-                text("ContentType").unwrap_or_else(guess),
-                element.required("Content")?.base64_value()?,
-            )
+    match element.local_name() {
+        "FileAttachment" => attachment::parse_file(element).map_err(Error::parsed),
+        "ItemAttachment" => {
+            let (media_type, content) = attached_item(element)?;
+            Ok(attachment::with_content(element, Some(media_type), content))
         }
-        "ItemAttachment" => attached_item(element)?,
-        _ => return Err(UNSUPPORTED),
-    };
-    Ok(NewAttachment {
-        name,
-        media_type,
-        content,
-        content_id: text("ContentId"),
-        content_location: text("ContentLocation"),
-        is_inline: text("IsInline").and_then(|text| parse_bool(&text)) == Some(true),
-    })
+        _ => Err(UNSUPPORTED),
+    }
 }
 
 /// Returns the media type and the content. The limit on the nesting of XML bounds the recursion.

@@ -25,27 +25,27 @@ const WORKING_HOURS: Range<i64> = 8 * 3600..18 * 3600;
 
 /// The time zone of the header's `TimeZoneContext`, or else that of the folder.
 #[derive(Default)]
-pub(super) struct ClientZone {
+pub struct ClientZone {
     zones: TimeZones,
     is_stated: bool,
 }
 
 impl ClientZone {
-    pub(super) fn new(header: Option<&Element>, folder: &TimeZones) -> Self {
+    pub fn new(header: Option<&Element>, folder: &TimeZones) -> Self {
         let definition = header.and_then(|header| header.list("TimeZoneContext").next());
         let stated = definition.and_then(|one| folder.with_default(one.attribute_named("Id")?));
         Self { is_stated: stated.is_some(), zones: stated.unwrap_or_else(|| folder.clone()) }
     }
 
     /// Returns a time that has this date in UTC, in the client's zone and in most others.
-    pub(super) fn neutral_time(&self, date: Date) -> i64 {
+    pub fn neutral_time(&self, date: Date) -> i64 {
         let last_minute = self.zones.default_zone().to_utc(midnight(date) + DAY - 60);
         last_minute.min(midnight(date) + NEUTRAL_TIME)
     }
 
     /// Returns the start of a day if the client has stated its zone, as Exchange does for tasks. It
     /// has the zone's offset, because some clients take the date as it is written.
-    pub(super) fn task_time(&self, date: Date) -> String {
+    pub fn task_time(&self, date: Date) -> String {
         if !self.is_stated {
             return format_time(self.neutral_time(date));
         }
@@ -56,19 +56,19 @@ impl ClientZone {
     }
 
     /// Reads a time. One without an offset is in the stated zone, or else in UTC.
-    pub(super) fn parse_time(&self, element: &Element) -> Result<i64> {
+    pub fn parse_time(&self, element: &Element) -> Result<i64> {
         let time = element.time_value()?;
         let is_local = self.is_stated && element.value::<jiff::Timestamp>().is_err();
         Ok(if is_local { self.zones.default_zone().to_utc(time) } else { time })
     }
 
     /// Returns the date that a client means by a time.
-    pub(super) fn parse_date(&self, element: &Element) -> Result<Date> {
+    pub fn parse_date(&self, element: &Element) -> Result<Date> {
         self.parse_day(element, 0..0)
     }
 
     /// Like [`Self::parse_date`], for a task, which may be due at a time of day.
-    pub(super) fn parse_task_date(&self, element: &Element) -> Result<Date> {
+    pub fn parse_task_date(&self, element: &Element) -> Result<Date> {
         self.parse_day(element, WORKING_HOURS)
     }
 

@@ -2,15 +2,14 @@
 
 use jiff::{Timestamp, civil::DateTime};
 use posthouse_exchange::{
-    appointment::{Event, Times},
+    appointment::{Context, Event, Times},
     recurrence::{DAY, date_of, midnight},
 };
-use posthouse_items::objects::OwnerContext;
 
-use super::Zone;
 use crate::{
     edit::Edit,
-    error::{Error, Result},
+    error::{ParseError, Result},
+    time_zones::Zone,
     xml::{Element, ElementExt, parse_time},
 };
 
@@ -20,9 +19,9 @@ const DEFAULT_LENGTH: i64 = 30 * 60;
 
 /// The zones of a request.
 #[derive(Clone)]
-pub(super) struct RequestZones {
+pub struct RequestZones {
     /// The zone that the client gives the item.
-    pub(super) start: Option<Zone>,
+    pub start: Option<Zone>,
     end: Option<Zone>,
     header: Option<Zone>,
     calendar: Zone,
@@ -56,13 +55,13 @@ impl SentTime {
 
 impl RequestZones {
     /// `exact` is an IANA zone that replaces the item's Windows zone if both have the same rules.
-    pub(super) fn read(
+    pub fn read(
         edit: &Edit<'_>,
         exact: Option<Zone>,
         header: Option<Zone>,
-        context: &OwnerContext,
+        context: Context<'_>,
     ) -> Result<Self> {
-        let parse = |element| Zone::parse(element, &context.zones);
+        let parse = |element| Zone::parse(element, context.zones);
         let start = edit.value("StartTimeZone").or(edit.value("MeetingTimeZone"));
         let start = match (start.map(parse).transpose()?, exact) {
             (Some(stated), Some(Zone::Known(exact)))
@@ -77,14 +76,14 @@ impl RequestZones {
     }
 
     /// Returns the zones for a change of an event, whose days may be in a zone of their own.
-    pub(super) fn for_event(&self, event: &Event<'_>) -> Self {
+    pub fn for_event(&self, event: &Event<'_>) -> Self {
         let calendar = event.day_zone().map_or_else(|| self.calendar.clone(), Zone::Known);
         Self { calendar, ..self.clone() }
     }
 
     /// Returns the IANA name of the item's zone, if a client without a `TimeZoneContext` would
     /// otherwise read an all-day item at other times than it has written.
-    pub(super) fn new_day_zone(&self, times: Times) -> Option<String> {
+    pub fn new_day_zone(&self, times: Times) -> Option<String> {
         let Some(zone @ Zone::Known(zones)) = &self.start else { return None };
         let differs = zone.instants(times) != self.calendar.instants(times);
         (differs && self.header.is_none()).then(|| zones.default_zone().display_name())
@@ -92,21 +91,21 @@ impl RequestZones {
 
     /// Returns the zones with that of the header as the item's own. The EWS Managed API states it
     /// when it creates an item, but not when it reads one.
-    pub(super) fn for_new_item(&self) -> Self {
+    pub fn for_new_item(&self) -> Self {
         Self { start: self.stated().cloned(), header: None, ..self.clone() }
     }
 
     /// Returns the item's zone, or else that of the header.
-    pub(super) fn stated(&self) -> Option<&Zone> {
+    pub fn stated(&self) -> Option<&Zone> {
         self.start.as_ref().or(self.header.as_ref())
     }
 
-    pub(super) fn stated_or_calendar(&self) -> &Zone {
+    pub fn stated_or_calendar(&self) -> &Zone {
         self.stated().unwrap_or(&self.calendar)
     }
 
     /// Returns the times after an edit. `old` is `None` for a new item.
-    pub(super) fn times(&self, edit: &Edit<'_>, old: Option<Times>) -> Result<Times> {
+    pub fn times(&self, edit: &Edit<'_>, old: Option<Times>) -> Result<Times> {
         let zone = self.stated_or_calendar();
         let sent = |name, zone| edit.value(name).map(|one| SentTime::parse(one, zone)).transpose();
         let start = sent("Start", self.stated())?;
@@ -121,13 +120,13 @@ impl RequestZones {
         let kept = |instant| SentTime { instant, written: zone.to_local(instant) };
         let (old_start, old_end) = old.map(|old| zone.instants(old)).unzip();
         let start = start.or(old_start.map(kept));
-        let start = start.ok_or(Error::invalid_request("A calendar item needs a start."))?;
+        let start = start.ok_or(ParseError::invalid_request("A calendar item needs a start."))?;
         let end = end.unwrap_or_else(|| kept(old_end.unwrap_or(start.instant + DEFAULT_LENGTH)));
         let times = match is_all_day {
             true => dates(start, end, zone),
             false => Times { start: start.instant, end: end.instant, is_all_day },
         };
-        (times.start <= times.end).then_some(times).ok_or(Error::of(
+        (times.start <= times.end).then_some(times).ok_or(ParseError::of(
             "ErrorCalendarEndDateIsEarlierThanStartDate",
             "The item ends before it starts.",
         ))

@@ -4,7 +4,7 @@ use jiff::civil::{Date, Weekday};
 use posthouse_exchange::recurrence::{MonthDay, Pattern, Recurrence, RecurrenceEnd, Weekdays};
 
 use crate::{
-    error::{Error, Result},
+    error::{ParseError, Result},
     xml::{Element, ElementExt, Xml, t},
 };
 
@@ -18,7 +18,7 @@ const MONTHS: [&str; 12] = [
     "January", "February", "March", "April", "May", "June", "July", "August", "September",
     "October", "November", "December",
 ];
-pub(super) const INVALID: Error = Error::of(
+pub const INVALID: ParseError = ParseError::of(
     "ErrorCalendarInvalidRecurrence",
     "The recurrence is not valid, or the server does not support its pattern.",
 );
@@ -33,15 +33,15 @@ fn number_of(names: &[&str], name: &str) -> Option<i8> {
     (1..).zip(names).find(|(_, own)| own.eq_ignore_ascii_case(name)).map(|(number, _)| number)
 }
 
-pub(crate) fn weekday(element: &'static str, day: Weekday) -> Xml {
+pub fn weekday(element: &'static str, day: Weekday) -> Xml {
     numbered(element, &DAYS, day.to_sunday_one_offset())
 }
 
-pub(crate) fn parse_weekday(name: &str) -> Option<Weekday> {
+pub fn parse_weekday(name: &str) -> Option<Weekday> {
     Weekday::from_sunday_one_offset(number_of(&DAYS, name)?).ok()
 }
 
-pub(crate) fn render(recurrence: &Recurrence, start: Date) -> Xml {
+pub fn render(recurrence: &Recurrence, start: Date) -> Xml {
     // Evolution reads a date only in this form.
     let date = |name, date: Date| t(name).text(format!("{date}Z"));
     let (range, end) = match recurrence.end {
@@ -79,7 +79,7 @@ fn pattern(recurrence: &Recurrence, first: Weekday) -> Xml {
     }
 }
 
-pub(super) fn yearly(month: i8, day: MonthDay, first: Weekday) -> Xml {
+pub fn yearly(month: i8, day: MonthDay, first: Weekday) -> Xml {
     let (kind, day) = month_day(day, first);
     t(format!("{kind}YearlyRecurrence")).with_all(day).with(numbered("Month", &MONTHS, month))
 }
@@ -102,7 +102,7 @@ fn month_day(day: MonthDay, first: Weekday) -> (&'static str, Vec<Xml>) {
 }
 
 /// Reads a recurrence and the date on which its range begins.
-pub(crate) fn parse(element: &Element) -> Result<(Recurrence, Date)> {
+pub fn parse(element: &Element) -> Result<(Recurrence, Date)> {
     read(element).filter(|(recurrence, _)| recurrence.is_valid()).ok_or(INVALID)
 }
 
@@ -122,7 +122,7 @@ fn read(element: &Element) -> Option<(Recurrence, Date)> {
     Some((Recurrence { pattern, interval, end, first_day_of_week }, start))
 }
 
-pub(super) fn parse_pattern(element: &Element) -> Option<Pattern> {
+pub fn parse_pattern(element: &Element) -> Option<Pattern> {
     let days = || {
         let set = |name: &str| match DAY_SETS.iter().find(|(own, _)| *own == name) {
             Some((_, set)) => Some(*set),
