@@ -101,7 +101,7 @@ pub use verify::{
     app_password::{APP_PASSWORD_SERVICES, AppPassword, LastUse},
     certificates::{RegisteredCertificate, Registrar, TrustedCa},
     kerberos::set_krb5_config_path,
-    ntlm::{NetlogonForwarder, NtlmError},
+    ntlm::{NetlogonForwarder, NtlmClient, NtlmError, NtlmTarget},
     oidc::{OidcLink, OidcProvider},
     one_time::LOGIN_STEP_TIMEOUT,
     passkey::{

@@ -18,6 +18,7 @@ use std::{net::IpAddr, sync::Arc};
 use parking_lot::RwLock;
 use rustls::{ServerConfig, sign::CertifiedKey};
 
+pub(crate) use cert_resolver::end_point;
 pub use cert_resolver::{PemPair, key_type};
 pub use certificate_info::CertificateInfo;
 pub(crate) use client_auth::ClientAuth;

@@ -159,7 +159,7 @@ impl ResolvesServerCert for CertResolver {
 
 /// Hashes a certificate with the hash function of its signature algorithm, using SHA-256 in place
 /// of MD5 and SHA-1 (RFC 5929 §4.1).
-fn end_point(certificate: &CertificateDer<'_>) -> Vec<u8> {
+pub(crate) fn end_point(certificate: &CertificateDer<'_>) -> Vec<u8> {
     // These are the DER-encoded OIDs of the signature algorithms that use SHA-384 and SHA-512.
     const SHA384: [&[u8]; 2] = [
         b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x0c",

@@ -1,8 +1,9 @@
-//! NTLMv2 (MS-NLMP): messages, cryptography and the server side of an exchange. Account mapping and
+//! NTLMv2 (MS-NLMP): messages, cryptography and both sides of an exchange. Account mapping and
 //! authorization happen elsewhere.
 
 mod av_pairs;
 mod channel_config;
+mod client;
 pub(crate) mod crypto;
 pub(crate) mod domain;
 mod error;
@@ -19,6 +20,7 @@ pub(crate) mod tests;
 mod text;
 
 pub(crate) use av_pairs::TargetNames;
+pub use client::{NtlmClient, NtlmTarget};
 pub(crate) use crypto::Key;
 pub(crate) use domain::{NtlmDomain, watch_membership};
 pub use error::NtlmError;

@@ -11,6 +11,7 @@ const DNS_COMPUTER_NAME: u16 = 3;
 const DNS_DOMAIN_NAME: u16 = 4;
 const FLAGS: u16 = 6;
 const TIMESTAMP: u16 = 7;
+const TARGET_NAME: u16 = 9;
 const CHANNEL_BINDINGS: u16 = 10;
 
 /// The MsvAvFlags bit which indicates that the client sends a message integrity code (MIC).
@@ -73,7 +74,7 @@ fn put(out: &mut Vec<u8>, id: u16, value: &[u8]) {
     out.extend(value);
 }
 
-/// The AV pairs in a client's response.
+/// The AV pairs in a CHALLENGE or in a client's response.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AvPairs<'a>(&'a [u8]);
 
@@ -120,6 +121,28 @@ impl<'a> AvPairs<'a> {
                 _ => return false,
             }
         }
+    }
+
+    pub(crate) fn timestamp(&self) -> Option<&'a [u8]> {
+        self.get(TIMESTAMP).filter(|time| time.len() == 8)
+    }
+
+    /// Encodes the pairs of a response to a CHALLENGE with these pairs. It announces a MIC.
+    pub(crate) fn for_response(&self, channel_binding: &[u8; 16], service: &str) -> Vec<u8> {
+        let mut out = Vec::new();
+        let mut rest = self.0;
+        while let Some(((id, value), after)) = pair(rest).filter(|((id, _), _)| *id != EOL) {
+            if ![FLAGS, TARGET_NAME, CHANNEL_BINDINGS].contains(&id) {
+                put(&mut out, id, value);
+            }
+            rest = after;
+        }
+        let flags = self.get(FLAGS).and_then(|value| value.first_chunk().copied());
+        put(&mut out, FLAGS, &(flags.map_or(0, u32::from_le_bytes) | FLAG_MIC).to_le_bytes());
+        put(&mut out, CHANNEL_BINDINGS, channel_binding);
+        put(&mut out, TARGET_NAME, &super::text::utf16(service));
+        put(&mut out, EOL, &[]);
+        out
     }
 
     /// Returns whether the client announces a MIC.

@@ -55,6 +55,52 @@ pub(crate) fn challenge(
     out
 }
 
+/// Encodes a NEGOTIATE without a domain and a workstation.
+pub(crate) fn negotiate(flags: NegotiateFlags) -> Vec<u8> {
+    [&SIGNATURE[..], &1u32.to_le_bytes(), &flags.0.to_le_bytes(), &[0; 16], &VERSION].concat()
+}
+
+/// A parsed CHALLENGE message.
+pub(crate) struct Challenge<'a> {
+    pub(crate) flags: NegotiateFlags,
+    pub(crate) challenge: [u8; 8],
+    pub(crate) info: &'a [u8],
+}
+
+impl<'a> Challenge<'a> {
+    pub(crate) fn parse(bytes: &'a [u8]) -> Option<Self> {
+        let body = body(bytes, 2)?;
+        Some(Self {
+            flags: NegotiateFlags(body.u32(20)?),
+            challenge: *bytes.get(24..)?.first_chunk()?,
+            info: body.field(40)?.1,
+        })
+    }
+}
+
+/// Encodes an AUTHENTICATE whose MIC is zero. Returns `None` if a field is too long.
+pub(crate) fn authenticate(
+    flags: NegotiateFlags,
+    nt_response: &[u8],
+    domain: &[u8],
+    user: &[u8],
+) -> Option<Vec<u8>> {
+    let mut out = [&SIGNATURE[..], &3u32.to_le_bytes()].concat();
+    let mut payload = Vec::new();
+    // The LM response is zero, and there is neither a workstation nor a session key.
+    for field in [&[0; 24], nt_response, domain, user, &[], &[]] {
+        let length = u16::try_from(field.len()).ok()?.to_le_bytes();
+        out.extend([length, length].concat());
+        out.extend(u32::try_from(MIC.end + payload.len()).ok()?.to_le_bytes());
+        payload.extend_from_slice(field);
+    }
+    out.extend(flags.0.to_le_bytes());
+    out.extend(VERSION);
+    out.resize(MIC.end, 0);
+    out.extend(payload);
+    Some(out)
+}
+
 /// A parsed AUTHENTICATE message.
 #[derive(Clone, Debug)]
 pub(crate) struct Authenticate<'a> {
