@@ -112,7 +112,7 @@ pub enum MigrationCommand {
     /// Create a migration and define its sources of mail, calendars and contacts. Nothing is copied
     /// yet.
     #[command(
-        after_help = "Examples:\n  posthouse migration add old --imap old.example.com --administrator admin\n  posthouse migration add old --imap old.example.com --dav https://old.example.com/dav/\n  posthouse migration add archives --files /srv/old-mail"
+        after_help = "Examples:\n  posthouse migration add old --imap old.example.com --administrator admin\n  posthouse migration add old --imap old.example.com --dav https://old.example.com/dav/\n  posthouse migration add old --imap mail.example.com --exchange EXAMPLE/migration --ews https://mail.example.com/\n  posthouse migration add archives --files /srv/old-mail"
     )]
     Add {
         /// A name for the migration.
@@ -341,7 +341,7 @@ async fn add(
 ) -> Result<()> {
     let SourcesWithPasswords { origins, passwords } = sources.read()?;
     if origins.is_empty() {
-        bail!("specify a source with --imap, --dav or --files");
+        bail!("specify a source with --imap, --dav, --ews or --files");
     }
     let settings = MigrationSettings { excluded_folders, ..MigrationSettings::new(name, origins) };
     let plan = session.post("migrations", &MigrationInput { settings, passwords }).await?;

@@ -29,8 +29,12 @@ pub struct AclEntry {
 }
 
 impl AclEntry {
+    /// The right to see the free/busy times of a calendar. RFC 4314 leaves digits to
+    /// implementations, and Cyrus uses this one for the same purpose.
+    pub const FREE_BUSY: &str = "9";
+
     /// Creates an entry that is in effect on the source.
-    pub(crate) fn new(identifier: &str, rights: &str) -> Self {
+    pub fn new(identifier: &str, rights: &str) -> Self {
         Self { identifier: identifier.to_owned(), rights: rights.to_owned(), is_accepted: true }
     }
 

@@ -14,6 +14,7 @@ pub mod files;
 pub mod fuzz;
 pub mod imap;
 mod message;
+pub mod settings;
 mod source;
 pub mod spreadsheet;
 mod target;

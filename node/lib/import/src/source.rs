@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
-use crate::acl::AclEntry;
+use crate::{acl::AclEntry, settings::MailboxSettings};
 
 /// A source of folders and their items. It is constructed without I/O, connects on first use, and
 /// reconnects after a [`SourceError::Transient`].
@@ -33,6 +33,39 @@ pub trait ImportSource: Send {
     /// Unlike a problem, a note does not mean that the listing is incomplete.
     fn notes(&self) -> Vec<ImportProblem> {
         Vec::new()
+    }
+
+    /// Returns what the source has changed or left out in the fetched item with this key, or in the
+    /// permissions of the folder with this key.
+    fn take_conversion_notes(&mut self, _key: &str) -> Vec<ImportProblem> {
+        Vec::new()
+    }
+
+    /// Returns a value that stands for the items of the most recently listed calendar or address
+    /// book, if the source can tell later whether they have changed.
+    fn sync_state(&self) -> Option<String> {
+        None
+    }
+
+    /// Returns whether a folder's items are certainly those for which `sync_state` stands.
+    fn is_unchanged<'a>(
+        &'a mut self,
+        _folder: &'a SourceFolder,
+        _sync_state: &'a str,
+    ) -> BoxFuture<'a, bool> {
+        Box::pin(async { false })
+    }
+
+    /// Returns whether a calendar or address book is the default one of its kind, or `None` if the
+    /// source does not say.
+    fn is_default_folder(&self, _folder: &SourceFolder) -> Option<bool> {
+        None
+    }
+
+    /// Returns the settings of the mailbox, or `None` if the source exposes none. This is called
+    /// after `folders`.
+    fn settings(&mut self) -> BoxFuture<'_, Result<Option<MailboxSettings>, SourceError>> {
+        Box::pin(async { Ok(None) })
     }
 
     /// Returns the folders that exist but that the most recent call of `folders` left out

@@ -7,10 +7,7 @@ use http_body_util::Full;
 pub use hyper::{Method, Request, Response, StatusCode, Uri, header};
 use hyper::{client::conn::http1::SendRequest, header::HeaderValue};
 use parking_lot::Mutex;
-use posthouse_net::{
-    Stream,
-    http::{self, HttpError},
-};
+use posthouse_net::http::{self, HttpError};
 use tokio::time::timeout;
 
 use crate::{Result, StorageError, StorageErrorKind, guarded, net};
@@ -20,6 +17,13 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_IDLE_CONNECTIONS: usize = 8;
 
 type HttpConnection = SendRequest<Full<Bytes>>;
+
+/// A connection for an authentication scheme that applies to a whole connection, as NTLM does.
+pub struct DedicatedConnection {
+    sender: HttpConnection,
+    /// The server's certificate in DER form, if the connection uses TLS.
+    pub certificate: Option<Vec<u8>>,
+}
 
 /// A client for one server, which does not follow redirects. It pools connections, and requests may
 /// run concurrently.
@@ -69,23 +73,41 @@ impl HttpClient {
         let storage_error = |error| self.storage_error(error, max_size);
         let pooled = self.idle.lock().pop();
         if let Some(sender) = pooled {
-            match self.exchange(sender, &request, max_size).await.map_err(storage_error) {
+            match self.exchange_pooled(sender, &request, max_size).await.map_err(storage_error) {
                 Err(error) if error.kind == StorageErrorKind::Unavailable => {
                     self.idle.lock().clear()
                 }
                 other => return other,
             }
         }
-        let sender = http::handshake(self.connect().await?).await.map_err(storage_error)?;
-        self.exchange(sender, &request, max_size).await.map_err(storage_error)
+        let sender = self.connect().await?.sender;
+        self.exchange_pooled(sender, &request, max_size).await.map_err(storage_error)
     }
 
-    async fn connect(&self) -> Result<Box<dyn Stream>> {
-        let plain = net::connect_http(&self.host, self.port).await?;
-        Ok(match self.secure {
-            true => Box::new(net::start_tls(plain, &self.host, self.fingerprint.as_deref()).await?),
-            false => plain,
-        })
+    /// Opens a connection that is not pooled.
+    pub async fn connect(&self) -> Result<DedicatedConnection> {
+        let mut stream = net::connect_http(&self.host, self.port).await?;
+        let mut certificate = None;
+        if self.secure {
+            let tls = net::start_tls(stream, &self.host, self.fingerprint.as_deref()).await?;
+            let chain = tls.get_ref().1.peer_certificates();
+            certificate = chain.and_then(<[_]>::first).map(|first| first.to_vec());
+            stream = Box::new(tls);
+        }
+        let sender = http::handshake(stream).await.map_err(|error| self.storage_error(error, 0))?;
+        Ok(DedicatedConnection { sender, certificate })
+    }
+
+    /// Works like [`Self::send`] on one connection, and never resends the request. The connection
+    /// is unusable after an error.
+    pub async fn send_on(
+        &self,
+        connection: &mut DedicatedConnection,
+        request: &Request<Bytes>,
+        max_size: usize,
+    ) -> Result<Response<Bytes>> {
+        let response = self.exchange(&mut connection.sender, request, max_size).await;
+        response.map_err(|error| self.storage_error(error, max_size))
     }
 
     fn storage_error(&self, error: HttpError, max_size: usize) -> StorageError {
@@ -105,9 +127,23 @@ impl HttpClient {
         kind.error(format!("The request to {host} failed: {error}"))
     }
 
-    async fn exchange(
+    async fn exchange_pooled(
         &self,
         mut sender: HttpConnection,
+        request: &Request<Bytes>,
+        max_size: usize,
+    ) -> std::result::Result<Response<Bytes>, HttpError> {
+        let response = self.exchange(&mut sender, request, max_size).await?;
+        let mut idle = self.idle.lock();
+        if idle.len() < MAX_IDLE_CONNECTIONS {
+            idle.push(sender);
+        }
+        Ok(response)
+    }
+
+    async fn exchange(
+        &self,
+        sender: &mut HttpConnection,
         request: &Request<Bytes>,
         max_size: usize,
     ) -> std::result::Result<Response<Bytes>, HttpError> {
@@ -124,11 +160,6 @@ impl HttpClient {
         let response =
             timeout(guarded::transfer_timeout(request.body().len() as u64), sending).await??;
         let reading = http::read_body(response, max_size, Some(READ_TIMEOUT));
-        let response = timeout(guarded::transfer_timeout(max_size as u64), reading).await??;
-        let mut idle = self.idle.lock();
-        if idle.len() < MAX_IDLE_CONNECTIONS {
-            idle.push(sender);
-        }
-        Ok(response)
+        timeout(guarded::transfer_timeout(max_size as u64), reading).await?
     }
 }

@@ -76,7 +76,7 @@ pub struct MigrationUsersInput {
     /// Individual users.
     #[serde(default)]
     pub people: Vec<MigrationUserInput>,
-    /// Also adds all users of this domain.
+    /// Also adds all users of this domain, and its rooms if the migration has an EWS source.
     pub domain: Option<Uuid>,
     /// Whether the users of `domain` sign in to the old server with their names rather than their
     /// addresses.

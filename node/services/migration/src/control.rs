@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     MigrationActivity, MigrationJob, MigrationPlan, MigrationReport, MigrationSettings,
-    MigrationStage, MigrationState, MigrationUser,
+    MigrationSource, MigrationStage, MigrationState, MigrationUser,
     ledger::LedgerStore,
     plan::{StoredPlan, StoredUser, key, stored_plan, stored_plans, stored_user, stored_users},
     progress::{RunRequest, StoredProgress},
@@ -134,7 +134,7 @@ impl Migrations {
     pub async fn file_owners(&self, id: Uuid) -> Result<Listing<FileOwner>, MigrationError> {
         let (plan, mut all) = (self.load_plan(id)?, Listing::from(Vec::new()));
         for (origin, sealed) in plan.settings.origins.iter().zip(&plan.passwords) {
-            let crate::MigrationSource::Files { place: location } = origin else { continue };
+            let MigrationSource::Files { place: location } = origin else { continue };
             let failed = |reason: String| MigrationError::Conflict(format!("{location}: {reason}"));
             let opened = location.open(&self.unseal(id, sealed).unwrap_or_default());
             let opened = opened.map_err(|error| failed(error.to_string()))?;
@@ -205,6 +205,10 @@ impl Migrations {
             ("excluded_folders", format!("at most {MAX_EXCLUSIONS} patterns can be excluded"))
         } else if let Some(reason) = settings.origins.iter().find_map(|it| it.validate().err()) {
             ("origins", reason)
+        } else if settings.origins.iter().any(MigrationSource::is_ews)
+            && !self.directory.supports_level(MigrationSource::EWS_LEVEL)
+        {
+            ("origins", "some nodes do not support EWS sources: update all nodes first".to_owned())
         } else if addresses.len() < settings.origins.len() {
             ("origins", "a source is listed twice".to_owned())
         } else if !(1..=32).contains(&settings.at_once) {

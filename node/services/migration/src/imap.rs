@@ -62,6 +62,11 @@ pub enum MigrationLogin {
     },
 }
 
+/// Returns whether a text can be the name of an account on the source server.
+pub(crate) fn is_name(text: &str) -> bool {
+    (1..=256).contains(&text.len()) && !text.contains(char::is_control)
+}
+
 /// The fields of [`crate::MigrationSource::Imap`].
 pub(crate) struct ImapSettings<'a> {
     pub host: &'a str,
@@ -75,8 +80,6 @@ impl ImapSettings<'_> {
     pub(crate) fn validate(&self) -> Result<(), String> {
         net::check_host(self.host).map_err(|error| error.message)?;
         net::parse_fingerprint(self.fingerprint).map_err(|error| error.message)?;
-        let is_name =
-            |text: &str| (1..=256).contains(&text.len()) && !text.contains(char::is_control);
         let is_id = |text: &str| {
             is_name(text) && text.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c))
         };

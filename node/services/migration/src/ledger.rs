@@ -15,6 +15,7 @@ use uuid::Uuid;
 
 use crate::{
     MigrationReport,
+    settings::AppliedSettings,
     target::{RunError, TargetMailbox, split_refusal, unexpected_response},
 };
 
@@ -64,6 +65,10 @@ pub(crate) struct ImportedItem {
     /// again.
     pub version: Option<String>,
     pub objects: Vec<ImportedObject>,
+    /// What the source changed or left out, as subject and reason. Every report repeats it, because
+    /// each one replaces the one before.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<(String, String)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,6 +97,9 @@ pub(crate) struct FolderMapping {
     /// even if the folder is later deleted on the source.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_skipped: bool,
+    /// The source's value for exactly the items that the ledger has for the folder.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sync_state: Option<String>,
 }
 
 /// An append that is about to be requested.
@@ -118,6 +126,9 @@ pub(crate) enum LedgerRecord {
     AppendIntent(Uuid, AppendIntent),
     /// The result of an append: the folder, and the UID of each message, or 0 if it was not stored.
     Outcome(Uuid, u64, Vec<Uid>),
+    /// The settings that have been applied from the source with this id. Releases below
+    /// [`crate::MigrationSource::EWS_LEVEL`] cannot read this record.
+    Settings(ShortHash, AppliedSettings),
 }
 
 /// What has been imported from one source folder, by item key.
@@ -135,6 +146,8 @@ pub(crate) struct Ledger {
     pub folders: BTreeMap<ShortHash, FolderState>,
     /// The intents that have no outcome yet.
     pub intents: BTreeMap<Uuid, AppendIntent>,
+    /// The applied settings by source.
+    pub settings: BTreeMap<ShortHash, AppliedSettings>,
     /// The UID that the next batch of records receives, unless another node writes first.
     next_uid: Uid,
     pending: Vec<LedgerRecord>,
@@ -160,7 +173,9 @@ impl Ledger {
                 self.inbox = Some(inbox);
                 folders.clear();
                 self.intents.clear();
+                self.settings.clear();
             }
+            LedgerRecord::Settings(origin, applied) => drop(self.settings.insert(origin, applied)),
             LedgerRecord::Folder(id, Some(mapping)) => {
                 folders.entry(id).or_default().mapping = mapping
             }
@@ -253,8 +268,9 @@ impl LedgerStore {
         let Some(Folder { id, uid_next: next_uid, .. }) = folder else {
             return unexpected_response();
         };
-        let (inbox, folders, intents, pending) = Default::default();
-        let mut ledger = Ledger { store: self.clone(), inbox, folders, intents, next_uid, pending };
+        let (inbox, folders, intents, settings, pending) = Default::default();
+        let mut ledger =
+            Ledger { store: self.clone(), inbox, folders, intents, settings, next_uid, pending };
         for item in self.0.items(id, &UidSet(vec![(1, next_uid)])).await? {
             self.read::<Vec<LedgerRecord>>(item.body)
                 .await?

@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | administrative operations, on any node | [`Migrations`] |
 //! | scheduling, on the node that does the work | [`MigrationScheduler`] |
-//! | one run for one user | `run`, with `mail` and `objects` |
+//! | one run for one user | `run`, with `mail`, `objects` and `settings` |
 //! | the record of what has been imported | `ledger` |
 //! | mailbox export | [`export`] |
 #![forbid(unsafe_code)]
@@ -27,6 +27,7 @@ mod progress;
 mod retry;
 mod run;
 mod scheduler;
+mod settings;
 mod source;
 mod split_domain;
 mod target;

@@ -3,6 +3,7 @@
 
 mod folders;
 mod series;
+mod sync_states;
 
 use std::collections::{HashMap, HashSet};
 
@@ -49,6 +50,8 @@ struct ObjectImporter<'a> {
     /// The objects that earlier runs imported, by UID, each with its local folders and its content
     /// hash in the source.
     previously_imported: HashMap<String, Vec<(u64, ShortHash)>>,
+    /// The sync state of each folder that this run has listed.
+    sync_states: HashMap<ShortHash, String>,
     /// Whether the source was read completely.
     is_complete: bool,
 }
@@ -90,7 +93,12 @@ pub(crate) async fn import(
     for it in states.flat_map(|state| state.objects.values()).flat_map(|item| &item.objects) {
         previously_imported.entry(it.ident.clone()).or_default().push((it.folder, it.hash));
     }
-    let local_folders = run.target.client().object_folders_with_defaults(None).await?;
+    // Every user would see the default folders of the account for public folders.
+    let local_folders =
+        match run.owner().is_some_and(|owner| owner.is_public()) && source_run.is_server {
+            true => run.target.client().object_folders(None).await?,
+            false => run.target.client().object_folders_with_defaults(None).await?,
+        };
     let (stored, is_complete) = (HashMap::new(), source_run.is_complete);
     let mut importer = ObjectImporter {
         source_run,
@@ -98,12 +106,14 @@ pub(crate) async fn import(
         local_folders,
         stored,
         previously_imported,
+        sync_states: HashMap::new(),
         is_complete,
     };
     let (mut listed, mut superseded) = (HashMap::new(), Vec::new());
     for (folder, is_default) in
         folders.iter().zip(folders::default_folders(folders, source_run.is_server))
     {
+        let is_default = source.is_default_folder(folder).unwrap_or(is_default);
         let sync = FolderSync { folder, folder_key: source_run.folder_key(folder), is_default };
         let reason = match importer.import_folder(source, &sync, &mut superseded).await {
             Ok(keys) => {
@@ -120,6 +130,7 @@ pub(crate) async fn import(
     if run.job == MigrationJob::Copy && run.syncs_changes && importer.is_complete {
         importer.remove_missing(&listed, superseded).await?;
     }
+    listed.iter().for_each(|(folder_key, keys)| importer.record_sync_state(*folder_key, keys));
     importer.sync_permissions(source, folders).await;
     Ok(())
 }
@@ -167,7 +178,7 @@ impl ObjectImporter<'_> {
         superseded: &mut Vec<ImportedObject>,
     ) -> Result<HashSet<String>, RunError> {
         let (run, folder) = (self.source_run.run, sync.folder);
-        let listing = source.list(folder).await?;
+        let listing = self.list(source, sync).await?;
         run.tracker.report_problems(&display_name(folder), &listing.problems);
         // The notes of a server describe its list of folders, and have been reported with it.
         if !self.source_run.is_server {
@@ -179,13 +190,14 @@ impl ObjectImporter<'_> {
         let keys = entries.iter().map(|entry| entry.key.clone()).collect();
         let found = MigrationAmount::from_items(folder, &entries);
         let mut series = self.select_items(sync, &mut entries, is_listing_complete);
+        self.repeat_notes(sync, &series);
         run.tracker.add_folder(folder, &name, found, MigrationAmount::from_items(folder, &entries));
         if run.job == MigrationJob::Copy && !self.ledger.folders.contains_key(&sync.folder_key) {
             self.target_folder(sync, None).await?;
         }
         for batch in batches(&entries).into_iter().filter(|_| run.job != MigrationJob::Survey) {
             let single = series.hold(self.fetch_parsed(source, folder, batch).await?);
-            self.store(sync, single, superseded).await?;
+            self.store(source, sync, single, superseded).await?;
             if series.is_full() {
                 self.store_series(source, sync, &mut series, superseded).await?;
             }
@@ -214,6 +226,7 @@ impl ObjectImporter<'_> {
 
     async fn store(
         &mut self,
+        source: &mut RetryingSource,
         sync: &FolderSync<'_>,
         all: Vec<(SourceItem, ParsedItem)>,
         superseded: &mut Vec<ImportedObject>,
@@ -224,8 +237,11 @@ impl ObjectImporter<'_> {
         let mut changes: Vec<(Vec<usize>, _, _, _)> = Vec::new();
         let mut planned = HashMap::<_, usize>::new();
         for (entry, found) in all {
+            let notes = source.take_conversion_notes(&entry.key);
+            run.tracker.report_notes(&folder, &notes);
+            let notes = notes.into_iter().map(|note| (note.subject, note.reason)).collect();
             let mut item =
-                ImportedItem { version: Some(entry.version.clone()), objects: Vec::new() };
+                ImportedItem { version: Some(entry.version.clone()), objects: Vec::new(), notes };
             let ParsedFile { objects, warnings, .. } = found.unwrap_or_else(|reason| ParsedFile {
                 objects: vec![Err((String::new(), reason))],
                 ..ParsedFile::default()

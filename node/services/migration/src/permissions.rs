@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use posthouse_directory::{Account, AccountId, AccountKind, Change, Directory, Share, ShareAccess};
 use posthouse_import::{
-    SourceFolder,
+    FolderRole, SourceFolder,
     acl::{AclEntry, AclSubject},
 };
 use uuid::Uuid;
@@ -36,7 +36,10 @@ const LEVELS: [(ShareAccess, &str, &str); 3] = [
 ];
 
 /// Returns the highest level for which the entry has all rights, and the name of that level.
-fn access_level(entry: &AclEntry) -> Option<(ShareAccess, &'static str)> {
+fn access_level(entry: &AclEntry, role: FolderRole) -> Option<(ShareAccess, &'static str)> {
+    if role == FolderRole::Calendar && entry.rights == AclEntry::FREE_BUSY {
+        return Some((ShareAccess::Busy, "can see free/busy"));
+    }
     // RFC 4314 §2.1.1 defines the obsolete rights `c` and `d` in terms of the current ones.
     let rights = entry.rights.replace('c', "kx").replace('d', "te");
     let levels = LEVELS.iter().take_while(|(.., all)| all.chars().all(|one| rights.contains(one)));
@@ -86,6 +89,13 @@ fn resolve(run: &MigrationRun, owner: &Account, entry: &AclEntry) -> Option<Gran
     }
 }
 
+/// Resolves the source's name for a user or group.
+pub(crate) fn resolve_name(run: &MigrationRun, owner: &Account, name: &str) -> Option<AccountId> {
+    let (Grantee::User(id) | Grantee::Several(id)) =
+        resolve(run, owner, &AclEntry::new(&format!("user={name}"), ""))?;
+    Some(id)
+}
+
 /// Returns whether another entry of the ACL may take away what `grantee` is granted. Shares cannot
 /// express such exceptions. In Dovecot, an entry without rights also overrides broader entries.
 fn is_restricted(grantee: Grantee, restrictions: &[&(&AclEntry, Option<Grantee>)]) -> bool {
@@ -121,9 +131,16 @@ fn plan_shares(
 ) -> BTreeMap<Uuid, ShareAccess> {
     let mut entries: Vec<_> = acl.iter().map(|entry| (entry, resolve(run, owner, entry))).collect();
     entries.retain(|(_, grantee)| *grantee != Some(Grantee::User(owner.id)));
-    let is_grant = |entry: &AclEntry| !entry.is_negative() && access_level(entry).is_some();
-    let restrictions: Vec<_> =
-        entries.iter().filter(|(entry, _)| entry.is_accepted && !is_grant(entry)).collect();
+    let access_level = |entry: &AclEntry| access_level(entry, sync.folder.role);
+    let granted =
+        |entry: &AclEntry| access_level(entry).filter(|_| !entry.is_negative()).map(|it| it.0);
+    let entries_below = |level| {
+        let all =
+            entries.iter().filter(|(entry, _)| entry.is_accepted && granted(entry) < Some(level));
+        all.collect::<Vec<_>>()
+    };
+    let without_access = entries_below(ShareAccess::Busy);
+    let without_reading = entries_below(ShareAccess::Read);
     let (folder, mut shares) = (display_name(sync.folder), BTreeMap::new());
     for (entry, grantee) in &entries {
         let rights = match access_level(entry) {
@@ -139,6 +156,8 @@ fn plan_shares(
             run.tracker.report_warning(&folder, &what, "it grants no read access and was skipped");
             continue;
         };
+        let restrictions =
+            if access == ShareAccess::Busy { &without_access } else { &without_reading };
         let reason = match *grantee {
             None => {
                 "this server has no such user or group: create it, or share the folder manually"
@@ -146,7 +165,7 @@ fn plan_shares(
             Some(_) if sync.is_merged => {
                 "the folder is merged with another one: share it manually if appropriate"
             }
-            Some(grantee) if is_restricted(grantee, &restrictions) => {
+            Some(grantee) if is_restricted(grantee, restrictions) => {
                 "another entry restricts it, which a share cannot express: share the folder manually"
             }
             Some(Grantee::User(id) | Grantee::Several(id)) => {
@@ -164,27 +183,41 @@ fn plan_shares(
 }
 
 impl SharedFolder<'_> {
-    /// Applies the changes that the folder's ACL has had since the last run. A share that was
-    /// changed on this server in the meantime is kept.
+    /// Reads the folder's ACL from the source, and applies it.
     pub(crate) async fn sync_permissions(
         &self,
         run: &MigrationRun,
         source: &mut RetryingSource,
         ledger: &mut Ledger,
     ) {
-        let Some(owner) = run.owner().filter(|_| run.syncs_changes) else { return };
-        let report = |reason: &str| {
-            let reason = format!("they were not migrated: {reason}");
-            run.tracker.report_missing(&display_name(self.folder), "the permissions", &reason);
-        };
-        let wanted = match source.acl(self.folder).await {
-            Ok(None) => return,
-            Ok(Some(acl)) if acl.len() > Share::MAX => {
-                return report(&format!("the folder has more than {} entries", Share::MAX));
+        if run.owner().is_none() || !run.syncs_changes {
+            return;
+        }
+        match source.acl(self.folder).await {
+            Ok(None) => {}
+            Ok(Some(acl)) => {
+                let notes = source.take_conversion_notes(&self.folder.key);
+                run.tracker.report_notes(&display_name(self.folder), &notes);
+                self.apply(run, &acl, ledger).await;
             }
-            Ok(Some(acl)) => plan_shares(run, &owner, self, &acl),
-            Err(error) => return report(&error.to_string()),
-        };
+            Err(error) => self.report_failure(run, &error.to_string()),
+        }
+    }
+
+    fn report_failure(&self, run: &MigrationRun, reason: &str) {
+        let reason = format!("they were not migrated: {reason}");
+        run.tracker.report_missing(&display_name(self.folder), "the permissions", &reason);
+    }
+
+    /// Applies the changes that the folder's ACL has had since the last run. A share that was
+    /// changed on this server in the meantime is kept.
+    pub(crate) async fn apply(&self, run: &MigrationRun, acl: &[AclEntry], ledger: &mut Ledger) {
+        let Some(owner) = run.owner() else { return };
+        if acl.len() > Share::MAX {
+            return self
+                .report_failure(run, &format!("the folder has more than {} entries", Share::MAX));
+        }
+        let wanted = plan_shares(run, &owner, self, acl);
         let Some(mapping) = ledger.folders.get(&self.folder_key).map(|it| it.mapping.clone())
         else {
             return;
@@ -204,7 +237,7 @@ impl SharedFolder<'_> {
         if !changes.is_empty()
             && let Err(error) = run.directory.change(actor(), Change::All(changes)).await
         {
-            return report(&error.to_string());
+            return self.report_failure(run, &error.to_string());
         }
         let mapping = FolderMapping { shares: wanted, ..mapping };
         ledger.record(LedgerRecord::Folder(self.folder_key, Some(mapping)));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use posthouse_import::{
     FetchResult, ImportProblem, ImportSource, Listing, SourceError, SourceFolder, SourceItem,
-    acl::AclEntry,
+    acl::AclEntry, settings::MailboxSettings,
 };
 use tokio::time::sleep;
 
@@ -141,6 +141,32 @@ impl RetryingSource {
 
     pub(crate) fn notes(&self) -> Vec<ImportProblem> {
         self.source.notes()
+    }
+
+    pub(crate) fn take_conversion_notes(&mut self, key: &str) -> Vec<ImportProblem> {
+        self.source.take_conversion_notes(key)
+    }
+
+    pub(crate) fn sync_state(&self) -> Option<String> {
+        self.source.sync_state()
+    }
+
+    pub(crate) async fn is_unchanged(&mut self, folder: &SourceFolder, sync_state: &str) -> bool {
+        self.source.is_unchanged(folder, sync_state).await
+    }
+
+    pub(crate) fn is_default_folder(&self, folder: &SourceFolder) -> Option<bool> {
+        self.source.is_default_folder(folder)
+    }
+
+    pub(crate) async fn settings(&mut self) -> Result<Option<MailboxSettings>, SourceError> {
+        for delay in RETRY_DELAYS.into_iter().take(MAX_ATTEMPTS) {
+            match self.source.settings().await {
+                Err(SourceError::Transient(_)) => sleep(self.time_unit * delay).await,
+                other => return other,
+            }
+        }
+        self.source.settings().await
     }
 
     pub(crate) fn skipped_folders(&self) -> Vec<SourceFolder> {

@@ -11,6 +11,7 @@ use crate::{
     ledger::{FolderMapping, Ledger, LedgerRecord, ShortHash},
     mail, objects,
     retry::RetryingSource,
+    settings,
     target::{RunError, unexpected_response},
     tracker::display_name,
 };
@@ -107,7 +108,7 @@ impl SourceRun<'_> {
         }
         self.record_skipped(ledger, &skipped, true);
         self.record_skipped(ledger, &listing.items, false);
-        for folder in listing.items.iter_mut().filter(|_| is_public) {
+        for folder in listing.items.iter_mut().filter(|it| is_public && it.role.is_mail()) {
             folder.path.insert(0, PUBLIC_FOLDERS.to_owned());
             folder.role = FolderRole::Mail;
         }
@@ -117,6 +118,7 @@ impl SourceRun<'_> {
             listing.items.into_iter().partition(|folder| folder.role.is_mail());
         mail::import(&self, &mut source, ledger, &mail_folders).await?;
         objects::import(&self, &mut source, ledger, &other_sources).await?;
+        settings::import(&self, &mut source, ledger).await?;
         source.close().await;
         Ok(())
     }

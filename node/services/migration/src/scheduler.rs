@@ -281,7 +281,13 @@ impl MigrationScheduler {
     fn open_sources(&self, task: &RunTask) -> Vec<OpenedSource> {
         let (login, user_password) =
             (&task.user.login, self.migrations.unseal(task.id, &task.user.password));
-        let origins = task.plan.settings.origins.iter().zip(&task.plan.passwords);
+        let all = &task.plan.settings.origins;
+        let account = self.migrations.directory.account(AccountId(task.account));
+        // Exchange serves public folders only over EWS, and a room has no mail here.
+        let is_special = account.is_some_and(|it| it.is_public() || it.user().is_none());
+        let needs_ews = is_special && all.iter().any(|it| it.is_ews());
+        let origins = all.iter().zip(&task.plan.passwords);
+        let origins = origins.filter(|(it, _)| !needs_ews || it.is_ews() || !it.is_server());
         let open = |(origin, sealed): (&crate::MigrationSource, &Vec<u8>)| {
             let administrator_password = self.migrations.unseal(task.id, sealed);
             let [user_password, administrator_password] = [&user_password, &administrator_password]

@@ -1,5 +1,6 @@
 //! Describes migration sources, and opens them for one user.
 
+use posthouse_ews_source::{EwsAccount, EwsSource};
 use posthouse_import::{
     ImportSource, SourceError,
     dav::{DavAccount, DavSource},
@@ -8,10 +9,11 @@ use posthouse_import::{
 use posthouse_remote_storage::StorageLocation;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use zeroize::Zeroizing;
 
 use crate::{
     credentials::SourceCredentials,
-    imap::{ImapSettings, MigrationLogin, Security},
+    imap::{ImapSettings, MigrationLogin, Security, is_name},
 };
 
 /// A migration source: a server or a set of files.
@@ -55,15 +57,53 @@ pub enum MigrationSource {
         /// The location of the files. The source's password is used as the secret for the location.
         place: StorageLocation,
     },
+    /// Calendars, contacts, tasks, notes, permissions, delegates, rules, out-of-office replies and
+    /// public folders on an Exchange server. The mail of users needs an IMAP source.
+    Ews {
+        /// The `https` URL of Exchange Web Services. The default path is `/EWS/Exchange.asmx`.
+        url: String,
+        /// The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer.
+        #[serde(default)]
+        fingerprint: Option<String>,
+        /// The service account, as `DOMAIN\name` or a user principal name. It impersonates each
+        /// user if it may, and otherwise needs full access to the mailboxes. If this is not set,
+        /// each user's own password is used.
+        #[serde(default)]
+        administrator: Option<String>,
+    },
+}
+
+/// Returns the name and the password with which a source that may have an administrator signs in.
+fn account_of<'a>(
+    administrator: Option<&'a str>,
+    credentials: &SourceCredentials<'a>,
+) -> Result<(String, Zeroizing<String>), SourceError> {
+    let (user, password, of) = match administrator {
+        Some(name) => (name, credentials.administrator_password, "the administrator's"),
+        None => (credentials.login, credentials.user_password, "the user's"),
+    };
+    let missing = || {
+        SourceError::Permanent(format!("{of} password for the source server is missing: enter it"))
+    };
+    Ok((user.to_owned(), password.ok_or_else(missing)?.to_owned().into()))
 }
 
 impl MigrationSource {
+    /// The minimum cluster level for an EWS source.
+    pub const EWS_LEVEL: u32 = 60;
+
+    /// Returns whether the source is an Exchange server, which also has rooms and public folders.
+    pub fn is_ews(&self) -> bool {
+        matches!(self, Self::Ews { .. })
+    }
+
     /// Returns the location of the source, for display.
     pub fn address(&self) -> String {
         match self {
             Self::Imap { host, .. } => format!("imap://{host}"),
             Self::Dav { urls, .. } => urls.join(" "),
             Self::Files { place: location } => location.to_string(),
+            Self::Ews { url, .. } => url.clone(),
         }
     }
 
@@ -87,6 +127,7 @@ impl MigrationSource {
             self,
             Self::Imap { login_method: MigrationLogin::Own, .. }
                 | Self::Dav { administrator: None, .. }
+                | Self::Ews { administrator: None, .. }
         )
     }
 
@@ -109,6 +150,10 @@ impl MigrationSource {
             Self::Files { place: location } => {
                 location.open("").map(drop).map_err(|error| error.message)
             }
+            Self::Ews { administrator: Some(name), .. } if !is_name(name) => {
+                Err("the service account's user name is required".into())
+            }
+            Self::Ews { url, fingerprint, .. } => EwsAccount::validate(url, fingerprint.as_deref()),
         }
     }
 
@@ -123,23 +168,13 @@ impl MigrationSource {
                 ImapSettings { host, port, security, fingerprint, login_method }.open(credentials)
             }
             Self::Dav { urls, fingerprint, administrator } => {
-                let (user, password, of) = match administrator {
-                    Some(name) => {
-                        (name.as_str(), credentials.administrator_password, "the administrator's")
-                    }
-                    None => (credentials.login, credentials.user_password, "the user's"),
-                };
-                let missing = || {
-                    SourceError::Permanent(format!(
-                        "{of} password for the source server is missing: enter it"
-                    ))
-                };
+                let (user, password) = account_of(administrator.as_deref(), credentials)?;
                 Ok(Box::new(DavSource::new(DavAccount {
                     urls: urls.clone(),
                     fingerprint: fingerprint.clone(),
                     owner: credentials.login.to_owned(),
-                    user: user.to_owned(),
-                    password: password.ok_or_else(missing)?.to_owned().into(),
+                    user,
+                    password,
                     is_owner_login: administrator.is_none(),
                 })))
             }
@@ -151,6 +186,16 @@ impl MigrationSource {
                 let files =
                     FileSource::new(location, credentials.login, credentials.scratch.to_owned());
                 Ok(Box::new(files.with_other_users(credentials.all_logins.to_vec())))
+            }
+            Self::Ews { url, fingerprint, administrator } => {
+                let (user, password) = account_of(administrator.as_deref(), credentials)?;
+                Ok(Box::new(EwsSource::new(EwsAccount {
+                    url: url.clone(),
+                    fingerprint: fingerprint.clone(),
+                    mailbox: credentials.login.to_owned(),
+                    user,
+                    password,
+                })?))
             }
         }
     }

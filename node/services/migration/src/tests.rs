@@ -1,7 +1,9 @@
 //! Tests that run migrations from an in-memory source into a real store and directory.
 
+mod company;
 mod dav_sharees;
 mod earlier_copies;
+mod ews;
 mod file_sources;
 mod imap_sources;
 mod mail;
@@ -11,6 +13,7 @@ mod occurrences;
 mod permissions;
 mod refusals;
 mod scheduler;
+mod settings;
 mod skipped_folders;
 mod unreliable_source;
 

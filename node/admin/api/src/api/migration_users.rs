@@ -92,10 +92,15 @@ async fn add_migration_users(
                 && !known.contains(&user.id.0)
                 && context.directory.store_of(user.id).is_some()
         };
-        people.extend(context.directory.users().filter(is_new).map(|user| NewMigrationUser {
-            account: user.id.0,
-            login: if input.short_names { user.name } else { String::new() },
-            password: None,
+        let has_rooms = migrations.plan(id)?.settings.origins.iter().any(|one| one.is_ews());
+        let rooms = context.directory.rooms().into_iter().filter(|_| has_rooms);
+        let rooms = rooms.filter_map(|id| context.directory.account(id)).map(Arc::unwrap_or_clone);
+        people.extend(context.directory.users().chain(rooms).filter(is_new).map(|user| {
+            NewMigrationUser {
+                account: user.id.0,
+                login: if input.short_names { user.name } else { String::new() },
+                password: None,
+            }
         }));
     }
     migrations.set_users(caller.actor, id, people).await?;

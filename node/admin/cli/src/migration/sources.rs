@@ -48,13 +48,23 @@ pub struct MigrationSources {
     /// password is required.
     #[arg(long, value_name = "NAME", requires = "dav")]
     dav_administrator: Option<String>,
+    /// The URL of Exchange Web Services, for calendars, contacts, tasks, notes, permissions,
+    /// delegates, rules, out-of-office replies and public folders. It uses the account of
+    /// --exchange, or else each user's own password.
+    #[arg(long, value_name = "URL")]
+    ews: Option<String>,
+    /// Another service account for --ews, with the role ApplicationImpersonation or full access to
+    /// the mailboxes.
+    #[arg(long, value_name = "DOMAIN/NAME", requires = "ews")]
+    ews_administrator: Option<String>,
     /// A storage location with mbox, Maildir, .eml, .pst, .ics and .vcf files, or a Kerio Connect
     /// store.
     #[arg(long, value_name = "LOCATION", long_help = backup_target::TARGET_HELP)]
     files: Option<String>,
     #[command(flatten)]
     secret: TargetSecret,
-    /// Read the passwords from standard input, one per line: first for --imap, then for --dav.
+    /// Read the passwords from standard input, one per line: first for --imap, then for --dav,
+    /// then for --ews-administrator.
     #[arg(long)]
     password_stdin: bool,
 }
@@ -87,9 +97,13 @@ impl MigrationSources {
 
     /// Returns the sources and their passwords. Prompts for the passwords.
     pub(super) fn read(&self) -> Result<SourcesWithPasswords> {
-        if self.fingerprint.is_some() && self.imap.is_none() && self.dav.is_empty() {
+        if self.fingerprint.is_some()
+            && self.imap.is_none()
+            && self.dav.is_empty()
+            && self.ews.is_none()
+        {
             bail!(
-                "--fingerprint requires a server: also specify --imap or --dav with their options"
+                "--fingerprint requires a server: also specify --imap, --dav or --ews with their options"
             );
         }
         let password_of = |user: Option<&str>| {
@@ -118,6 +132,18 @@ impl MigrationSources {
                 urls: self.dav.clone(),
                 fingerprint: self.fingerprint.clone(),
                 administrator: self.dav_administrator.clone(),
+            });
+        }
+        if let Some(url) = &self.ews {
+            let password = match (&self.ews_administrator, &self.exchange) {
+                (None, Some(_)) => all.passwords.first().cloned().flatten(),
+                (own, _) => password_of(own.as_deref())?,
+            };
+            all.passwords.push(password);
+            all.origins.push(MigrationSource::Ews {
+                url: url.clone(),
+                fingerprint: self.fingerprint.clone(),
+                administrator: self.ews_administrator.clone().or_else(|| self.exchange.clone()),
             });
         }
         if let Some(files) = &self.files {

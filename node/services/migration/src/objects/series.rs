@@ -16,6 +16,7 @@ use crate::{
     ledger::ImportedObject,
     retry::{RetryingSource, batches},
     target::{RunError, unexpected_response},
+    tracker::display_name,
 };
 
 /// The size of the held items at which they are stored before the folder has been read to its end.
@@ -132,6 +133,15 @@ impl ObjectImporter<'_> {
         HeldSeries { unchanged: unchanged.collect(), ..HeldSeries::default() }
     }
 
+    /// Reports again what the source changed in the items that this run does not fetch.
+    pub(super) fn repeat_notes(&self, sync: &FolderSync<'_>, series: &HeldSeries) {
+        let folder = display_name(sync.folder);
+        let items = series.unchanged.iter().filter_map(|it| self.imported_item(sync.folder_key, it));
+        for (subject, reason) in items.flat_map(|item| &item.notes) {
+            self.source_run.run.tracker.report_warning(&folder, subject, reason);
+        }
+    }
+
     /// Stores the held items, merged with each other and with the unchanged parts of their series.
     pub(super) async fn store_series(
         &mut self,
@@ -163,7 +173,7 @@ impl ObjectImporter<'_> {
             items
         });
         let items = merging.await.or_else(|_| unexpected_response())?;
-        self.store(sync, items, superseded).await?;
+        self.store(source, sync, items, superseded).await?;
         self.ledger.flush().await?;
         Ok(())
     }

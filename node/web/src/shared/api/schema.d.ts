@@ -12455,6 +12455,19 @@ export interface components {
             kind: "files";
             /** @description The location of the files. The source's password is used as the secret for the location. */
             place: components["schemas"]["PlaceLocation"];
+        } | {
+            /**
+             * @description The service account, as `DOMAIN\name` or a user principal name. It impersonates each
+             *     user if it may, and otherwise needs full access to the mailboxes. If this is not set,
+             *     each user's own password is used.
+             */
+            administrator?: string | null;
+            /** @description The SHA-256 fingerprint of a certificate that is trusted regardless of its issuer. */
+            fingerprint?: string | null;
+            /** @enum {string} */
+            kind: "ews";
+            /** @description The `https` URL of Exchange Web Services. The default path is `/EWS/Exchange.asmx`. */
+            url: string;
         };
         /** @description A user in a migration. */
         MigrationPerson: {
@@ -12903,7 +12916,7 @@ export interface components {
         MoversInput: {
             /**
              * Format: uuid
-             * @description Also adds all users of this domain.
+             * @description Also adds all users of this domain, and its rooms if the migration has an EWS source.
              */
             domain?: string | null;
             /** @description Individual users. */

@@ -162,7 +162,8 @@ function Failures({ plan, people, act }: { plan: Plan; people: Mover[]; act: (ac
     const whose = failed.filter(({ progress }) => progress.failure === reason);
     const [, host, fingerprint] = /certificate of (\S+) is not trusted.*SHA-256 (?:fingerprint )?is ((?:[0-9A-F]{2}:){31}[0-9A-F]{2})/.exec(reason) ?? [];
     const origins = plan.settings.origins.map((origin) => {
-      const isIt = origin.kind === "imap" ? origin.host === host : origin.kind === "dav" && origin.urls.some((url) => url.split(/[/:]+/)[1] === host);
+      const urls: string[] = origin.kind === "dav" ? origin.urls : origin.kind === "ews" ? [origin.url] : [];
+      const isIt = origin.kind === "imap" ? origin.host === host : urls.some((url) => url.split(/[/:]+/)[1] === host);
       // what is trusted already is changed only by hand
       return isIt && origin.kind !== "files" && !origin.fingerprint ? { ...origin, fingerprint } : origin;
     });

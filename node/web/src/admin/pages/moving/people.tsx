@@ -19,7 +19,7 @@ export function AddPeople({ plan, close }: { plan: Plan; close: () => void }) {
   const queries = useQueryClient();
   const at = { id: plan.id };
   const hasFiles = plan.settings.origins.some((origin) => origin.kind === "files");
-  const needsOwn = plan.settings.origins.some((origin) => (origin.kind === "imap" && origin.sign_on?.by === "own") || (origin.kind === "dav" && !origin.administrator));
+  const needsOwn = plan.settings.origins.some((origin) => (origin.kind === "imap" && origin.sign_on?.by === "own") || ((origin.kind === "dav" || origin.kind === "ews") && !origin.administrator));
   const [way, setWay] = useState(needsOwn ? "list" : hasFiles ? "found" : "domain");
   const domains = useDomains().data ?? [];
   const [domain, setDomain] = useState<string>();

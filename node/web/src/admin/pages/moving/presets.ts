@@ -27,7 +27,7 @@ export const SIGN_ON: Record<By, string> = {
 export const OTHER: Preset = { label: t("Other IMAP server"), by: ["own", "administrator", "master", "exchange", "kerio", "microsoft"], about: t("Any server that supports IMAP.") };
 
 export const PRESETS: Preset[] = [
-  { label: "Exchange", by: ["exchange", "own"], about: t("The Exchange IMAP service must be running. Calendars and contacts are migrated from files exported by Outlook.") },
+  { label: "Exchange", by: ["exchange", "own"], about: t("The Exchange IMAP service must be running. Add Exchange Web Services for calendars, contacts, permissions and rules.") },
   { label: "Kerio Connect", by: ["kerio", "own"], dav: "https://HOST/", about: t("The master password must be allowed for the nodes’ IP addresses. Calendars and contacts require each user’s own password, or can be migrated from the Kerio store files.") },
   { label: "Dovecot", by: ["administrator", "master", "own"], about: t("The administrator must be a Dovecot master user.") },
   { label: "Zimbra", by: ["administrator", "own"], dav: "https://HOST/dav/{name}/", about: t("A global administrator can open all mailboxes.") },

@@ -2,7 +2,7 @@
 
 import { Button, Fieldset, Group, NativeSelect, NumberInput, PasswordInput, Stack, Text, Textarea, TextInput } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { type ReactElement, useState } from "react";
 
 import { api, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
@@ -36,6 +36,7 @@ function placeText(place: Schemas["PlaceLocation"]): string {
 
 export function originText(origin: Origin): string {
   if (origin.kind === "imap") return t("Mail from {host}", { host: origin.host });
+  if (origin.kind === "ews") return t("Calendars, contacts and settings from {url}", { url: origin.url });
   return origin.kind === "dav" ? t("Calendars and contacts from {urls}", { urls: origin.urls.join(", ") }) : t("Files at {location}", { location: placeText(origin.place) });
 }
 
@@ -73,6 +74,12 @@ export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Pla
     const urls = [(first?.preset.dav ?? "https://HOST/").replace("HOST", server?.host ?? "")];
     setRows([...rows, row({ kind: "dav", urls, fingerprint: server?.fingerprint })]);
   };
+  const addEws = (): void => {
+    const server = first?.origin.kind === "imap" ? first.origin : undefined;
+    const administrator = server?.sign_on?.by === "exchange" ? server.sign_on.name : null;
+    const added = row({ kind: "ews", url: `https://${server?.host ?? ""}/EWS/Exchange.asmx`, fingerprint: server?.fingerprint, administrator });
+    setRows([...rows, { ...added, password: administrator ? (first?.password ?? "") : "" }]);
+  };
   const choose = (label: string) => {
     const preset = PRESETS.find((one) => one.label === label);
     setRows([preset ? imap(preset) : files()]);
@@ -87,10 +94,11 @@ export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Pla
         const set = (part: Partial<Row>) => setRows(rows.map((other) => (other === one ? { ...one, ...part } : other)));
         const { origin } = one;
         return (
-          <Fieldset key={at} legend={{ imap: t("Mail (IMAP)"), dav: t("Calendars and contacts (CalDAV and CardDAV)"), files: t("Files") }[origin.kind]}>
+          <Fieldset key={at} legend={{ imap: t("Mail (IMAP)"), dav: t("Calendars and contacts (CalDAV and CardDAV)"), ews: t("Calendars, contacts and settings (EWS)"), files: t("Files") }[origin.kind]}>
             <Stack gap="sm">
               {origin.kind === "imap" && <ImapFields row={one} origin={origin} set={set} />}
               {origin.kind === "dav" && <DavFields row={one} origin={origin} set={set} />}
+              {origin.kind === "ews" && <EwsFields row={one} origin={origin} set={set} />}
               {origin.kind === "files" && (
                 <PlaceFields value={{ location: origin.place, secret: one.password }} hasSecret={one.kept} onChange={({ location, secret }) => set({ origin: { ...origin, place: location }, password: secret })} />
               )}
@@ -101,6 +109,7 @@ export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Pla
       })}
       <Group>
         <Button variant="default" onClick={addDav}>{t("Add CalDAV and CardDAV")}</Button>
+        <Button variant="default" onClick={addEws}>{t("Add Exchange Web Services")}</Button>
         <Button variant="default" onClick={() => setRows([...rows, files()])}>{t("Add files")}</Button>
       </Group>
       <Group grow align="flex-start">
@@ -125,7 +134,7 @@ function Secret({ label, row, set }: { label: string; row: Row; set: (part: Part
   return <PasswordInput label={label} description={row.kept ? t("Leave empty to keep the stored value. Enter it again if you change the server.") : undefined} value={row.password} onChange={(e) => set({ password: e.currentTarget.value })} autoComplete="new-password" />;
 }
 
-function Fingerprint({ origin, set }: Fields<"imap" | "dav">) {
+function Fingerprint({ origin, set }: Fields<"imap" | "dav" | "ews">) {
   return (
     <TextInput {...PLAIN} label={t("Certificate fingerprint")} description={t("SHA-256. Required only if the certificate was not issued by a trusted CA. The connection test shows the fingerprint.")} value={origin.fingerprint ?? ""}
       onChange={(e) => set({ origin: { ...origin, fingerprint: e.currentTarget.value.trim() || null } })} />
@@ -170,6 +179,19 @@ function DavFields(props: Fields<"dav">) {
       <TextInput {...PLAIN} label={t("Source administrator")} description={t("Leave empty to use each user’s own password. With an administrator, the URLs must contain a placeholder for the user.")} value={origin.administrator ?? ""}
         onChange={(e) => set({ origin: { ...origin, administrator: e.currentTarget.value || null } })} />
       {origin.administrator && <Secret label={t("Administrator password")} row={row} set={set} />}
+      <Fingerprint {...props} />
+    </>
+  );
+}
+
+function EwsFields(props: Fields<"ews">): ReactElement {
+  const { row, origin, set } = props;
+  return (
+    <>
+      <TextInput {...PLAIN} label={t("EWS URL")} required value={origin.url} onChange={(e) => set({ origin: { ...origin, url: e.currentTarget.value.trim() } })} />
+      <TextInput {...PLAIN} label={t("Service account")} description={t("DOMAIN/name of an account with the role ApplicationImpersonation. Leave empty to use each user’s own password.")} value={origin.administrator ?? ""}
+        onChange={(e) => set({ origin: { ...origin, administrator: e.currentTarget.value || null } })} />
+      {origin.administrator && <Secret label={t("Service account password")} row={row} set={set} />}
       <Fingerprint {...props} />
     </>
   );
