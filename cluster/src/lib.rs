@@ -74,7 +74,8 @@
 /// 57. Options for backups, logs, block lists and old devices.
 /// 58. Recurring bookings with conflicts, and senders without a disclaimer.
 /// 59. The administrators' quarantine summary.
-pub const LEVEL: u32 = 59;
+/// 60. Migrations from EWS, and of the settings of a mailbox.
+pub const LEVEL: u32 = 60;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
