@@ -114,7 +114,7 @@ fn deleted_items_of_every_kind_become_mail_in_the_trash() {
     assert_eq!(imported.folders, ["Deleted Items Mail 1", "Deleted Items/Old contacts Mail 1"]);
     for (content, expected) in imported.contents.iter().zip(["SUMMARY:Lunch", "FN:Ben"]) {
         let message = Message::parse(content);
- let attached = message.content_of(&message.attachments()[0]).to_vec();
+        let attached = message.content_of(&message.attachments()[0]).to_vec();
         assert_contains(&String::from_utf8(attached).unwrap(), &[expected]);
     }
     imported.assert_notes(&[

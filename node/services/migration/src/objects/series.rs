@@ -136,7 +136,8 @@ impl ObjectImporter<'_> {
     /// Reports again what the source changed in the items that this run does not fetch.
     pub(super) fn repeat_notes(&self, sync: &FolderSync<'_>, series: &HeldSeries) {
         let folder = display_name(sync.folder);
-        let items = series.unchanged.iter().filter_map(|it| self.imported_item(sync.folder_key, it));
+        let items =
+            series.unchanged.iter().filter_map(|it| self.imported_item(sync.folder_key, it));
         for (subject, reason) in items.flat_map(|item| &item.notes) {
             self.source_run.run.tracker.report_warning(&folder, subject, reason);
         }
