@@ -41,7 +41,7 @@ async fn a_rule_is_converted_exactly_or_named() {
     let moved = |id| format!("<t:MoveToFolder><t:FolderId Id='{id}'/></t:MoveToFolder>");
     let delete = "<t:Delete>true</t:Delete>";
     let ben = "/o=Example/cn=ben";
-    let cases: [(String, &str, String, Option<&str>, &[&str]); 9] = [
+    let cases: [(_, _, _, _, &[&str]); 9] = [
         (
             format!("{strings}{}", address("FromAddresses", ben)),
             "",
