@@ -1,6 +1,7 @@
 //! `posthouse migration`: migrates data from another server or from files.
 
 mod progress;
+mod report;
 mod sources;
 mod user_table;
 
@@ -169,12 +170,12 @@ pub enum MigrationCommand {
     Stop(MigrationSelector),
     /// Show the progress of each user.
     Status(MigrationSelector),
-    /// Show a user's folders and the items that were not migrated.
+    /// Show what the source has, what has arrived, and each item that was changed or left behind.
     Report {
         /// Name of the migration.
         name: String,
-        /// Local user name or address.
-        user: String,
+        /// Local user name or address. Without it, all users are shown, but not their folders.
+        user: Option<String>,
     },
     /// Enable split-domain routing: relay mail to the source server for users who have not been
     /// cut over and for unknown addresses.
@@ -212,11 +213,20 @@ async fn path(session: &CliSession, name: &str) -> Result<String> {
     }
 }
 
+/// Resolves the name of a user or a room.
+async fn account_id(session: &CliSession, name: &str) -> Result<Uuid> {
+    let id = match session.id("users", name).await {
+        Ok(id) => id,
+        Err(error) => session.id("resources", name).await.map_err(|_| error)?,
+    };
+    Ok(id.parse()?)
+}
+
 /// Resolves user names to ids. Returns `None`, which selects all users, if no names are given.
 async fn user_ids(session: &CliSession, users: &[String]) -> Result<Option<Vec<Uuid>>> {
     let mut ids = Vec::new();
     for user in users {
-        ids.push(session.id("users", user).await?.parse()?);
+        ids.push(account_id(session, user).await?);
     }
     Ok(Some(ids).filter(|ids| !ids.is_empty()))
 }
@@ -313,11 +323,11 @@ pub(super) async fn migration(session: &CliSession, command: MigrationCommand) -
             progress::print(session, &progress::fetch(session, &path).await?)
         }
         C::Report { name, user } => {
-            let (path, user) = (path(session, &name).await?, session.id("users", &user).await?);
-            progress::report(
-                session,
-                &session.get_as(&format!("{path}/people/{user}/report")).await?,
-            )
+            let path = path(session, &name).await?;
+            match user {
+                Some(user) => report::print_user(session, &path, &user).await,
+                None => report::print_all(session, &path).await,
+            }
         }
         C::Share { name, domain, server } => share_domain(session, &name, &domain, server).await,
         C::Switch(arguments) => cut_over(session, arguments).await,

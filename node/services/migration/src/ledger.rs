@@ -56,6 +56,17 @@ pub(crate) struct ImportedMessage {
     /// If this is false, the message already existed locally and is never modified.
     #[serde(rename = "o")]
     pub is_imported: bool,
+    /// How the copy differs from the original. Every report repeats it, because each one replaces
+    /// the one before.
+    #[serde(rename = "c", default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<MessageChange>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum MessageChange {
+    KeywordsOmitted,
+    Undated,
+    Reencoded,
 }
 
 /// The objects that were imported from one source item.
@@ -65,7 +76,7 @@ pub(crate) struct ImportedItem {
     /// again.
     pub version: Option<String>,
     pub objects: Vec<ImportedObject>,
-    /// What the source changed or left out, as subject and reason. Every report repeats it, because
+    /// What was changed or left out, as subject and reason. Every report repeats it, because
     /// each one replaces the one before.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<(String, String)>,

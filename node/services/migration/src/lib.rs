@@ -42,8 +42,8 @@ pub use plan::{
     MigrationPlan, MigrationSettings, MigrationStage, MigrationState, MigrationUser, stage,
 };
 pub use progress::{
-    MigrationActivity, MigrationAmount, MigrationFolder, MigrationJob, MigrationProgress,
-    MigrationRemark, MigrationReport,
+    MigrationActivity, MigrationAmount, MigrationCount, MigrationFolder, MigrationJob,
+    MigrationKind, MigrationProgress, MigrationRemark, MigrationReport,
 };
 pub use scheduler::MigrationScheduler;
 pub use source::MigrationSource;

@@ -7,6 +7,7 @@ mod append;
 mod dry_run;
 mod earlier_copies;
 mod folders;
+mod report;
 mod sync_changes;
 
 use std::collections::{HashMap, HashSet};
@@ -61,6 +62,8 @@ struct MailImporter<'a> {
     /// For each source folder, the keys of imported messages that were absent from its last
     /// listing.
     missed: HashMap<ShortHash, HashSet<String>>,
+    /// For each source folder, the number of messages in its last listing.
+    listed_counts: HashMap<ShortHash, usize>,
     /// For each local folder, the messages that did not come from this source. They are loaded on
     /// first use.
     unmatched_messages: HashMap<u64, HashMap<ShortHash, Vec<Uid>>>,
@@ -154,6 +157,7 @@ pub(crate) async fn import(
         };
         importer.report_folder_error(sync.folder, done)?;
     }
+    importer.report_counts();
     if run.job == MigrationJob::Copy && run.syncs_changes && importer.is_complete {
         importer.remove_missing().await?;
         importer.remove_folders(&listed).await?;
@@ -173,6 +177,7 @@ impl<'a> MailImporter<'a> {
             local_folders: local_folders.into_iter().map(|folder| (folder.id.0, folder)).collect(),
             missing: HashMap::new(),
             missed: HashMap::new(),
+            listed_counts: HashMap::new(),
             unmatched_messages: HashMap::new(),
             earlier_copies: EarlierCopies::default(),
             failed_sizes: HashSet::new(),
@@ -234,6 +239,8 @@ impl<'a> MailImporter<'a> {
         );
         let keys: HashSet<&str> = listing.items.iter().map(|entry| entry.key.as_str()).collect();
         self.mark_missing(sync.folder_key, &keys, is_complete, is_complete);
+        self.listed_counts.insert(sync.folder_key, keys.len());
+        self.repeat_changes(sync, &listing.items);
         if run.job == MigrationJob::Copy {
             self.sync_folder(sync).await?;
             if run.syncs_changes {
@@ -308,6 +315,7 @@ impl<'a> MailImporter<'a> {
         let Listing { items: mut entries, problems } = source.list(sync.folder).await?;
         let keys: HashSet<&str> = entries.iter().map(|entry| entry.key.as_str()).collect();
         self.mark_missing(sync.folder_key, &keys, problems.is_empty(), false);
+        self.listed_counts.insert(sync.folder_key, keys.len());
         entries.retain(|entry| self.imported_message(sync.folder_key, entry).is_none());
         let (tracker, folder) = (&self.source_run.run.tracker, display_name(sync.folder));
         let fewer = sync.new.saturating_sub(entries.len() as u64);

@@ -1,6 +1,7 @@
 //! Imports the calendars and address books of one source. Objects are identified by UID, and local
 //! changes and deletions are preserved.
 
+mod counts;
 mod folders;
 mod series;
 mod sync_states;
@@ -8,11 +9,13 @@ mod sync_states;
 use std::collections::{HashMap, HashSet};
 
 use futures_util::future::join_all;
+use posthouse_cluster::failpoint;
 use posthouse_import::{FetchResult, FolderRole, SourceError, SourceFolder, SourceItem};
 use posthouse_store::{
     BodyHash, CallResult, FolderId, ObjectFolder, ObjectKind, ObjectPut, Precondition, Refusal,
 };
 
+use self::counts::{Outstanding, kind_of_folder, kind_of_object};
 use crate::{
     MigrationAmount, MigrationJob,
     context::SourceRun,
@@ -28,6 +31,15 @@ use crate::{
 const MAX_OBJECTS: usize = 200_000;
 /// The number of objects that are stored concurrently, so that they share disk syncs.
 const WRITE_CONCURRENCY: usize = 64;
+
+const KEPT: &str = "the item differs on the source server: the version on this server is kept";
+
+enum Plan {
+    Store(ObjectPut),
+    /// The object has also been changed on this server.
+    KeepLocal,
+    Nothing,
+}
 
 /// The objects in a source item, or the reason why the item cannot be read.
 type ParsedItem = Result<ParsedFile, String>;
@@ -52,6 +64,7 @@ struct ObjectImporter<'a> {
     previously_imported: HashMap<String, Vec<(u64, ShortHash)>>,
     /// The sync state of each folder that this run has listed.
     sync_states: HashMap<ShortHash, String>,
+    outstanding: Outstanding,
     /// Whether the source was read completely.
     is_complete: bool,
 }
@@ -107,6 +120,7 @@ pub(crate) async fn import(
         stored,
         previously_imported,
         sync_states: HashMap::new(),
+        outstanding: Outstanding::default(),
         is_complete,
     };
     let (mut listed, mut superseded) = (HashMap::new(), Vec::new());
@@ -117,6 +131,7 @@ pub(crate) async fn import(
         let sync = FolderSync { folder, folder_key: source_run.folder_key(folder), is_default };
         let reason = match importer.import_folder(source, &sync, &mut superseded).await {
             Ok(keys) => {
+                importer.report_counts(&sync, &keys);
                 listed.insert(sync.folder_key, keys);
                 continue;
             }
@@ -125,6 +140,7 @@ pub(crate) async fn import(
             Err(other) => return Err(other),
         };
         importer.is_complete = false;
+        importer.outstanding = Outstanding::default();
         run.tracker.report_missing(&display_name(folder), "the folder", &reason);
     }
     if run.job == MigrationJob::Copy && run.syncs_changes && importer.is_complete {
@@ -195,7 +211,14 @@ impl ObjectImporter<'_> {
         if run.job == MigrationJob::Copy && !self.ledger.folders.contains_key(&sync.folder_key) {
             self.target_folder(sync, None).await?;
         }
-        for batch in batches(&entries).into_iter().filter(|_| run.job != MigrationJob::Survey) {
+        if run.job == MigrationJob::Survey {
+            let unknown =
+                entries.iter().filter(|it| self.imported_item(sync.folder_key, it).is_none());
+            (0..unknown.count())
+                .for_each(|_| self.outstanding.add_other(kind_of_folder(folder.role)));
+            return Ok(keys);
+        }
+        for batch in batches(&entries) {
             let single = series.hold(self.fetch_parsed(source, folder, batch).await?);
             self.store(source, sync, single, superseded).await?;
             if series.is_full() {
@@ -237,26 +260,30 @@ impl ObjectImporter<'_> {
         let mut changes: Vec<(Vec<usize>, _, _, _)> = Vec::new();
         let mut planned = HashMap::<_, usize>::new();
         for (entry, found) in all {
-            let notes = source.take_conversion_notes(&entry.key);
-            run.tracker.report_notes(&folder, &notes);
-            let notes = notes.into_iter().map(|note| (note.subject, note.reason)).collect();
-            let mut item =
-                ImportedItem { version: Some(entry.version.clone()), objects: Vec::new(), notes };
             let ParsedFile { objects, warnings, .. } = found.unwrap_or_else(|reason| ParsedFile {
                 objects: vec![Err((String::new(), reason))],
                 ..ParsedFile::default()
             });
-            for warning in warnings {
-                run.tracker.report_warning(&folder, &warning.subject, &warning.reason);
+            let notes = source.take_conversion_notes(&entry.key).into_iter();
+            let notes = notes.map(|note| (note.subject, note.reason));
+            let notes: Vec<_> =
+                notes.chain(warnings.into_iter().map(|it| (it.subject, it.reason))).collect();
+            for (subject, reason) in &notes {
+                run.tracker.report_warning(&folder, subject, reason);
             }
+            let mut item =
+                ImportedItem { version: Some(entry.version.clone()), objects: Vec::new(), notes };
             for found in objects {
                 match found {
                     Err((label, reason)) => {
                         let what = format!("{label} {}", describe_item(sync.folder, &entry));
                         run.tracker.report_missing(&folder, what.trim(), &reason);
                         item.version = None;
+                        self.outstanding.add_other(kind_of_folder(sync.folder.role));
                     }
-                    Ok(_) if run.job != MigrationJob::Copy => {}
+                    Ok(object) if run.job != MigrationJob::Copy => {
+                        self.outstanding.add_read(&object)
+                    }
                     Ok(object) => {
                         let (record, label) =
                             (self.ledger_record(sync, &object).await?, object.label.clone());
@@ -264,12 +291,18 @@ impl ObjectImporter<'_> {
                             changes[at].0.push(items.len());
                             continue;
                         }
-                        match self.plan_change(sync, &record, object).await? {
-                            Some(change) => {
+                        let kind = kind_of_object(&object);
+                        match self.plan_change(&record, object).await? {
+                            Plan::Store(change) => {
                                 planned.insert(record.hash, changes.len());
-                                changes.push((vec![items.len()], record, label, change));
+                                changes.push((vec![items.len()], record, (label, kind), change));
                             }
-                            None => item.objects.push(record),
+                            Plan::KeepLocal => {
+                                run.tracker.report_warning(&folder, &label, KEPT);
+                                item.notes.push((label, KEPT.to_owned()));
+                                item.objects.push(record);
+                            }
+                            Plan::Nothing => item.objects.push(record),
                         }
                     }
                 }
@@ -284,7 +317,7 @@ impl ObjectImporter<'_> {
                 .into_iter()
                 .map(|(at, record, label, put)| ((at, record, label), client.put_object(put)))
                 .unzip();
-            for ((positions, record, label), response) in
+            for ((positions, record, (label, kind)), response) in
                 about.into_iter().zip(self.apply_changes(requests).await?)
             {
                 let reason = match response {
@@ -300,8 +333,12 @@ impl ObjectImporter<'_> {
                     Some(other) => other.to_string(),
                 };
                 run.tracker.report_missing(&folder, &label, &reason);
+                self.outstanding.add_other(kind);
                 positions.iter().for_each(|at| items[*at].1.version = None);
             }
+        }
+        if !planned.is_empty() {
+            failpoint::hit("migration-objects-stored");
         }
         for (entry, item) in items.into_iter().filter(|_| run.job == MigrationJob::Copy) {
             self.record_item(sync, &entry, item, superseded);
@@ -369,14 +406,12 @@ impl ObjectImporter<'_> {
         Ok(ImportedObject { ident, folder, hash })
     }
 
-    /// Returns the change, if any, that is needed for an object that is new or has changed in the
-    /// source.
+    /// Decides what happens to an object that is new or has changed in the source.
     async fn plan_change(
         &mut self,
-        sync: &FolderSync<'_>,
         record: &ImportedObject,
         object: entries::ParsedObject,
-    ) -> Result<Option<ObjectPut>, RunError> {
+    ) -> Result<Plan, RunError> {
         let (run, folder) = (self.source_run.run, FolderId(record.folder));
         let previously_imported =
             self.previously_imported.get(&record.ident).cloned().unwrap_or_default();
@@ -389,29 +424,24 @@ impl ObjectImporter<'_> {
             for (folder, _) in previously_imported {
                 if !self.stored_objects(folder).await?.contains_key(&record.ident) {
                     // The object was deleted or moved locally.
-                    return Ok(None);
+                    return Ok(Plan::Nothing);
                 }
             }
             let is_card = matches!(object.metadata.kind, ObjectKind::Contact | ObjectKind::Group);
-            return Ok(Some(object.into_put(
+            return Ok(Plan::Store(object.into_put(
                 folder,
                 resource_name(&record.ident, is_card),
                 Precondition::NotExists,
             )));
         };
         if body == object.hash || hashes == HashSet::from([record.hash]) {
-            return Ok(None);
+            return Ok(Plan::Nothing);
         }
         let is_untouched = hashes.contains(&shorten(body));
         if run.syncs_changes && (is_untouched || self.is_newer(record, &object).await?) {
-            return Ok(Some(object.into_put(folder, name, Precondition::Body(body))));
+            return Ok(Plan::Store(object.into_put(folder, name, Precondition::Body(body))));
         }
-        run.tracker.report_warning(
-            &display_name(sync.folder),
-            &object.label,
-            "the item differs on the source server: the version on this server is kept",
-        );
-        Ok(None)
+        Ok(Plan::KeepLocal)
     }
 
     async fn remove_missing(

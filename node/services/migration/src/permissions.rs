@@ -11,7 +11,7 @@ use posthouse_import::{
 use uuid::Uuid;
 
 use crate::{
-    MigrationJob,
+    MigrationJob, MigrationKind,
     context::MigrationRun,
     ledger::{FolderMapping, Ledger, LedgerRecord, ShortHash},
     retry::RetryingSource,
@@ -122,13 +122,22 @@ fn skip_reason(owner: &Account, entry: &AclEntry) -> Option<&'static str> {
     }
 }
 
+#[derive(Default)]
+struct SharePlan {
+    shares: BTreeMap<Uuid, ShareAccess>,
+    /// The number of entries that the shares express.
+    converted: usize,
+    /// The number of entries that give access but cannot be converted.
+    failed: usize,
+}
+
 /// Returns the shares that correspond to an ACL, and reports the result for each entry.
 fn plan_shares(
     run: &MigrationRun,
     owner: &Account,
     sync: &SharedFolder<'_>,
     acl: &[AclEntry],
-) -> BTreeMap<Uuid, ShareAccess> {
+) -> SharePlan {
     let mut entries: Vec<_> = acl.iter().map(|entry| (entry, resolve(run, owner, entry))).collect();
     entries.retain(|(_, grantee)| *grantee != Some(Grantee::User(owner.id)));
     let access_level = |entry: &AclEntry| access_level(entry, sync.folder.role);
@@ -141,7 +150,8 @@ fn plan_shares(
     };
     let without_access = entries_below(ShareAccess::Busy);
     let without_reading = entries_below(ShareAccess::Read);
-    let (folder, mut shares) = (display_name(sync.folder), BTreeMap::new());
+    let folder = display_name(sync.folder);
+    let mut plan = SharePlan::default();
     for (entry, grantee) in &entries {
         let rights = match access_level(entry) {
             Some((_, level)) if !sync.folder.role.is_mail() => level,
@@ -169,7 +179,8 @@ fn plan_shares(
                 "another entry restricts it, which a share cannot express: share the folder manually"
             }
             Some(Grantee::User(id) | Grantee::Several(id)) => {
-                let granted = shares.entry(id.0).or_insert(access);
+                plan.converted += 1;
+                let granted = plan.shares.entry(id.0).or_insert(access);
                 *granted = access.max(*granted);
                 let name = run.directory.sharee_name(id).unwrap_or_default();
                 let result = format!("it becomes the access level \"{level}\" for {name}");
@@ -178,8 +189,9 @@ fn plan_shares(
             }
         };
         run.tracker.report_missing(&folder, &what, reason);
+        plan.failed += 1;
     }
-    shares
+    plan
 }
 
 impl SharedFolder<'_> {
@@ -217,13 +229,25 @@ impl SharedFolder<'_> {
             return self
                 .report_failure(run, &format!("the folder has more than {} entries", Share::MAX));
         }
-        let wanted = plan_shares(run, &owner, self, acl);
+        let SharePlan { shares, converted, failed } = plan_shares(run, &owner, self, acl);
+        let arrived = if self.store(run, &owner, shares, ledger).await { converted } else { 0 };
+        run.tracker.count(MigrationKind::Permissions, converted + failed, arrived);
+    }
+
+    /// Returns whether this or an earlier run has applied these shares.
+    async fn store(
+        &self,
+        run: &MigrationRun,
+        owner: &Account,
+        wanted: BTreeMap<Uuid, ShareAccess>,
+        ledger: &mut Ledger,
+    ) -> bool {
         let Some(mapping) = ledger.folders.get(&self.folder_key).map(|it| it.mapping.clone())
         else {
-            return;
+            return false;
         };
         if run.job != MigrationJob::Copy || !self.exists_locally || mapping.shares == wanted {
-            return;
+            return mapping.shares == wanted;
         }
         let current = run.directory.folder_shares(owner.id, mapping.target).into_iter();
         let current: BTreeMap<_, _> = current.map(|it| (it.grantee.0, it.access)).collect();
@@ -237,9 +261,11 @@ impl SharedFolder<'_> {
         if !changes.is_empty()
             && let Err(error) = run.directory.change(actor(), Change::All(changes)).await
         {
-            return self.report_failure(run, &error.to_string());
+            self.report_failure(run, &error.to_string());
+            return false;
         }
         let mapping = FolderMapping { shares: wanted, ..mapping };
         ledger.record(LedgerRecord::Folder(self.folder_key, Some(mapping)));
+        true
     }
 }

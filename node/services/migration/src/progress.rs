@@ -53,6 +53,55 @@ pub struct MigrationAmount {
     pub objects: u64,
 }
 
+/// A kind of data that is counted separately.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum MigrationKind {
+    /// Mail.
+    Messages,
+    /// Events. A series counts as one.
+    Events,
+    /// Contacts and contact groups.
+    Contacts,
+    /// Tasks.
+    Tasks,
+    /// Notes.
+    Notes,
+    /// The entries that give access to a folder.
+    Permissions,
+    /// Delegates.
+    Delegates,
+    /// Mail rules.
+    Rules,
+    /// The out-of-office reply, if it is turned on.
+    OutOfOffice,
+}
+
+/// Compares the source with this server for one kind of data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MigrationCount {
+    /// The kind of data.
+    pub kind: MigrationKind,
+    /// The number of items in the source.
+    pub found: u64,
+    /// The number of those that this or an earlier run has stored, or has found on this server.
+    pub arrived: u64,
+}
+
+impl MigrationCount {
+    /// Adds this count to a list that has one entry for each kind, in the order of the kinds.
+    pub fn add_to(self, counts: &mut Vec<Self>) {
+        match counts.binary_search_by_key(&self.kind, |count| count.kind) {
+            Ok(at) => {
+                counts[at].found += self.found;
+                counts[at].arrived += self.arrived;
+            }
+            Err(at) if self.found > 0 => counts.insert(at, self),
+            Err(_) => {}
+        }
+    }
+}
+
 /// The progress of a user's current or most recent run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -77,13 +126,16 @@ pub struct MigrationProgress {
     /// The items that the run has stored.
     #[serde(rename = "brought")]
     pub imported: MigrationAmount,
+    /// What the source has and what has arrived, for each kind of data that the source has. It is
+    /// complete only when the run has completed.
+    pub counts: Vec<MigrationCount>,
     /// The number of changes, moves and deletions in the source that the run has applied.
     pub followed: u64,
     /// The number of items that were not imported, or would not be.
     pub problems: u64,
     /// The reason why the run ended early.
     pub failure: Option<String>,
-    /// For a dry run, the estimated number of seconds needed to fetch all new items.
+    /// For a dry run, the estimated number of seconds that a copy run needs to read the source.
     pub seconds: Option<u64>,
     /// The time at which the last copy run completed.
     pub copied: Option<u64>,
@@ -123,6 +175,9 @@ pub struct MigrationRemark {
 pub struct MigrationReport {
     /// The type of the run.
     pub job: MigrationJob,
+    /// What the source has and what has arrived, for each kind of data that the source has.
+    #[serde(default)]
+    pub counts: Vec<MigrationCount>,
     /// The source folders.
     pub folders: Vec<MigrationFolder>,
     /// Up to 5,000 remarks.

@@ -64,6 +64,7 @@ impl MigrationRun {
         }
         let mut report = self.tracker.report.lock().clone();
         report.job = self.job;
+        report.counts.clone_from(&self.tracker.progress.lock().counts);
         self.ledger_store.put_report(&report).await?;
         failure.map_or(Ok(()), Err)
     }

@@ -363,6 +363,7 @@ impl MigrationScheduler {
                 sleep(self.time_unit * PROGRESS_INTERVAL).await;
             }
         };
+        let started = tokio::time::Instant::now();
         let running =
             posthouse_store::Actor::server(ACTOR_NAME).scope(run.execute(self.open_sources(&task)));
         let result = tokio::select! { result = running => result, () = report_progress => return };
@@ -376,7 +377,9 @@ impl MigrationScheduler {
                 .await;
             return sleep(self.time_unit * RESTART_DELAY).await;
         }
-        let seconds = run.tracker.estimated_seconds.lock().ceil() as u64;
+        // A dry run has listed all folders and fetched everything but most of the mail.
+        let unsampled = *run.tracker.estimated_seconds.lock();
+        let seconds = (started.elapsed().as_secs_f64() + unsampled).ceil() as u64;
         stored.progress.seconds = (job == MigrationJob::DryRun).then_some(seconds);
         let change = self.completion_change(&task, stored, &result);
         if migrations.directory.change(actor(), change).await.is_err() {

@@ -12,6 +12,7 @@ mod objects;
 mod occurrences;
 mod permissions;
 mod refusals;
+mod report;
 mod scheduler;
 mod settings;
 mod skipped_folders;

@@ -6,7 +6,8 @@ use parking_lot::Mutex;
 use posthouse_import::{ImportProblem, SourceFolder, SourceItem};
 
 use crate::{
-    MigrationAmount, MigrationFolder, MigrationProgress, MigrationRemark, MigrationReport,
+    MigrationAmount, MigrationCount, MigrationFolder, MigrationKind, MigrationProgress,
+    MigrationRemark, MigrationReport,
 };
 
 const MAX_REMARKS: usize = 5000;
@@ -19,7 +20,7 @@ const MAX_TEXT: usize = 500;
 pub(crate) struct ProgressTracker {
     pub progress: Mutex<MigrationProgress>,
     pub report: Mutex<MigrationReport>,
-    /// The time needed to fetch all new items, extrapolated from the samples of a dry run.
+    /// The time needed to fetch the new messages that a dry run has not sampled.
     pub estimated_seconds: Mutex<f64>,
     pub remark_counts: Mutex<RemarkCounts>,
 }
@@ -98,6 +99,11 @@ impl ProgressTracker {
 
     pub(crate) fn add_processed(&self, folder: &SourceFolder, entries: &[SourceItem]) {
         self.progress.lock().done.add(MigrationAmount::from_items(folder, entries));
+    }
+
+    pub(crate) fn count(&self, kind: MigrationKind, found: usize, arrived: usize) {
+        let count = MigrationCount { kind, found: found as u64, arrived: arrived as u64 };
+        count.add_to(&mut self.progress.lock().counts);
     }
 
     pub(crate) fn add_synced(&self, count: usize) {

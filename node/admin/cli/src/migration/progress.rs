@@ -7,15 +7,13 @@ use std::{
 
 use anyhow::{Result, bail};
 use posthouse_migration::{
-    MigrationActivity, MigrationFolder, MigrationProgress, MigrationRemark, MigrationReport,
-    MigrationStage,
+    MigrationActivity, MigrationProgress, MigrationStage,
     api::{MigrationUserList, MigrationUserView},
 };
 use serde_json::json;
 
 use crate::{
     CliSession,
-    client::ApiResponse,
     output::{TableColumn, sanitized},
 };
 
@@ -30,13 +28,6 @@ const USER_COLUMNS: &[TableColumn<MigrationUserView>] = &[
     ("IMPORTED", |user| json!(user.person.progress.imported.messages)),
     ("OBJECTS", |user| json!(user.person.progress.found.objects)),
     ("PROBLEMS", |user| json!(user.person.progress.problems)),
-];
-const FOLDERS: &[TableColumn<MigrationFolder>] = &[
-    ("SOURCE FOLDER", |folder| json!(folder.there)),
-    ("LOCAL FOLDER", |folder| json!(folder.here)),
-    ("MESSAGES", |folder| json!(folder.found.messages)),
-    ("NEW", |folder| json!(folder.new.messages)),
-    ("OBJECTS", |folder| json!(folder.found.objects)),
 ];
 /// The interval between status polls. If the output is not a terminal, progress is printed only
 /// every `PROGRESS_LINE_INTERVAL`.
@@ -64,14 +55,18 @@ pub(super) fn print(session: &CliSession, list: &MigrationUserList) -> Result<()
         }
     }
     if sum(users, |progress| progress.problems) > 0 {
-        say!("`posthouse migration report MIGRATION USER` shows what was not migrated, and why.");
+        say!("`posthouse migration report MIGRATION` shows what was not migrated, and why.");
     }
     if users.iter().any(|user| is_switched(user) && user.person.progress.problems != 0) {
         say!("After a user's cutover, only `posthouse migration run` retries these items.");
     }
     if users.iter().any(|user| user.person.progress.seconds.is_some()) {
         let minutes = sum(users, |progress| progress.seconds.unwrap_or(0)).div_ceil(60);
-        say!("Copying the new items, one user at a time, would take about {minutes} min.");
+        let megabytes = sum(users, |progress| progress.new.bytes).div_ceil(1 << 20);
+        say!(
+            "Copying the new items, with {megabytes} MB of mail, would take about {minutes} min \
+             for one user at a time."
+        );
     }
     Ok(())
 }
@@ -90,23 +85,6 @@ pub(super) async fn unswitched_users_warning(session: &CliSession, path: &str) -
              the items that they have since received on the source server."
         ),
     })
-}
-
-pub(super) fn report(session: &CliSession, report: &ApiResponse<MigrationReport>) -> Result<()> {
-    if session.json {
-        return session.print_object(&report.json);
-    }
-    session.print_rows(&report.json, &report.folders, None, FOLDERS)?;
-    for MigrationRemark { folder, what, why, is_missing } in &report.remarks {
-        let kind = if *is_missing { "Missing" } else { "Note" };
-        let [folder, what, why] = [folder, what, why].map(|text| sanitized(text));
-        let folder = if folder.is_empty() { folder } else { format!("{folder}: ") };
-        say!("{kind}: {folder}{what}: {why}");
-    }
-    if report.more > 0 {
-        say!("And {} more.", report.more);
-    }
-    Ok(())
 }
 
 /// Waits until the runs of the selected users have finished or, with `until_switched`, until the

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use posthouse_cluster::Timestamp;
+use posthouse_cluster::{Timestamp, failpoint};
 use posthouse_import::{FetchResult, SourceItem, arrival_time};
 use posthouse_store::{Appended, FolderId, Message, NewItem, Refusal, RequestId, Uid, UidSet};
 use uuid::Uuid;
@@ -11,9 +11,11 @@ use super::{FolderSync, MailImporter, store_flags};
 use crate::{
     MigrationAmount,
     context::MigrationRun,
-    ledger::{AppendIntent, ImportedMessage, Ledger, LedgerRecord, ShortHash, hash, shorten},
+    ledger::{
+        AppendIntent, ImportedMessage, Ledger, LedgerRecord, MessageChange, ShortHash, hash,
+        shorten,
+    },
     target::{RemainingQuota, RunError, split_refusal, unexpected_response},
-    tracker::{describe_item, display_name},
 };
 
 /// The reason that is reported for an item that was listed but could not be fetched.
@@ -28,6 +30,7 @@ struct PreparedMessage<'a> {
     hash: ShortHash,
     /// The arrival time, in seconds since the Unix epoch, if the source or the header has it.
     received: Option<i64>,
+    is_reencoded: bool,
 }
 
 /// Determines the outcome of appends that have an intent but no recorded outcome.
@@ -62,13 +65,15 @@ pub(crate) async fn recover(run: &MigrationRun, ledger: &mut Ledger) -> Result<(
     Ok(())
 }
 
-fn prepare(fetched: FetchResult) -> Result<(Message, ShortHash), String> {
+/// Returns the message as it is stored, its hash, and whether that form differs from the original.
+fn prepare(fetched: FetchResult) -> Result<(Message, ShortHash, bool), String> {
     match fetched {
         FetchResult::Bytes(bytes) if bytes.is_empty() => Err("the message is empty".into()),
         FetchResult::Bytes(bytes) => {
-            let message = Message(bytes).as_stored();
+            let message = Message(bytes.clone()).as_stored();
             let hash = hash(&message.0);
-            Ok((message, hash))
+            let is_reencoded = message.0 != bytes;
+            Ok((message, hash, is_reencoded))
         }
         FetchResult::Gone => Err(GONE_REASON.into()),
         FetchResult::Unreadable(reason) => Err(reason),
@@ -89,7 +94,19 @@ impl PreparedMessage<'_> {
             flags: store_flags(self.entry),
             location,
             is_imported,
+            changes: if is_imported { self.changes() } else { Vec::new() },
         }
+    }
+
+    fn changes(&self) -> Vec<MessageChange> {
+        let omits_keywords =
+            store_flags(self.entry).keywords.len() < self.entry.flags.keywords.len();
+        let changes = [
+            omits_keywords.then_some(MessageChange::KeywordsOmitted),
+            self.received.is_none().then_some(MessageChange::Undated),
+            self.is_reencoded.then_some(MessageChange::Reencoded),
+        ];
+        changes.into_iter().flatten().collect()
     }
 }
 
@@ -107,9 +124,9 @@ impl MailImporter<'_> {
         let (mut moved, mut new) = (Vec::new(), Vec::new());
         for (entry, hashed) in entries.iter().zip(hashed) {
             let prepared = match hashed {
-                Ok((message, hash)) => {
+                Ok((message, hash, is_reencoded)) => {
                     let received = entry.received.or_else(|| arrival_time(&message.0));
-                    PreparedMessage { entry, message, hash, received }
+                    PreparedMessage { entry, message, hash, received, is_reencoded }
                 }
                 Err(reason) => {
                     self.fail(sync, entry, &reason);
@@ -132,22 +149,7 @@ impl MailImporter<'_> {
                     Some(imported),
                 ));
             } else if self.quota.reserve(prepared.message.0.len() as u64) {
-                if store_flags(entry).keywords.len() < entry.flags.keywords.len() {
-                    let reason =
-                        "some keywords were omitted, because they are too long or too many";
-                    tracker.report_warning(
-                        &display_name(sync.folder),
-                        &describe_item(sync.folder, entry),
-                        reason,
-                    );
-                }
-                if prepared.received.is_none() {
-                    tracker.report_warning(
-                        &display_name(sync.folder),
-                        &describe_item(sync.folder, entry),
-                        "the message has no date, so the time of the import is its arrival time",
-                    );
-                }
+                self.report_changes(sync, entry, &prepared.changes());
                 new.push(prepared);
             } else {
                 self.fail(sync, entry, RemainingQuota::FULL_MESSAGE);
@@ -211,6 +213,7 @@ impl MailImporter<'_> {
         let call = client.append(&target.name, messages);
         match split_refusal(run.throttle.run(bytes, call).await)? {
             Ok(Appended { folder, uids, .. }) => {
+                failpoint::hit("migration-messages-stored");
                 if let Some((local, last)) = self.local_folders.get_mut(&folder.0).zip(uids.last())
                 {
                     local.uid_next = last + 1;

@@ -34,7 +34,7 @@ impl MailImporter<'_> {
         );
         let factor = (all.messages as f64 / part.messages as f64)
             .max(all.bytes as f64 / part.bytes.max(1) as f64);
-        *tracker.estimated_seconds.lock() += began.elapsed().as_secs_f64() * factor;
+        *tracker.estimated_seconds.lock() += began.elapsed().as_secs_f64() * (factor - 1.0);
         for (entry, fetched) in sample.iter().zip(fetched) {
             match fetched {
                 FetchResult::Bytes(_) => {}

@@ -13,6 +13,7 @@ import { Page } from "../../../shared/parts/page";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { WithElements } from "../../parts/with-elements";
 import { Sortable } from "../../parts/sortable";
+import { Counts } from "./counts";
 import { Day } from "./day";
 import { AddPeople } from "./people";
 import { amountText, isBusy, type Mover, PersonEditor, RunState, stageText } from "./person";
@@ -119,6 +120,7 @@ function Move({ plan }: { plan: Plan }) {
         <Text size="sm" role="status">
           {t("{copied} of {total} users copied.", { copied, total: people.length })} {plan.state === "running" ? plural(plan.settings.every_minutes ?? 60, "New items are copied every {n} minute.", "New items are copied every {n} minutes.") : t("Each run copies only new items.")}
         </Text>
+        <Counts label={t("Items of all users")} counts={people.flatMap(({ progress }) => progress.counts ?? [])} />
       </Step>
       {isOpen && (
         <Step title={t("5. Cutover")}>

@@ -11,6 +11,7 @@ import { Editor } from "../../../shared/parts/editor";
 import { Loaded } from "../../../shared/parts/feedback";
 import { RemoveButton } from "../../../shared/parts/remove";
 import { Sortable } from "../../parts/sortable";
+import { Counts } from "./counts";
 import type { Plan } from "./source";
 
 export type Mover = Schemas["Mover"];
@@ -92,6 +93,7 @@ function Report({ report }: { report: Schemas["MigrationReport"] }) {
   const title = report.job === "copy" ? t("Items that were skipped or altered") : t("Items that would be skipped or altered");
   return (
     <>
+      <Counts label={t("Items of this user")} counts={report.counts ?? []} />
       {remarks.length > 0 && (
         <>
           <Title order={3} size="h5">{title}</Title>
