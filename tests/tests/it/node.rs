@@ -25,6 +25,7 @@ mod import;
 mod ldap_source_faults;
 mod mailing_lists;
 mod migration;
+mod migration_company;
 mod migration_files;
 mod notice_languages;
 pub(crate) mod outlook_rollout;
