@@ -12387,6 +12387,21 @@ export interface components {
              */
             objects: number;
         };
+        /** @description Compares the source with this server for one kind of data. */
+        MigrationCount: {
+            /**
+             * Format: int64
+             * @description The number of those that this or an earlier run has stored, or has found on this server.
+             */
+            arrived: number;
+            /**
+             * Format: int64
+             * @description The number of items in the source.
+             */
+            found: number;
+            /** @description The kind of data. */
+            kind: components["schemas"]["MigrationKind"];
+        };
         /** @description A source folder and the local folder to which it is mapped. */
         MigrationFolder: {
             /** @description All items in the folder. */
@@ -12413,6 +12428,11 @@ export interface components {
          * @enum {string}
          */
         MigrationJob: "survey" | "rehearsal" | "copy";
+        /**
+         * @description A kind of data that is counted separately.
+         * @enum {string}
+         */
+        MigrationKind: "messages" | "events" | "contacts" | "tasks" | "notes" | "permissions" | "delegates" | "rules" | "out_of_office";
         /** @description All migrations. */
         MigrationList: {
             /** @description The migrations, oldest first. */
@@ -12528,6 +12548,12 @@ export interface components {
              */
             copied: number | null;
             /**
+             * @description What the source has and what has arrived, for each kind of data that the source has. It is
+             *     complete only when the run has completed.
+             * @default []
+             */
+            counts: components["schemas"]["MigrationCount"][];
+            /**
              * @description The new items that the run has processed. At the end of the run, this equals `new`.
              * @default {
              *       "bytes": 0,
@@ -12590,7 +12616,7 @@ export interface components {
             problems: number;
             /**
              * Format: int64
-             * @description For a dry run, the estimated number of seconds needed to fetch all new items.
+             * @description For a dry run, the estimated number of seconds that a copy run needs to read the source.
              * @default null
              */
             seconds: number | null;
@@ -12608,6 +12634,8 @@ export interface components {
         };
         /** @description The report of a user's last run. */
         MigrationReport: {
+            /** @description What the source has and what has arrived, for each kind of data that the source has. */
+            counts?: components["schemas"]["MigrationCount"][];
             /** @description The source folders. */
             folders: components["schemas"]["MigrationFolder"][];
             /** @description The type of the run. */
