@@ -55,6 +55,12 @@ impl NewAttachment {
         // RFC 2046 §5.2.1 forbids encoding an attached message.
         let encoding = match media_type {
             "message/rfc822" => TransferEncoding::identity(&self.content),
+            // Some parsers expect the fields of a report to be unencoded too.
+            "message/delivery-status" | "message/disposition-notification"
+                if self.content.is_ascii() =>
+            {
+                TransferEncoding::SevenBit
+            }
             _ => TransferEncoding::Base64,
         };
         writer.body(encoding, &self.content)

@@ -192,6 +192,16 @@ fn attachments_keep_their_role_and_missing_ones_are_named() {
 }
 
 #[test]
+fn fields_of_a_report_are_not_encoded() {
+    let fields = "Final-Recipient: rfc822; ben@example.test\r\n";
+    for media_type in ["message/delivery-status", "message/disposition-notification"] {
+        let file = TestItem::file("details.txt", fields.as_bytes());
+        let report = note().with_attachment(file.with(tags::ATTACHMENT_MEDIA_TYPE, media_type));
+        assert_contains(&Imported::items(&[report]).text(0), &[media_type, fields]);
+    }
+}
+
+#[test]
 fn signed_content_keeps_its_bytes() {
     let entity = "Content-Type: multipart/signed; boundary=b\r\n\r\n--b\r\n\r\nText \r\n--b--\r\n";
     let signed = TestItem::file("smime.p7m", entity.as_bytes())
