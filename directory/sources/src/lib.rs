@@ -39,6 +39,7 @@ mod syncer;
 mod trust;
 mod user_import;
 mod watermark;
+mod x500;
 
 pub use cert_error::ServerCertError;
 pub use connect::tls_error;
@@ -56,3 +57,4 @@ pub use syncer::{SourceStatus, Syncer, SyncerOptions, Unseal};
 pub use trust::client_config;
 pub use user_import::{ImportCandidate, ImportableUsers, read_importable_users};
 pub use watermark::Watermark;
+pub use x500::X500Addresses;

@@ -206,6 +206,17 @@ impl SourceReader {
         }
     }
 
+    /// Visits every entry that has an X.500 address.
+    pub(crate) async fn list_x500_entries(
+        &mut self,
+        visit: &mut (dyn FnMut(LdapEntry) + Send),
+    ) -> Result<(), SourceError> {
+        match self {
+            Self::ActiveDirectory(reader) => reader.list_x500_entries(visit).await,
+            Self::Ldap(_) => Ok(()),
+        }
+    }
+
     /// Takes the users in the key listing whose changes an incremental query may miss.
     pub(crate) fn take_restricted_users(&mut self) -> Vec<ListedEntry> {
         match self {

@@ -18,8 +18,9 @@ use crate::{
     },
     mail_attributes::EXCHANGE_ATTRIBUTES,
     mapped::{MappedEntry, MappingError},
-    options::EffectiveOptions,
+    options::{EffectiveOptions, Field},
     watermark::config_hash,
+    x500,
 };
 
 const PAGE_SIZE: i32 = 500;
@@ -395,6 +396,26 @@ impl AdReader {
             visit(listed());
         };
         self.connection.search(search, KEYS_PAGE_SIZE, found).await
+    }
+
+    /// Visits every entry that has an X.500 address, with the attributes that hold its addresses.
+    pub(crate) async fn list_x500_entries(
+        &mut self,
+        visit: &mut (dyn FnMut(LdapEntry) + Send),
+    ) -> Result<(), SourceError> {
+        let mapped = self.options.attributes(Field::Addresses);
+        let others = mapped
+            .into_iter()
+            .filter(|name| !x500::ATTRIBUTES.iter().any(|known| known.eq_ignore_ascii_case(name)));
+        let attributes: Vec<&str> = others.chain(x500::ATTRIBUTES).collect();
+        let search = SearchParams {
+            base: &self.server.base,
+            scope: Scope::Subtree,
+            filter: x500::FILTER,
+            attributes: &attributes,
+            controls: &[],
+        };
+        self.connection.search(search, PAGE_SIZE, visit).await
     }
 
     async fn search_keys(
