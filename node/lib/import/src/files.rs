@@ -187,6 +187,12 @@ impl FileSource {
     pub fn with_other_users(self, other_users: Vec<String>) -> Self {
         Self { other_users, ..self }
     }
+
+    /// Sets the program that takes the place of `readpst`.
+    #[must_use]
+    pub fn with_readpst(self, readpst: PathBuf) -> Self {
+        Self { readpst, ..self }
+    }
 }
 
 impl ImportSource for FileSource {

@@ -27,4 +27,4 @@ pub use source::{
     FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFlags,
     SourceFolder, SourceItem,
 };
-pub use target::{AddressResolver, ImportTarget, TargetUser};
+pub use target::{AddressResolver, ImportTarget, ResolverLoader};

@@ -8,6 +8,7 @@ use std::{
 
 use posthouse_cluster::env::Clock;
 use posthouse_directory::{Account, AccountId, Directory};
+use posthouse_import::ResolverLoader;
 use uuid::Uuid;
 
 use crate::{
@@ -28,6 +29,8 @@ pub(crate) struct MigrationRun {
     pub directory: Directory,
     /// The accounts of the migration's users, by their lower-case names in the source.
     pub source_logins: HashMap<String, Uuid>,
+    /// Provides the email addresses for the X.500 addresses in PST files.
+    pub load_resolver: ResolverLoader,
     /// The patterns of the source folders that are not imported.
     pub excluded_folders: Vec<String>,
     pub ledger_store: LedgerStore,

@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use posthouse_import::{ImportTarget, TargetUser};
+use posthouse_import::ImportTarget;
 
 use crate::{
     context::{SourceRun, folder_key},
@@ -16,8 +16,8 @@ impl SourceRun<'_> {
         let origin = self.origin;
         let imported: HashSet<ShortHash> = ledger.folders.keys().copied().collect();
         ImportTarget {
-            // The directory stores no X.500 addresses.
-            user: TargetUser { addresses: addresses.unwrap_or_default(), resolver: None },
+            addresses: addresses.unwrap_or_default(),
+            load_resolver: self.run.load_resolver.clone(),
             is_imported: Arc::new(move |folder| imported.contains(&folder_key(origin, folder))),
         }
     }

@@ -35,6 +35,7 @@ mod target;
 mod tests;
 mod throttle;
 mod tracker;
+mod x500;
 
 pub use control::{MigrationError, Migrations, NewMigrationUser};
 pub use imap::{MigrationLogin, Security};

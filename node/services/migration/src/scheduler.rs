@@ -11,7 +11,7 @@ use posthouse_cluster::{CopyRateLimiter, NodeId};
 use posthouse_directory::{
     AccountId, Actor, Change, DirectoryUpdate, DocumentSpace, key as setting,
 };
-use posthouse_import::SourceError;
+use posthouse_import::{ResolverLoader, SourceError};
 use posthouse_jobs::wait_for_event;
 use posthouse_store::MailboxId;
 use tokio::{
@@ -32,6 +32,7 @@ use crate::{
     target::{RunError, TargetMailbox},
     throttle::Throttle,
     tracker::ProgressTracker,
+    x500::X500Cache,
 };
 
 /// The interval between polls, the interval between progress updates, and the delay before a run
@@ -51,6 +52,7 @@ pub struct MigrationScheduler {
     node: u64,
     throttle: Arc<Throttle>,
     scratch: std::path::PathBuf,
+    load_resolver: ResolverLoader,
     /// One second, or less in tests.
     pub(crate) time_unit: Duration,
 }
@@ -108,7 +110,16 @@ impl MigrationScheduler {
     pub fn new(migrations: Migrations, node: u64, rate: CopyRateLimiter) -> Self {
         let throttle = Arc::new(Throttle::new(&migrations.stores, rate));
         let scratch = std::env::temp_dir().join(format!("posthouse-unpacked-{node}"));
-        Self { migrations, node, throttle, scratch, time_unit: Duration::from_secs(1) }
+        let load_resolver =
+            X500Cache::loader(migrations.directory.clone(), migrations.auth.clone());
+        Self {
+            migrations,
+            node,
+            throttle,
+            scratch,
+            load_resolver,
+            time_unit: Duration::from_secs(1),
+        }
     }
 
     /// Sets the directory for unpacking files, which may be larger than the machine's memory.
@@ -339,6 +350,7 @@ impl MigrationScheduler {
             },
             directory: migrations.directory.clone(),
             source_logins: self.source_logins(id),
+            load_resolver: self.load_resolver.clone(),
             excluded_folders: task.plan.settings.excluded_folders.clone(),
             ledger_store: migrations.ledger_store(id, &task.plan, account),
             job,

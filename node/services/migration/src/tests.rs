@@ -11,6 +11,7 @@ mod object_files;
 mod objects;
 mod occurrences;
 mod permissions;
+mod pst_files;
 mod refusals;
 mod report;
 mod scheduler;
@@ -104,6 +105,7 @@ impl TestNode {
             target: self.target.clone(),
             directory: self.migrations.directory.clone(),
             source_logins: Default::default(),
+            load_resolver: posthouse_import::ImportTarget::default().load_resolver,
             excluded_folders: Vec::new(),
             ledger_store: self.ledger_store(),
             job,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use posthouse_pst::PstFile;
+use posthouse_pst::{PstError, PstFile, TargetUser};
 use posthouse_remote_storage::display_path;
 use tempfile::TempDir;
 
@@ -26,6 +26,10 @@ impl FolderWalker<'_> {
         size: u64,
         parent: &[String],
     ) -> Result<(), SourceError> {
+        // Mail is converted only once, so a failed lookup must stop the run before anything is
+        // stored with a placeholder.
+        let resolver = (self.files.target.load_resolver)().await?;
+        let user = TargetUser { addresses: self.files.target.addresses.clone(), resolver };
         let directory = pst::copy(&*self.files.storage, (file, size), &self.files.scratch).await?;
         let copy = directory.path().join(pst::COPY_NAME);
         let reason = match run_blocking(move || pst_folders::open(&copy)).await? {
@@ -34,8 +38,12 @@ impl FolderWalker<'_> {
             }
             Ok(pst) => {
                 self.files.unpacked.push(directory);
-                self.add_pst_folders(pst, file, parent);
+                self.add_pst_folders(pst, user, file, parent);
                 return Ok(());
+            }
+            // The fault is not in the file, and readpst would duplicate what earlier runs imported.
+            Err(error @ PstError::Io(_)) => {
+                return Err(SourceError::FolderUnreadable(error.to_string()));
             }
             Err(error) => error.to_string(),
         };
@@ -49,14 +57,14 @@ impl FolderWalker<'_> {
         }
     }
 
-    fn add_pst_folders(&mut self, pst: PstFile, file: &str, parent: &[String]) {
+    fn add_pst_folders(&mut self, pst: PstFile, user: TargetUser, file: &str, parent: &[String]) {
         let name = display_path(file);
         self.listing
             .problems
             .extend(pst.problems.iter().map(|it| pst_folders::file_problem(&name, it)));
         self.files.notes.extend(pst.notes.iter().map(|it| pst_folders::file_problem(&name, it)));
         let pst = Arc::new(pst);
-        let user = Arc::new(self.files.target.user.clone());
+        let user = Arc::new(user);
         for (index, folder) in
             pst_folders::source_folders(&pst, file, parent).into_iter().enumerate()
         {

@@ -2,6 +2,7 @@ mod exports;
 mod meeting_mail;
 mod parsers;
 mod pst_order;
+mod pst_readers;
 mod rtf_bodies;
 
 use std::{fs, io::Write, os::unix::fs::PermissionsExt};

@@ -77,6 +77,7 @@ impl Company {
             },
             directory: directory.clone(),
             source_logins: Default::default(),
+            load_resolver: posthouse_import::ImportTarget::default().load_resolver,
             excluded_folders: Vec::new(),
             ledger_store: LedgerStore::new(stores.clone(), STORE, owner.0.as_bytes()),
             job,

@@ -45,7 +45,7 @@ async fn folder(site: &TestNode, purpose: FolderUse) -> ObjectFolder {
     all.into_iter().find(|folder| folder.purpose == purpose).unwrap()
 }
 
-async fn contents(site: &TestNode, purpose: FolderUse) -> Vec<String> {
+pub(super) async fn contents(site: &TestNode, purpose: FolderUse) -> Vec<String> {
     let (folder, selector) = (folder(site, purpose).await.id, ObjectSelector::All);
     let after = String::new();
     let request = |mailbox| Request::Objects { mailbox, folder, selector, after, content: true };
