@@ -1,5 +1,5 @@
 //! Reads Outlook's PST and OST files (MS-PST), and converts their items to MIME, iCalendar and
-//! vCard. See decision 60.
+//! vCard. See decision 55.
 //!
 //! [`PstFile::open`] finds the folders, [`PstFile::list`] describes the items of one, and
 //! [`PstFile::read`] converts an item. The results depend only on the file and the [`TargetUser`].
