@@ -40,7 +40,9 @@ fn cli_with_input(node: &TestNode, line: &str, input: &str) -> Result<()> {
 fn add_accounts(node: &TestNode) -> Result<()> {
     cli(node, "shared-mailbox add support chen")?;
     cli(node, "resource add room12 chen --address room12")?;
-    cli(node, "public-folder add General").map(drop)
+    // The first public folder creates the account that owns them.
+    cli(node, "public-folder add First")?;
+    cli(node, "public-folder remove First").map(drop)
 }
 
 /// Returns the fingerprint that a connection test shows for the old node's certificate.

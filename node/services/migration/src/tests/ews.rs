@@ -25,6 +25,9 @@ use super::{
 use crate::entries::{self, ZONES};
 
 const ANNA: &str = "anna@example.test";
+/// Posthouse's EWS shows no entry for the default calendar permission.
+const DEFAULT_PERMISSION: &str = "Calendar: the permission for anyone (None): it was skipped: the \
+    default calendar permission of this server applies";
 const SERIES: &str = "BEGIN:VEVENT\nUID:series\nDTSTART;TZID=Europe/Berlin:20300318T090000\nDURATION:PT1H\n\
     RRULE:FREQ=WEEKLY;BYDAY=MO;COUNT=6;WKST=MO\nEXDATE;TZID=Europe/Berlin:20300408T090000\nSUMMARY:Planning\nCLASS:PRIVATE\n\
     DESCRIPTION:Bring figures\\, please\nCATEGORIES:Work\nORGANIZER;CN=ANNA:mailto:anna@example.test\n\
@@ -57,14 +60,16 @@ async fn default_folder(company: &Company, owner: AccountId, purpose: FolderUse)
     all.iter().find(|folder| folder.purpose == purpose).unwrap().id
 }
 
-async fn new_calendar(company: &Company, owner: AccountId, name: &str) -> FolderId {
+async fn new_folder(
+    company: &Company,
+    owner: AccountId,
+    purpose: FolderUse,
+    name: &str,
+) -> FolderId {
+    let slug = name.to_lowercase();
     let name =
         vec![Property { viewer: None, name: Property::NAME.into(), value: Some(name.into()) }];
-    client(company, owner)
-        .create_object_folder(FolderUse::Calendar, "second", name)
-        .await
-        .unwrap()
-        .id
+    client(company, owner).create_object_folder(purpose, &slug, name).await.unwrap().id
 }
 
 /// Stores vCards, or the components of iCalendar objects.
@@ -84,13 +89,8 @@ async fn put(company: &Company, owner: AccountId, folder: FolderId, text: &str) 
         .unwrap();
 }
 
-fn describe(kind: ObjectKind, content: &[u8]) -> String {
-    let context = Context {
-        zones: &ZONES,
-        now: 1_800_000_000,
-        owner_addresses: &[ANNA.to_owned()],
-        owner_name: "",
-    };
+fn describe(owner_addresses: &[String], kind: ObjectKind, content: &[u8]) -> String {
+    let context = Context { zones: &ZONES, now: 1_800_000_000, owner_addresses, owner_name: "" };
     match kind {
         ObjectKind::Event => {
             let mut event =
@@ -125,7 +125,11 @@ async fn contents(company: &Company, owner: AccountId) -> Vec<String> {
         for object in client.objects(folder.id, ObjectSelector::All, true).await.unwrap() {
             all.push(format!(
                 "{name}: {}",
-                describe(object.row.facts.kind, &object.content.unwrap())
+                describe(
+                    &directory.own_addresses(owner),
+                    object.row.facts.kind,
+                    &object.content.unwrap()
+                )
             ));
         }
         names.retain(|(id, _)| *id != folder.id);
@@ -150,12 +154,12 @@ async fn fill_annas_mailbox(old: &Company) {
     let anna = old.id("anna");
     let calendar = default_folder(old, anna, FolderUse::Calendar).await;
     let contacts = default_folder(old, anna, FolderUse::Contacts).await;
-    let trips = new_calendar(old, anna, "Trips").await;
+    let trips = new_folder(old, anna, FolderUse::Calendar, "Trips").await;
     put(old, anna, calendar, &[SERIES, INVITATION].concat()).await;
     put(old, anna, trips, HOLIDAY).await;
     put(old, anna, contacts, CARDS).await;
     put(old, anna, default_folder(old, anna, FolderUse::Tasks).await, TASK).await;
-    put(old, anna, default_folder(old, anna, FolderUse::Notes).await, NOTE).await;
+    put(old, anna, new_folder(old, anna, FolderUse::Notes, "Notes").await, NOTE).await;
     let inbox = client(old, anna).folder("INBOX").await.unwrap().id;
     for (folder, name, access) in [
         (calendar, "ben", ShareAccess::Write),
@@ -204,7 +208,8 @@ async fn a_mailbox_with_every_kind_of_data_arrives_equal() {
     let remarks = remarks(&new.copy(anna, server.open(ANNA, None)).await);
     assert_same(contents(&new, anna).await, contents(&old, old.id("anna")).await);
     assert_eq!(contents(&new, anna).await.len(), 11);
-    assert!(remarks.iter().all(|it| it.contains("it becomes the access level")), "{remarks:#?}");
+    let is_share = |it: &&String| it.contains("it becomes the access level");
+    assert_eq!(Vec::from_iter(remarks.iter().filter(|it| !is_share(it))), [DEFAULT_PERMISSION]);
     let stored = new.rules(anna).await.unwrap();
     assert_eq!(stored.rules, [rule]);
     assert_eq!((stored.away.period(), stored.away.enabled), (away.period(), true));
@@ -233,7 +238,7 @@ async fn an_interrupted_run_resumes_and_later_runs_fetch_only_changes() {
         () = server.traffic.stalled.notified() => server.traffic.item_limit.store(0, Ordering::Relaxed),
     }
     let (interrupted, _) = server.take_traffic();
-    assert_eq!(remarks(&new.copy(anna, server.open(ANNA, None)).await), [""; 0]);
+    assert_eq!(remarks(&new.copy(anna, server.open(ANNA, None)).await), [DEFAULT_PERMISSION]);
     let (resumed, items) = server.take_traffic();
     assert_eq!(items, COUNT - 250);
 
@@ -292,7 +297,8 @@ async fn a_service_account_reads_shared_mailboxes_and_rooms() {
         let opened = server.open(&format!("{name}@example.test"), Some("chen@example.test"));
         let remarks = remarks(&new.copy(target, opened).await);
         assert_same(contents(&new, target).await, contents(&old, source).await);
-        assert!(remarks.iter().all(|it| it.contains("ApplicationImpersonation")), "{remarks:#?}");
+        let mut others = remarks.iter().filter(|it| *it != DEFAULT_PERMISSION);
+        assert!(others.all(|it| it.contains("ApplicationImpersonation")), "{remarks:#?}");
     }
     assert!(new.node.spool().await.is_empty());
 }
@@ -312,7 +318,7 @@ async fn public_folders_arrive_with_their_permissions() {
         received: posthouse_cluster::Timestamp(1_000_000_000_000),
     };
     client(&old, source).append("Public/News", vec![post]).await.unwrap();
-    let holidays = new_calendar(&old, source, "Holidays").await;
+    let holidays = new_folder(&old, source, FolderUse::Calendar, "Holidays").await;
     put(&old, source, holidays, HOLIDAY).await;
     for folder in [news, holidays] {
         old.node

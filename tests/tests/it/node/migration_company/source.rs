@@ -12,7 +12,7 @@ use super::cli;
 pub(super) const MESSAGES: usize = 40;
 pub(super) const COUNTS_OF_USERS: &str = "messages 44/44, events 5/5, contacts 2/2, tasks 1/1, notes 1/1, \
     permissions 6/6, delegates 1/1, rules 1/1, out_of_office 1/1";
-pub(super) const COUNTS_OF_OTHERS: &str = "messages 2/2, events 3/3, permissions 6/6";
+pub(super) const COUNTS_OF_OTHERS: &str = "messages 2/2, events 3/3, permissions 4/4";
 
 const SERIES: &str = "BEGIN:VEVENT\nUID:series\nDTSTART;TZID=Europe/Berlin:20300318T090000\n\
     DURATION:PT1H\nRRULE:FREQ=WEEKLY;BYDAY=MO;COUNT=6;WKST=MO\n\
@@ -94,12 +94,16 @@ pub(super) fn fill(old: &TestNode) -> Result<()> {
         "anna Calendar bob --access write",
         "anna Trips chen --access busy",
         "anna Contacts chen --access read",
-        "public-folders General chen --access own",
+        "public-folders Holidays anyone --access read",
+        "public-folders News anyone --access read",
         "public-folders Holidays chen --access own",
         "public-folders News chen --access own",
     ] {
         cli(old, &format!("folder share {share}"))?;
     }
+    // EWS has one entry for the whole organisation, and none for a domain.
+    cli(old, "folder unshare public-folders Holidays @example.test")?;
+    cli(old, "folder unshare public-folders News @example.test")?;
     cli(old, "delegate add anna bob --private-items true")?;
     let rule = json!({
         "name": "Offers",
