@@ -14,7 +14,7 @@ mod script_store;
 pub mod sending_lock;
 mod sieve_actions;
 mod sieve_interpreter;
-mod sieve_syntax;
+pub mod sieve_syntax;
 #[cfg(test)]
 mod tests;
 mod user_rules;

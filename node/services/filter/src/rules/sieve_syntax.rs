@@ -3,7 +3,7 @@
 
 /// An argument of a command or a test.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Argument {
+pub enum Argument {
     /// A tag in lower case, without its colon.
     Tag(String),
     Number(u64),
@@ -13,15 +13,15 @@ pub(super) enum Argument {
 
 /// A command or a test, without its nested tests and its block.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Call {
+pub struct Call {
     pub(super) line: usize,
     /// The identifier in lower case.
-    pub(super) name: String,
-    pub(super) arguments: Vec<Argument>,
+    pub name: String,
+    pub arguments: Vec<Argument>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Item {
+pub enum Item {
     Call(Call),
     /// A brace, parenthesis, comma or semicolon.
     Symbol {
@@ -32,8 +32,8 @@ pub(super) enum Item {
 
 /// A parsed script.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Syntax {
-    pub(super) items: Vec<Item>,
+pub struct Syntax {
+    pub items: Vec<Item>,
     /// The script requires "variables" (RFC 5229).
     has_variables: bool,
     /// The script requires "encoded-character" (RFC 5228 §2.4.2.4).
@@ -54,7 +54,7 @@ impl Call {
         self.arguments.iter().position(|one| matches!(one, Argument::Tag(tag) if tag == name))
     }
 
-    pub(super) fn has_tag(&self, name: &str) -> bool {
+    pub fn has_tag(&self, name: &str) -> bool {
         self.tag_position(name).is_some()
     }
 
@@ -64,7 +64,7 @@ impl Call {
     }
 
     /// Returns the string that follows a tag.
-    pub(super) fn tagged_string(&self, name: &str) -> Option<&str> {
+    pub fn tagged_string(&self, name: &str) -> Option<&str> {
         self.tagged(name)?.strings().first().map(String::as_str)
     }
 
@@ -76,7 +76,7 @@ impl Call {
     }
 
     /// Returns the strings of a positional argument. The last argument has the index 0.
-    pub(super) fn positional(&self, from_end: usize) -> &[String] {
+    pub fn positional(&self, from_end: usize) -> &[String] {
         self.arguments.iter().nth_back(from_end).map(Argument::strings).unwrap_or_default()
     }
 
@@ -90,7 +90,7 @@ impl Call {
 
 impl Syntax {
     /// Parses a script. The error names the line.
-    pub(super) fn parse(script: &str) -> Result<Self, String> {
+    pub fn parse(script: &str) -> Result<Self, String> {
         let mut lexer = Lexer { rest: script, line: 1 };
         let mut syntax = Self::default();
         let parsed = lexer.read_items(&mut syntax.items);

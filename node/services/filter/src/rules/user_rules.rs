@@ -158,6 +158,23 @@ fn hash(text: &str) -> String {
 }
 
 impl UserRule {
+    const FORWARDING: &str = "Forwarding";
+
+    /// Returns the rule that forwards all mail of an imported user. A rule cannot discard mail, so
+    /// mail that is only forwarded goes to the Trash folder.
+    pub fn forwarding(targets: &[String], skips_mailbox: bool) -> Self {
+        let mut actions: Vec<_> = targets.iter().cloned().map(Action::Forward).collect();
+        actions.extend(skips_mailbox.then_some(Action::Delete));
+        let name = Self::FORWARDING.to_owned();
+        Self { name, actions, go_on: !skips_mailbox, ..Self::default() }
+    }
+
+    /// Returns whether this is a rule from [`Self::forwarding`], which may have been edited.
+    pub fn is_forwarding(&self) -> bool {
+        let forwards = self.actions.iter().any(|action| matches!(action, Action::Forward(_)));
+        self.name == Self::FORWARDING && forwards
+    }
+
     fn to_sieve(&self) -> Result<String, String> {
         let rule_error = |what: String| format!("the rule {:?}: {what}", self.name);
         if let Some(problem) = self.conditions.iter().find_map(Condition::validation_error) {

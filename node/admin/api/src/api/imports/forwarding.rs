@@ -1,19 +1,14 @@
 //! Converts the forwarding of an imported user to a mail rule, which the user can change later.
 
 use posthouse_directory::{Directory, DomainId};
-use posthouse_filter::rules::{self, Action, UserRule, UserRules};
+use posthouse_filter::rules::{self, UserRule, UserRules};
 use posthouse_import::accounts::Forwarding;
 
 /// The number of addresses to which delivery redirects one message.
 const MAX_TARGETS: usize = 5;
 
-/// Returns the rule. A rule cannot discard mail, so mail that is only forwarded goes to the Trash
-/// folder.
 pub(super) fn to_rules(forwarding: &Forwarding) -> UserRules {
-    let mut actions: Vec<_> = forwarding.targets.iter().cloned().map(Action::Forward).collect();
-    actions.extend(forwarding.skips_mailbox.then_some(Action::Delete));
-    let name = "Forwarding".to_owned();
-    let rule = UserRule { name, actions, go_on: !forwarding.skips_mailbox, ..UserRule::default() };
+    let rule = UserRule::forwarding(&forwarding.targets, forwarding.skips_mailbox);
     UserRules { rules: vec![rule], ..UserRules::default() }
 }
 
