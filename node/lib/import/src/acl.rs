@@ -14,6 +14,7 @@ pub enum AclSubject {
     /// A group, by its name in the source.
     Group(String),
     /// A name without a group prefix. Some servers, such as Zimbra, also name groups in this way.
+    /// `@domain` stands for all users of a domain.
     Name(String),
 }
 
@@ -58,6 +59,10 @@ impl AclEntry {
         match name.as_str() {
             "owner" => AclSubject::Owner,
             "anyone" | "authenticated" | "authuser" => AclSubject::Anyone,
+            // Kerio Connect grants rights to all users of a domain in this form.
+            name if name.starts_with("authuser@") => {
+                AclSubject::Name(name.trim_start_matches("authuser").to_owned())
+            }
             name => AclSubject::Name(name.strip_prefix("user=").unwrap_or(name).to_owned()),
         }
     }

@@ -6,7 +6,9 @@
 
 mod detect;
 mod gmail_labels;
-mod kerio;
+pub(crate) mod kerio;
+mod kerio_mailbox;
+mod kerio_note;
 mod left_behind;
 pub mod maildir;
 pub mod mbox;
@@ -37,9 +39,10 @@ pub use self::{
     walk::ADDRESS_BOOKS_DIR,
 };
 use crate::{
-    FetchResult, ImportProblem, ImportSource, ImportTarget, Listing, SourceError, SourceFolder,
-    SourceItem,
+    FetchResult, ImportProblem, ImportSource, ImportTarget, KerioRoute, Listing, SourceError,
+    SourceFolder, SourceItem,
     acl::{self, AclEntry},
+    settings::MailboxSettings,
 };
 
 /// Maximum size of a message, or of a calendar or contacts file, in bytes.
@@ -66,6 +69,8 @@ pub struct FileSource {
     items: HashMap<String, read::ItemLocation>,
     unpacked: Vec<tempfile::TempDir>,
     notes: Vec<ImportProblem>,
+    kerio: kerio_mailbox::KerioMailbox,
+    route: Option<KerioRoute>,
 }
 
 /// The files that make up a folder.
@@ -178,6 +183,8 @@ impl FileSource {
             items,
             unpacked,
             notes,
+            kerio: kerio_mailbox::KerioMailbox::default(),
+            route: None,
         }
     }
 
@@ -200,6 +207,7 @@ impl ImportSource for FileSource {
         Box::pin(async {
             self.close().await;
             self.notes.clear();
+            self.kerio = kerio_mailbox::KerioMailbox::default();
             let Listing { items, problems } =
                 owners::find_roots(&*self.storage, &self.user, &self.other_users).await?;
             let mut walk = walk::FolderWalker {
@@ -212,6 +220,7 @@ impl ImportSource for FileSource {
             }
             let folders = &mut walk.listing.items;
             primary_calendar::rename(folders, &walk.primary_calendars, &walk.files.user);
+            walk.files.leave_mail_to_imap(folders);
             Ok(walk.listing)
         })
     }
@@ -261,8 +270,12 @@ impl ImportSource for FileSource {
         folder: &'a SourceFolder,
     ) -> BoxFuture<'a, Result<Option<Vec<AclEntry>>, SourceError>> {
         Box::pin(async {
-            let Some(FolderLayout::Maildir(directory)) = self.layouts.get(&folder.key) else {
-                return Ok(None);
+            let directory = match self.layouts.get(&folder.key) {
+                Some(FolderLayout::Maildir(directory)) => directory,
+                Some(FolderLayout::Kerio(directory)) if !self.kerio.is_root(folder) => {
+                    return kerio::read_acl(&*self.storage, directory).await;
+                }
+                _ => return Ok(None),
             };
             for name in acl::ACL_FILES {
                 match self.storage.read(&join(directory, name), MAX_ACL_SIZE).await {
@@ -273,6 +286,18 @@ impl ImportSource for FileSource {
             }
             Ok(Some(Vec::new()))
         })
+    }
+
+    fn settings(&mut self) -> BoxFuture<'_, Result<Option<MailboxSettings>, SourceError>> {
+        Box::pin(self.kerio_settings())
+    }
+
+    fn select_public_folders(&mut self) -> bool {
+        self.select_kerio_public_folders()
+    }
+
+    fn is_listed_first(&self) -> bool {
+        self.route.is_some()
     }
 
     fn set_target(&mut self, target: ImportTarget) {
@@ -302,6 +327,8 @@ pub(crate) fn fuzz(bytes: &[u8]) {
     let _ = (
         kerio::role(&kerio::parse_index(bytes)),
         kerio::role_of_message(bytes),
+        kerio::parse_acl(bytes),
+        kerio_note::convert(bytes, ""),
         pst::message(bytes),
         pst::normalize_object(bytes),
         pst_copies::identities(bytes),

@@ -27,8 +27,8 @@ use self::{
     messages::{ExamineResult, MessageList},
 };
 use crate::{
-    FetchResult, ImportProblem, ImportSource, Listing, SourceError, SourceFolder, SourceItem,
-    acl::AclEntry,
+    FetchResult, ImportProblem, ImportSource, ImportTarget, KerioRoute, Listing, SourceError,
+    SourceFolder, SourceItem, acl::AclEntry,
 };
 pub use login::{ImapAccount, ImapSecurity, LoginMethod};
 
@@ -42,6 +42,10 @@ pub struct ImapSource {
     namespace: Namespace,
     tree: FolderTree,
     notes: Vec<ImportProblem>,
+    target: ImportTarget,
+    route: Option<KerioRoute>,
+    /// The folders that are left to the Kerio store.
+    in_store: Vec<SourceFolder>,
     /// The session is taken out while it is in use. After an error or a cancelled request its
     /// protocol state is unknown, so it is not put back.
     session: Option<ImapSession>,
@@ -61,8 +65,23 @@ struct ImapSession {
 impl ImapSource {
     /// Creates the source, which connects on first use.
     pub fn new(account: ImapAccount) -> Self {
-        let (namespace, tree, notes) = Default::default();
-        Self { account, is_exchange: false, namespace, tree, notes, session: None }
+        Self {
+            account,
+            is_exchange: false,
+            namespace: Namespace::default(),
+            tree: FolderTree::default(),
+            notes: Vec::new(),
+            target: ImportTarget::default(),
+            route: None,
+            in_store: Vec::new(),
+            session: None,
+        }
+    }
+
+    /// Leaves the folders without mail to the file sources of the same route.
+    #[must_use]
+    pub fn with_kerio_route(self, route: Option<KerioRoute>) -> Self {
+        Self { route, ..self }
     }
 
     /// Declares whether the server is known to be Exchange, whose greeting can be customised.
@@ -286,8 +305,13 @@ impl ImportSource for ImapSource {
             let mut session = self.session().await?;
             let tree = session.list_folders(self.namespace).await;
             self.tree = self.restore_session(session, tree)?;
-            let (listing, notes) = self.tree.folders();
+            let (mut listing, notes) = self.tree.folders();
             self.notes = notes;
+            if let Some(route) = &self.route {
+                let left_out = route.keep_mail(&mut listing, &self.target);
+                self.notes.extend(left_out.notes);
+                self.in_store = left_out.skipped;
+            }
             Ok(listing)
         })
     }
@@ -322,7 +346,11 @@ impl ImportSource for ImapSource {
     }
 
     fn skipped_folders(&self) -> Vec<SourceFolder> {
-        self.tree.skipped_folders()
+        [self.tree.skipped_folders(), self.in_store.clone()].concat()
+    }
+
+    fn set_target(&mut self, target: ImportTarget) {
+        self.target = target;
     }
 
     fn acl<'a>(

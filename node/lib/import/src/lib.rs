@@ -13,6 +13,7 @@ pub mod files;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod imap;
+mod kerio_route;
 mod message;
 pub mod settings;
 mod source;
@@ -22,6 +23,7 @@ mod text;
 pub mod text_file;
 mod xml;
 
+pub use kerio_route::KerioRoute;
 pub use message::arrival_time;
 pub use source::{
     FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFlags,

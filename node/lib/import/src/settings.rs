@@ -14,11 +14,22 @@ pub struct MailboxSettings {
     /// The rules, in evaluation order. Forwarding is a rule without conditions.
     pub rules: Option<Vec<SourceRule>>,
     pub out_of_office: Option<SourceReply>,
+    /// A script from which `rules` and `out_of_office` have yet to be derived.
+    pub kerio_filters: Option<KerioFilters>,
     pub delegates: Option<Vec<SourceDelegate>>,
     /// The settings that are left behind.
     pub problems: Vec<ImportProblem>,
     /// The settings that have been changed to fit.
     pub notes: Vec<ImportProblem>,
+}
+
+/// The filters of a Kerio Connect user.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct KerioFilters {
+    /// The Sieve script, in Kerio's dialect.
+    pub script: String,
+    /// The name of the user in the source.
+    pub owner: String,
 }
 
 /// A rule for incoming mail.
@@ -47,6 +58,8 @@ pub enum RuleComparison {
     Contains,
     Lacks,
     Is,
+    /// The field matches a pattern in which `*` stands for any text and `?` for one character.
+    Matches,
     /// The message is larger than this number of KiB.
     Over,
 }
@@ -60,6 +73,7 @@ pub enum RuleAction {
     /// Moves the message to the Trash folder.
     Delete,
     MarkRead,
+    Flag,
     /// Sends an unchanged copy to this address.
     Redirect(String),
 }
@@ -70,6 +84,8 @@ pub struct SourceReply {
     pub is_enabled: bool,
     /// The start and the exclusive end, in seconds since the Unix epoch.
     pub period: (Option<i64>, Option<i64>),
+    /// If this is empty, the subject is derived from that of the incoming message.
+    pub subject: String,
     pub internal: ReplyText,
     /// `None` if external senders receive no reply.
     pub external: Option<ReplyText>,

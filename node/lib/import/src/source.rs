@@ -88,6 +88,11 @@ pub trait ImportSource: Send {
         false
     }
 
+    /// Returns whether `folders` must be called before any other source of the user is read.
+    fn is_listed_first(&self) -> bool {
+        false
+    }
+
     /// Describes the mailbox into which the source is imported. It precedes all other calls.
     fn set_target(&mut self, _target: crate::ImportTarget) {}
 

@@ -92,6 +92,7 @@ pub(crate) fn add_reply(response: &Element, settings: &mut MailboxSettings) {
     settings.out_of_office = Some(SourceReply {
         is_enabled,
         period: (bound("StartTime"), bound("EndTime")),
+        subject: String::new(),
         internal: reply_text(element, "InternalReply"),
         external: external.filter(|_| !has_audience("Known")),
     });

@@ -153,6 +153,9 @@ impl ImapSettings<'_> {
             self.login_method,
             MigrationLogin::Exchange { .. } | MigrationLogin::Microsoft { .. }
         );
-        Ok(Box::new(ImapSource::new(self.account(credentials)?).with_exchange(is_exchange)))
+        let route = credentials.kerio_route.clone();
+        let route = route.filter(|_| *self.login_method == MigrationLogin::Kerio);
+        let source = ImapSource::new(self.account(credentials)?);
+        Ok(Box::new(source.with_exchange(is_exchange).with_kerio_route(route)))
     }
 }

@@ -47,6 +47,8 @@ pub use progress::{
     MigrationKind, MigrationProgress, MigrationRemark, MigrationReport,
 };
 pub use scheduler::MigrationScheduler;
+#[doc(hidden)]
+pub use settings::kerio::fuzz as fuzz_kerio_filters;
 pub use source::MigrationSource;
 
 /// Stored types that are exported only for the golden-file tests.

@@ -41,15 +41,25 @@ pub(crate) struct RetryingSource {
     /// Whether the source has ever responded. Until then, fewer retries are made, so that a wrong
     /// address is reported within seconds.
     has_responded: bool,
+    /// The result for the next call of `folders`.
+    listed: Option<Result<Listing<SourceFolder>, SourceError>>,
 }
 
 impl RetryingSource {
     pub(crate) fn new(source: Box<dyn ImportSource>, time_unit: Duration) -> Self {
-        Self { source, time_unit, has_responded: false }
+        Self { source, time_unit, has_responded: false, listed: None }
+    }
+
+    /// Lists the folders now, and keeps the result until it is asked for.
+    pub(crate) async fn list_in_advance(&mut self) {
+        self.listed = Some(self.folders().await);
     }
 
     /// Lists the folders. This is also used to wait for an unavailable server.
     pub(crate) async fn folders(&mut self) -> Result<Listing<SourceFolder>, SourceError> {
+        if let Some(listed) = self.listed.take() {
+            return listed;
+        }
         let limit = if self.has_responded { RETRY_DELAYS.len() } else { MAX_ATTEMPTS };
         for delay in RETRY_DELAYS.into_iter().take(limit) {
             match self.source.folders().await {

@@ -39,18 +39,21 @@ impl MigrationRun {
         }
         mail::recover(self, &mut ledger).await?;
         let all: HashSet<ShortHash> = origins.iter().map(|origin| origin.id).collect();
-        let mut failure = None;
+        let mut prepared = Vec::new();
         for OpenedSource { id, address, is_server, source } in origins {
             let other_sources = all.iter().copied().filter(|other| *other != id).collect();
             let source_run =
                 SourceRun { run: self, origin: id, is_server, other_sources, is_complete: true };
+            let source = match source {
+                Ok(source) => Ok(source_run.prepare(source, &ledger).await),
+                Err(error) => Err(error),
+            };
+            prepared.push((source_run, address, source));
+        }
+        let mut failure = None;
+        for (source_run, address, source) in prepared {
             let result = match source {
-                Ok(mut source) => {
-                    source.set_target(source_run.import_target(&ledger));
-                    source_run
-                        .execute(RetryingSource::new(source, self.time_unit), &mut ledger)
-                        .await
-                }
+                Ok(source) => source_run.execute(source, &mut ledger).await,
                 Err(error) => Err(error.into()),
             };
             if let Err(error @ RunError::Interrupted(_)) = result {
@@ -71,6 +74,20 @@ impl MigrationRun {
 }
 
 impl SourceRun<'_> {
+    /// Does what must precede the import from any source.
+    async fn prepare(&self, mut source: Box<dyn ImportSource>, ledger: &Ledger) -> RetryingSource {
+        source.set_target(self.import_target(ledger));
+        let is_listed_first = source.is_listed_first();
+        let mut source = RetryingSource::new(source, self.run.time_unit);
+        if is_listed_first {
+            if self.run.owner().is_some_and(|owner| owner.is_public()) {
+                source.select_public_folders();
+            }
+            source.list_in_advance().await;
+        }
+        source
+    }
+
     /// Records whether folders that an earlier run has copied are now skipped.
     fn record_skipped(&self, ledger: &mut Ledger, folders: &[SourceFolder], is_skipped: bool) {
         for key in folders.iter().map(|folder| self.folder_key(folder)) {

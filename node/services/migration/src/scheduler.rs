@@ -295,10 +295,14 @@ impl MigrationScheduler {
         let all = &task.plan.settings.origins;
         let account = self.migrations.directory.account(AccountId(task.account));
         // Exchange serves public folders only over EWS, and a room has no mail here.
-        let is_special = account.is_some_and(|it| it.is_public() || it.user().is_none());
+        let is_room = account.as_ref().is_some_and(|it| it.user().is_none());
+        let is_special = is_room || account.is_some_and(|it| it.is_public());
         let needs_ews = is_special && all.iter().any(|it| it.is_ews());
         let origins = all.iter().zip(&task.plan.passwords);
         let origins = origins.filter(|(it, _)| !needs_ews || it.is_ews() || !it.is_server());
+        let kerio_route = crate::MigrationSource::kerio_route(all);
+        let needs_only_store = is_room && kerio_route.is_some();
+        let origins = origins.filter(|(it, _)| !(needs_only_store && it.is_kerio()));
         let open = |(origin, sealed): (&crate::MigrationSource, &Vec<u8>)| {
             let administrator_password = self.migrations.unseal(task.id, sealed);
             let [user_password, administrator_password] = [&user_password, &administrator_password]
@@ -316,6 +320,7 @@ impl MigrationScheduler {
                     administrator_password,
                     scratch: &self.scratch,
                     all_logins: &all_logins,
+                    kerio_route: kerio_route.clone(),
                 }),
                 origin.address(),
             );

@@ -3,6 +3,7 @@
 //! that the migration gave it.
 
 mod delegates;
+pub(crate) mod kerio;
 mod rules;
 mod script;
 
@@ -14,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    MigrationJob,
+    MigrationJob, MigrationSource,
     context::SourceRun,
     folder_names::{is_excluded, map_names},
     ledger::{FolderMapping, Ledger, LedgerRecord, ShortHash},
@@ -44,9 +45,14 @@ pub(crate) async fn import(
 ) -> Result<(), RunError> {
     let run = source_run.run;
     let Some(owner) = run.owner().filter(|_| run.syncs_changes) else { return Ok(()) };
-    let Some(settings) = source.settings().await? else { return Ok(()) };
+    let Some(mut settings) = source.settings().await? else { return Ok(()) };
+    kerio::convert(&mut settings);
     run.tracker.report_problems("", &settings.problems);
     run.tracker.report_notes("", &settings.notes);
+    if !run.directory.supports_level(MigrationSource::EWS_LEVEL) {
+        script::report_unsupported(run, &settings);
+        return Ok(());
+    }
     let local_folders = run.target.mail_folders().await?;
     let by_use = local_folders.iter().rev().map(|folder| (folder.purpose, folder.name.clone()));
     let mapped =

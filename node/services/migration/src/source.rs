@@ -2,7 +2,7 @@
 
 use posthouse_ews_source::{EwsAccount, EwsSource};
 use posthouse_import::{
-    ImportSource, SourceError,
+    ImportSource, KerioRoute, SourceError,
     dav::{DavAccount, DavSource},
     files::FileSource,
 };
@@ -97,6 +97,17 @@ impl MigrationSource {
         matches!(self, Self::Ews { .. })
     }
 
+    /// Returns whether the source is the IMAP service of Kerio Connect.
+    pub(crate) fn is_kerio(&self) -> bool {
+        matches!(self, Self::Imap { login_method: MigrationLogin::Kerio, .. })
+    }
+
+    /// Returns a new link between the sources if they combine Kerio Connect with files.
+    pub(crate) fn kerio_route(all: &[Self]) -> Option<KerioRoute> {
+        let has_files = all.iter().any(|source| !source.is_server());
+        (has_files && all.iter().any(Self::is_kerio)).then(KerioRoute::default)
+    }
+
     /// Returns the location of the source, for display.
     pub fn address(&self) -> String {
         match self {
@@ -185,7 +196,8 @@ impl MigrationSource {
                     location.map_err(|error| SourceError::Permanent(error.to_string()))?;
                 let files =
                     FileSource::new(location, credentials.login, credentials.scratch.to_owned());
-                Ok(Box::new(files.with_other_users(credentials.all_logins.to_vec())))
+                let files = files.with_other_users(credentials.all_logins.to_vec());
+                Ok(Box::new(files.with_kerio_route(credentials.kerio_route.clone())))
             }
             Self::Ews { url, fingerprint, administrator } => {
                 let (user, password) = account_of(administrator.as_deref(), credentials)?;

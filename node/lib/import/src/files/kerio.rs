@@ -1,14 +1,18 @@
 //! Reads a folder of the Kerio Connect store, which consists of files such as `#msgs/0000002a.eml`
-//! and an `index.fld` with one line per file. The guide cites the sources for this format.
+//! and an `index.fld` with one line per file. docs/reference/kerio-store.md cites the sources
+//! for this format.
 
 use std::collections::HashMap;
 
 use posthouse_mime::{BodyPart, MessageStructure};
+use posthouse_remote_storage::{RemoteStorage, StorageErrorKind, join};
 
-use crate::{FolderRole, SourceFlags};
+use super::{MAX_ACL_SIZE, to_source_error};
+use crate::{FolderRole, SourceError, SourceFlags, acl::AclEntry};
 
 pub(super) const MESSAGES_DIR: &str = "#msgs";
 pub(super) const INDEX_FILE: &str = "index.fld";
+const STATUS_FILE: &str = "status.fld";
 
 /// One line of the index.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,6 +40,7 @@ fn parse_record(text: &str) -> Option<(u32, IndexRecord)> {
     let class = word('C').unwrap_or_default().to_ascii_lowercase();
     let role = match class.strip_prefix("ipm.").and_then(|class| class.split('.').next()) {
         Some("appointment") => FolderRole::Calendar,
+        Some("stickynote") => FolderRole::Notes,
         Some("task") => FolderRole::Tasks,
         Some("contact" | "distlist") => FolderRole::Contacts,
         _ => FolderRole::Mail,
@@ -46,13 +51,43 @@ fn parse_record(text: &str) -> Option<(u32, IndexRecord)> {
     ))
 }
 
+/// Returns the permissions in a status file, whose lines for them have the form
+/// `Aidentifier rights`. Returns `None` if such a line is not understood, because it may restrict
+/// the others.
+pub(super) fn parse_acl(file: &[u8]) -> Option<Vec<AclEntry>> {
+    let entry = |line: &str| {
+        let (identifier, rights) = line.trim_end().rsplit_once(' ')?;
+        let is_rights = rights.chars().all(|right| "lrswipkxtecda".contains(right));
+        is_rights.then(|| AclEntry::new(identifier, rights))
+    };
+    let text = String::from_utf8_lossy(file);
+    text.split(['\r', '\n']).filter_map(|line| line.strip_prefix('A')).map(entry).collect()
+}
+
+/// Reads the permissions of a folder. Returns `None` if it has no status file.
+pub(super) async fn read_acl(
+    storage: &dyn RemoteStorage,
+    directory: &str,
+) -> Result<Option<Vec<AclEntry>>, SourceError> {
+    let unknown = || {
+        SourceError::FolderUnreadable(format!(
+            "the folder is shared, but {STATUS_FILE} has an entry in an unknown format"
+        ))
+    };
+    match storage.read(&join(directory, STATUS_FILE), MAX_ACL_SIZE).await {
+        Ok(file) => parse_acl(&file).map(Some).ok_or_else(unknown),
+        Err(error) if error.kind == StorageErrorKind::NotFound => Ok(None),
+        Err(error) => Err(to_source_error(error)),
+    }
+}
+
 /// Parses the number in the name of a file in [`MESSAGES_DIR`].
 pub(super) fn file_number(stem: &str) -> Option<u32> {
     u32::from_str_radix(stem, 16).ok()
 }
 
 /// Returns the role of a folder if it has one of the standard names that every mailbox has.
-pub(super) fn standard_role(path: &[String]) -> Option<FolderRole> {
+pub(crate) fn standard_role(path: &[String]) -> Option<FolderRole> {
     let [name] = path else { return None };
     Some(match name.as_str() {
         "INBOX" => FolderRole::Inbox,
@@ -63,6 +98,7 @@ pub(super) fn standard_role(path: &[String]) -> Option<FolderRole> {
         "Calendar" => FolderRole::Calendar,
         "Contacts" => FolderRole::Contacts,
         "Tasks" => FolderRole::Tasks,
+        "Notes" => FolderRole::Notes,
         _ => return None,
     })
 }
@@ -72,7 +108,7 @@ pub(super) fn role(index: &HashMap<u32, IndexRecord>) -> FolderRole {
     let is_majority = |role: &FolderRole| {
         index.values().filter(|record| record.role == *role).count() * 2 > index.len()
     };
-    [FolderRole::Calendar, FolderRole::Tasks, FolderRole::Contacts]
+    [FolderRole::Calendar, FolderRole::Tasks, FolderRole::Notes, FolderRole::Contacts]
         .into_iter()
         .find(is_majority)
         .unwrap_or_default()

@@ -10,9 +10,9 @@ use posthouse_remote_storage::{
 };
 
 use super::{
-    FolderLayout, MAX_MESSAGE_SIZE, READ_CONCURRENCY, content_hash, gmail_labels, kerio, maildir,
-    mbox, names, pst, pst_folders::PstFolder, read_optional, run_blocking, scan_mbox,
-    to_source_error,
+    FolderLayout, MAX_MESSAGE_SIZE, READ_CONCURRENCY, content_hash, gmail_labels, kerio,
+    kerio_note, maildir, mbox, names, pst, pst_folders::PstFolder, read_optional, run_blocking,
+    scan_mbox, to_source_error,
 };
 use crate::{
     FetchResult, FolderRole, ImportProblem, Listing, SourceError, SourceFlags, SourceItem,
@@ -40,6 +40,7 @@ pub(super) enum FileFormat {
     Mbox(mbox::MessageSpan),
     /// An event or contact that is stored as a message.
     KerioObject,
+    KerioNote,
     Object,
 }
 
@@ -196,8 +197,11 @@ async fn list_kerio(
             Some(line) => (entry.flags, entry.received) = (line.flags.clone(), line.received),
             None => unknown += 1,
         }
-        let format_kind =
-            if role.is_mail() { FileFormat::Message } else { FileFormat::KerioObject };
+        let format_kind = match role {
+            FolderRole::Notes => FileFormat::KerioNote,
+            _ if role.is_mail() => FileFormat::Message,
+            _ => FileFormat::KerioObject,
+        };
         items.items.push((entry, ItemLocation::File(join(&messages, &file.name), format_kind)));
     }
     if unknown > 0 {
@@ -272,13 +276,20 @@ pub(super) async fn fetch(
         Err(error) => return Ok(FetchResult::Unreadable(error.to_string())),
     };
     let (key, tld) = (key.to_owned(), tld.to_owned());
-    Ok(match run_blocking(move || convert(bytes, format_kind, &key, &tld)).await? {
+    let file = path.clone();
+    Ok(match run_blocking(move || convert(bytes, format_kind, &file, &key, &tld)).await? {
         Ok(bytes) => FetchResult::Bytes(bytes),
         Err(reason) => FetchResult::Unreadable(format!("{}: {reason}", display_path(&path))),
     })
 }
 
-fn convert(bytes: Bytes, format_kind: FileFormat, key: &str, tld: &str) -> Result<Bytes, String> {
+fn convert(
+    bytes: Bytes,
+    format_kind: FileFormat,
+    path: &str,
+    key: &str,
+    tld: &str,
+) -> Result<Bytes, String> {
     let text = |bytes: &[u8]| match text_file::text(bytes, tld) {
         Ok(text) => Ok(Bytes::from(text)),
         Err(error) => Err([Some(&*error.reason), error.remedy]
@@ -300,6 +311,10 @@ fn convert(bytes: Bytes, format_kind: FileFormat, key: &str, tld: &str) -> Resul
                 .ok_or("the file contains no event, task or contact")?
                 .as_bytes(),
         ),
+        FileFormat::KerioNote => match kerio::extract_object(&bytes) {
+            Some(object) => text(object.as_bytes()),
+            None => kerio_note::convert(&bytes, path).map(Bytes::from),
+        },
         FileFormat::Object => text(&bytes),
     }
 }

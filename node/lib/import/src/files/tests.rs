@@ -1,4 +1,5 @@
 mod exports;
+mod kerio_store;
 mod meeting_mail;
 mod parsers;
 mod pst_order;

@@ -150,17 +150,13 @@ impl FolderWalker<'_> {
                 let added: Vec<_> = entries.iter().filter(is_added).cloned().collect();
                 self.visit_files(&at, &added, false).await?;
             } else if is_kerio {
-                let role = self.kerio_role(&at).await?;
-                self.add(
-                    format!("kerio:{}", at.file),
-                    at.path.clone(),
-                    role,
-                    FolderLayout::Kerio(at.file.clone()),
-                );
+                self.add_kerio_folder(&at).await?;
             } else {
                 self.visit_files(&at, &entries, is_apple).await?;
             }
-            let rules = left_behind::rules_notes(&*self.files.storage, &at.file, &entries).await?;
+            let others = at.is_top.then(|| self.files.kerio.take_filters(&at.file, &entries));
+            let others = others.as_deref().unwrap_or(&entries);
+            let rules = left_behind::rules_notes(&*self.files.storage, &at.file, others).await?;
             self.files.notes.extend(rules);
             self.visit_subdirectories(&at, &entries, is_maildir, is_kerio).await?;
             // In a Maildir, a link whose name begins with a dot is usually a shared folder.
@@ -458,6 +454,20 @@ impl FolderWalker<'_> {
                 );
             }
         }
+        Ok(())
+    }
+
+    async fn add_kerio_folder(&mut self, at: &WalkPosition) -> Result<(), SourceError> {
+        let key = format!("kerio:{}", at.file);
+        let mut folder = SourceFolder { key, path: at.path.clone(), ..SourceFolder::default() };
+        let role = self.kerio_role(at).await?;
+        // Earlier releases imported notes as messages, and they must not arrive a second time.
+        if role != FolderRole::Notes || !(self.files.target.is_imported)(&folder) {
+            folder.role = role;
+        }
+        let layout = FolderLayout::Kerio(at.file.clone());
+        self.add(folder.key.clone(), folder.path.clone(), folder.role, layout);
+        self.files.kerio.folders.push(folder);
         Ok(())
     }
 

@@ -13,6 +13,7 @@ fn condition(test: &RuleTest) -> Condition {
         RuleComparison::Contains => MatchType::Contains,
         RuleComparison::Lacks => MatchType::Lacks,
         RuleComparison::Is => MatchType::Is,
+        RuleComparison::Matches => MatchType::Matches,
         RuleComparison::Over => MatchType::Over,
     };
     Condition { field: test.field.clone(), how, text: test.text.clone() }
@@ -25,6 +26,7 @@ fn action(action: &RuleAction, names: &LocalNames<'_>) -> Result<Action, String>
         RuleAction::Copy(key) => Action::Copy(folder(key)?),
         RuleAction::Delete => Action::Delete,
         RuleAction::MarkRead => Action::Read,
+        RuleAction::Flag => Action::Flag,
         RuleAction::Redirect(address) => Action::Forward(address.clone()),
     })
 }
@@ -74,6 +76,7 @@ pub(super) fn convert_reply(reply: &SourceReply) -> OutOfOffice {
     let external = reply.external.clone().filter(|text| text != internal).unwrap_or_default();
     let mut local = OutOfOffice {
         enabled: reply.is_enabled,
+        subject: reply.subject.clone(),
         text: internal.plain.clone(),
         html: internal.html.clone(),
         outside: external.plain,

@@ -24,7 +24,7 @@ use crate::{
 pub(super) const KEPT: &str =
     "the setting differs on the source server: the one on this server is kept";
 const RULES: &str = "the rules";
-const REPLY: &str = "the out-of-office reply";
+pub(super) const REPLY: &str = "the out-of-office reply";
 
 struct ScriptSync<'a> {
     run: &'a MigrationRun,
@@ -53,6 +53,36 @@ fn follow<T: Default + Serialize>(
     follows
 }
 
+/// Like [`follow`], but the forwarding that the import of users has put first stays there.
+fn follow_rules(
+    local: &mut Vec<UserRule>,
+    wanted: Vec<UserRule>,
+    applied: &mut Option<ShortHash>,
+) -> bool {
+    if follow(local, wanted.clone(), applied) {
+        return true;
+    }
+    if !local.first().is_some_and(UserRule::is_forwarding) {
+        return false;
+    }
+    let mut others = local.split_off(1);
+    let follows = follow(&mut others, wanted, applied);
+    local.extend(others);
+    follows
+}
+
+/// Reports the settings that wait until the ledger can record them.
+pub(super) fn report_unsupported(run: &MigrationRun, settings: &MailboxSettings) {
+    let has_rules = settings.rules.as_ref().is_some_and(|rules| !rules.is_empty());
+    let has_reply = settings.out_of_office.as_ref().is_some_and(|reply| reply.is_enabled);
+    for (what, exists) in [(RULES, has_rules), (REPLY, has_reply)] {
+        if exists {
+            let reason = "some nodes do not support the migration of settings: update all nodes";
+            run.tracker.report_missing("", what, reason);
+        }
+    }
+}
+
 pub(super) async fn sync(
     run: &MigrationRun,
     owner: &Account,
@@ -77,7 +107,7 @@ pub(super) async fn sync(
     };
     let mut new = stored.clone();
     let mut next = applied.clone();
-    if rules.is_some_and(|rules| !follow(&mut new.rules, rules, &mut next.rules)) {
+    if rules.is_some_and(|rules| !follow_rules(&mut new.rules, rules, &mut next.rules)) {
         for rule in wanted.rules.iter().filter(|rule| !stored.rules.contains(rule)) {
             run.tracker.report_warning("", &format!("the rule \"{}\"", rule.name), KEPT);
         }

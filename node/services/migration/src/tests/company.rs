@@ -213,6 +213,7 @@ impl EwsServer {
             administrator_password: administrator.map(|_| PASSWORD),
             scratch: std::path::Path::new(""),
             all_logins: &[],
+            kerio_route: None,
         };
         source.open(&credentials).unwrap()
     }

@@ -33,22 +33,25 @@ const DEFAULT_RESPONSES: [(&str, &str); 4] = [
 async fn serve(stream: TcpStream, greeting: String, responses: Responses) -> std::io::Result<()> {
     let (mut stream, mut line) = (BufReader::new(stream), String::new());
     stream.write_all(greeting.as_bytes()).await?;
+    let mut last_tag = String::new();
     while stream.read_line(&mut line).await? > 0 {
-        let (tag, command) = line.split_once(' ').unwrap();
+        // A line without a tag answers a challenge.
+        let (tag, command) = line.split_once(' ').unwrap_or((&last_tag, ""));
         let (_, response) = responses.iter().find(|(start, _)| command.starts_with(start)).unwrap();
         let response = format!("{response}\n").replace("$ ", &format!("{tag} "));
         stream.write_all(response.replace('\n', "\r\n").as_bytes()).await?;
+        last_tag = tag.to_owned();
         line.clear();
     }
     Ok(())
 }
 
-/// Starts a server with these folders, each given as `(attributes) name`.
-pub(super) async fn server(
+/// Starts a server with these folders, each given as `(attributes) name`. Returns its port.
+pub(super) async fn listen(
     (product, capabilities): (&str, &str),
     folders: &[&str],
     overrides: &[(&str, &str)],
-) -> ImapSource {
+) -> u16 {
     let listed = |folder: &&str| format!("* LIST {}\"\n", folder.replacen(") ", ") \"/\" \"", 1));
     let list = folders.iter().map(listed).collect::<String>() + "$ OK";
     let capabilities = format!("* CAPABILITY IMAP4rev1 {capabilities}\n$ OK");
@@ -62,6 +65,16 @@ pub(super) async fn server(
             tokio::spawn(serve(stream, greeting.clone(), responses.clone()));
         }
     });
+    port
+}
+
+/// Starts a server as [`listen`] does, and returns the source for it.
+pub(super) async fn server(
+    product: (&str, &str),
+    folders: &[&str],
+    overrides: &[(&str, &str)],
+) -> ImapSource {
+    let port = listen(product, folders, overrides).await;
     ImapSource::new(ImapAccount {
         host: "127.0.0.1".into(),
         port,

@@ -270,6 +270,7 @@ fn administrator_login_uses_each_servers_syntax() {
         administrator_password: Some(PASSWORD),
         scratch: "".as_ref(),
         all_logins: &[],
+        kerio_route: None,
     };
     let login = |login_method: MigrationLogin| {
         let server = ImapSettings {

@@ -1,7 +1,7 @@
 //! Tests the step that applies rules, out-of-office replies and delegates.
 
 use posthouse_directory::{AccountId, AccountKind, AccountState, Delegate, User};
-use posthouse_filter::rules::{Action, UserRules};
+use posthouse_filter::rules::{Action, UserRule, UserRules};
 use posthouse_import::{
     ImportProblem,
     settings::{
@@ -149,6 +149,27 @@ async fn a_setting_follows_the_source_until_it_is_changed_here() {
     ];
     copy(&company, anna, settings("five", "nobody"), &missing).await;
     assert_eq!(company.rules(anna).await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn imported_forwarding_stays_first_and_edited_rules_stay() {
+    let company = Company::new().await;
+    let anna = company.id("anna");
+    let rules = vec![UserRule::forwarding(&["chen@example.test".into()], true)];
+    company.put_script(anna, UserRules { rules, ..Default::default() }.to_script().unwrap()).await;
+    copy(&company, anna, settings("one", "ben"), &[]).await;
+    assert_eq!(state(&company).await, "Forwardingone | one | ben");
+    for (index, word, remarks, expected) in [
+        (0, "two", &[][..], "Forwardingtwo | two | ben"),
+        (1, "three", &[": the rule \"three\": the setting differs"], "Forwardingtwo | three | ben"),
+    ] {
+        let mut own = company.rules(anna).await.unwrap();
+        own.rules[index].disabled = true;
+        company.put_script(anna, own.to_script().unwrap()).await;
+        copy(&company, anna, settings(word, "ben"), remarks).await;
+        assert_eq!(state(&company).await, expected);
+        assert!(company.rules(anna).await.unwrap().rules[index].disabled);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

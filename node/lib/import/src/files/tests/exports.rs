@@ -53,10 +53,11 @@ async fn export_of_a_date_range_is_named() {
 async fn files_with_mail_rules_are_named() {
     let rule = "require \"fileinto\";\r\nif true { fileinto \"A\"; }\r\n";
     for (path, content, is_named) in [
-        ("anna/filter.siv", rule, true),
-        ("anna/filter.siv", "require \"fileinto\"; fileinto \"A\";", true),
-        ("anna/filter.siv", "#!1 none\r\nrequire \"fileinto\";\r\nkeep;\r\n", false),
-        ("anna/filter.siv", "", false),
+        ("anna/filter.siv", rule, false),
+        ("anna/old/filter.siv", rule, true),
+        ("anna/main.siv", "require \"fileinto\"; fileinto \"A\";", true),
+        ("anna/main.siv", "#!1 none\r\nrequire \"fileinto\";\r\nkeep;\r\n", false),
+        ("anna/main.siv", "", false),
         ("anna/sieve/main.sieve", rule, true),
         ("anna/.dovecot.sieve", rule, true),
         ("anna/.forward", "ben@y.test\n", true),

@@ -55,6 +55,7 @@ fn line() -> impl Strategy<Value = String> {
         " on",
         "a\r",
         "U01 F1 D5 CIPM.Task",
+        "Aa@b lrs",
         "<a>",
         "</a>",
         "# name a@b",

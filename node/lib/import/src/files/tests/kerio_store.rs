@@ -1,0 +1,61 @@
+use super::*;
+
+#[test]
+fn permissions_are_read_only_if_every_entry_is_understood() {
+    for (file, expected) in [
+        ("T2\r\nG64590354\r\nS7514\r\n", Some(&[][..])),
+        (
+            "T2\nAben@x.test lrswicda\nAauthuser lr \n",
+            Some(&["ben@x.test lrswicda", "authuser lr"]),
+        ),
+        ("Aben@x.test lr\nA-chen@x.test\n", None),
+        ("Aben@x.test 0f\n", None),
+    ] {
+        let line = |entry: &AclEntry| format!("{} {}", entry.identifier, entry.rights);
+        let found =
+            kerio::parse_acl(file.as_bytes()).map(|all| Vec::from_iter(all.iter().map(line)));
+        assert_eq!(found, expected.map(|all| all.iter().map(|it| (*it).to_owned()).collect()));
+    }
+}
+
+#[tokio::test]
+async fn permissions_of_the_root_do_not_apply_to_the_inbox() {
+    let status = "Aben@x.test lr\n";
+    let disk = Disk::with_files(&[
+        ("anna/#msgs/", ""),
+        ("anna/status.fld", status),
+        ("anna/Work/#msgs/", ""),
+        ("anna/Work/status.fld", status),
+    ]);
+    let mut source = disk.source_for("anna");
+    let [root, work] = &source.folders().await.unwrap().items[..] else { panic!() };
+    assert_eq!(source.acl(root).await, Ok(None));
+    assert_eq!(source.acl(work).await, Ok(Some(vec![AclEntry::new("ben@x.test", "lr")])));
+}
+
+#[tokio::test]
+async fn notes_become_notes_unless_they_were_imported_as_mail() {
+    let disk = Disk::with_files(&[
+        ("anna/Notes/#msgs/00000001.eml", "Subject: Shopping\n\nMilk\nTea\n"),
+        ("anna/Notes/#msgs/00000002.eml", "Content-Type: text/html\n\n<b>Call</b> Ben\n"),
+        ("anna/Notes/#msgs/00000003.eml", "Content-Type: image/png\n\nx\n"),
+    ]);
+    let (all, _, problems) = read_all(disk.source_for("anna")).await;
+    let [(folder, notes)] = &all[..] else { panic!("{all:?}") };
+    assert_eq!((folder.as_str(), notes.len()), ("Notes Notes", 2));
+    for (index, part) in [
+        (0, "BEGIN:VJOURNAL"),
+        (0, "SUMMARY:Shopping\n"),
+        (0, "DESCRIPTION:Milk\\nTea\n"),
+        (1, "DESCRIPTION:Call Ben"),
+    ] {
+        assert!(notes[index].contains(part), "{part}: {}", notes[index]);
+    }
+    assert!(problems.contains("00000003.eml: the note has an attachment"), "{problems}");
+    assert_eq!(read_all(disk.source_for("anna")).await.0, all);
+
+    let mut source = disk.source_for("anna");
+    let is_imported = Arc::new(|folder: &SourceFolder| folder.role.is_mail());
+    source.set_target(ImportTarget { is_imported, ..ImportTarget::default() });
+    assert_eq!(read_all(source).await.0[0].0, "Notes Mail");
+}
