@@ -37,6 +37,10 @@ pub struct ImportInput {
     /// the last one.
     #[serde(default)]
     pub make_groups: Option<bool>,
+    /// Applies the quotas, the forwarding and the disabled state of a row to a user who already
+    /// exists, such as one from Active Directory. Nothing else is changed, and no user is enabled.
+    #[serde(default)]
+    pub update_existing: Option<bool>,
 }
 
 /// The kind of account in a row.
@@ -69,6 +73,10 @@ pub enum RowState {
     Exists,
     /// The account cannot be created.
     Bad,
+    /// The user exists, and lacks some settings of the row. This requires `update_existing`.
+    Outdated,
+    /// The existing user was given the settings by this request.
+    Updated,
 }
 
 /// The settings that a row gives to a new user.
@@ -103,7 +111,7 @@ pub struct ImportRow {
     pub state: RowState,
     /// The reason why the account cannot be created; otherwise empty.
     pub problem: String,
-    /// The state, quotas and forwarding with which the account is created.
+    /// The state, quotas and forwarding with which the account is created or updated.
     #[serde(default)]
     pub settings: ImportSettings,
     /// The values that are not imported although the account is, one sentence each.

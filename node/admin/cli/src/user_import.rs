@@ -76,6 +76,9 @@ pub struct ImportArguments {
     /// Create groups that are named in the Groups column and do not exist.
     #[arg(long)]
     make_groups: bool,
+    /// Also apply quotas, forwarding and disabled states to users who already exist.
+    #[arg(long)]
+    update_existing: bool,
     /// Template for the users.
     #[arg(long)]
     template: Option<String>,
@@ -130,6 +133,7 @@ pub(super) async fn import(session: &CliSession, arguments: ImportArguments) -> 
             make: Vec::new(),
             generate_passwords: passwords.is_some(),
             make_groups: Some(arguments.make_groups),
+            update_existing: Some(arguments.update_existing),
         };
         rows.extend(import_table(session, input, arguments.dry_run, &mut passwords).await?);
     }
@@ -188,8 +192,8 @@ async fn import_table(
     if dry_run {
         return Ok(rows);
     }
-    let lines: Vec<_> =
-        rows.iter().filter(|row| row.state == RowState::New).map(|row| row.line).collect();
+    let pending = rows.iter().filter(|row| matches!(row.state, RowState::New | RowState::Outdated));
+    let lines: Vec<_> = pending.map(|row| row.line).collect();
     let (mut done, all) = (0, lines.len());
     for batch in lines.chunks(BATCH_SIZE) {
         input.make = batch.to_vec();

@@ -1,8 +1,9 @@
 //! Imports local users from a table, which can also be generated from an external directory.
-//! Existing users are skipped, so a table can be submitted again.
+//! Existing users are skipped unless they are to be updated, so a table can be submitted again.
 
 mod addresses;
 mod columns;
+mod existing_users;
 mod export;
 mod forwarding;
 mod from_directory;

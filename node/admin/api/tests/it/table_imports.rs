@@ -155,6 +155,39 @@ async fn kerio_exports_bring_quotas_forwarding_and_states() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn existing_users_get_quotas_forwarding_and_states_only_on_request() {
+    let (node, mut admin) = started().await;
+    node.user("helper", Rights::OwnDomain, node.domain).await;
+    let own = json!({"name": "Own", "actions": [{"do": "read"}]});
+    send(&mut admin, "PUT", "users/anna/rules", json!({"rules": [own]}), 200).await;
+    let table = "Name;Enable;EmailForwarding;DiskSizeLimit (kB)\n\
+        anna;Yes;a@far.test;2048\nbob;No;;\nadmin;Yes;;\n";
+    let update = async |client: &mut Client, text: &str, make: &[u64]| {
+        let body = json!({"text": text, "make": make, "update_existing": true});
+        send(client, "POST", "users/import", body, 200).await
+    };
+    let expected = |state| format!("2 anna {state}, 3 bob {state}, 4 admin exists");
+    assert_eq!(rows(&import(&mut admin, table, &[2, 3, 4]).await), expected("exists"));
+    for (make, state) in [(&[][..], "outdated"), (&[2, 3, 4], "updated"), (&[], "exists")] {
+        assert_eq!(rows(&update(&mut admin, table, make).await), expected(state));
+    }
+    let other =
+        update(&mut admin, "Name;Enable;ForwardTo\nanna;;b@far.test\nbob;Yes;\n", &[2, 3]).await;
+    assert_eq!(rows(&other), "2 anna exists, 3 bob exists");
+    assert!(other.to_string().contains("already has another forwarding rule"), "{other}");
+    assert_eq!(get(&mut admin, "users/anna").await["quota_bytes"], 2 << 20);
+    assert_eq!(get(&mut admin, "users/bob").await["enabled"], false);
+    let rules = &get(&mut admin, "users/anna/rules").await["rules"]["rules"];
+    let found = json!([rules[0]["actions"][0]["with"], rules[1]["name"], rules[2]]);
+    assert_eq!(found, json!(["a@far.test", "Own", null]));
+
+    let mut helper = node.login("helper").await;
+    let higher = update(&mut helper, "Name;ForwardTo\nadmin;helper@example.test\n", &[2]).await;
+    assert_eq!(rows(&higher), "2 admin bad");
+    assert_eq!(get(&mut admin, "users/admin/rules").await["rules"]["rules"], json!([]));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn table_of_migration_users_is_previewed_and_added_whole() {
     let (_node, mut admin) = started().await;
     let folder = tempfile::tempdir().unwrap();

@@ -18,6 +18,7 @@ use posthouse_import::accounts::Forwarding;
 use serde_json::json;
 
 use super::{
+    existing_users::ExistingUser,
     forwarding,
     lists::describe,
     table::{ImportTable, UserRow},
@@ -96,8 +97,7 @@ impl<'a> UserImporter<'a> {
             ));
         }
         if self.exists(user, &resolved) {
-            row.state = RowState::Exists;
-            return Ok(());
+            return self.update(user, &resolved, row).await;
         }
         self.check(user, &resolved)?;
         let planned = self.plan(user, &resolved).await;
@@ -185,8 +185,7 @@ impl<'a> UserImporter<'a> {
         let resolved = self.resolve_name(user)?;
         row.name.clone_from(&resolved.label);
         if self.exists(user, &resolved) {
-            row.state = RowState::Exists;
-            return Ok(());
+            return self.update(user, &resolved, row).await;
         }
         self.check(user, &resolved)?;
         let can_sign_in = user.settings.kind == RowKind::User && !user.settings.is_disabled;
@@ -235,6 +234,28 @@ impl<'a> UserImporter<'a> {
             row.settings.forward_only = false;
             row.warnings.push(format!("forwarding to {targets} is not set: {}", describe(problem)));
         }
+    }
+
+    /// Handles the row of an account that exists, which is changed only on request.
+    async fn update(
+        &self,
+        user: &UserRow,
+        resolved: &RowName,
+        row: &mut ImportRow,
+    ) -> Result<(), String> {
+        row.state = RowState::Exists;
+        if self.input.update_existing != Some(true) || user.is_resource() {
+            return Ok(());
+        }
+        let named = self.context.directory.entries_by_name(resolved.domain, &resolved.name);
+        let mut accounts = named.iter().filter_map(|entry| entry.account());
+        let Some(account) = accounts.find(|account| account.user().is_some()) else {
+            return Ok(());
+        };
+        self.plan_settings(user, resolved.domain, row);
+        let existing =
+            ExistingUser { context: self.context, caller: self.caller, account: &account };
+        existing.update(row, self.input.make.is_empty()).await.map_err(describe)
     }
 
     fn exists(&self, user: &UserRow, resolved: &RowName) -> bool {

@@ -16,6 +16,7 @@ export interface Table {
   domain: string | null;
   template: string | null;
   make_groups: boolean;
+  update_existing: boolean;
 }
 
 const SIZE = 50;
@@ -27,6 +28,8 @@ const STATES: Record<Row["state"], [string, string]> = {
   new: [t("new|import line"), "blue"],
   made: [t("created|import line"), "green"],
   exists: [t("already present"), "gray"],
+  outdated: [t("to be updated"), "blue"],
+  updated: [t("updated|import line"), "green"],
   bad: [t("invalid"), "red"],
 };
 
@@ -65,7 +68,8 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
   const [done, setDone] = useState<ReadonlyMap<number, Row>>(new Map());
   const [saved, setSaved] = useState(false);
   const rows = props.rows.map((row) => done.get(row.line) ?? row);
-  const waiting = rows.filter((row) => row.state === "new").map((row) => row.line);
+  const waiting = rows.filter((row) => row.state === "new" || row.state === "outdated").map((row) => row.line);
+  const updates = rows.some((row) => row.state === "outdated" || row.state === "updated");
   const make = useMutation({
     mutationFn: async () => {
       props.onBegin();
@@ -113,7 +117,7 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
           <ScrollArea.Autosize mah={240}>{warnings.map((text, at) => <Text key={at} size="sm" className="wrap">{text}</Text>)}</ScrollArea.Autosize>
         </Alert>
       )}
-      {ended && <Alert color="green" variant="light" role="status" title={plural(made.length, "{accounts} was created", "{accounts} were created", { accounts: counted(made) })} />}
+      {ended && <Alert color="green" variant="light" role="status" title={updates ? t("The import is complete") : plural(made.length, "{accounts} was created", "{accounts} were created", { accounts: counted(made) })} />}
       {passwords.length > 0 && (
         <Alert color="yellow" variant="light" title={t("Download the generated passwords now")}>
           <Text size="sm" mb="xs">{t("The passwords cannot be retrieved after you leave this page. Give them to the users, then delete the file.")}</Text>
@@ -123,7 +127,7 @@ export function ImportRun(props: { table: Table; rows: Row[]; generate: boolean;
       {!ended && (
         <Group>
           <Button onClick={() => make.mutate()} loading={make.isPending} disabled={waiting.length === 0 || props.undecided}>
-            {waiting.length === 0 ? t("Nothing to import") : t("Create {accounts}", { accounts: counted(rows.filter((row) => row.state === "new")) })}
+            {waiting.length === 0 ? t("Nothing to import") : updates ? t("Import and update") : t("Create {accounts}", { accounts: counted(rows.filter((row) => row.state === "new")) })}
           </Button>
         </Group>
       )}

@@ -151,9 +151,10 @@ function Chosen({ file, undecided, onBegin }: { file: { name: string; text: stri
   const [generate, setGenerate] = useState(true);
   const [begun, setBegun] = useState(false);
   const [groups, setGroups] = useState(false);
-  const table: Table = { text: file.text, domain, template, make_groups: groups };
+  const [update, setUpdate] = useState(false);
+  const table: Table = { text: file.text, domain, template, make_groups: groups, update_existing: update };
   const checked = useQuery({
-    queryKey: ["import", file.at, domain, template, groups],
+    queryKey: ["import", file.at, domain, template, groups, update],
     queryFn: () => api("post", "/users/import", { body: { ...table, make: [] } }),
     staleTime: Infinity, gcTime: 0, retry: false,
   });
@@ -172,6 +173,7 @@ function Chosen({ file, undecided, onBegin }: { file: { name: string; text: stri
       <Switch label={t("Generate passwords for users who have none in the file")} description={t("You can download the passwords after the import. Otherwise these users cannot sign in with a password until you set one.")} checked={generate}
         disabled={begun} onChange={(e) => setGenerate(e.currentTarget.checked)} />
       <Switch label={t("Create missing groups that are named in the Groups column")} checked={groups} disabled={begun} onChange={(e) => setGroups(e.currentTarget.checked)} />
+      <Switch label={t("Apply quotas, forwarding and disabled states to existing users")} checked={update} disabled={begun} onChange={(e) => setUpdate(e.currentTarget.checked)} />
       <Loaded query={checked}>
         {(report) => (
           <>
@@ -179,7 +181,7 @@ function Chosen({ file, undecided, onBegin }: { file: { name: string; text: stri
               <Alert color="yellow" variant="light" title={t("These unknown columns are ignored")}>{report.unknown_columns.join(", ")}</Alert>
             )}
             {report.notes.length > 0 && <Alert color="yellow" variant="light" title={t("Warnings")}><List size="sm">{report.notes.map((note) => <List.Item key={note}>{note}</List.Item>)}</List></Alert>}
-            <ImportRun key={`${domain}-${template}-${groups}`} table={table} rows={report.rows} generate={generate} undecided={undecided} onBegin={() => { setBegun(true); onBegin(); }} />
+            <ImportRun key={`${domain}-${template}-${groups}-${update}`} table={table} rows={report.rows} generate={generate} undecided={undecided} onBegin={() => { setBegun(true); onBegin(); }} />
           </>
         )}
       </Loaded>
