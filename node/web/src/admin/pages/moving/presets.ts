@@ -12,6 +12,8 @@ export interface Preset {
   by: By[];
   /** Where calendars and contacts are; HOST stands for the server. */
   dav?: string;
+  /** Whether the server’s files are proposed as a second source. */
+  hasStore?: boolean;
   about: string;
 }
 
@@ -28,7 +30,7 @@ export const OTHER: Preset = { label: t("Other IMAP server"), by: ["own", "admin
 
 export const PRESETS: Preset[] = [
   { label: "Exchange", by: ["exchange", "own"], about: t("The Exchange IMAP service must be running. Add Exchange Web Services for calendars, contacts, permissions and rules.") },
-  { label: "Kerio Connect", by: ["kerio", "own"], dav: "https://HOST/", about: t("The master password must be allowed for the nodes’ IP addresses. Calendars and contacts require each user’s own password, or can be migrated from the Kerio store files.") },
+  { label: "Kerio Connect", by: ["kerio", "own"], hasStore: true, dav: "https://HOST/", about: t("The master password must be allowed for the nodes’ IP addresses. Mail is copied over IMAP. Under Files, enter the location of the Kerio store, which provides calendars, contacts, tasks, notes and filters.") },
   { label: "Dovecot", by: ["administrator", "master", "own"], about: t("The administrator must be a Dovecot master user.") },
   { label: "Zimbra", by: ["administrator", "own"], dav: "https://HOST/dav/{name}/", about: t("A global administrator can open all mailboxes.") },
   { label: "Gmail", host: "imap.gmail.com", by: ["own"], about: t("Each user must provide an app password. Calendars and contacts are migrated from files exported by Google.") },

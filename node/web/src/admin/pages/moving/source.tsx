@@ -82,7 +82,8 @@ export function SourceEditor({ plan, close }: { plan?: Plan; close: (saved?: Pla
   };
   const choose = (label: string) => {
     const preset = PRESETS.find((one) => one.label === label);
-    setRows([preset ? imap(preset) : files()]);
+    if (!preset) setRows([files()]);
+    else setRows(preset.hasStore ? [imap(preset), files()] : [imap(preset)]);
   };
   return (
     <Editor title={plan ? t("Migration source") : t("New migration")} opened onClose={() => close()} onSave={() => save.mutate()} busy={save.isPending} error={save.error}>
