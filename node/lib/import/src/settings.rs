@@ -13,6 +13,8 @@ pub struct MailboxSettings {
     pub mail_permissions: Vec<(String, Vec<AclEntry>)>,
     /// The rules, in evaluation order. Forwarding is a rule without conditions.
     pub rules: Option<Vec<SourceRule>>,
+    /// The number of rules that are not among `rules`, because they cannot be converted.
+    pub skipped_rules: usize,
     pub out_of_office: Option<SourceReply>,
     /// A script from which `rules` and `out_of_office` have yet to be derived.
     pub kerio_filters: Option<KerioFilters>,

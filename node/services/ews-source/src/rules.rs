@@ -41,6 +41,7 @@ pub(crate) fn add_rules(response: &Element, owner: &[String], settings: &mut Mai
                 );
             }
             Err(reason) => {
+                settings.skipped_rules += 1;
                 settings
                     .problems
                     .push(ImportProblem::new(subject, format!("{reason}: recreate the rule")));

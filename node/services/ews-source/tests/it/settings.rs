@@ -77,6 +77,7 @@ async fn a_rule_is_converted_exactly_or_named() {
              <t:Actions>{actions}</t:Actions></t:Rule></m:InboxRules>"
         );
         let settings = read("GetInboxRules", rules).await;
+        assert_eq!(settings.skipped_rules, usize::from(expected.is_none()));
         assert_eq!(settings.rules.unwrap().first().map(describe).as_deref(), expected);
         let (reported, other) = if expected.is_some() {
             (settings.notes, settings.problems)
