@@ -9,14 +9,21 @@ use posthouse_remote_storage::http::{Response, header};
 
 use crate::{
     EwsAccount,
-    soap::{self, BATCH_STOPPED, CallError, CallResult, into_list, shape},
+    soap::{self, BATCH_STOPPED, CallError, CallResult, NOT_PRIMARY, into_list, shape},
     transport::Transport,
 };
 
 /// The schema versions that are requested, in order of preference.
 const VERSIONS: [&str; 2] = ["Exchange2013", "Exchange2010_SP2"];
-const VERSION_ERRORS: [&str; 3] =
-    ["ErrorInvalidServerVersion", "ErrorIncorrectSchemaVersion", "ErrorSchemaValidation"];
+const VERSION_ERRORS: [&str; 5] = [
+    "ErrorIncorrectSchemaVersion",
+    "ErrorInvalidRequest",
+    "ErrorInvalidSchemaVersionForMailboxVersion",
+    "ErrorInvalidServerVersion",
+    "ErrorSchemaValidation",
+];
+/// The page to which IIS redirects a request when EWS has failed, in lower case.
+const ERROR_PAGE: &str = "/ews/genericerrorpage.htm";
 const IMPERSONATION_ERRORS: [&str; 4] = [
     "ErrorAccountDisabled",
     "ErrorImpersonateUserDenied",
@@ -72,8 +79,10 @@ impl EwsClient {
         t("DistinguishedFolderId").attribute("Id", name).with_all(mailbox)
     }
 
-    /// Returns the id of a root folder. This settles the schema version and the kind of access.
+    /// Returns the id of a root folder. This settles the schema version, the kind of access and
+    /// the address of the mailbox.
     pub(crate) async fn open(&mut self, root: &str) -> Result<String, SourceError> {
+        let mut is_primary = false;
         loop {
             let request = m("GetFolder")
                 .with(shape("FolderShape", "IdOnly", "", Vec::new()))
@@ -91,6 +100,11 @@ impl EwsClient {
                 self.version = VERSIONS[1];
             } else if error.has_code(&IMPERSONATION_ERRORS) && self.impersonates {
                 self.impersonates = false;
+            } else if let CallError::NotPrimary(address) = &error
+                && !is_primary
+            {
+                self.mailbox.clone_from(address);
+                is_primary = true;
             } else {
                 return Err(self.open_error(root, error));
             }
@@ -101,8 +115,9 @@ impl EwsClient {
         let remedy = match error {
             CallError::Source(error) => return error,
             CallError::Unreadable(_) => "Check the EWS URL".to_owned(),
+            CallError::NotPrimary(_) => "Check the user's source username".to_owned(),
             _ if error.has_code(&VERSION_ERRORS) => "Exchange 2010 SP2 or later is required".into(),
-            _ if error.has_code(&["ErrorNonExistentMailbox", "ErrorNonPrimarySmtpAddress"]) => {
+            _ if error.has_code(&["ErrorNonExistentMailbox", NOT_PRIMARY]) => {
                 "Check the user's source username".to_owned()
             }
             _ if root == PUBLIC_ROOT => "Check that the user can open the public folders".into(),
@@ -235,9 +250,11 @@ impl EwsClient {
         let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
         let delay = header(header::RETRY_AFTER).and_then(|seconds| seconds.trim().parse().ok());
         let failure = format!("{} responded with {}", self.transport.host(), response.status());
+        let location = header(header::LOCATION).unwrap_or_default().to_ascii_lowercase();
         match (response.status().as_u16(), delay.map(Duration::from_secs)) {
             (429, delay) | (503, delay @ Some(_)) => CallError::Throttled(delay),
             (408 | 500..=599, _) => SourceError::Transient(failure).into(),
+            (302, _) if location.contains(ERROR_PAGE) => SourceError::Transient(failure).into(),
             (403, _) => {
                 SourceError::Permanent(format!("{failure}. Allow EWS for {}", self.user)).into()
             }

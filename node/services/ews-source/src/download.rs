@@ -18,9 +18,11 @@ use crate::{
 };
 
 /// The properties that `AllProperties` does not include in every version.
-const ITEM_FIELDS: &str = "item:Body item:Attachments item:LastModifiedTime";
+const ITEM_FIELDS: &str = "item:Body item:Attachments item:Categories item:LastModifiedTime";
 const CALENDAR_FIELDS: &str = "calendar:UID calendar:StartTimeZone calendar:Recurrence \
     calendar:ModifiedOccurrences calendar:DeletedOccurrences";
+const CONTACT_FIELDS: &str = "contacts:Birthday contacts:WeddingAnniversary \
+    contacts:CompanyName contacts:Companies distributionlist:Members";
 pub(crate) const NOT_FOUND: [&str; 1] = ["ErrorItemNotFound"];
 
 pub(crate) struct Downloader<'a> {
@@ -30,7 +32,11 @@ pub(crate) struct Downloader<'a> {
 }
 
 fn item_shape(role: FolderRole) -> Xml {
-    let own = if role == FolderRole::Calendar { CALENDAR_FIELDS } else { "" };
+    let own = match role {
+        FolderRole::Calendar => CALENDAR_FIELDS,
+        FolderRole::Contacts => CONTACT_FIELDS,
+        _ => "",
+    };
     shape(
         "ItemShape",
         "AllProperties",

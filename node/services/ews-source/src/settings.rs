@@ -37,7 +37,8 @@ impl SettingsReader<'_> {
             add_reply(&response, &mut self.settings);
         }
         let request = m("GetDelegate")
-            .attribute("IncludePermissions", false)
+            // Microsoft documents `ViewPrivateItems` only in responses with the permissions.
+            .attribute("IncludePermissions", true)
             .with(m("Mailbox").with(t("EmailAddress").text(&address)));
         if let Some(response) = self.get("the delegates", request).await? {
             add_delegates(&response, &self.client.user, &mut self.settings);

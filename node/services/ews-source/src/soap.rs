@@ -8,10 +8,17 @@ use posthouse_ews_types::xml::{
 use posthouse_import::SourceError;
 use posthouse_net::xml::Node;
 
+use crate::addresses::is_smtp;
+
+pub(crate) const NOT_PRIMARY: &str = "ErrorNonPrimarySmtpAddress";
 const SOAP_NAMESPACE: &str = "http://schemas.xmlsoap.org/soap/envelope/";
 /// The response codes with which Exchange throttles a client.
-const THROTTLED: [&str; 3] =
-    ["ErrorServerBusy", "ErrorExceededConnectionCount", "ErrorTooManyObjectsOpened"];
+const THROTTLED: [&str; 4] = [
+    "ErrorExceededConnectionCount",
+    "ErrorExceededFindCountLimit",
+    "ErrorServerBusy",
+    "ErrorTooManyObjectsOpened",
+];
 /// The response codes of failures that pass without intervention.
 const TRANSIENT: [&str; 9] = [
     "ErrorADUnavailable",
@@ -37,6 +44,9 @@ pub(crate) enum CallError {
     /// The server has refused this request.
     #[error("{text} ({code})")]
     Refused { code: String, text: String },
+    /// The server wants the mailbox to be named by this address.
+    #[error("its primary address is {0}")]
+    NotPrimary(String),
     /// The response is too large or malformed.
     #[error("{0}")]
     Unreadable(String),
@@ -66,15 +76,23 @@ impl CallError {
         let code = element.text_of("ResponseCode").unwrap_or_else(|| "SOAP fault".to_owned());
         let text = text.unwrap_or_default();
         let text = text.trim_end_matches('.').chars().take(200).collect();
-        let is_delay = |one: &&Element| one.attribute_named("Name") == Some("BackOffMilliseconds");
-        let delay = element.list("MessageXml").find(is_delay).and_then(|one| one.value().ok());
-        let is_transient = TRANSIENT.contains(&code.as_str());
-        match (Self::Refused { code, text }, is_transient) {
-            (error, _) if error.has_code(&THROTTLED) => {
-                Self::Throttled(delay.map(Duration::from_millis))
-            }
-            (error, true) => SourceError::Transient(error.to_string()).into(),
-            (error, false) => error,
+        let detail = |name| {
+            let is_wanted = |one: &&Element| one.attribute_named("Name") == Some(name);
+            element.list("MessageXml").find(is_wanted).map(|one| one.text().trim().to_owned())
+        };
+        // An internal server error can wrap its cause.
+        let cause = detail("InnerErrorResponseCode").unwrap_or_default();
+        let is_among = |codes: &[&str]| codes.contains(&&*code) || codes.contains(&&*cause);
+        if is_among(&THROTTLED) {
+            let delay = detail("BackOffMilliseconds").and_then(|text| text.parse().ok());
+            return Self::Throttled(delay.map(Duration::from_millis));
+        }
+        if is_among(&TRANSIENT) {
+            return SourceError::Transient(Self::Refused { code, text }.to_string()).into();
+        }
+        match detail("Primary").filter(|address| code == NOT_PRIMARY && is_smtp(address)) {
+            Some(address) => Self::NotPrimary(address),
+            None => Self::Refused { code, text },
         }
     }
 }
@@ -106,11 +124,28 @@ pub(crate) fn shape(name: &'static str, base: &str, fields: &str, extended: Vec<
         .with_all(t("AdditionalProperties").list(fields.chain(extended)))
 }
 
+/// Exchange writes each character of a user's text that XML forbids as a reference, such as a NUL
+/// or half of a surrogate pair.
+fn without_invalid_references(document: &[u8]) -> String {
+    let document = String::from_utf8_lossy(document);
+    let mut parts = document.split("&#x");
+    let mut repaired = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (digits, rest) = part.split_once(';').unwrap_or_default();
+        match u32::from_str_radix(digits, 16) {
+            Ok(0..=8 | 0xb | 0xc | 0xe..=0x1f | 0xd800..=0xdfff | 0xfffe | 0xffff) => {
+                repaired.push_str(rest);
+            }
+            _ => repaired.extend(["&#x", part]),
+        }
+    }
+    repaired
+}
+
 /// Parses an envelope, and returns the content of its body.
 pub(crate) fn parse_body(document: &[u8]) -> CallResult<Element> {
     let parse = |bytes: &[u8]| Element::parse_up_to(bytes, usize::MAX);
-    // Exchange writes a NUL in a user's text as a reference, which XML forbids.
-    let repaired = |_| parse(String::from_utf8_lossy(document).replace("&#x0;", "").as_bytes());
+    let repaired = |_| parse(without_invalid_references(document).as_bytes());
     let envelope = parse(document).or_else(repaired);
     let envelope = envelope.map_err(|error| {
         CallError::malformed(&format!("cannot be parsed: {}", error.reason().trim_end_matches('.')))

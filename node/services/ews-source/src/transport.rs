@@ -94,13 +94,17 @@ impl Transport {
         self.accept(connection, response)
     }
 
-    /// Prefers Basic, because NTLM fails behind a proxy with another certificate. Only one scheme
-    /// is tried, so that a wrong password counts once towards a lockout.
+    /// Prefers Basic, because NTLM fails behind a proxy with another certificate, unless the
+    /// credentials are not ASCII: the encoding that Basic expects is unknown. Only one scheme is
+    /// tried, so that a wrong password counts once towards a lockout.
     fn choose_scheme(&self, response: &Response<Bytes>) -> Result<Scheme, SourceError> {
         let ntlm =
             ["NTLM", "Negotiate"].into_iter().find(|name| challenge(response, name).is_some());
         let basic = challenge(response, "Basic").map(|_| Scheme::Basic);
-        basic.or(ntlm.map(Scheme::Ntlm)).ok_or_else(|| {
+        let ntlm = ntlm.map(Scheme::Ntlm);
+        let is_ascii = self.account.user.is_ascii() && self.account.password.is_ascii();
+        let preferred = if is_ascii { basic.or(ntlm) } else { ntlm.or(basic) };
+        preferred.ok_or_else(|| {
             SourceError::Permanent(format!(
                 "{} accepts neither NTLM nor Basic authentication. Enable one of them for EWS",
                 self.host()

@@ -10,7 +10,7 @@ use posthouse_ews_types::{
     edit::Edit,
     time_zones::Zone,
     times::RequestZones,
-    xml::{Element, ElementExt, format_time},
+    xml::{Element, ElementExt, format_time, parse_time},
 };
 use posthouse_exchange::{
     appointment::{
@@ -20,6 +20,7 @@ use posthouse_exchange::{
     },
     meeting::unwrap_uid,
     recurrence::{DAY, date_of},
+    time_zone::TimeZoneRule,
 };
 use posthouse_groupware::Calendar;
 
@@ -65,10 +66,21 @@ fn properties(item: &Element) -> Edit<'_> {
     Edit::setting(item.children().filter(is_usable))
 }
 
+/// Returns the offset that follows the first date of a series, as a zone without daylight saving
+/// time. In UTC, the weekdays of the pattern could be other ones.
+fn zone_of_range(item: &Element) -> Option<TimeZoneRule> {
+    let first = item.list("Recurrence").find_map(|range| range.text_of("StartDate"))?;
+    let (date, offset) = first.split_at_checked("2026-01-01".len())?;
+    let midnight = |offset| parse_time(&format!("{date}T00:00:00{offset}"));
+    let bias = i32::try_from((midnight(offset)? - midnight("Z")?) / 60).ok()?;
+    (bias != 0).then(|| TimeZoneRule { bias, ..TimeZoneRule::default() })
+}
+
 /// Returns the patch for an item, and the difference between its start in EWS and in the item model.
 fn parse(item: &Element, context: Context<'_>) -> Result<(AppointmentPatch, i64)> {
     let edit = properties(item);
-    let zones = RequestZones::read(&edit, None, None, context)?;
+    let mut zones = RequestZones::read(&edit, None, None, context)?;
+    zones.start = zones.start.or_else(|| zone_of_range(item).map(Zone::Custom));
     let mut patch = calendar::patch(&edit, &zones, None, context.now)?;
     let details = &mut patch.details;
     if number(item, "ReminderMinutesBeforeStart") == Some(DEFAULT_REMINDER_MARK) {
@@ -257,7 +269,9 @@ impl Conversion<'_> {
                 Some(zone) if rule.fits(&zone, from) => return,
                 nearest => nearest.map(|zone| zone.display_name()),
             },
-            _ => None,
+            _ => zone_of_range(item)
+                .and_then(|rule| rule.to_zone(&ZONES, from))
+                .map(|zone| zone.display_name()),
         };
         self.report(format!(
             "its time zone is unknown, so the series recurs in {} and can shift when the clocks change",

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use posthouse_ews_source::{EwsAccount, EwsSource};
 use posthouse_import::{FetchResult, ImportSource, SourceError};
 
-use crate::mock::{Exchange, Failure, back_off, fault};
+use crate::mock::{Exchange, Failure, back_off, envelope, fault};
 
 async fn error_of(account: EwsAccount) -> SourceError {
     match EwsSource::new(account) {
@@ -105,6 +105,54 @@ async fn an_old_server_without_impersonation_is_read_as_a_delegate() {
     assert!(error_of(server.account.clone()).await.to_string().contains("or Full Access"));
 }
 
+fn fail_once(server: &Exchange, body: String) {
+    let failure = Failure { operation: "GetFolder", status: 500, retry_after: None, body };
+    server.state().failures.push_back(failure);
+}
+
+#[tokio::test]
+async fn credentials_that_are_not_ascii_are_sent_with_ntlm() {
+    let mut server = Exchange::start().await;
+    server.state().schemes = vec!["NTLM", "Basic"];
+    server.account.password = "gr\u{fc}n".to_owned().into();
+    assert!(server.source().folders().await.is_ok());
+}
+
+#[tokio::test]
+async fn a_newer_front_end_leads_to_the_schema_of_the_mailbox() {
+    for code in ["ErrorInvalidSchemaVersionForMailboxVersion", "ErrorInvalidRequest"] {
+        let server = Exchange::start().await;
+        fail_once(&server, fault(code, ""));
+        server.open("calendar").await;
+        assert!(server.state().requests[1].1.contains("Exchange2010_SP2"));
+    }
+}
+
+#[tokio::test]
+async fn an_alias_is_replaced_once_with_the_primary_address() {
+    let primary =
+        "<t:MessageXml><t:Value Name='Primary'>a.berg@example.test</t:Value></t:MessageXml>";
+    let refusal = || fault("ErrorNonPrimarySmtpAddress", primary);
+    let server = Exchange::start().await;
+    fail_once(&server, refusal());
+    server.open("calendar").await;
+    assert!(server.state().requests[1].1.contains("<t:EmailAddress>a.berg@"));
+    fail_once(&server, refusal());
+    fail_once(&server, refusal());
+    assert!(error_of(server.account.clone()).await.to_string().contains("source username"));
+}
+
+/// Returns an internal server error whose cause is throttling.
+fn wrapped_busy(operation: &str) -> String {
+    envelope(&format!(
+        "<m:{operation}Response><m:ResponseMessages><m:{operation}ResponseMessage ResponseClass='Error'>\
+         <m:ResponseCode>ErrorInternalServerError</m:ResponseCode><m:MessageXml>\
+         <t:Value Name='InnerErrorResponseCode'>ErrorServerBusy</t:Value>\
+         <t:Value Name='BackOffMilliseconds'>1</t:Value></m:MessageXml></m:{operation}ResponseMessage>\
+         </m:ResponseMessages></m:{operation}Response>"
+    ))
+}
+
 #[tokio::test]
 async fn a_throttled_request_is_repeated_after_the_stated_delay() {
     let busy = |milliseconds| fault("ErrorServerBusy", &back_off("t", milliseconds));
@@ -113,6 +161,8 @@ async fn a_throttled_request_is_repeated_after_the_stated_delay() {
         add_notes(&server, 1);
         for (status, retry_after, body) in [
             (500, None, busy(150)),
+            (500, None, fault("ErrorExceededFindCountLimit", &back_off("t", 1))),
+            (200, None, wrapped_busy(operation)),
             (429, Some("0"), String::new()),
             (503, Some("0"), "<p>".into()),
         ] {
@@ -128,6 +178,7 @@ async fn a_throttled_request_is_repeated_after_the_stated_delay() {
         (500, busy(3_600_000), 1, true),
         (500, busy(1), 9, true),
         (503, "<html>".to_owned(), 1, false),
+        (302, "/EWS/GenericErrorPage.htm?aspxerrorpath=/EWS/Exchange.asmx".to_owned(), 1, false),
         (500, fault("ErrorMailboxStoreUnavailable", ""), 1, false),
     ] {
         let server = Exchange::start().await;
@@ -148,7 +199,7 @@ async fn an_error_affects_only_its_own_item() {
         "notes",
         "nul",
         "Message",
-        "<t:ItemClass>IPM.StickyNote</t:ItemClass><t:Subject>a&#x0;&#xB;b</t:Subject>",
+        "<t:ItemClass>IPM.StickyNote</t:ItemClass><t:Subject>a&#x0;&#xB;&#xD83D;&#xFFFF;&#x62;</t:Subject>",
     );
     server.state().add(
         "notes",

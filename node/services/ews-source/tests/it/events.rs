@@ -289,7 +289,7 @@ async fn what_an_event_loses_is_named() {
         ),
         ("custom", custom(3), &[]),
         ("odd", custom(6), &["its time zone is unknown"]),
-        ("zoneless", format!("{hour}{WEEKLY}"), &["recurs in UTC"]),
+        ("zoneless", format!("{hour}{WEEKLY}"), &["recurs in Etc/GMT-1"]),
         (
             "stray",
             format!("{hour}{WEEKLY}{BERLIN}{}", exceptions("03-19T08:00", &[])),
@@ -314,4 +314,76 @@ async fn what_an_event_loses_is_named() {
     );
     assert_eq!(read(&all["files"]).details.attachments[0].name, "Offer.eml");
     assert_eq!(read(&all["custom"]).time_zone.daylight.map(|one| one.start.month), Some(3));
+}
+
+/// Returns the starts of a series' first three occurrences.
+fn first_starts(fetched: &Fetched) -> Vec<String> {
+    with_event(fetched, |event| {
+        event.original_starts(&event.appointment()).take(3).map(format_time).collect()
+    })
+}
+
+#[tokio::test]
+async fn a_series_keeps_its_times_however_exchange_states_its_zone_and_range() {
+    let fixed = |id: &str, bias: &str| {
+        format!(
+            "<t:StartTimeZone Name='' Id='{id}'><t:Periods><t:Period Bias='{bias}' Name='Standard' Id='p'/></t:Periods>\
+             <t:TransitionsGroups><t:TransitionsGroup Id='0'><t:Transition><t:To Kind='Period'>p</t:To></t:Transition>\
+             </t:TransitionsGroup></t:TransitionsGroups></t:StartTimeZone>"
+        )
+    };
+    let unknown = "<t:StartTimeZone Name='' Id='Customized Time Zone'/>";
+    let warning = &["its time zone is unknown"][..];
+    // Each series is on Mondays in its own zone.
+    for (zone, first, starts, notes) in [
+        (
+            fixed("tzone://Microsoft/Utc", "PT0H"),
+            "03-16Z",
+            ["03-16T08", "03-23T08", "03-30T08"],
+            &[][..],
+        ),
+        (
+            fixed("(GMT+09:00) Japanische Zeit", "-PT9H"),
+            "03-16+09:00",
+            ["03-15T23", "03-22T23", "03-29T23"],
+            &[],
+        ),
+        (BERLIN.to_owned(), "03-11+01:00", ["03-16T08", "03-23T08", "03-30T07"], &[]),
+        (unknown.to_owned(), "03-16+10:00", ["03-15T23", "03-22T23", "03-29T23"], warning),
+        (String::new(), "03-16-07:00", ["03-17T01", "03-24T01", "03-31T01"], warning),
+    ] {
+        let server = Exchange::start().await;
+        let start = format!("{}:00", starts[0]);
+        let series = WEEKLY.replace("03-16+01:00", first);
+        let end = format!("{}:30", starts[0]);
+        server.state().add(
+            "calendar",
+            "a",
+            "CalendarItem",
+            &format!("{}{zone}{series}", times(&start, &end)),
+        );
+        let fetched = &server.fetch("calendar").await["a"];
+        assert_eq!(first_starts(fetched), starts.map(|at| format!("2026-{at}:00:00Z")), "{first}");
+        fetched.assert_notes(notes);
+    }
+}
+
+#[tokio::test]
+async fn the_html_that_exchange_generates_adds_no_text() {
+    for (content, expected) in [("&amp;nbsp;", ""), ("Bring the keys", "Bring the keys")] {
+        let server = Exchange::start().await;
+        let html = format!(
+            "<html>\r\n<head><meta name='Generator' content='Microsoft Exchange Server'><!-- converted from rtf -->\
+             <style><!-- .Quote {{ margin-left: 1pt; }} --></style></head>\r\n<body><font size='2'><div>{content}</div>\
+             </font></body>\r\n</html>\r\n"
+        );
+        let body = format!("<t:Body BodyType='HTML'>{}</t:Body>", html.replace('<', "&lt;"));
+        server.state().add(
+            "calendar",
+            "a",
+            "CalendarItem",
+            &(body + &times("03-16T08:00", "03-16T09:00")),
+        );
+        assert_eq!(read(&server.fetch("calendar").await["a"]).details.body.trim(), expected);
+    }
 }

@@ -52,7 +52,7 @@ pub(crate) struct Item {
     pub properties: String,
 }
 
-/// A response that replaces the next one to an operation.
+/// A response that replaces the next one to an operation. The body of a redirect is its target.
 pub(crate) struct Failure {
     pub operation: &'static str,
     pub status: u16,
@@ -161,6 +161,23 @@ impl Item {
             "<t:{kind}><t:ItemId Id='{id}' ChangeKey='{key:.16}'/><t:ParentFolderId Id='{folder}'/>\
              {properties}</t:{kind}>"
         )
+    }
+
+    /// Omits what Microsoft does not list for `AllProperties`, unless the request names it.
+    fn requested_by(&self, request: &Element) -> String {
+        let request = request.to_xml();
+        let mut properties = self.properties.clone();
+        for (kind, uri) in [
+            ("Contact", "item:Categories"),
+            ("Contact", "contacts:Birthday"),
+            ("DistributionList", "distributionlist:Members"),
+        ] {
+            if kind == self.kind && !request.contains(uri) {
+                let name = uri.split_once(':').unwrap().1;
+                properties = properties.replace(&format!("t:{name}>"), "t:Omitted>");
+            }
+        }
+        properties
     }
 
     fn summary(&self) -> String {
@@ -286,7 +303,7 @@ impl State {
             Some(code) => Err(code),
             None => {
                 let item = self.items.iter().find(|item| item.id == id(element));
-                let item = item.map(|item| item.element(&item.properties));
+                let item = item.map(|item| item.element(&item.requested_by(request)));
                 let item =
                     item.or(self.by_id.get(id(element)).cloned()).ok_or("ErrorItemNotFound")?;
                 Ok(format!("<m:Items>{item}</m:Items>"))
@@ -369,6 +386,9 @@ impl State {
                     response = retry_after
                         .into_iter()
                         .fold(response, |it, delay| it.header("retry-after", delay));
+                    if status == 302 {
+                        response = response.header("location", &body);
+                    }
                     (status, body)
                 }
                 None if self.is_exchange_2010 && !text.contains("Exchange2010") => {
