@@ -71,6 +71,12 @@ impl EwsClient {
         })
     }
 
+    /// Returns the name of the account that signs in, or an empty one if that is the mailbox's
+    /// owner. A service account has its permissions only for the migration.
+    pub(crate) fn service_account(&self) -> &str {
+        if self.user.eq_ignore_ascii_case(&self.mailbox) { "" } else { &self.user }
+    }
+
     /// Names a well-known folder. The mailbox is always stated, so that no request can read the
     /// service account's own folders.
     pub(crate) fn distinguished(&self, name: &str) -> Xml {

@@ -39,7 +39,7 @@ pub(crate) async fn read(
             Ok(parse(
                 set.ok_or_else(|| CallError::malformed("does not have them"))?,
                 folder,
-                &client.user,
+                client.service_account(),
             ))
         });
         (folder.source.key.clone(), permissions)
