@@ -253,7 +253,7 @@ impl<'a> MailImporter<'a> {
             is_merged: sync.is_merged,
             exists_locally: self.mapped_folder(sync.folder_key).is_some(),
         };
-        shared.sync_permissions(run, source, self.ledger).await;
+        run.tracker.for_settings(shared.sync_permissions(run, source, self.ledger)).await;
         Ok(())
     }
 

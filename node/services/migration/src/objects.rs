@@ -107,11 +107,10 @@ pub(crate) async fn import(
         previously_imported.entry(it.ident.clone()).or_default().push((it.folder, it.hash));
     }
     // Every user would see the default folders of the account for public folders.
-    let local_folders =
-        match run.owner().is_some_and(|owner| owner.is_public()) && source_run.is_server {
-            true => run.target.client().object_folders(None).await?,
-            false => run.target.client().object_folders_with_defaults(None).await?,
-        };
+    let local_folders = match run.owner().is_some_and(|owner| owner.is_public()) {
+        true => run.target.client().object_folders(None).await?,
+        false => run.target.client().object_folders_with_defaults(None).await?,
+    };
     let (stored, is_complete) = (HashMap::new(), source_run.is_complete);
     let mut importer = ObjectImporter {
         source_run,
@@ -174,7 +173,7 @@ impl ObjectImporter<'_> {
             let is_merged = sources.any(|key| *key != folder_key);
             let exists_locally = self.local_folders.iter().any(|it| Some(it.id.0) == target);
             let shared = SharedFolder { folder, folder_key, is_merged, exists_locally };
-            shared.sync_permissions(run, source, self.ledger).await;
+            run.tracker.for_settings(shared.sync_permissions(run, source, self.ledger)).await;
             let Some(state) = self.ledger.folders.get(&folder_key) else { continue };
             let mut objects = state.objects.values().flat_map(|item| &item.objects);
             if !state.mapping.shares.is_empty() && objects.any(|it| Some(it.folder) != target) {

@@ -77,6 +77,12 @@ pub enum MigrationKind {
     OutOfOffice,
 }
 
+impl MigrationKind {
+    pub(crate) fn is_setting(self) -> bool {
+        matches!(self, Self::Permissions | Self::Delegates | Self::Rules | Self::OutOfOffice)
+    }
+}
+
 /// Compares the source with this server for one kind of data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MigrationCount {
@@ -167,6 +173,10 @@ pub struct MigrationRemark {
     pub why: String,
     /// Whether the item was not imported. Every run retries such items.
     pub is_missing: bool,
+    /// Whether the item is a permission or a setting. These are read only until the cutover, so
+    /// later reports repeat the remarks of the final run.
+    #[serde(default)]
+    pub is_setting: bool,
 }
 
 /// The report of a user's last run.

@@ -65,6 +65,10 @@ impl MigrationRun {
                 failure.get_or_insert(error);
             }
         }
+        if !self.syncs_changes {
+            let earlier = self.ledger_store.report().await.map_err(RunError::Interrupted)?;
+            self.tracker.repeat_settings(&earlier).await;
+        }
         let mut report = self.tracker.report.lock().clone();
         report.job = self.job;
         report.counts.clone_from(&self.tracker.progress.lock().counts);
@@ -136,7 +140,7 @@ impl SourceRun<'_> {
             listing.items.into_iter().partition(|folder| folder.role.is_mail());
         mail::import(&self, &mut source, ledger, &mail_folders).await?;
         objects::import(&self, &mut source, ledger, &other_sources).await?;
-        settings::import(&self, &mut source, ledger).await?;
+        self.run.tracker.for_settings(settings::import(&self, &mut source, ledger)).await?;
         source.close().await;
         Ok(())
     }

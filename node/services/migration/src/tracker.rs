@@ -1,6 +1,9 @@
 //! Collects the progress and the report of a run while it is in progress.
 
-use std::collections::HashMap;
+use std::{
+    collections::HashMap,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use parking_lot::Mutex;
 use posthouse_import::{ImportProblem, SourceFolder, SourceItem};
@@ -23,6 +26,8 @@ pub(crate) struct ProgressTracker {
     /// The time needed to fetch the new messages that a dry run has not sampled.
     pub estimated_seconds: Mutex<f64>,
     pub remark_counts: Mutex<RemarkCounts>,
+    /// Whether the remarks that arrive now concern permissions or settings.
+    pub is_in_settings: AtomicBool,
 }
 
 /// Keeps one folder with very many remarks from displacing those of all others.
@@ -110,6 +115,27 @@ impl ProgressTracker {
         self.progress.lock().followed += count as u64;
     }
 
+    /// Does work whose remarks concern permissions or settings.
+    pub(crate) async fn for_settings<T>(&self, work: impl Future<Output = T>) -> T {
+        self.is_in_settings.store(true, Ordering::Relaxed);
+        let result = work.await;
+        self.is_in_settings.store(false, Ordering::Relaxed);
+        result
+    }
+
+    /// Takes over what an earlier report says about permissions and settings.
+    pub(crate) async fn repeat_settings(&self, earlier: &MigrationReport) {
+        for count in earlier.counts.iter().filter(|count| count.kind.is_setting()) {
+            count.add_to(&mut self.progress.lock().counts);
+        }
+        let repeat = |it: &MigrationRemark| match it.is_missing {
+            true => self.report_missing(&it.folder, &it.what, &it.why),
+            false => self.report_warning(&it.folder, &it.what, &it.why),
+        };
+        let remarks = earlier.remarks.iter().filter(|remark| remark.is_setting);
+        self.for_settings(async { remarks.for_each(repeat) }).await;
+    }
+
     /// Reports an item that was not imported.
     pub(crate) fn report_missing(&self, folder: &str, what: &str, reason: &str) {
         self.progress.lock().problems += 1;
@@ -137,7 +163,8 @@ impl ProgressTracker {
         *count += 1;
         let is_guaranteed = *count <= GUARANTEED_REMARKS;
         let [folder, what, reason] = [folder, what, reason].map(sanitize);
-        let remark = MigrationRemark { folder, what, why: reason, is_missing };
+        let is_setting = self.is_in_settings.load(Ordering::Relaxed);
+        let remark = MigrationRemark { folder, what, why: reason, is_missing, is_setting };
         if report.remarks.len() < MAX_REMARKS {
             counts.replaceable.extend((!is_guaranteed).then_some(report.remarks.len()));
             report.remarks.push(remark);

@@ -45,7 +45,7 @@ fn print_counts(session: &CliSession, counts: &[MigrationCount]) -> Result<()> {
 }
 
 fn print_remarks(report: &MigrationReport) {
-    for MigrationRemark { folder, what, why, is_missing } in &report.remarks {
+    for MigrationRemark { folder, what, why, is_missing, .. } in &report.remarks {
         let kind = if *is_missing { "Missing" } else { "Note" };
         let [folder, what, why] = [folder, what, why].map(|text| sanitized(text));
         let folder = if folder.is_empty() { folder } else { format!("{folder}: ") };

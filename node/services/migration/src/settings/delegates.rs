@@ -7,7 +7,9 @@ use posthouse_import::settings::SourceDelegate;
 use posthouse_mailbox::AccessUpdate;
 use uuid::Uuid;
 
-use crate::{MigrationJob, context::MigrationRun, permissions::resolve_name, scheduler::actor};
+use crate::{
+    MigrationJob, MigrationKind, context::MigrationRun, permissions::resolve_name, scheduler::actor,
+};
 
 /// Returns whether each local delegate may see private items, and reports the others.
 fn plan(run: &MigrationRun, owner: &Account, all: &[SourceDelegate]) -> BTreeMap<Uuid, bool> {
@@ -16,6 +18,12 @@ fn plan(run: &MigrationRun, owner: &Account, all: &[SourceDelegate]) -> BTreeMap
         let reason = match resolve_name(run, owner, &delegate.name) {
             Some(id) if id == owner.id => continue,
             None => "this server has no such user or group: create it",
+            Some(id)
+                if owner.is_shared_mailbox()
+                    && run.directory.delegates_of(owner.id).contains(&id) =>
+            {
+                continue;
+            }
             // Sending on behalf of such a mailbox implies access to all of its folders here.
             Some(_) if owner.is_shared_mailbox() || owner.user().is_none() => {
                 "a member of a shared mailbox or a manager of a room has more rights: add one \
@@ -53,9 +61,22 @@ pub(super) async fn sync(
     applied: &mut BTreeMap<Uuid, bool>,
 ) {
     let wanted = plan(run, owner, all);
-    if run.job != MigrationJob::Copy {
-        return;
+    if run.job == MigrationJob::Copy {
+        apply(run, owner, &wanted, applied).await;
     }
+    let local = run.directory.delegates_of(owner.id);
+    let resolved = all.iter().map(|delegate| resolve_name(run, owner, &delegate.name));
+    let others: Vec<_> = resolved.filter(|id| *id != Some(owner.id)).collect();
+    let arrived = others.iter().flatten().filter(|id| local.contains(id)).count();
+    run.tracker.count(MigrationKind::Delegates, others.len(), arrived);
+}
+
+async fn apply(
+    run: &MigrationRun,
+    owner: &Account,
+    wanted: &BTreeMap<Uuid, bool>,
+    applied: &mut BTreeMap<Uuid, bool>,
+) {
     let local = run.directory.delegates_of(owner.id);
     let with_private = run.directory.private_item_delegates(owner.id);
     for id in BTreeSet::from_iter(applied.keys().chain(wanted.keys()).copied()) {

@@ -46,6 +46,7 @@ struct Section<'a> {
 #[derive(Default)]
 struct Conversion {
     rules: Vec<SourceRule>,
+    skipped_rules: usize,
     reply: Option<SourceReply>,
     problems: Vec<ImportProblem>,
     notes: Vec<ImportProblem>,
@@ -60,6 +61,7 @@ pub(super) fn convert(settings: &mut MailboxSettings) {
         conversion.add_section(&section, &mailbox);
     }
     settings.rules = Some(conversion.rules);
+    settings.skipped_rules = conversion.skipped_rules;
     settings.out_of_office = Some(conversion.reply.unwrap_or_default());
     settings.problems.extend(conversion.problems);
     settings.notes.extend(conversion.notes);
@@ -188,6 +190,7 @@ impl Conversion {
     /// Reports a rule that is not migrated. If it was disabled, no mail is handled differently.
     fn leave_behind(&mut self, section: &Section<'_>, name: &str, reason: String) {
         let label = section.label(name);
+        self.skipped_rules += usize::from(section.name != REPLY_RULE);
         if section.is_enabled {
             self.problems.push(ImportProblem::new(label, reason));
         } else {

@@ -14,7 +14,7 @@ use super::{
     rules::{convert_reply, convert_rule},
 };
 use crate::{
-    MigrationJob,
+    MigrationJob, MigrationKind,
     context::MigrationRun,
     ledger::{ShortHash, hash},
     scheduler::actor,
@@ -92,42 +92,67 @@ pub(super) async fn sync(
 ) -> Result<(), RunError> {
     let documents = MailboxDocuments::new(&run.directory, &run.target.stores, owner.id);
     let sync = ScriptSync { run, owner, scripts: user_scripts(documents).await? };
-    let rules = settings.rules.as_ref().map(|all| sync.usable_rules(all, names));
+    let groups = settings.rules.as_ref().map(|all| sync.usable_rules(all, names));
     let reply = settings.out_of_office.as_ref().and_then(|reply| sync.usable_reply(reply));
-    let wanted = UserRules {
-        rules: rules.clone().unwrap_or_default(),
-        away: reply.clone().unwrap_or_default(),
-    };
-    let stored = match sync.stored() {
-        Ok(stored) => stored,
-        Err(reason) => {
-            sync.report_missing(&wanted, &reason);
-            return Ok(());
-        }
-    };
-    let mut new = stored.clone();
-    let mut next = applied.clone();
-    if rules.is_some_and(|rules| !follow_rules(&mut new.rules, rules, &mut next.rules)) {
-        for rule in wanted.rules.iter().filter(|rule| !stored.rules.contains(rule)) {
-            run.tracker.report_warning("", &format!("the rule \"{}\"", rule.name), KEPT);
-        }
+    let rules = groups.as_ref().map(|groups| groups.concat());
+    let present = sync.apply(documents, rules, reply.clone(), applied).await?;
+    let is_present = |group: &&Vec<UserRule>| group.iter().all(|it| present.rules.contains(it));
+    let found = settings.rules.iter().flatten().count() + settings.skipped_rules;
+    run.tracker.count(
+        MigrationKind::Rules,
+        found,
+        groups.iter().flatten().filter(is_present).count(),
+    );
+    if settings.out_of_office.as_ref().is_some_and(|reply| reply.is_enabled) {
+        let has_arrived = present.away.enabled && reply.as_ref() == Some(&present.away);
+        run.tracker.count(MigrationKind::OutOfOffice, 1, has_arrived.into());
     }
-    if reply.is_some_and(|reply| !follow(&mut new.away, reply, &mut next.out_of_office))
-        && wanted.away.enabled
-    {
-        run.tracker.report_warning("", REPLY, KEPT);
-    }
-    if new != stored
-        && let Err(reason) = sync.store(documents, &new).await?
-    {
-        sync.report_missing(&wanted, &reason);
-        return Ok(());
-    }
-    *applied = next;
     Ok(())
 }
 
 impl ScriptSync<'_> {
+    /// Applies the settings that the source has. Returns those that are in effect afterwards.
+    async fn apply(
+        &self,
+        documents: MailboxDocuments<'_>,
+        rules: Option<Vec<UserRule>>,
+        reply: Option<OutOfOffice>,
+        applied: &mut AppliedSettings,
+    ) -> Result<UserRules, RunError> {
+        let tracker = &self.run.tracker;
+        let wanted = UserRules {
+            rules: rules.clone().unwrap_or_default(),
+            away: reply.clone().unwrap_or_default(),
+        };
+        let stored = match self.stored() {
+            Ok(stored) => stored,
+            Err(reason) => {
+                self.report_missing(&wanted, &reason);
+                return Ok(UserRules::default());
+            }
+        };
+        let mut new = stored.clone();
+        let mut next = applied.clone();
+        if rules.is_some_and(|rules| !follow_rules(&mut new.rules, rules, &mut next.rules)) {
+            for rule in wanted.rules.iter().filter(|rule| !stored.rules.contains(rule)) {
+                tracker.report_warning("", &format!("the rule \"{}\"", rule.name), KEPT);
+            }
+        }
+        if reply.is_some_and(|reply| !follow(&mut new.away, reply, &mut next.out_of_office))
+            && wanted.away.enabled
+        {
+            tracker.report_warning("", REPLY, KEPT);
+        }
+        if new != stored
+            && let Err(reason) = self.store(documents, &new).await?
+        {
+            self.report_missing(&wanted, &reason);
+            return Ok(stored);
+        }
+        *applied = next;
+        Ok(if self.run.job == MigrationJob::Copy { new } else { stored })
+    }
+
     /// Returns the rules that are in effect, or the reason why the script must not be replaced.
     fn stored(&self) -> Result<UserRules, String> {
         let handwritten =
@@ -157,12 +182,13 @@ impl ScriptSync<'_> {
             .map_or(Ok(text), Err)
     }
 
-    /// Converts the rules, and reports those that this server does not accept.
-    fn usable_rules(&self, all: &[SourceRule], names: &LocalNames<'_>) -> Vec<UserRule> {
-        let mut usable = Vec::new();
+    /// Returns the local rules for each source rule, and reports those that this server does not
+    /// accept.
+    fn usable_rules(&self, all: &[SourceRule], names: &LocalNames<'_>) -> Vec<Vec<UserRule>> {
+        let mut usable = Vec::<Vec<UserRule>>::new();
         for rule in all {
             let converted = convert_rule(rule, names).and_then(|rules| {
-                if usable.len() + rules.len() > UserRules::MAX {
+                if usable.iter().flatten().count() + rules.len() > UserRules::MAX {
                     return Err(format!("a mailbox can have at most {} rules", UserRules::MAX));
                 }
                 // A disabled rule is not part of the script, so generating that would not check it.
@@ -172,7 +198,7 @@ impl ScriptSync<'_> {
                     .map(|_| rules)
             });
             match converted {
-                Ok(rules) => usable.extend(rules),
+                Ok(rules) => usable.push(rules),
                 Err(reason) => self.run.tracker.report_missing(
                     "",
                     &format!("the rule \"{}\"", rule.name),

@@ -6,7 +6,7 @@ use super::{
     *,
 };
 
-fn counts(report: &MigrationReport) -> String {
+pub(super) fn counts(report: &MigrationReport) -> String {
     let line = |it: &crate::MigrationCount| format!("{:?} {}/{}", it.kind, it.arrived, it.found);
     report.counts.iter().map(line).collect::<Vec<_>>().join(", ")
 }

@@ -13,6 +13,7 @@ use posthouse_import::{
 use super::{
     company::{Company, remarks},
     objects::event,
+    report::counts,
     *,
 };
 
@@ -149,6 +150,33 @@ async fn a_setting_follows_the_source_until_it_is_changed_here() {
     ];
     copy(&company, anna, settings("five", "nobody"), &missing).await;
     assert_eq!(company.rules(anna).await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn settings_are_counted_and_stay_in_the_report_after_the_cutover() {
+    let company = Company::new().await;
+    let anna = company.id("anna");
+    let mut all = settings("one", "ben");
+    all.skipped_rules = 1;
+    all.rules.as_mut().unwrap().push(rule("invalid", &[], RuleAction::Redirect("no one".into())));
+    all.delegates
+        .as_mut()
+        .unwrap()
+        .push(SourceDelegate { name: "gone".into(), sees_private: false });
+    let run = async |job, syncs_changes| {
+        let run = MigrationRun { syncs_changes, ..company.run(anna, job) };
+        Company::execute(run, Box::new(SettingsSource(all.clone()))).await
+    };
+
+    let dry_run = run(MigrationJob::DryRun, true).await;
+    assert_eq!(counts(&dry_run), "Events 0/1, Delegates 0/2, Rules 0/3, OutOfOffice 0/1");
+    let last = run(MigrationJob::Copy, true).await;
+    assert_eq!(counts(&last), "Events 1/1, Delegates 1/2, Rules 1/3, OutOfOffice 1/1");
+    assert_eq!(remarks(&last).len(), 3, "{:#?}", remarks(&last));
+    for _ in 0..2 {
+        let later = run(MigrationJob::Copy, false).await;
+        assert_eq!((counts(&later), remarks(&later)), (counts(&last), remarks(&last)));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
