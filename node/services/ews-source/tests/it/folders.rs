@@ -201,3 +201,16 @@ async fn public_folders_are_listed_level_by_level_and_include_mail() {
     assert_eq!(source.list(board).await.unwrap().items.len(), 9);
     assert_eq!(server.state().count("SyncFolderItems"), 0);
 }
+
+#[tokio::test]
+async fn only_a_service_account_loses_its_own_permission() {
+    for (mailbox, expected) in [("anna@example.test", 0), ("ben@example.test", 1)] {
+        let mut server = Exchange::start().await;
+        server.state().accepts_any_name = true;
+        server.account.user = "ben@example.test".into();
+        server.account.mailbox = mailbox.into();
+        server.state().folder("tasks").permissions = permissions(&[("ben@example.test", "Owner")]);
+        let (mut source, folder) = server.open("tasks").await;
+        assert_eq!(source.acl(&folder).await.unwrap().unwrap().len(), expected, "{mailbox}");
+    }
+}

@@ -64,6 +64,8 @@ pub(crate) struct Failure {
 pub(crate) struct State {
     /// The authentication schemes that the server offers.
     pub schemes: Vec<&'static str>,
+    /// Whether NTLM also signs in other accounts than the service account.
+    pub accepts_any_name: bool,
     pub denies_impersonation: bool,
     pub is_exchange_2010: bool,
     /// Whether the connection is closed after each successful response.
@@ -425,7 +427,7 @@ impl State {
             // The tests of the NTLM client verify the proof itself.
             _ => {
                 let is_valid = connection.is_challenged.load(Ordering::Relaxed)
-                    && has("EXAMPLEmigration")
+                    && (self.accepts_any_name || has("EXAMPLEmigration"))
                     && has("HTTP/127.0.0.1");
                 connection.is_authenticated.store(is_valid, Ordering::Relaxed);
                 is_valid
