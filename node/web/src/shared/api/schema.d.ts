@@ -11062,6 +11062,11 @@ export interface components {
              *     Zimbra's `zmprov`, a passwd-file, or a Postfix `aliases` or `virtual` file.
              */
             text: string;
+            /**
+             * @description Applies the quotas, the forwarding and the disabled state of a row to a user who already
+             *     exists, such as one from Active Directory. Nothing else is changed, and no user is enabled.
+             */
+            update_existing?: boolean | null;
         };
         /** @description The result of validating or importing a table. */
         ImportReport: {
@@ -11092,7 +11097,7 @@ export interface components {
             password?: string | null;
             /** @description The reason why the account cannot be created; otherwise empty. */
             problem: string;
-            /** @description The state, quotas and forwarding with which the account is created. */
+            /** @description The state, quotas and forwarding with which the account is created or updated. */
             settings?: components["schemas"]["ImportSettings"];
             /** @description The import status. */
             state: components["schemas"]["RowState"];
@@ -12627,6 +12632,11 @@ export interface components {
             folder: string;
             /** @description Whether the item was not imported. Every run retries such items. */
             is_missing: boolean;
+            /**
+             * @description Whether the item is a permission or a setting. These are read only until the cutover, so
+             *     later reports repeat the remarks of the final run.
+             */
+            is_setting?: boolean;
             /** @description The affected item. */
             what: string;
             /** @description The problem, and a remedy if there is one. */
@@ -14747,7 +14757,7 @@ export interface components {
          * @description The import status of a row.
          * @enum {string}
          */
-        RowState: "new" | "made" | "exists" | "bad";
+        RowState: "new" | "made" | "exists" | "bad" | "outdated" | "updated";
         /** @description An account whose deletion would leave a mail flow rule or journaling without a recipient. */
         RuleTarget: {
             /**
