@@ -9,6 +9,7 @@ mod gmail_labels;
 pub(crate) mod kerio;
 mod kerio_mailbox;
 mod kerio_note;
+mod kerio_object;
 mod left_behind;
 pub mod maildir;
 pub mod mbox;
@@ -34,6 +35,7 @@ use posthouse_mime::rtf;
 use posthouse_remote_storage::{RemoteStorage, StorageError, StorageErrorKind, display_path, join};
 
 pub use self::{
+    kerio_mailbox::KERIO_PUBLIC_USER,
     owners::{FileOwner, discover_owners},
     pst_folders::is_pst_folder,
     walk::ADDRESS_BOOKS_DIR,
@@ -69,6 +71,8 @@ pub struct FileSource {
     items: HashMap<String, read::ItemLocation>,
     unpacked: Vec<tempfile::TempDir>,
     notes: Vec<ImportProblem>,
+    /// The notes that have not been taken yet, by item or folder key.
+    conversion_notes: HashMap<String, Vec<ImportProblem>>,
     kerio: kerio_mailbox::KerioMailbox,
     route: Option<KerioRoute>,
 }
@@ -183,6 +187,7 @@ impl FileSource {
             items,
             unpacked,
             notes,
+            conversion_notes: HashMap::new(),
             kerio: kerio_mailbox::KerioMailbox::default(),
             route: None,
         }
@@ -237,6 +242,7 @@ impl ImportSource for FileSource {
             let Listing { items, problems } =
                 read::list(&*self.storage, layout, folder.role, &mut self.notes).await?;
             self.items.clear();
+            self.conversion_notes.clear();
             let mut entries = Vec::with_capacity(items.len());
             for (entry, item) in items {
                 // A message that is being renamed can appear in both `new` and `cur`.
@@ -254,11 +260,22 @@ impl ImportSource for FileSource {
         entries: &'a [SourceItem],
         _: &'a [SourceItem],
     ) -> BoxFuture<'a, Result<Vec<FetchResult>, SourceError>> {
-        let tld = self.user.rsplit('.').next().unwrap_or_default();
-        let each = entries
-            .iter()
-            .map(|entry| read::fetch(&*self.storage, &entry.key, self.items.get(&entry.key), tld));
-        Box::pin(stream::iter(each.collect::<Vec<_>>()).buffered(READ_CONCURRENCY).try_collect())
+        Box::pin(async move {
+            let tld = self.user.rsplit('.').next().unwrap_or_default();
+            let mut notes = vec![Vec::new(); entries.len()];
+            let each = entries.iter().zip(&mut notes).map(|(entry, notes)| {
+                read::fetch(&*self.storage, &entry.key, self.items.get(&entry.key), tld, notes)
+            });
+            let each = stream::iter(each.collect::<Vec<_>>());
+            let fetched = each.buffered(READ_CONCURRENCY).try_collect().await?;
+            let keys = entries.iter().map(|entry| entry.key.clone());
+            self.conversion_notes.extend(keys.zip(notes).filter(|(_, notes)| !notes.is_empty()));
+            Ok(fetched)
+        })
+    }
+
+    fn take_conversion_notes(&mut self, key: &str) -> Vec<ImportProblem> {
+        self.conversion_notes.remove(key).unwrap_or_default()
     }
 
     fn notes(&self) -> Vec<ImportProblem> {
@@ -273,7 +290,7 @@ impl ImportSource for FileSource {
             let directory = match self.layouts.get(&folder.key) {
                 Some(FolderLayout::Maildir(directory)) => directory,
                 Some(FolderLayout::Kerio(directory)) if !self.kerio.is_root(folder) => {
-                    return kerio::read_acl(&*self.storage, directory).await;
+                    return self.kerio_acl(folder, &directory.clone()).await;
                 }
                 _ => return Ok(None),
             };

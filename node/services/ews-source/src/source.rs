@@ -5,7 +5,9 @@ use std::collections::HashMap;
 use futures_util::future::BoxFuture;
 use posthouse_import::{
     FetchResult, FolderRole, ImportProblem, ImportSource, Listing, SourceError, SourceFolder,
-    SourceItem, acl::AclEntry, settings::MailboxSettings,
+    SourceItem,
+    acl::{AclEntry, withhold_for_private_contacts},
+    settings::MailboxSettings,
 };
 
 use crate::{
@@ -172,13 +174,7 @@ impl EwsSource {
             && folder.role == FolderRole::Contacts
             && permissions::has_private_items(&mut self.client, &folder.key).await?
         {
-            let names: Vec<_> = entries.drain(..).map(|entry| entry.identifier).collect();
-            let reason = "they were skipped, because a share would disclose the private contacts: \
-                move those to another address book";
-            notes = vec![ImportProblem::new(
-                format!("the permissions for {}", names.join(", ")),
-                reason,
-            )];
+            notes = vec![withhold_for_private_contacts(&mut entries)];
         }
         self.conversion_notes.insert(folder.key.clone(), notes);
         Ok(entries)

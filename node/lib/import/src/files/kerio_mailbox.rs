@@ -4,9 +4,11 @@ use std::collections::HashSet;
 
 use posthouse_remote_storage::{StorageEntry, StorageEntryKind, display_path, join};
 
-use super::{FileSource, to_source_error};
+use super::{FileSource, kerio, kerio_object, to_source_error};
 use crate::{
-    ImportProblem, KerioRoute, SourceError, SourceFolder, charset,
+    FolderRole, ImportProblem, KerioRoute, SourceError, SourceFolder,
+    acl::{self, AclEntry},
+    charset,
     kerio_route::StoreFolder,
     settings::{KerioFilters, MailboxSettings},
 };
@@ -14,7 +16,7 @@ use crate::{
 const FILTERS_FILE: &str = "filter.siv";
 const MAX_FILTERS_SIZE: u64 = 1 << 20;
 /// The name under which the store keeps the public folders.
-const PUBLIC_USER: &str = "#public";
+pub const KERIO_PUBLIC_USER: &str = "#public";
 
 /// The parts of a Kerio mailbox that were found among a user's files.
 #[derive(Default)]
@@ -66,7 +68,7 @@ impl FileSource {
             return false;
         }
         let domain = self.user.find('@').map_or("", |at| &self.user[at..]);
-        self.user = format!("{PUBLIC_USER}{domain}");
+        self.user = format!("{KERIO_PUBLIC_USER}{domain}");
         true
     }
 
@@ -85,6 +87,27 @@ impl FileSource {
             let mail: HashSet<_> = self.kerio.mail_folders().map(|it| &it.key).collect();
             folders.retain(|folder| !mail.contains(&folder.key));
         }
+    }
+
+    /// Reads the permissions of a folder, unless they would disclose private contacts.
+    pub(super) async fn kerio_acl(
+        &mut self,
+        folder: &SourceFolder,
+        directory: &str,
+    ) -> Result<Option<Vec<AclEntry>>, SourceError> {
+        let Some(mut entries) = kerio::read_acl(&*self.storage, directory).await? else {
+            return Ok(None);
+        };
+        entries.retain(|entry| !entry.identifier.eq_ignore_ascii_case(&self.user));
+        if folder.role == FolderRole::Contacts
+            && !entries.is_empty()
+            && !self.user.starts_with(KERIO_PUBLIC_USER)
+            && kerio_object::has_private_contact(&*self.storage, directory).await?
+        {
+            let note = acl::withhold_for_private_contacts(&mut entries);
+            self.conversion_notes.insert(folder.key.clone(), vec![note]);
+        }
+        Ok(Some(entries))
     }
 
     pub(super) async fn kerio_settings(&self) -> Result<Option<MailboxSettings>, SourceError> {

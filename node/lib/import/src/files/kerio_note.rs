@@ -11,7 +11,7 @@ use crate::arrival_time;
 
 static ZONES: LazyLock<TimeZones> = LazyLock::new(TimeZones::default);
 
-fn leaves(part: &BodyPart) -> Vec<&BodyPart> {
+pub(super) fn leaves(part: &BodyPart) -> Vec<&BodyPart> {
     match part.children.is_empty() {
         true => vec![part],
         false => part.children.iter().flat_map(leaves).collect(),

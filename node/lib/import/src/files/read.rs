@@ -11,8 +11,8 @@ use posthouse_remote_storage::{
 
 use super::{
     FolderLayout, MAX_MESSAGE_SIZE, READ_CONCURRENCY, content_hash, gmail_labels, kerio,
-    kerio_note, maildir, mbox, names, pst, pst_folders::PstFolder, read_optional, run_blocking,
-    scan_mbox, to_source_error,
+    kerio_note, kerio_object, maildir, mbox, names, pst, pst_folders::PstFolder, read_optional,
+    run_blocking, scan_mbox, to_source_error,
 };
 use crate::{
     FetchResult, FolderRole, ImportProblem, Listing, SourceError, SourceFlags, SourceItem,
@@ -46,7 +46,7 @@ pub(super) enum FileFormat {
 
 pub(super) type Items = Listing<(SourceItem, ItemLocation)>;
 
-async fn files_in(
+pub(super) async fn files_in(
     storage: &dyn RemoteStorage,
     folder: &str,
 ) -> Result<Vec<posthouse_remote_storage::StorageEntry>, SourceError> {
@@ -243,11 +243,13 @@ fn list_pst(files: Vec<PathBuf>) -> (Items, Option<ImportProblem>) {
     (items, (without_address > 0).then_some(note))
 }
 
+/// Reads an item. What its conversion has left out is added to `notes`.
 pub(super) async fn fetch(
     storage: &dyn RemoteStorage,
     key: &str,
     item: Option<&ItemLocation>,
     tld: &str,
+    notes: &mut Vec<ImportProblem>,
 ) -> Result<FetchResult, SourceError> {
     let (path, format_kind) = match item.cloned() {
         None => return Ok(FetchResult::Gone),
@@ -277,7 +279,13 @@ pub(super) async fn fetch(
     };
     let (key, tld) = (key.to_owned(), tld.to_owned());
     let file = path.clone();
-    Ok(match run_blocking(move || convert(bytes, format_kind, &file, &key, &tld)).await? {
+    let (converted, left_out) = run_blocking(move || {
+        let mut left_out = Vec::new();
+        (convert(bytes, format_kind, &file, &key, &tld, &mut left_out), left_out)
+    })
+    .await?;
+    notes.extend(left_out);
+    Ok(match converted {
         Ok(bytes) => FetchResult::Bytes(bytes),
         Err(reason) => FetchResult::Unreadable(format!("{}: {reason}", display_path(&path))),
     })
@@ -289,6 +297,7 @@ fn convert(
     path: &str,
     key: &str,
     tld: &str,
+    notes: &mut Vec<ImportProblem>,
 ) -> Result<Bytes, String> {
     let text = |bytes: &[u8]| match text_file::text(bytes, tld) {
         Ok(text) => Ok(Bytes::from(text)),
@@ -307,9 +316,8 @@ fn convert(
             if key.starts_with(&content_hash(&message)) { Ok(message) } else { Err(changed.into()) }
         }
         FileFormat::KerioObject => text(
-            kerio::extract_object(&bytes)
-                .ok_or("the file contains no event, task or contact")?
-                .as_bytes(),
+            &kerio_object::convert(&bytes, notes)
+                .ok_or("the file contains no event, task or contact")?,
         ),
         FileFormat::KerioNote => match kerio::extract_object(&bytes) {
             Some(object) => text(object.as_bytes()),

@@ -34,6 +34,52 @@ async fn permissions_of_the_root_do_not_apply_to_the_inbox() {
 }
 
 #[tokio::test]
+async fn an_address_book_with_a_private_contact_is_not_shared() {
+    for (user, class, is_shared) in [
+        ("anna", "PUBLIC", true),
+        ("anna", "PRIVATE", false),
+        ("anna", "confidential", false),
+        ("#public", "PRIVATE", true),
+    ] {
+        let card = format!("\nBEGIN:VCARD\nVERSION:3.0\nFN:Ida\nCLASS:{class}\nEND:VCARD\n");
+        let disk = Disk::with_files(&[
+            (&format!("{user}/Contacts/#msgs/00000001.eml"), &format!("Subject: Ida\n{card}")),
+            (&format!("{user}/Contacts/status.fld"), "Aben@x.test lr\n"),
+        ]);
+        let mut source = disk.source_for(user);
+        let [folder] = &source.folders().await.unwrap().items[..] else { panic!() };
+        let entries = source.acl(folder).await.unwrap().unwrap();
+        let notes = source.take_conversion_notes(&folder.key);
+        assert_eq!(
+            (!entries.is_empty(), notes.is_empty()),
+            (is_shared, is_shared),
+            "{user} {class}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn attachments_of_an_event_are_embedded_or_named() {
+    let message = "Subject: Review\nContent-Type: multipart/mixed; boundary=b\n\n\
+        --b\nContent-Type: text/plain\n\nDescription\n\
+        --b\nContent-Type: text/calendar; name=item.ics\n\nBEGIN:VCALENDAR\nVERSION:2.0\n\
+        BEGIN:VEVENT\nUID:a\nDTSTART:20300101T100000Z\nATTACH:cid:1\nEND:VEVENT\nEND:VCALENDAR\n\
+        --b\nContent-Type: application/pdf; name=a.pdf\nContent-ID: <1>\n\nhello\n\
+        --b\nContent-Type: text/plain; name=b.txt\n\nother\n--b--\n";
+    let disk = Disk::with_files(&[("anna/Calendar/#msgs/00000001.eml", message)]);
+    let mut source = disk.source_for("anna");
+    let [folder] = &source.folders().await.unwrap().items[..] else { panic!() };
+    let items = source.list(folder).await.unwrap().items;
+    let fetched = source.fetch(folder, &items, &[]).await.unwrap();
+    let [FetchResult::Bytes(event)] = &fetched[..] else { panic!() };
+    let event = String::from_utf8_lossy(event).replace("\r\n ", "").replace("\n ", "");
+    assert!(event.contains("a.pdf") && event.contains(":aGVsbG8="), "{event}");
+    let [note] = &source.take_conversion_notes(&items[0].key)[..] else { panic!() };
+    assert_eq!(note.subject, "Review");
+    assert!(note.reason.starts_with("the attachment \"b.txt\" was left out"), "{note:?}");
+}
+
+#[tokio::test]
 async fn notes_become_notes_unless_they_were_imported_as_mail() {
     let disk = Disk::with_files(&[
         ("anna/Notes/#msgs/00000001.eml", "Subject: Shopping\n\nMilk\nTea\n"),
