@@ -111,6 +111,9 @@ pub(crate) struct FolderMapping {
     /// The source's value for exactly the items that the ledger has for the folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sync_state: Option<String>,
+    /// The name of a calendar or address book in the source at the last synchronisation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
 }
 
 /// An append that is about to be requested.

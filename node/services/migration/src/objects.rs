@@ -106,8 +106,9 @@ pub(crate) async fn import(
     for it in states.flat_map(|state| state.objects.values()).flat_map(|item| &item.objects) {
         previously_imported.entry(it.ident.clone()).or_default().push((it.folder, it.hash));
     }
-    // Every user would see the default folders of the account for public folders.
-    let local_folders = match run.owner().is_some_and(|owner| owner.is_public()) {
+    // Public folders have no default ones: each has its own name and permissions.
+    let is_public = run.owner().is_some_and(|owner| owner.is_public());
+    let local_folders = match is_public {
         true => run.target.client().object_folders(None).await?,
         false => run.target.client().object_folders_with_defaults(None).await?,
     };
@@ -126,7 +127,7 @@ pub(crate) async fn import(
     for (folder, is_default) in
         folders.iter().zip(folders::default_folders(folders, source_run.is_server))
     {
-        let is_default = source.is_default_folder(folder).unwrap_or(is_default);
+        let is_default = !is_public && source.is_default_folder(folder).unwrap_or(is_default);
         let sync = FolderSync { folder, folder_key: source_run.folder_key(folder), is_default };
         let reason = match importer.import_folder(source, &sync, &mut superseded).await {
             Ok(keys) => {
@@ -209,6 +210,9 @@ impl ObjectImporter<'_> {
         run.tracker.add_folder(folder, &name, found, MigrationAmount::from_items(folder, &entries));
         if run.job == MigrationJob::Copy && !self.ledger.folders.contains_key(&sync.folder_key) {
             self.target_folder(sync, None).await?;
+        }
+        if run.job == MigrationJob::Copy && run.syncs_changes {
+            self.follow_name(sync).await?;
         }
         if run.job == MigrationJob::Survey {
             let unknown =

@@ -130,8 +130,11 @@ impl SourceRun<'_> {
         }
         self.record_skipped(ledger, &skipped, true);
         self.record_skipped(ledger, &listing.items, false);
-        for folder in listing.items.iter_mut().filter(|it| is_public && it.role.is_mail()) {
-            folder.path.insert(0, PUBLIC_FOLDERS.to_owned());
+        for folder in listing.items.iter_mut().filter(|it| is_public_account && it.role.is_mail()) {
+            // Clients see only the folders below this one. An export already has it in its paths.
+            if is_public || folder.path.first().is_none_or(|top| top != PUBLIC_FOLDERS) {
+                folder.path.insert(0, PUBLIC_FOLDERS.to_owned());
+            }
             folder.role = FolderRole::Mail;
         }
         self.is_complete = listing.problems.is_empty();

@@ -174,6 +174,8 @@ impl TestNode {
 
 #[derive(Default)]
 struct MockState {
+    /// The names of the folders that were renamed and have kept their key.
+    names: BTreeMap<&'static str, &'static str>,
     folders: BTreeMap<String, (FolderRole, Vec<(SourceItem, Bytes)>)>,
     keys: u32,
     fetched: usize,
@@ -257,8 +259,11 @@ impl MockSource {
 
 impl ImportSource for MockSource {
     fn folders(&mut self) -> BoxFuture<'_, Result<Listing<SourceFolder>, SourceError>> {
+        let names = self.0.lock().names.clone();
         let folder = |(key, (role, _)): (&String, &(FolderRole, _))| {
-            let (path, subscribed) = (key.split('|').map(str::to_owned).collect(), key != "Hidden");
+            let name = names.get(key.as_str()).copied().unwrap_or(key);
+            let (path, subscribed) =
+                (name.split('|').map(str::to_owned).collect(), key != "Hidden");
             SourceFolder {
                 key: key.clone(),
                 path,

@@ -114,6 +114,28 @@ impl ObjectImporter<'_> {
         Ok(id)
     }
 
+    /// Renames a folder that the migration has created after its source, unless the user has
+    /// renamed it on this server.
+    pub(super) async fn follow_name(&mut self, sync: &FolderSync<'_>) -> Result<(), RunError> {
+        let name = Some(display_name(sync.folder));
+        let mapping = self.ledger.folders.get(&sync.folder_key).map(|state| state.mapping.clone());
+        let Some(mapping) = mapping.filter(|it| it.is_created && it.name != name) else {
+            return Ok(());
+        };
+        let local = self.local_folders.iter().find(|local| local.id.0 == mapping.target);
+        let local_name = local.and_then(|local| local.property(Property::NAME));
+        if local_name.is_some() && local_name == mapping.name.as_deref() {
+            let property =
+                Property { viewer: None, name: Property::NAME.into(), value: name.clone() };
+            let client = self.source_run.run.target.client();
+            client.set_properties(FolderId(mapping.target), vec![property]).await?;
+            self.local_folders = client.object_folders(None).await?;
+        }
+        let mapping = FolderMapping { name, ..mapping };
+        self.ledger.record(LedgerRecord::Folder(sync.folder_key, Some(mapping)));
+        Ok(())
+    }
+
     /// Gives a local folder the colour and description of its source, unless it has its own.
     async fn copy_properties(&self, source: &SourceFolder, id: u64) -> Result<(), RunError> {
         let (colour, description) = (source.colour.clone(), source.description.clone());

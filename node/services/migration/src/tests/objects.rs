@@ -47,6 +47,27 @@ pub(super) async fn objects(site: &TestNode) -> BTreeMap<String, (FolderId, Obje
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_calendar_follows_its_name_until_it_is_renamed_here() {
+    let (site, source) = (TestNode::new().await, MockSource::default());
+    for (name, uid) in [("Kalender", "main"), ("Team", "team")] {
+        source.folder(name, FolderRole::Calendar);
+        source.put(name, &event(uid, "1"));
+    }
+    let copy_as = async |name| {
+        source.0.lock().names.extend([("Kalender", "Agenda"), ("Team", name)]);
+        site.copy(&source).await;
+        Vec::from_iter(objects(&site).await.into_keys())
+    };
+    site.copy(&source).await;
+    assert_eq!(copy_as("Crew").await, ["Calendar: main", "Crew: team"]);
+
+    let folder = objects(&site).await["Crew: team"].0;
+    let own = Property { viewer: None, name: Property::NAME.into(), value: Some("Mine".into()) };
+    site.target.client().set_properties(folder, vec![own]).await.unwrap();
+    assert_eq!(copy_as("Staff").await, ["Calendar: main", "Mine: team"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn objects_are_imported_verbatim_and_synced_without_invitations() {
     let (site, source) = (TestNode::new().await, MockSource::default());
     for (name, role) in [

@@ -146,6 +146,27 @@ pub(super) async fn public_site() -> TestNode {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn public_folders_from_files_are_visible_and_stay_apart() {
+    let site = public_site().await;
+    let client = site.target.client();
+    let holidays =
+        client.create_object_folder(posthouse_store::FolderUse::Calendar, "holidays", Vec::new());
+    let holidays = holidays.await.unwrap().id;
+    let mbox = format!("From a Mon Nov  2 10:00:00 2026\n{}", message("a"));
+    let event = format!("Content-Type: text/calendar\r\n\r\n{}", objects::event("a", "Board"));
+    let files =
+        [("News.mbox", &*mbox), ("Public/Exported.mbox", &mbox), ("Calendar/#msgs/1.eml", &event)];
+    assert_eq!(file_sources::import_files(&site, &files).await, "");
+    assert_eq!(filled_folders(&site).await, ["Public/Exported", "Public/News"]);
+    let mut is_filled = Vec::new();
+    for folder in client.object_folders(None).await.unwrap() {
+        let all = client.objects(folder.id, posthouse_store::ObjectSelector::All, false).await;
+        is_filled.push((folder.id == holidays, !all.unwrap().is_empty()));
+    }
+    assert_eq!(is_filled, [(true, false), (false, true)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_public_folder_account_receives_only_the_public_namespace() {
     let site = public_site().await;
     let folders = ["() INBOX", "() Work", "() Users/bob/Team", "(\\Archive) Common/News/2026"];
