@@ -144,7 +144,7 @@ impl MigrationSource {
 
     /// Returns whether the source is a server. Objects from a server are stored byte for byte, and
     /// a folder that disappears from it was deleted. A file that disappears implies no deletion.
-    pub(crate) fn is_server(&self) -> bool {
+    pub fn is_server(&self) -> bool {
         !matches!(self, Self::Files { .. })
     }
 

@@ -117,6 +117,26 @@ fn table_of_users_to_migrate_is_read_in_a_code_page_and_previewed() -> Result<()
     Ok(())
 }
 
+#[test]
+fn public_folders_of_a_kerio_store_are_found_once_they_are_enabled() -> Result<()> {
+    let node = TestNode::start()?;
+    let store = node.scratch().join("store");
+    put(&store.join("example.test/#public/News/#msgs/00000001.eml"), "Subject: Welcome\n\nText\n");
+    put(&store.join("example.test/gone/INBOX/#msgs/00000001.eml"), "Subject: Old\n\nText\n");
+    put(&store.join("example.test/#public/News/index.fld"), "U00000001 F1 D60000000\n");
+    node.json(["migration", "add", "old", "--files", store.to_str().unwrap()])?;
+    let refused = node.json(["migration", "users", "old", "public-folders"]).unwrap_err();
+    assert!(refused.to_string().contains("Add a public folder first"), "{refused}");
+
+    node.json(["public-folder", "add", "First"])?;
+    node.json(["migration", "users", "old", "--found"])?;
+    node.json(["migration", "run", "old"])?;
+    let folders = node.json(["folder", "list", "public-folders"])?;
+    let news = folders.as_array().unwrap().iter().find(|folder| folder["name"] == "News");
+    assert_eq!(news.map(|folder| &folder["entries"]), Some(&1.into()), "{folders}");
+    Ok(())
+}
+
 /// Logs in, downloads `path` to the file `taken` in the scratch directory, and returns the HTTP
 /// status.
 fn download(node: &TestNode, (name, password): &(String, String), path: &str) -> Result<String> {

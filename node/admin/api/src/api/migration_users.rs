@@ -5,6 +5,7 @@ use std::{collections::HashSet, sync::Arc};
 use axum::{Json, extract::State, http::StatusCode};
 use posthouse_api_macros::operation;
 use posthouse_directory::{Account, AccountId, Change, DomainId};
+use posthouse_import::files::KERIO_PUBLIC_USER;
 use posthouse_migration::{
     MigrationReport, MigrationUser, NewMigrationUser,
     api::{
@@ -14,7 +15,7 @@ use posthouse_migration::{
 };
 use uuid::Uuid;
 
-use super::{domains, migrations::migrations};
+use super::{domains, migrations::migrations, sharing::mailboxes::PUBLIC_ACCOUNT_NAME};
 use crate::{Caller, HttpContext, Input, Problem, problem::PathParams};
 
 pub(super) fn find_user(context: &HttpContext, name: &str) -> Option<Arc<Account>> {
@@ -74,7 +75,10 @@ async fn add_migration_users(
                 "people",
                 format!("entry {} of the list is not a user on this server", people.len() + 1),
             )
-            .remedy("Create or import the user first. No users were added.")
+            .remedy(match user.trim().split('@').next() {
+                Some(PUBLIC_ACCOUNT_NAME) => "Add a public folder first. No users were added.",
+                _ => "Create or import the user first. No users were added.",
+            })
         })?;
         people.push(NewMigrationUser {
             account: account.id.0,
@@ -144,8 +148,15 @@ async fn discover_migration_users(
     PathParams(id): PathParams<Uuid>,
 ) -> Result<Json<FoundOwners>, Problem> {
     let owners = migrations(&context).file_owners(id).await?;
+    // Beside a server, the account for public folders needs the name of a user instead.
+    let has_server =
+        migrations(&context).plan(id)?.settings.origins.iter().any(|it| it.is_server());
     let items = owners.items.into_iter().map(|owner| {
-        let user = find_user(&context, &owner.name).map(|user| address(&context, &user));
+        let name = match owner.name.strip_prefix(KERIO_PUBLIC_USER) {
+            Some(domain) if !has_server => format!("{PUBLIC_ACCOUNT_NAME}{domain}"),
+            _ => owner.name.clone(),
+        };
+        let user = find_user(&context, &name).map(|user| address(&context, &user));
         FoundOwner { login: owner.name, paths: owner.paths, user }
     });
     let problems =

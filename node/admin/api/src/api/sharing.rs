@@ -4,6 +4,6 @@ mod delegates;
 mod folders;
 mod group_folders;
 pub(super) mod mailbox_access;
-mod mailboxes;
+pub(super) mod mailboxes;
 pub(super) mod shares;
 mod subscriptions;

@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// The name of the account that holds the public folders.
-const PUBLIC_ACCOUNT_NAME: &str = "public-folders";
+pub(crate) const PUBLIC_ACCOUNT_NAME: &str = "public-folders";
 
 fn view(context: &HttpContext, account: &Account) -> SharedMailboxView {
     let of_directory = context.directory.source_attributes(account.id).delegates;
