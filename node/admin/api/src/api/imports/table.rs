@@ -281,6 +281,13 @@ fn user(record: csv::Record, columns: &[(Column, String)], by_address: bool) -> 
         let part = |field: &str| user.person.get(field).and_then(Value::as_str).unwrap_or_default();
         user.display_name = format!("{} {}", part("given_name"), part("surname")).trim().to_owned();
     }
+    if user.display_name.contains(['?', char::REPLACEMENT_CHARACTER]) {
+        user.warnings.push(format!(
+            "\"{:.80}\" seems to have lost letters: export the file again as UTF-8, in PowerShell \
+             with -Encoding UTF8",
+            user.display_name
+        ));
+    }
     user
 }
 
@@ -447,6 +454,13 @@ mod tests {
             assert_eq!(table.users[0].name, name, "{text}");
             assert_eq!(table.unknown_columns.len(), unknown, "{text}");
         }
+    }
+
+    #[test]
+    fn name_that_an_ascii_export_has_damaged_is_reported() {
+        let table = read_table("Name,DisplayName\njg,J?rg Gro?\nab,Jörg Groß\n").unwrap();
+        let warnings: Vec<_> = table.users.iter().map(|user| user.warnings.concat()).collect();
+        assert!(warnings[0].contains("-Encoding UTF8") && warnings[1].is_empty(), "{warnings:?}");
     }
 
     #[test]
