@@ -35,6 +35,9 @@ impl From<StorageError> for CallError {
         match error.kind {
             StorageErrorKind::Unavailable => SourceError::Transient(error.to_string()).into(),
             StorageErrorKind::TooLarge => Self::Unreadable(error.message),
+            StorageErrorKind::Failed => {
+                SourceError::Permanent(format!("{}. Check the EWS URL", error.message)).into()
+            }
             _ => SourceError::Permanent(error.to_string()).into(),
         }
     }

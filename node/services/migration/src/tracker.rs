@@ -143,9 +143,13 @@ impl ProgressTracker {
     }
 
     pub(crate) fn report_problems(&self, folder: &str, problems: &[ImportProblem]) {
-        problems
-            .iter()
-            .for_each(|problem| self.report_missing(folder, &problem.subject, &problem.reason));
+        for same in problems.chunk_by(|one, next| one == next) {
+            let ImportProblem { subject, reason } = &same[0];
+            match same.len() {
+                1 => self.report_missing(folder, subject, reason),
+                count => self.report_missing(folder, &format!("{subject} ({count} times)"), reason),
+            }
+        }
     }
 
     pub(crate) fn report_notes(&self, folder: &str, notes: &[ImportProblem]) {

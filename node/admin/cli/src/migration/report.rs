@@ -85,9 +85,11 @@ fn caveat(user: &MigrationUserView) -> &'static str {
 pub(super) async fn print_all(session: &CliSession, path: &str) -> Result<()> {
     let mut reports = Vec::new();
     let mut totals = Vec::new();
+    let mut incomplete = 0;
     for user in progress::fetch(session, path).await?.items {
         let report = fetch(session, path, user.person.account).await?;
         report.counts.iter().for_each(|count| count.add_to(&mut totals));
+        incomplete += usize::from(report.remarks.iter().any(|remark| remark.is_missing));
         if session.json {
             let activity = user.person.progress.activity;
             reports
@@ -103,5 +105,11 @@ pub(super) async fn print_all(session: &CliSession, path: &str) -> Result<()> {
         return session.print_object(&json!({ "users": reports, "counts": totals }));
     }
     say!("All users");
-    print_counts(session, &totals)
+    print_counts(session, &totals)?;
+    if incomplete > 0 {
+        say!(
+            "Users with missing items: {incomplete}. Items that the source cannot list are not counted."
+        );
+    }
+    Ok(())
 }

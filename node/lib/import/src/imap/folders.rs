@@ -258,8 +258,8 @@ impl FolderTree {
             _ if self.selected == Namespace::Public => return Err(None),
             Namespace::Public => {
                 return Err(Some(
-                    "the public folder is not copied into this mailbox: add the account \
-                     public-folders to the migration",
+                    "the public folder is not copied into this mailbox: it is migrated with \
+                     the account public-folders",
                 ));
             }
             _ => {
