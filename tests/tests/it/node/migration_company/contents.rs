@@ -73,7 +73,10 @@ fn add_settings(node: &TestNode, lines: &mut Vec<String>) -> Result<()> {
         for one in cli(node, &format!("delegate list {user}"))?.as_array().unwrap() {
             lines.push(format!("{user}: delegate {} {}", one["mail"], one["private_items"]));
         }
-        lines.push(format!("{user}: {}", cli(node, &format!("rules show {user}"))?));
+        let mut rules = cli(node, &format!("rules show {user}"))?;
+        // EWS carries a plain out-of-office reply as HTML, so only its text is compared.
+        rules["away_html"].take();
+        lines.push(format!("{user}: {rules}"));
     }
     Ok(())
 }

@@ -29,9 +29,10 @@ const INVITATION: &str = "BEGIN:VEVENT\nUID:invitation\nDTSTART:20300101T100000Z
     ATTENDEE;PARTSTAT=TENTATIVE;CN=Anna Example;RSVP=TRUE:mailto:anna@example.test\n\
     ATTACH;FMTTYPE=text/plain;ENCODING=BASE64;VALUE=BINARY;X-FILENAME=a.txt:aGVsbG8=\n\
     BEGIN:VALARM\nACTION:DISPLAY\nDESCRIPTION:Soon\nTRIGGER:-PT10M\nEND:VALARM\nEND:VEVENT\n";
-const TASK_AND_NOTE: &str = "BEGIN:VTODO\nUID:task\nSUMMARY:Taxes\nDUE;VALUE=DATE:20300531\n\
-    PRIORITY:1\nSTATUS:IN-PROCESS\nPERCENT-COMPLETE:40\nEND:VTODO\n\
-    BEGIN:VJOURNAL\nUID:note\nSUMMARY:Gate\nDESCRIPTION:Left\\nthen up\nEND:VJOURNAL\n";
+const TASK: &str = "BEGIN:VTODO\nUID:task\nSUMMARY:Taxes\nDUE;VALUE=DATE:20300531\n\
+    PRIORITY:1\nSTATUS:IN-PROCESS\nPERCENT-COMPLETE:40\nEND:VTODO\n";
+const NOTE: &str =
+    "BEGIN:VJOURNAL\nUID:note\nSUMMARY:Gate\nDESCRIPTION:Left\\nthen up\nEND:VJOURNAL\n";
 const CARDS: &str = "BEGIN:VCARD\nVERSION:3.0\nUID:ida\nFN:Ida Holm\nN:Holm;Ida;;;\n\
     EMAIL:ida@example.org\nTEL;TYPE=CELL:+46 1\nBDAY:1990-01-01\nNOTE:Tea\n\
     PHOTO;ENCODING=b;TYPE=JPEG:/9j/4AAQ\nEND:VCARD\n\
@@ -73,7 +74,8 @@ pub(super) fn fill(old: &TestNode) -> Result<()> {
         ("anna/Inbox.mbox", messages(0..MESSAGES, "Status: RO\n")),
         ("anna/Projects/Büro.mbox", messages(["Offer", "Order"], answered)),
         ("anna/Sent.mbox", messages(["Reply"], "Status: RO\n")),
-        ("anna/main.ics", calendar("Calendar", &[SERIES, INVITATION, TASK_AND_NOTE].concat())),
+        ("anna/main.ics", calendar("Calendar", &[SERIES, INVITATION, TASK].concat())),
+        ("anna/notes.ics", calendar("Notes", NOTE)),
         ("anna/trips.ics", calendar("Trips", &all_day("Away"))),
         ("anna.vcf", CARDS.to_owned()),
         ("bob/Inbox.mbox", messages(["Old"], "")),
