@@ -17,7 +17,8 @@ function savePair(name: string, chain: string, key: string): void {
 async function download(): Promise<void> {
   const pairs = await api("post", "/tls/export");
   savePair("certificate.pem", pairs.certificate, pairs.key);
-  if (pairs.second_certificate && pairs.second_key) savePair("second-certificate.pem", pairs.second_certificate, pairs.second_key);
+  if (pairs.second_certificate && pairs.second_key)
+    savePair("second-certificate.pem", pairs.second_certificate, pairs.second_key);
 }
 
 export function ExportCertificate(): ReactElement {
@@ -25,9 +26,21 @@ export function ExportCertificate(): ReactElement {
   const save = useMutation({ mutationFn: download, onSuccess: () => setOpened(false) });
   return (
     <>
-      <Button variant="default" onClick={() => setOpened(true)}>{t("Export with private key")}</Button>
-      <Confirm opened={opened} title={t("Export with private key")} action={t("Download PEM file")} busy={save.isPending} error={save.error} onConfirm={() => save.mutate()} onClose={() => setOpened(false)}>
-        {t("The file contains the unencrypted private key. Anyone who has it can impersonate this server. The export is recorded in the audit log.")}
+      <Button variant="default" onClick={() => setOpened(true)}>
+        {t("Export with private key")}
+      </Button>
+      <Confirm
+        opened={opened}
+        title={t("Export with private key")}
+        action={t("Download PEM file")}
+        busy={save.isPending}
+        error={save.error}
+        onConfirm={() => save.mutate()}
+        onClose={() => setOpened(false)}
+      >
+        {t(
+          "The file contains the unencrypted private key. Anyone who has it can impersonate this server. The export is recorded in the audit log.",
+        )}
       </Confirm>
     </>
   );

@@ -8,7 +8,13 @@ import { t } from "../../shared/language";
 import { Loaded, ProblemAlert } from "../../shared/parts/feedback";
 import { Page } from "../../shared/parts/page";
 import { useDownload } from "../parts/download";
-import { CONNECTIONS, MACHINE_METRICS, MetricChart, type Period, usePerformance } from "../parts/performance";
+import {
+  CONNECTIONS,
+  MACHINE_METRICS,
+  MetricChart,
+  type Period,
+  usePerformance,
+} from "../parts/performance";
 import { Panel } from "./dashboard/panel";
 
 const PERIODS: { value: Period; label: string }[] = [
@@ -25,18 +31,43 @@ export function PerformancePage(): ReactElement {
   const download = useDownload();
   const actions = (
     <Group gap="xs">
-      <Select aria-label={t("Period")} w={140} data={PERIODS} value={period} onChange={(value) => setPeriod(value as Period)} allowDeselect={false} />
-      <Button variant="default" loading={download.isPending} onClick={() => download.mutate(`/performance/export?period=${period}`)}>{t("Export as CSV")}</Button>
+      <Select
+        aria-label={t("Period")}
+        w={140}
+        data={PERIODS}
+        value={period}
+        onChange={(value) => setPeriod(value as Period)}
+        allowDeselect={false}
+      />
+      <Button
+        variant="default"
+        loading={download.isPending}
+        onClick={() => download.mutate(`/performance/export?period=${period}`)}
+      >
+        {t("Export as CSV")}
+      </Button>
     </Group>
   );
   return (
-    <Page title={t("Performance")} about={t("The charts show averages for each node. A gap means that the node was not running.")} actions={actions}>
+    <Page
+      title={t("Performance")}
+      about={t(
+        "The charts show averages for each node. A gap means that the node was not running.",
+      )}
+      actions={actions}
+    >
       <ProblemAlert error={download.error} />
       <Loaded query={history}>
         {({ nodes, silent }) => (
           <>
-            {silent.length > 0 && <Alert color="orange">{t("Unreachable: {hosts}", { hosts: silent.join(", ") })}</Alert>}
-            {nodes.map((node) => <NodeCharts key={node.host} node={node} />)}
+            {silent.length > 0 && (
+              <Alert color="orange">
+                {t("Unreachable: {hosts}", { hosts: silent.join(", ") })}
+              </Alert>
+            )}
+            {nodes.map((node) => (
+              <NodeCharts key={node.host} node={node} />
+            ))}
           </>
         )}
       </Loaded>
@@ -47,9 +78,13 @@ export function PerformancePage(): ReactElement {
 function NodeCharts({ node }: { node: Schemas["NodePerformance"] }): ReactElement {
   return (
     <Panel title={node.host}>
-      {node.error ? <Alert color="red">{t("The history cannot be read: {error}", { error: node.error })}</Alert> : (
+      {node.error ? (
+        <Alert color="red">{t("The history cannot be read: {error}", { error: node.error })}</Alert>
+      ) : (
         <SimpleGrid cols={{ base: 1, md: 2 }} spacing="xl">
-          {[...MACHINE_METRICS, CONNECTIONS].map((metric) => <MetricChart key={metric.title} metric={metric} points={node.points} height={170} />)}
+          {[...MACHINE_METRICS, CONNECTIONS].map((metric) => (
+            <MetricChart key={metric.title} metric={metric} points={node.points} height={170} />
+          ))}
         </SimpleGrid>
       )}
     </Panel>

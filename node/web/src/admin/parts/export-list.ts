@@ -12,7 +12,10 @@ function csvField(cell: Cell): string {
 }
 
 export function saveList<T>(name: string, columns: ExportColumn<T>[], items: T[]): void {
-  const rows = [columns.map(([title]) => title), ...items.map((item) => columns.map(([, cell]) => cell(item)))];
+  const rows = [
+    columns.map(([title]) => title),
+    ...items.map((item) => columns.map(([, cell]) => cell(item))),
+  ];
   const csv = rows.map((row) => `${row.map(csvField).join(";")}\r\n`).join("");
   // Excel recognises UTF-8 only by the byte order mark.
   saveText(`${name}-${new Date().toISOString().slice(0, 10)}.csv`, `\uFEFF${csv}`);

@@ -12,6 +12,25 @@ export interface FilterState {
   change: (changed: Filters) => void;
 }
 
-export function FilterSelect({ name, label, filters, change, ...select }: FilterState & { name: string; label: string } & Pick<SelectProps, "placeholder" | "data">): ReactElement {
-  return <Select {...select} aria-label={label} clearable w={160} comboboxProps={{ width: "max-content", position: "bottom-start" }} value={filters[name] ?? null} onChange={(value) => change({ [name]: value ?? undefined })} />;
+export function FilterSelect({
+  name,
+  label,
+  filters,
+  change,
+  ...select
+}: FilterState & { name: string; label: string } & Pick<
+    SelectProps,
+    "placeholder" | "data"
+  >): ReactElement {
+  return (
+    <Select
+      {...select}
+      aria-label={label}
+      clearable
+      w={160}
+      comboboxProps={{ width: "max-content", position: "bottom-start" }}
+      value={filters[name] ?? null}
+      onChange={(value) => change({ [name]: value ?? undefined })}
+    />
+  );
 }

@@ -23,7 +23,8 @@ interface Metric {
 
 const REFRESH_MS = 30_000;
 const PERCENT = {
-  format: (value: number): string => (value / 100).toLocaleString(locale, { style: "percent", maximumFractionDigits: 1 }),
+  format: (value: number): string =>
+    (value / 100).toLocaleString(locale, { style: "percent", maximumFractionDigits: 1 }),
   ticks: [0, 25, 50, 75, 100],
 };
 
@@ -34,7 +35,8 @@ function space(title: string, kind: "memory" | "disk"): Metric {
     ...PERCENT,
     title,
     value: (point) => (total(point) > 0 ? (100 * used(point)) / total(point) : null),
-    describe: (point) => t("{used} of {total}", { used: bytes(used(point)), total: bytes(total(point)) }),
+    describe: (point) =>
+      t("{used} of {total}", { used: bytes(used(point)), total: bytes(total(point)) }),
   };
 }
 
@@ -51,19 +53,44 @@ export const CONNECTIONS: Metric = {
 };
 
 export function usePerformance(period: Period): UseQueryResult<Schemas["PerformanceHistory"]> {
-  return useQuery({ queryKey: ["performance", period], queryFn: () => api("get", "/performance", { query: { period } }), refetchInterval: REFRESH_MS });
+  return useQuery({
+    queryKey: ["performance", period],
+    queryFn: () => api("get", "/performance", { query: { period } }),
+    refetchInterval: REFRESH_MS,
+  });
 }
 
-export function MetricChart({ metric, points, height }: { metric: Metric; points: Point[]; height: number }): ReactElement {
+export function MetricChart({
+  metric,
+  points,
+  height,
+}: {
+  metric: Metric;
+  points: Point[];
+  height: number;
+}): ReactElement {
   // The current interval may have no sample yet.
-  const newest = points.slice(-2).reverse().find((point) => metric.value(point) !== null);
+  const newest = points
+    .slice(-2)
+    .reverse()
+    .find((point) => metric.value(point) !== null);
   return (
     <Stack gap={4} miw={0}>
       <Group justify="space-between" gap="xs">
         <Text fw={600}>{metric.title}</Text>
-        {newest && <Text size="sm" className="number">{metric.describe?.(newest) ?? metric.format(metric.value(newest) ?? 0)}</Text>}
+        {newest && (
+          <Text size="sm" className="number">
+            {metric.describe?.(newest) ?? metric.format(metric.value(newest) ?? 0)}
+          </Text>
+        )}
       </Group>
-      <TimeChart title={metric.title} points={points.map((point) => ({ at: point.at, value: metric.value(point) }))} format={metric.format} ticks={metric.ticks} height={height} />
+      <TimeChart
+        title={metric.title}
+        points={points.map((point) => ({ at: point.at, value: metric.value(point) }))}
+        format={metric.format}
+        ticks={metric.ticks}
+        height={height}
+      />
     </Stack>
   );
 }

@@ -9,7 +9,14 @@ export function RowMenu({ name, children }: { name: string; children: ReactNode 
   return (
     <Menu position="bottom-end" withInitialFocusPlaceholder={false}>
       <Menu.Target>
-        <ActionIcon variant="subtle" color="gray" display="flex" aria-label={t("More actions for {name}", { name })}><Icon name="more" /></ActionIcon>
+        <ActionIcon
+          variant="subtle"
+          color="gray"
+          display="flex"
+          aria-label={t("More actions for {name}", { name })}
+        >
+          <Icon name="more" />
+        </ActionIcon>
       </Menu.Target>
       <Menu.Dropdown>{children}</Menu.Dropdown>
     </Menu>

@@ -32,7 +32,12 @@ export const SENDER_LABELS: Record<string, string> = {
 };
 
 export function DeletionConsequence({ id }: { id: string }): ReactElement {
-  return <>{t("The members are not deleted, but they lose the rights that this group grants.")}<RuleTargetWarning accounts={[id]} /></>;
+  return (
+    <>
+      {t("The members are not deleted, but they lose the rights that this group grants.")}
+      <RuleTargetWarning accounts={[id]} />
+    </>
+  );
 }
 
 const COLUMNS: ExportColumn<Group>[] = [
@@ -51,7 +56,15 @@ export function exportGroupList(groups: Group[]): void {
 
 export function KindFilter(state: FilterState): ReactElement {
   const kinds = Object.entries(KIND_LABELS).map(([value, label]) => ({ value, label }));
-  return <FilterSelect {...state} name="kind" label={t("Filter by type")} placeholder={t("All types")} data={kinds} />;
+  return (
+    <FilterSelect
+      {...state}
+      name="kind"
+      label={t("Filter by type")}
+      placeholder={t("All types")}
+      data={kinds}
+    />
+  );
 }
 
 export function GroupRowMenu({ group }: { group: Group }): ReactElement {
@@ -67,14 +80,28 @@ export function GroupRowMenu({ group }: { group: Group }): ReactElement {
   return (
     <>
       <RowMenu name={group.name}>
-        <Menu.Item onClick={() => void navigate({ to: "/groups", search: { open: group.id } })}>{t("Members and senders")}</Menu.Item>
+        <Menu.Item onClick={() => void navigate({ to: "/groups", search: { open: group.id } })}>
+          {t("Members and senders")}
+        </Menu.Item>
         <Menu.Item onClick={() => members.mutate()}>{t("Export members (CSV)")}</Menu.Item>
-        {canChange && !group.mapped && <><Menu.Divider /><Menu.Item onClick={() => setDeleting(true)}>{t("Delete group")}</Menu.Item></>}
+        {canChange && !group.mapped && (
+          <>
+            <Menu.Divider />
+            <Menu.Item onClick={() => setDeleting(true)}>{t("Delete group")}</Menu.Item>
+          </>
+        )}
       </RowMenu>
       <ProblemAlert error={members.error} />
       {deleting && (
-        <Confirm opened title={t("{action} {what}?", { action: t("Delete group"), what: group.name })} action={t("Delete group")} busy={deletion.isPending}
-          error={deletion.error} onConfirm={() => deletion.mutate()} onClose={() => setDeleting(false)}>
+        <Confirm
+          opened
+          title={t("{action} {what}?", { action: t("Delete group"), what: group.name })}
+          action={t("Delete group")}
+          busy={deletion.isPending}
+          error={deletion.error}
+          onConfirm={() => deletion.mutate()}
+          onClose={() => setDeleting(false)}
+        >
           <DeletionConsequence id={group.id} />
         </Confirm>
       )}

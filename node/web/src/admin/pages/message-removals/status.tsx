@@ -13,8 +13,10 @@ export type Removal = Schemas["MessageRemovalView"];
 export const REMOVALS_KEY = ["message-removals"];
 const POLL_INTERVAL_MS = 1000;
 
-const isRunning = (removal: Removal): boolean => removal.state === "removing" || removal.state === "restoring";
-export const isUndone = (removal: Removal): boolean => removal.state === "restoring" || removal.state === "restored";
+const isRunning = (removal: Removal): boolean =>
+  removal.state === "removing" || removal.state === "restoring";
+export const isUndone = (removal: Removal): boolean =>
+  removal.state === "restoring" || removal.state === "restored";
 
 /** Loads the removals, and keeps them current while one is running. */
 export function useRemovals(): UseQueryResult<Removal[]> {
@@ -28,10 +30,18 @@ export function useRemovals(): UseQueryResult<Removal[]> {
 
 export function summary({ state, removed, restored }: Removal): string {
   switch (state) {
-    case "removing": return plural(removed, "Removing. {n} copy has been removed so far.", "Removing. {n} copies have been removed so far.");
-    case "removed": return plural(removed, "{n} copy has been removed.", "{n} copies have been removed.");
-    case "restoring": return t("Undoing. Copies restored so far: {restored} of {removed}.", { restored, removed });
-    case "restored": return t("Undone. Copies restored: {restored} of {removed}.", { restored, removed });
+    case "removing":
+      return plural(
+        removed,
+        "Removing. {n} copy has been removed so far.",
+        "Removing. {n} copies have been removed so far.",
+      );
+    case "removed":
+      return plural(removed, "{n} copy has been removed.", "{n} copies have been removed.");
+    case "restoring":
+      return t("Undoing. Copies restored so far: {restored} of {removed}.", { restored, removed });
+    case "restored":
+      return t("Undone. Copies restored: {restored} of {removed}.", { restored, removed });
   }
 }
 
@@ -41,17 +51,46 @@ export function RemovalStatus({ removal }: { removal: Removal }): ReactElement {
   const rights = useRights();
   const undo = useMutation({
     mutationFn: () => api("post", "/message-removals/{id}/undo", { at: { id: removal.id } }),
-    onSuccess: () => Promise.all([REMOVALS_KEY, ["senders"]].map((queryKey) => queries.invalidateQueries({ queryKey }))),
+    onSuccess: () =>
+      Promise.all(
+        [REMOVALS_KEY, ["senders"]].map((queryKey) => queries.invalidateQueries({ queryKey })),
+      ),
   });
   return (
-    <Alert color={isRunning(removal) ? "yellow" : "green"} variant="light" role="status" title={summary(removal)}>
+    <Alert
+      color={isRunning(removal) ? "yellow" : "green"}
+      variant="light"
+      role="status"
+      title={summary(removal)}
+    >
       <Stack gap="xs">
-        {removal.waiting_for.length > 0 && <Text size="sm">{t("The rest follows automatically.")} {removal.waiting_for.map(said).join(" ")}</Text>}
-        {removal.state === "restored" && removal.restored < removal.removed && <Text size="sm">{t("The other copies are not in recoverable items.")}</Text>}
-        {removal.blocked.length > 0 && !isUndone(removal) && <Text size="sm" className="wrap">{t("Added to the block list: {senders}", { senders: removal.blocked.join(", ") })}</Text>}
-        <Text size="sm">{t("Requested by {name}, {time}", { name: said(removal.by), time: when(removal.requested) })}</Text>
+        {removal.waiting_for.length > 0 && (
+          <Text size="sm">
+            {t("The rest follows automatically.")} {removal.waiting_for.map(said).join(" ")}
+          </Text>
+        )}
+        {removal.state === "restored" && removal.restored < removal.removed && (
+          <Text size="sm">{t("The other copies are not in recoverable items.")}</Text>
+        )}
+        {removal.blocked.length > 0 && !isUndone(removal) && (
+          <Text size="sm" className="wrap">
+            {t("Added to the block list: {senders}", { senders: removal.blocked.join(", ") })}
+          </Text>
+        )}
+        <Text size="sm">
+          {t("Requested by {name}, {time}", {
+            name: said(removal.by),
+            time: when(removal.requested),
+          })}
+        </Text>
         <ProblemAlert error={undo.error} />
-        {rights.full && !isUndone(removal) && <Group><Button variant="default" loading={undo.isPending} onClick={() => undo.mutate()}>{t("Undo the removal")}</Button></Group>}
+        {rights.full && !isUndone(removal) && (
+          <Group>
+            <Button variant="default" loading={undo.isPending} onClick={() => undo.mutate()}>
+              {t("Undo the removal")}
+            </Button>
+          </Group>
+        )}
       </Stack>
     </Alert>
   );
@@ -59,6 +98,8 @@ export function RemovalStatus({ removal }: { removal: Removal }): ReactElement {
 
 /** Shows the removal that covers a tracked message, if there is one. */
 export function RemovalOf({ messageId }: { messageId: string }): ReactElement | null {
-  const removal = useRemovals().data?.find((one) => one.messages.some((message) => message.id === messageId));
+  const removal = useRemovals().data?.find((one) =>
+    one.messages.some((message) => message.id === messageId),
+  );
   return removal ? <RemovalStatus removal={removal} /> : null;
 }

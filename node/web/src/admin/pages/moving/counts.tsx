@@ -28,12 +28,17 @@ const COLUMNS: Column<Count>[] = [
 
 function total(counts: Count[], kind: Kind): Count {
   const own = counts.filter((count) => count.kind === kind);
-  const sum = (field: "found" | "arrived"): number => own.reduce((all, count) => all + count[field], 0);
+  const sum = (field: "found" | "arrived"): number =>
+    own.reduce((all, count) => all + count[field], 0);
   return { kind, found: sum("found"), arrived: sum("arrived") };
 }
 
 /** Compares the source with this server. Counts of the same kind are added up. */
 export function Counts({ label, counts }: { label: string; counts: Count[] }): ReactElement | null {
-  const rows = (Object.keys(LABELS) as Kind[]).map((kind) => total(counts, kind)).filter((count) => count.found > 0);
-  return rows.length > 0 ? <Listing label={label} columns={COLUMNS} rows={rows} rowKey={(count) => count.kind} /> : null;
+  const rows = (Object.keys(LABELS) as Kind[])
+    .map((kind) => total(counts, kind))
+    .filter((count) => count.found > 0);
+  return rows.length > 0 ? (
+    <Listing label={label} columns={COLUMNS} rows={rows} rowKey={(count) => count.kind} />
+  ) : null;
 }

@@ -25,13 +25,23 @@ const COLUMNS: Column<Row>[] = [
   { title: t("Problem"), cell: (row) => (remark(row) ? said(sentence(remark(row))) : "—") },
 ];
 
-function Preview({ rows, unknown_columns: unknown }: Schemas["MigrationUserPreview"]): ReactElement {
+function Preview({
+  rows,
+  unknown_columns: unknown,
+}: Schemas["MigrationUserPreview"]): ReactElement {
   const shown = [...rows.filter(remark), ...rows.filter((row) => !remark(row))].slice(0, MAX_ROWS);
   return (
     <>
-      {unknown.length > 0 && <Alert color="yellow" variant="light" title={t("These unknown columns are ignored")}>{unknown.join(", ")}</Alert>}
+      {unknown.length > 0 && (
+        <Alert color="yellow" variant="light" title={t("These unknown columns are ignored")}>
+          {unknown.join(", ")}
+        </Alert>
+      )}
       <Listing label={t("Preview")} columns={COLUMNS} rows={shown} rowKey={(row) => row.line} />
-      {shown.length < rows.length && t("{shown} lines are shown, starting with those that have a problem.", { shown: shown.length })}
+      {shown.length < rows.length &&
+        t("{shown} lines are shown, starting with those that have a problem.", {
+          shown: shown.length,
+        })}
     </>
   );
 }
@@ -45,10 +55,17 @@ interface Props {
 /** The table of users to migrate, which is typed, pasted or read from a file. */
 export function UserTable({ migrationId, text, onChange }: Props): ReactElement {
   const preview = useMutation({
-    mutationFn: (table: string) => api("post", "/migrations/{id}/people/import", { at: { id: migrationId }, body: { text: table, dry_run: true } }),
+    mutationFn: (table: string) =>
+      api("post", "/migrations/{id}/people/import", {
+        at: { id: migrationId },
+        body: { text: table, dry_run: true },
+      }),
   });
   const load = useMutation({
-    mutationFn: async ({ file, charset }: { file: File; charset?: string }) => ({ file, ...(await textOf(file, charset)) }),
+    mutationFn: async ({ file, charset }: { file: File; charset?: string }) => ({
+      file,
+      ...(await textOf(file, charset)),
+    }),
     onSuccess: (table) => {
       onChange(table.text);
       preview.mutate(table.text);
@@ -62,15 +79,46 @@ export function UserTable({ migrationId, text, onChange }: Props): ReactElement 
   };
   return (
     <>
-      <Textarea label={t("Users")} description={t("One per line: user;source username;source password. Only the first field is required. You can paste columns from a spreadsheet.")} autosize minRows={5} maxRows={14}
-        value={text} onChange={(e) => edit(e.currentTarget.value)} autoCapitalize="none" autoComplete="off" spellCheck={false} />
+      <Textarea
+        label={t("Users")}
+        description={t(
+          "One per line: user;source username;source password. Only the first field is required. You can paste columns from a spreadsheet.",
+        )}
+        autosize
+        minRows={5}
+        maxRows={14}
+        value={text}
+        onChange={(e) => edit(e.currentTarget.value)}
+        autoCapitalize="none"
+        autoComplete="off"
+        spellCheck={false}
+      />
       <Group>
-        <FileButton onChange={(file) => file && load.mutate({ file })} inputProps={{ "aria-label": t("File to import") }}>
-          {(button) => <Button {...button} variant="default" loading={load.isPending}>{t("Choose a file")}</Button>}
+        <FileButton
+          onChange={(file) => file && load.mutate({ file })}
+          inputProps={{ "aria-label": t("File to import") }}
+        >
+          {(button) => (
+            <Button {...button} variant="default" loading={load.isPending}>
+              {t("Choose a file")}
+            </Button>
+          )}
         </FileButton>
-        <Button variant="default" disabled={text.trim() === ""} loading={preview.isPending} onClick={() => preview.mutate(text)}>{t("Preview")}</Button>
+        <Button
+          variant="default"
+          disabled={text.trim() === ""}
+          loading={preview.isPending}
+          onClick={() => preview.mutate(text)}
+        >
+          {t("Preview")}
+        </Button>
       </Group>
-      {loaded && <EncodingChoice of={loaded} read={(charset) => load.mutate({ file: loaded.file, charset })} />}
+      {loaded && (
+        <EncodingChoice
+          of={loaded}
+          read={(charset) => load.mutate({ file: loaded.file, charset })}
+        />
+      )}
       <ProblemAlert error={load.error ?? preview.error} />
       {preview.data && <Preview {...preview.data} />}
     </>

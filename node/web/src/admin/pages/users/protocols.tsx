@@ -39,12 +39,26 @@ export function ProtocolFields({ form, user, readOnly }: FieldProps): ReactEleme
   };
   return (
     <Stack>
-      <Title order={2} size="h5">{t("Allowed protocols")}</Title>
-      <Text size="sm" c="dimmed">{t("Turning a protocol off ends its open sessions. Access rules apply in addition. The last sign-in can lag by up to a day.")}</Text>
+      <Title order={2} size="h5">
+        {t("Allowed protocols")}
+      </Title>
+      <Text size="sm" c="dimmed">
+        {t(
+          "Turning a protocol off ends its open sessions. Access rules apply in addition. The last sign-in can lag by up to a day.",
+        )}
+      </Text>
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
         {PROTOCOLS.map(({ value, label }) => (
-          <Switch key={value} label={label} description={lastSignIn(value)} checked={protocols[value] ?? true} disabled={readOnly}
-            onChange={(event) => form.change({ protocols: { ...protocols, [value]: event.currentTarget.checked } })} />
+          <Switch
+            key={value}
+            label={label}
+            description={lastSignIn(value)}
+            checked={protocols[value] ?? true}
+            disabled={readOnly}
+            onChange={(event) =>
+              form.change({ protocols: { ...protocols, [value]: event.currentTarget.checked } })
+            }
+          />
         ))}
       </SimpleGrid>
     </Stack>
@@ -52,15 +66,33 @@ export function ProtocolFields({ form, user, readOnly }: FieldProps): ReactEleme
 }
 
 /** Selects the protocols that a bulk edit turns on or off. */
-export function ProtocolChanges({ value, set }: { value: Protocols; set: (value: Protocols) => void }): ReactElement {
+export function ProtocolChanges({
+  value,
+  set,
+}: {
+  value: Protocols;
+  set: (value: Protocols) => void;
+}): ReactElement {
   const select = (label: string, state: boolean): ReactElement => {
     const others = Object.entries(value).filter(([, one]) => one !== state);
     return (
-      <MultiSelect label={label} placeholder={t("no change")} data={PROTOCOLS} value={Object.keys(value).filter((key) => value[key] === state)}
-        onChange={(chosen) => set(Object.fromEntries([...others, ...chosen.map((key) => [key, state])]))} />
+      <MultiSelect
+        label={label}
+        placeholder={t("no change")}
+        data={PROTOCOLS}
+        value={Object.keys(value).filter((key) => value[key] === state)}
+        onChange={(chosen) =>
+          set(Object.fromEntries([...others, ...chosen.map((key) => [key, state])]))
+        }
+      />
     );
   };
-  return <>{select(t("Protocols to turn off"), false)}{select(t("Protocols to turn on"), true)}</>;
+  return (
+    <>
+      {select(t("Protocols to turn off"), false)}
+      {select(t("Protocols to turn on"), true)}
+    </>
+  );
 }
 
 /** Returns the last local day on which an account that expires at this time can be used. */
@@ -79,7 +111,9 @@ export function ExpiryField({ form, user, readOnly }: FieldProps): ReactElement 
   const { expires } = form.profile;
   const description = user.mapped
     ? t("The expiry date is managed in the external directory.")
-    : t("After this day, the user cannot sign in, and mail is handled as for a disabled user. Leave empty for no expiry.");
+    : t(
+        "After this day, the user cannot sign in, and mail is handled as for a disabled user. Leave empty for no expiry.",
+      );
   // While a year is being typed, the field passes through early years that would not convert back, so it keeps its own text.
   const [typed, setTyped] = useState<{ day: string; expires: number }>();
   const shown = typed?.expires === expires ? typed.day : expires ? lastDay(expires) : "";
@@ -88,7 +122,16 @@ export function ExpiryField({ form, user, readOnly }: FieldProps): ReactElement 
     form.change({ expires: endOfDay(day) });
   };
   return (
-    <TextInput type="date" min="2000-01-01" max="9998-12-31" label={t("Account expires")} description={description} value={shown} readOnly={readOnly || user.mapped}
-      error={fieldError(form.error, "expires")} onChange={(event) => change(event.currentTarget.value)} />
+    <TextInput
+      type="date"
+      min="2000-01-01"
+      max="9998-12-31"
+      label={t("Account expires")}
+      description={description}
+      value={shown}
+      readOnly={readOnly || user.mapped}
+      error={fieldError(form.error, "expires")}
+      onChange={(event) => change(event.currentTarget.value)}
+    />
   );
 }
