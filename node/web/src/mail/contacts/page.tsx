@@ -75,7 +75,7 @@ export default function ContactsPage() {
       {open?.what === "editor" && <CardEditor card={open.card} book={open.book} books={books ?? []} onClose={close} onSaved={(to, saved) => { close(); go([to.key, saved]); }} />}
       {open?.what === "remove" && (
         <AskToRemove title={t("Delete “{name}”?", { name: nameOfCard(open.card) })} remove={() => remove(open.book, open.card)} onClose={close}>
-          {open.card.kind === "group" && t("Its members remain in your contacts.")} <Recoverable />
+          {open.card.kind === "group" && t("Its members remain in your contacts.")} <Recoverable accountId={open.book.accountId} />
         </AskToRemove>
       )}
     </Frame>

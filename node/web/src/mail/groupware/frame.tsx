@@ -89,7 +89,7 @@ export function Frame({ type, folders = [], choice, add, side, below, bar, child
       {asked?.what === "edit" && <FolderEditor type={type} folder={asked.folder} count={folders.length} onMade={choice?.choose} onClose={close} />}
       {asked?.what === "remove" && (
         <AskToRemove title={t("Delete “{name}”?", { name: asked.folder.title })} remove={() => remove(asked.folder)} onClose={close}>
-          {words.loss} <Recoverable />
+          {words.loss} <Recoverable accountId={asked.folder.accountId} />
         </AskToRemove>
       )}
       {asked?.what === "import" && <Suspense><ImportDialog type={type} folder={asked.folder} onClose={close} /></Suspense>}

@@ -11,7 +11,7 @@ export type Question =
   | { kind: "snooze"; target: Target; leave: (run: () => unknown) => void }
   | { kind: "unsubscribe"; host: string; run: () => Promise<void> }
   | { kind: "edit label" | "delete label"; label: Label }
-  | { kind: "destroy"; count: number; run: () => void }
+  | { kind: "destroy"; account: Account; count: number; run: () => void }
   | { kind: "link"; href: string; host: string; text: string }
   | { kind: "headers" | "source"; account: Account; email: Email }
   | { kind: "search"; account: Account; words: string; search: (words: string) => void };

@@ -52,7 +52,7 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
   const moveTo = (what: Target, folder: Folder, to: Account) => {
     if (to !== account || folder.id !== account.folder(listing.source.folder)?.id) leaving(what, () => move(what, folder, to));
   };
-  const forGood = may("mayRemoveItems") ? () => ask({ kind: "destroy", count: countOf(target!), run: () => leaving(target!, () => destroy(target!)) }) : undefined;
+  const forGood = may("mayRemoveItems") ? () => ask({ kind: "destroy", account, count: countOf(target!), run: () => leaving(target!, () => destroy(target!)) }) : undefined;
   const marking = (value: boolean) => (!may("maySetSeen") ? undefined : () => {
     // it would be read again at once
     if (!value && !selection && includesOpen(target!)) close();

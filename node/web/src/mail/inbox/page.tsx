@@ -85,7 +85,7 @@ export default function InboxPage() {
       <Folders here={here} isReady={!!listing.window || !!listing.error} isOver={showsFolders} onClose={() => setShowsFolders(false)} />
       <section className="mail-list" aria-label={t("Messages")} inert={(pane === "off" && isReading) || showsFolders}>
         <ListHead listing={listing} here={here} title={title} choice={choice} commands={commands} showFolders={() => setShowsFolders(true)} />
-        {accountOf().folders && <OutOfOfficeBanner />}
+        {account === accountOf() && account.folders && <OutOfOfficeBanner />}
         {here.words !== undefined && <Chips account={account} here={here} />}
         <ViewChips here={here} />
         {listing.window?.isIncomplete && <p className="mail-hint" role="status">{t("Older mail is still being indexed. There may be more.")}</p>}

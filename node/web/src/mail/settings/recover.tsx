@@ -10,6 +10,7 @@ import { useKeeping } from "../recoverable";
 export default function RecoverPage() {
   return (
     <Page title={t("Recover deleted items")} about={t("This covers mail, folders, events, contacts, tasks and notes deleted with any client. They do not count towards your quota.")}>
+      <Text size="sm">{t("Only your own mailbox is shown. For another mailbox, ask its owner or an administrator.")}</Text>
       <CleanOut />
       <Bin home={OWN} />
     </Page>

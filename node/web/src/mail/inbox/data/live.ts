@@ -6,6 +6,7 @@ import { followNews } from "../../shell/connection";
 import { beforeSignOff } from "../../shell/sign-off";
 import { announcement, reachable, signedOff, unread } from "../../shell/state";
 import { listingAt } from "../listings";
+import { watchedAccounts, watchedUnreadCount } from "../mailboxes";
 import { isMail, place } from "../place";
 import { nameOf, subjectOf } from "../words";
 import { accountOf, accounts, folderOf, isUnread, version } from "./account";
@@ -15,15 +16,16 @@ import { arrived, catchUp, waiting, work } from "./queue";
 
 function announce() {
   const { account, emails } = arrived.get()!;
-  const news = emails.filter((email) => account === accountOf() && isUnread(email) && folderOf(email) === account.folder("inbox")?.id);
+  const news = emails.filter((email) => watchedAccounts().includes(account) && isUnread(email) && folderOf(email) === account.folder("inbox")?.id);
   if (news.length === 0) return;
   if (preferences().notifyNewMail && globalThis.Notification?.permission === "granted") {
     // Browsers on phones refuse to create notifications outside a service worker.
-    import("../desktop-notifications").then(({ notifyOfNewMail }) => notifyOfNewMail(news)).catch(() => undefined);
+    import("../desktop-notifications").then(({ notifyOfNewMail }) => notifyOfNewMail(account, news)).catch(() => undefined);
   }
-  const text = news.length === 1
+  const summary = news.length === 1
     ? t("New message from {name}: {subject}", { name: nameOf(news[0].from?.[0]), subject: subjectOf(news[0]) })
     : plural(news.length, "{n} new message", "{n} new messages");
+  const text = account.name ? `${account.name}: ${summary}` : summary;
   announcement.set(text);
   // the same words are said again only after others
   setTimeout(() => announcement.get() === text && announcement.set(""), 10_000);
@@ -36,7 +38,7 @@ function catchUpAll() {
 
 /** Asks for the first screen, and for all else when that has come. */
 export async function beginMail() {
-  version.subscribe(() => unread.set(accountOf().folder("inbox")?.unreadEmails ?? 0));
+  for (const source of [version, place]) source.subscribe(() => unread.set(watchedUnreadCount()));
   arrived.subscribe(announce);
   beforeSignOff.add({ finish: work, isLeft: () => waiting.get().length > 0 });
   await (isMail(location.pathname) ? listingAt(place.get()).look() : loadFolders(accountOf()));

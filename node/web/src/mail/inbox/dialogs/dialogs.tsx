@@ -58,7 +58,7 @@ export default function Dialogs({ question }: { question: Question }) {
     case "destroy":
       return (
         <Form title={t("Delete permanently?")} action={t("Delete")} isGrave run={question.run}>
-          <Text>{plural(question.count, "{n} message will be deleted.", "{n} messages will be deleted.")} <Recoverable /></Text>
+          <Text>{plural(question.count, "{n} message will be deleted.", "{n} messages will be deleted.")} <Recoverable accountId={question.account.id} /></Text>
         </Form>
       );
     case "unsubscribe":

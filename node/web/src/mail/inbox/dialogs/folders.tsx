@@ -59,7 +59,7 @@ export function Remove({ account, folder }: Props) {
   };
   return (
     <Form title={title} action={t("Delete")} isGrave run={run}>
-      <Text>{folder.totalEmails > 0 ? plural(folder.totalEmails, "{n} message will be deleted.", "{n} messages will be deleted.") : t("This folder is empty.")} {folder.totalEmails > 0 && <Recoverable />}</Text>
+      <Text>{folder.totalEmails > 0 ? plural(folder.totalEmails, "{n} message will be deleted.", "{n} messages will be deleted.") : t("This folder is empty.")} {folder.totalEmails > 0 && <Recoverable accountId={account.id} />}</Text>
     </Form>
   );
 }
@@ -71,7 +71,7 @@ export function Empty({ account, folder }: Props) {
   };
   return (
     <Form title={t("Empty “{name}”?", { name: folderName(folder) })} action={t("Empty")} isGrave run={run}>
-      <Text>{plural(folder.totalEmails, "{n} message will be deleted.", "{n} messages will be deleted.")} <Recoverable /></Text>
+      <Text>{plural(folder.totalEmails, "{n} message will be deleted.", "{n} messages will be deleted.")} <Recoverable accountId={account.id} /></Text>
     </Form>
   );
 }

@@ -89,7 +89,7 @@ export function DeleteLabel({ label }: { label: Label }) {
   const run = async () => {
     await setLabel({ account: accountOf(), listing: labelledAnywhere(label), except: new Set() }, label.keyword, false);
     await prefer({ labels: preferences().labels.filter(({ keyword }) => keyword !== label.keyword) });
-    if (place.get().folder === label.keyword) go({ folder: "inbox" }, true);
+    if (place.get().folder === label.keyword) go({ accountId: place.get().accountId, folder: "inbox" }, true);
   };
   return (
     <Form title={t("Delete “{name}”?", { name: label.name })} action={t("Delete")} isGrave run={run}>

@@ -103,7 +103,7 @@ function Tree({ account, name, here, onClose }: { account: Account; name?: strin
   return name ? <details open><summary title={name}><bdi>{account.name ?? name}</bdi></summary>{list}</details> : list;
 }
 
-/** Links to the starred messages, or to those with a label. Dropping messages on it adds the star or the label. */
+/** Links to the starred messages of the open mailbox, or to those with a label. Dropping messages on it adds the star or the label. */
 function KeywordLink({ label, here, onClose }: { label?: Label; here: Place; onClose: () => void }) {
   const folder = label?.keyword ?? STARRED;
   const isShown = here.folder === folder;
@@ -114,7 +114,7 @@ function KeywordLink({ label, here, onClose }: { label?: Label; here: Place; onC
   };
   return (
     <li className="mail-folder" data-shown={isShown || undefined} onDragOver={(event) => dragged.get() && event.preventDefault()} onDrop={onDrop}>
-      <a {...linkTo(addressOf({ folder }), onClose)} className="mail-keyword" aria-current={isShown ? "page" : undefined} draggable={false}>
+      <a {...linkTo(addressOf({ accountId: here.accountId, folder }), onClose)} className="mail-keyword" aria-current={isShown ? "page" : undefined} draggable={false}>
         <span style={{ color: label?.colour }}><Icon name={label ? "label" : "star"} size={18} /></span><bdi>{label?.name ?? t("Starred")}</bdi>
       </a>
       {label && <Tool icon="more" className="mail-folder-more" label={t("Edit label {name}", { name: label.name })} tabIndex={isShown ? 0 : -1} onClick={() => ask({ kind: "edit label", label })} />}

@@ -6,6 +6,7 @@ import { Icon, Tool } from "../../shell/icon";
 import { ask } from "../asking";
 import type { Commands } from "../commands";
 import type { Listing } from "../data/listing";
+import { useMailboxName } from "../mailboxes";
 import { go, type Place } from "../place";
 import { replyTarget } from "../reading/reply-target";
 import { viewName } from "../words";
@@ -70,6 +71,7 @@ interface Props { listing: Listing; here: Place; title: string; choice: Choice; 
 export function ListHead({ listing, here, title, choice, commands, showFolders }: Props) {
   const { account, source, total } = listing;
   const folder = account.folder(source.folder);
+  const mailbox = useMailboxName(account);
   const mayEmpty = (folder?.role === "trash" || folder?.role === "junk") && folder.myRights.mayRemoveItems && total > 0 && !source.isFiltered;
   const length = here.words !== undefined ? plural(total, "{n} result", "{n} results")
     : source.collapse ? plural(total, "{n} conversation", "{n} conversations") : plural(total, "{n} message", "{n} messages");
@@ -78,7 +80,7 @@ export function ListHead({ listing, here, title, choice, commands, showFolders }
       {choice.count === 0 && <Tool icon="menu" label={t("Folders")} className="mail-to-folders" onClick={showFolders} />}
       <button type="button" role="checkbox" className="mail-tick" aria-label={t("Select all")} title={t("Select all")} disabled={total === 0}
         aria-checked={choice.count > 0 && (choice.count === total || "mixed")} onClick={choice.count > 0 ? choice.clear : choice.tickAll} />
-      <h1 className={choice.count > 0 ? "unseen" : undefined}><bdi>{title}</bdi></h1>
+      <h1 className={choice.count > 0 ? "unseen" : undefined}><bdi>{title}</bdi>{mailbox && <small title={mailbox}><bdi>{mailbox}</bdi></small>}</h1>
       <span className="mail-count" role={choice.count > 0 || !source.folder ? "status" : undefined}>
         {choice.count > 0 ? plural(choice.count, "{n} selected", "{n} selected") : total > 0 && length}
       </span>

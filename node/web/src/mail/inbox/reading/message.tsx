@@ -107,7 +107,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
               {fold && <Menu.Item onClick={fold}>{t("Collapse")}</Menu.Item>}
               {folder?.myRights.maySetSeen && <Menu.Item onClick={() => void markRead(alone, false)}>{t("Mark as unread")}</Menu.Item>}
               {folder?.myRights.mayRemoveItems && (
-                <Menu.Item onClick={() => void (hasTrash ? file(alone, "trash") : ask({ kind: "destroy", count: 1, run: () => void destroy(alone) }))}>{t("Delete this message")}</Menu.Item>
+                <Menu.Item onClick={() => void (hasTrash ? file(alone, "trash") : ask({ kind: "destroy", account, count: 1, run: () => void destroy(alone) }))}>{t("Delete this message")}</Menu.Item>
               )}
               {isDark && (
                 <Menu.Item onClick={() => setWishes({ ...wishes, dark: dark !== 1 ? 1 : seen?.sheet === "dark" ? 0 : 2 })}>{seen?.sheet === "dark" ? t("Show original colours") : t("Show with dark background")}</Menu.Item>

@@ -1,0 +1,148 @@
+// Tests the message list and the reading pane in the user's own, a delegated and a shared mailbox.
+import { after, before } from "node:test";
+
+import { assertAccessible, launch, shot } from "./browser.js";
+import { api } from "./console.js";
+import { newUser } from "./new-users.js";
+import { API, letter, reader, URL } from "./reading.js";
+import { defer, expect, scenario } from "./scenario.js";
+
+let browser;
+
+before(async () => {
+  browser = await launch();
+});
+after(() => browser?.close());
+
+/** Each function gives anna access to a mailbox, and returns the mailbox's user name and display name. */
+const MAILBOXES = {
+  own: async () => ["anna", "Anna Example"],
+  async delegated() {
+    const owner = await newUser("bob");
+    await api("POST", `/users/${owner}/folders/0/shares`, {
+      who: "anna@example.test",
+      access: "write",
+    });
+    return ["bob", "Bob Example"];
+  },
+  async shared() {
+    const fields = { name: "support", display_name: "Example Support", members: ["anna"] };
+    const { id } = await api("POST", "/shared-mailboxes", fields);
+    defer(() => api("DELETE", `/users/${id}?remove_mailbox=true`));
+    return ["support", "Example Support"];
+  },
+};
+
+/** Signs in a new user anna. The result's helpers act on a mailbox of the given kind. */
+async function openMailbox(kind, options) {
+  await newUser("anna");
+  const [user, name] = await MAILBOXES[kind]();
+  const anna = await reader(browser, "anna", options);
+  const { accounts } = await (await anna.context.request.get(`${URL}/jmap/session`)).json();
+  const accountId = Object.keys(accounts).find(
+    (id) => accounts[id].name === `${user}@example.test`,
+  );
+  const call = (method, args) => anna.call(method, { accountId, ...args });
+  const folders = (await call("Mailbox/get")).list;
+  const folderId = (role) => folders.find((folder) => folder.role === role).id;
+  const get = async (id) =>
+    (await call("Email/get", { ids: [id], properties: ["keywords", "mailboxIds"] })).list[0];
+  return {
+    ...anna,
+    name,
+    async add(role, message, keywords = {}) {
+      const upload = await anna.context.request.post(`${URL}/jmap/upload/${accountId}`, {
+        headers: { "x-posthouse-request": "1", "content-type": "message/rfc822" },
+        data: Buffer.from(letter(message)),
+      });
+      const email = {
+        blobId: (await upload.json()).blobId,
+        mailboxIds: { [folderId(role)]: true },
+        keywords,
+      };
+      return (await call("Email/import", { emails: { email } })).created.email.id;
+    },
+    keywordsOf: async (id) => Object.keys((await get(id)).keywords).sort(),
+    async roleOf(id) {
+      const { mailboxIds } = await get(id);
+      return folders.find((folder) => mailboxIds[folder.id]).role;
+    },
+    prefer: (singleton) => anna.call("Preferences/set", { update: { singleton } }),
+    async visit(role = "inbox") {
+      await anna.page.goto(`${URL}/mail/${accountId}/${role}`);
+      await anna.list.getByRole("row").first().waitFor();
+    },
+  };
+}
+
+async function enableAutomaticReplies(context) {
+  const update = { singleton: { isEnabled: true, textBody: "Away" } };
+  const using = ["urn:ietf:params:jmap:core", "urn:ietf:params:jmap:vacationresponse"];
+  await context.request.post(API, {
+    headers: { "x-posthouse-request": "1" },
+    data: { using, methodCalls: [["VacationResponse/set", { accountId: "me", update }, "0"]] },
+  });
+}
+
+/** A headless browser displays no notifications. */
+function recordNotifications() {
+  globalThis.notifications = [];
+  globalThis.Notification = class {
+    static permission = "granted";
+    constructor(title, { body }) {
+      globalThis.notifications.push(Object.assign(this, { title, body }));
+    }
+    close() {}
+  };
+}
+
+for (const kind of ["delegated", "shared"]) {
+  scenario(`personal features cover the open ${kind} mailbox`, async () => {
+    const anna = await openMailbox(kind);
+    const { page, name } = anna;
+    const title = page.getByRole("heading", { level: 1 });
+    const banner = page.getByText("Automatic replies are on.");
+    await anna.context.addInitScript(recordNotifications);
+    await anna.prefer({
+      notifyNewMail: true,
+      labels: [{ keyword: "label-urgent", name: "Urgent", colour: "red" }],
+    });
+    await enableAutomaticReplies(anna.context);
+    await anna.put("inbox", { subject: "Personal" });
+    await anna.add("inbox", { subject: "Order" }, { "label-urgent": true });
+    await anna.add("trash", { subject: "Obsolete" });
+
+    await page.goto(URL);
+    await banner.waitFor();
+    await expect(page).toHaveTitle(/^\(1\)/);
+    const folders = page.locator("details", { hasText: name });
+    await folders.getByRole("link", { name: /^Inbox/ }).click();
+    await anna.row(/Order/).waitFor();
+    await expect(title).toHaveAccessibleName(`Inbox ${name}`);
+    await expect(banner).toBeHidden();
+    await expect(page).toHaveTitle(/^\(2\)/);
+
+    await anna.add("inbox", { subject: "Complaint" });
+    await expect(page).toHaveTitle(/^\(3\)/);
+    const notifications = () =>
+      page.evaluate(() => globalThis.notifications.map(({ title, body }) => [title, body]));
+    await expect.poll(notifications).toEqual([[`${name}: Carla Weiss`, "Complaint"]]);
+
+    await page.getByRole("link", { name: "Urgent" }).click();
+    await expect(title).toHaveAccessibleName(`Urgent ${name}`);
+    await expect.poll(anna.subjects).toEqual(["Order"]);
+
+    await folders.getByRole("link", { name: "Trash" }).click();
+    await anna.row(/Obsolete/).waitFor();
+    await assertAccessible(page);
+    await shot(page, `mailboxes-heading-${kind}`);
+    await anna.button("Empty").click();
+    await expect(page.getByRole("dialog")).toContainText(
+      "You cannot recover items from this mailbox",
+    );
+    await anna.button("Cancel").click();
+
+    await page.evaluate(() => globalThis.notifications[0].onclick());
+    await anna.heading("Complaint").waitFor();
+  });
+}
