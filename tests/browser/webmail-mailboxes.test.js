@@ -146,3 +146,62 @@ for (const kind of ["delegated", "shared"]) {
     await anna.heading("Complaint").waitFor();
   });
 }
+
+for (const kind of Object.keys(MAILBOXES)) {
+  scenario(`the user chooses when mail in the ${kind} mailbox is marked as read`, async () => {
+    const anna = await openMailbox(kind);
+    const { page } = anna;
+    const setting =
+      kind === "own" ? "Mark as read in my mailbox" : "Mark as read in other mailboxes";
+    const id = await anna.add("inbox", { subject: "Order" });
+    const choose = async (label) => {
+      await page.getByRole("link", { name: "Settings" }).click();
+      await page.getByLabel(setting).selectOption({ label });
+      if (label === "Never") await shot(page, "mailboxes-settings");
+      await page.goBack();
+    };
+    const open = async () => {
+      await anna.row(/Order/).click();
+      await anna.text().getByText("Hello.").waitFor();
+    };
+    // Changes are sent in order, so a stored star shows that no earlier change is outstanding.
+    const expectUnread = async () => {
+      await anna.keys("s");
+      await expect.poll(() => anna.keywordsOf(id)).toEqual(["$flagged"]);
+      await anna.keys("s");
+      await expect.poll(() => anna.keywordsOf(id)).toEqual([]);
+    };
+    const expectRead = async () => {
+      await expect.poll(() => anna.keywordsOf(id)).toEqual(["$seen"]);
+      await anna.keys("Shift+U");
+      await expect.poll(() => anna.keywordsOf(id)).toEqual([]);
+    };
+    await anna.visit();
+
+    await choose("Never");
+    await open();
+    await expectUnread();
+    await anna.keys("u");
+    await expectUnread();
+    await open();
+    await page
+      .getByRole("region", { name: "Reading" })
+      .getByRole("button", { name: "Mark as read" })
+      .click();
+    await expectRead();
+
+    await choose("When I leave the message");
+    await open();
+    await expectUnread();
+    await anna.keys("Shift+U");
+    await expectUnread();
+    await open();
+    await expectUnread();
+    await anna.keys("u");
+    await expectRead();
+
+    await choose("After 3 seconds");
+    await open();
+    await expectRead();
+  });
+}

@@ -1,6 +1,7 @@
 import { useSyncExternalStore } from "react";
 
 import { start } from "../shared/start";
+import type { MarkReadPolicy } from "./inbox/pending-reads";
 import { call, type Got, set } from "./jmap/client";
 import { complain } from "./notices";
 
@@ -28,6 +29,9 @@ export interface Preferences {
   conversations: boolean;
   compactRows: boolean;
   readingPane: "right" | "below" | "off";
+  markRead: MarkReadPolicy;
+  /** Applies to shared and delegated mailboxes. */
+  markReadInOthers: MarkReadPolicy;
   notifyNewMail: boolean;
   labels: Label[];
   /** Keys of one letter (WCAG 2.1.4). */
@@ -51,7 +55,7 @@ export function preferences(): Preferences {
   return (known ??= {
     secondTimeZone: "", defaultReminder: DEFAULT_REMINDER, reminderNotifications: true, colleagues: [],
     language: "", formats: "", timeZone: "", firstDay: 1, scheme: "auto", conversations: start.appearance.conversations ?? true,
-    compactRows: false, readingPane: "right", notifyNewMail: false, labels: [],
+    compactRows: false, readingPane: "right", markRead: 0, markReadInOthers: 0, notifyNewMail: false, labels: [],
     keys: true, plainText: false, undoSeconds: 15, picturesFrom: [], ...start.preferences,
   });
 }

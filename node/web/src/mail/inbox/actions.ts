@@ -2,6 +2,7 @@
 import { plural, t } from "../../shared/language";
 import { call, type Got, type Queried, set, type SetAnswer, whole } from "../jmap/client";
 import { complain, notify } from "../notices";
+import { signal } from "../shell/signal";
 import { type Account, type Edit, type Email, type Folder, folderOf, PORTION, portions, type Role } from "./data/account";
 import { loadFolders } from "./data/headers";
 import { type Listing, NEWEST_FIRST } from "./data/listing";
@@ -106,8 +107,14 @@ export async function apply(target: Target, edit: Edit, told?: (n: number) => st
 export const noteRead = (account: Account, emails: Email[]) =>
   apply({ account, emails: emails.filter((email) => account.folder(folderOf(email))?.myRights.maySetSeen) }, { keyword: "$seen", value: true });
 
-export const markRead = (target: Target, value: boolean) => apply(target, { keyword: "$seen", value }, (n) =>
-  (value ? plural(n, "{n} message marked as read", "{n} messages marked as read") : plural(n, "{n} message marked as unread", "{n} messages marked as unread")));
+/** The IDs of the messages that the user last marked as read or unread. */
+export const markedByUser = signal<string[]>([]);
+
+export function markRead(target: Target, value: boolean) {
+  if ("emails" in target) markedByUser.set(target.emails.map(({ id }) => id));
+  return apply(target, { keyword: "$seen", value }, (n) =>
+    (value ? plural(n, "{n} message marked as read", "{n} messages marked as read") : plural(n, "{n} message marked as unread", "{n} messages marked as unread")));
+}
 
 export const star = (target: Target, value: boolean) => apply(target, { keyword: "$flagged", value }, (n) =>
   (value ? plural(n, "{n} message starred", "{n} messages starred") : plural(n, "{n} message unstarred", "{n} messages unstarred")));

@@ -1,6 +1,8 @@
-// Identifies the mailboxes that a tab reports on.
+// Distinguishes the user's own mailbox from shared and delegated ones.
 import { useJmapSession } from "../jmap/session";
+import { preferences } from "../preferences";
 import { type Account, accountOf } from "./data/account";
+import type { MarkReadPolicy } from "./pending-reads";
 import { place } from "./place";
 
 /** Returns the user's own mailbox, and the shared or delegated mailbox that is open, if any. */
@@ -20,4 +22,8 @@ export function useMailboxName(account: Account): string | undefined {
   const isOwn = account === accountOf();
   const session = useJmapSession(false);
   return isOwn ? undefined : (account.name ?? session?.accounts[account.id]?.name);
+}
+
+export function markReadPolicy(account: Account): MarkReadPolicy {
+  return preferences()[account === accountOf() ? "markRead" : "markReadInOthers"];
 }

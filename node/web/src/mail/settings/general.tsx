@@ -7,6 +7,7 @@ import { LANGUAGES, locale, plural, t } from "../../shared/language";
 import { Page } from "../../shared/parts/page";
 import { call, type Got } from "../jmap/client";
 import { prefer, type Preferences, usePreferences } from "../preferences";
+import { MarkReadSelect } from "./mark-read-select";
 import { NotificationsSwitch } from "./notifications-switch";
 
 const FORMATS = ["en-GB", "en-US", "de-DE", "de-AT", "de-CH", "fr-FR", "es-ES", "it-IT", "nl-NL", "pl-PL", "cs-CZ", "sv-SE"];
@@ -48,6 +49,8 @@ export function GeneralPage() {
             data={[{ ...browsers, value: "auto" }, { value: "light", label: t("Light") }, { value: "dark", label: t("Dark") }]} />
           <NativeSelect label={t("Reading pane")} value={now.readingPane} onChange={(e) => void prefer({ readingPane: e.currentTarget.value as Preferences["readingPane"] })}
             data={[{ value: "right", label: t("Beside the list") }, { value: "below", label: t("Below the list") }, { value: "off", label: t("Off|reading pane") }]} />
+          <MarkReadSelect name="markRead" label={t("Mark as read in my mailbox")} />
+          <MarkReadSelect name="markReadInOthers" label={t("Mark as read in other mailboxes")} />
           <NativeSelect label={t("Undo send period")} value={now.undoSeconds} onChange={(e) => void prefer({ undoSeconds: Number(e.currentTarget.value) })}
             data={UNDO.map((n) => ({ value: String(n), label: n === 0 ? t("Off (send immediately)") : plural(n, "{n} second", "{n} seconds") }))} />
         </SimpleGrid>

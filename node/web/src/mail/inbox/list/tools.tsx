@@ -35,7 +35,7 @@ function fitCaptions(tools: HTMLDivElement): () => void {
 }
 
 /** For the ticked rows, or the open conversation. */
-export function Tools({ commands, isOpen }: { commands: Commands; isOpen?: boolean }) {
+export function Tools({ commands, isOpen, isReadOnOpen }: { commands: Commands; isOpen?: boolean; isReadOnOpen?: boolean }) {
   const button = (run: (() => unknown) | undefined) => ({ onClick: run, disabled: !run });
   return (
     <div className="mail-tools" ref={fitCaptions}>
@@ -47,7 +47,7 @@ export function Tools({ commands, isOpen }: { commands: Commands; isOpen?: boole
         : <Tool icon="junk" label={t("Report as junk")} caption={t("Junk")} keys="!" {...button(commands.junk)} />}
       <Tool icon="move" label={t("Move to…")} caption={t("Move")} keys="v" {...button(commands.move)} />
       <Tool icon="clock" className="mail-snooze-tool" label={t("Snooze…")} caption={t("Snooze")} keys="b" {...button(commands.snooze)} />
-      {commands.hasUnread && !isOpen
+      {commands.hasUnread && !isReadOnOpen
         ? <Tool icon="read" label={t("Mark as read")} caption={t("Read|mark as")} keys="Shift+I" {...button(commands.read)} />
         : <Tool icon="mail" label={t("Mark as unread")} caption={t("Unread|mark as")} keys="Shift+U" {...button(commands.unread)} />}
       <Tool icon="more" label={t("More")} caption={t("More")} aria-haspopup="menu"

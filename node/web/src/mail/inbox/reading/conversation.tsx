@@ -8,13 +8,13 @@ import { InlineReply } from "../../compose/inline-reply";
 import { compose } from "../../compose/open";
 import { Icon } from "../../shell/icon";
 import { useKeys } from "../../shell/keys";
-import { noteRead } from "../actions";
 import { type Account, type Email, isUnread } from "../data/account";
 import { subjectOf } from "../words";
 import { viewAddress } from "./details";
 import { print } from "./frame";
 import { Folded, Message } from "./message";
 import { replyTarget } from "./reply-target";
+import { useMarkRead } from "./use-mark-read";
 
 /** Each message that is unfolded is a frame. Of more unread ones than these the rest stays folded, and unread. */
 const MOST = 10;
@@ -50,6 +50,7 @@ export const Conversation = memo(function Conversation({ account, email, emails,
     setLastExpanded(undefined);
   };
 
+  const markRead = useMarkRead(account, isActive);
   const noted = useRef(new Set<string>());
   const toNote = isActive ? emails.filter((one) => isUnfolded(one) && !noted.current.has(one.id)) : [];
   useEffect(() => {
@@ -59,7 +60,7 @@ export const Conversation = memo(function Conversation({ account, email, emails,
     const timer = setTimeout(() => {
       toNote.forEach(({ id }) => noted.current.add(id));
       setUnfolded((before) => ({ ...Object.fromEntries(emails.map((one) => [one.id, isUnfolded(one)])), ...before }));
-      void noteRead(account, toNote.filter(isUnread));
+      markRead(toNote.filter(isUnread));
     }, 30);
     return () => clearTimeout(timer);
   }, [isActive, toNote.map(({ id }) => id).join()]);

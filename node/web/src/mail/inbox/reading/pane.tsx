@@ -12,6 +12,7 @@ import type { Listing } from "../data/listing";
 import { caughtUp } from "../data/queue";
 import type { Choice } from "../list/choice";
 import { Tools } from "../list/tools";
+import { markReadPolicy } from "../mailboxes";
 import type { Place } from "../place";
 import { shownOf } from "./shown";
 
@@ -60,7 +61,7 @@ export function Reading({ listing, here, opened, choice, commands }: Props) {
       {here.emailId && (
         <div className="mail-bar">
           <Tool icon="back" label={t("Back to the list")} keys="u" onClick={commands.close} />
-          {choice.count === 0 && <Tools commands={commands} isOpen />}
+          {choice.count === 0 && <Tools commands={commands} isOpen isReadOnOpen={markReadPolicy(account) === 0} />}
           <span className="mail-count" />
           <Tool icon="up" label={t("Previous conversation")} keys="k" disabled={choice.index === 0} onClick={() => commands.step(choice.index - 1)} />
           <Tool icon="down" label={t("Next conversation")} keys="j" disabled={choice.index >= listing.total - 1} onClick={() => commands.step(choice.index + 1)} />
