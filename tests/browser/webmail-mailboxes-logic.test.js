@@ -4,6 +4,7 @@ import { test } from "node:test";
 
 import { importSource } from "./web-source.js";
 
+const { keywordForName, nameForKeyword } = await importSource("mail/inbox/label-keywords");
 const { PendingReads } = await importSource("mail/inbox/pending-reads");
 
 test("displayed messages are marked as read according to the policy", (t) => {
@@ -36,4 +37,31 @@ test("displayed messages are marked as read according to the policy", (t) => {
     }
     assert.equal(marked.join(""), expected, `${policy}: ${steps}`);
   }
+});
+
+test("a label's keyword carries its name to colleagues", () => {
+  const cases = [
+    ["Urgent", "Urgent"],
+    ["Büro <b>", "Buro b"],
+    ["Waiting for Bob", "Waiting for bob"],
+    ["Große Kunden", "Große kunden"],
+    ["Срочный 1", "Срочный 1"],
+    ["緊急", "緊急"],
+    ["🔥", "🔥"],
+    ["я".repeat(40), `Я${"я".repeat(21)}`],
+  ];
+  for (const [name, expected] of cases) {
+    const keyword = keywordForName(name);
+    assert.match(keyword, /^label-[a-z0-9_-]{1,114}$/);
+    assert.equal(nameForKeyword(keyword), expected);
+  }
+});
+
+test("a malformed label keyword is displayed literally", () => {
+  const cases = [
+    ["label-", "label-"],
+    ["label-a_zzzz", "A_zzzz"],
+    ["label-a_06cu", "A_06cu"],
+  ];
+  for (const [keyword, expected] of cases) assert.equal(nameForKeyword(keyword), expected);
 });

@@ -205,3 +205,42 @@ for (const kind of Object.keys(MAILBOXES)) {
     await expectRead();
   });
 }
+
+for (const kind of Object.keys(MAILBOXES)) {
+  scenario(
+    `a colleague's labels in the ${kind} mailbox can be seen, found and changed`,
+    async () => {
+      const anna = await openMailbox(kind);
+      const { page } = anna;
+      const order = await anna.add(
+        "inbox",
+        { subject: "Order" },
+        { "label-on-hold": true, other: true },
+      );
+      const invoice = await anna.add("inbox", { subject: "Invoice" });
+      await anna.visit();
+      await expect(anna.row(/Order/).locator(".mail-label")).toHaveText(["On hold"]);
+      await page.getByRole("link", { name: "On hold" }).click();
+      await expect.poll(anna.subjects).toEqual(["Order"]);
+      await shot(page, `mailboxes-labels-${kind}`);
+      await page.goBack();
+      await anna.row(/Invoice/).waitFor();
+      await page.getByRole("searchbox").fill('label:"on hold"');
+      await expect.poll(anna.subjects).toEqual(["Order"]);
+
+      await anna.visit();
+      await anna.row(/Order/).getByRole("checkbox").click();
+      await anna.keys("l");
+      await page.getByRole("checkbox", { name: "On hold" }).uncheck();
+      await expect.poll(() => anna.keywordsOf(order)).toEqual(["other"]);
+      await page.getByLabel("New label").fill("緊急");
+      await anna.button("Add").click();
+      await expect.poll(() => anna.keywordsOf(order)).toHaveLength(2);
+      // Without her settings, anna sees the label as a colleague does.
+      await anna.prefer({ labels: [] });
+      await anna.visit();
+      await expect(anna.list.locator(".mail-label")).toHaveText(["緊急"]);
+      expect(await anna.keywordsOf(invoice)).toEqual([]);
+    },
+  );
+}

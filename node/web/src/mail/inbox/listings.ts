@@ -1,7 +1,7 @@
 import { preferences } from "../preferences";
 import { type Account, accountOf } from "./data/account";
 import { type Comparator, folderSource, type Listing, listingOf, NEWEST_FIRST, type Source } from "./data/listing";
-import { LABEL_PREFIX } from "./labels";
+import { LABEL_PREFIX } from "./label-keywords";
 import type { Place, QuickFilter, SortOrder } from "./place";
 import { type Filter, filterOf, foldersOf } from "./search/filter";
 import { termsOf } from "./search/terms";

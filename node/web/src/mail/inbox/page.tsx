@@ -13,7 +13,7 @@ import { question } from "./asking";
 import { commandsOf, ONE_PANE } from "./commands";
 import { accountOf, isSnoozedFolder, type Role, version } from "./data/account";
 import { Folders } from "./folders/tree";
-import { labelWithKeyword } from "./labels";
+import { labelFor } from "./labels";
 import { useChoice } from "./list/choice";
 import { List } from "./list/list";
 import { ListHead, ViewChips } from "./list/tools";
@@ -77,7 +77,7 @@ export default function InboxPage() {
   }, [isReading, listing, showsFolders, choice.count === 0]);
 
   const folder = account.folder(listing.source.folder);
-  const viewTitle = here.folder === STARRED ? t("Starred") : (labelWithKeyword(here.folder)?.name ?? roleName(here.folder as Role) ?? t("Mail"));
+  const viewTitle = here.folder === STARRED ? t("Starred") : (labelFor(here.folder)?.name ?? roleName(here.folder as Role) ?? t("Mail"));
   const title = listing.source.isSearch ? t("Search results") : folder ? folderName(folder) : viewTitle;
   return (
     <div className="mail" data-pane={pane} data-reading={isReading || undefined} data-folders={showsFolders || undefined}>

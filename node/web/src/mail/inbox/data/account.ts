@@ -93,6 +93,8 @@ export class Account {
   private told?: { list: Folder[]; asked: number };
   private counted?: { version: number; list: Folder[] };
   private emails = new Map<string, { email: Email; asked: number }>();
+  /** The messages that have had each keyword, except for system keywords. */
+  private idsByKeyword = new Map<string, Set<string>>();
   private threads = new Map<string, { ids: string[]; asked: number }>();
   /** For each email its changes, in order, that the node's last word may lack. */
   private overlays = new Map<string, Overlay[]>();
@@ -133,6 +135,12 @@ export class Account {
     return (ids.includes(email.id) ? ids : [...ids, email.id]).flatMap((id) => this.email(id) ?? []);
   }
 
+  /** Returns the keywords on the loaded messages, except for system keywords. */
+  customKeywords(): string[] {
+    const has = (email: Email | undefined, keyword: string) => email?.keywords[keyword] && folderOf(email);
+    return [...this.idsByKeyword].filter(([keyword, ids]) => [...ids].some((id) => has(this.email(id), keyword))).map(([keyword]) => keyword);
+  }
+
   isFresh = (id: string) => (this.emails.get(id)?.asked ?? 0) >= this.freshSince;
 
   /** The message, its conversation and all messages in that are known. */
@@ -158,6 +166,9 @@ export class Account {
     for (const email of list) {
       if ((this.emails.get(email.id)?.asked ?? 0) > asked) continue;
       this.emails.set(email.id, { email, asked });
+      for (const keyword of Object.keys(email.keywords)) {
+        if (!keyword.startsWith("$")) this.idsByKeyword.set(keyword, (this.idsByKeyword.get(keyword) ?? new Set<string>()).add(email.id));
+      }
       this.keepOverlays(email.id, ({ stored }) => stored > asked);
     }
   }

@@ -8,15 +8,15 @@ import { setLabel, type Target } from "../actions";
 import { ask } from "../asking";
 import { accountOf } from "../data/account";
 import { Listing } from "../data/listing";
-import { LABEL_PREFIX, labelNamed, labelWithKeyword } from "../labels";
+import { keywordForName } from "../label-keywords";
+import { labelNamed, labelsIn, labelWithKeyword } from "../labels";
 import { go, place } from "../place";
 import { close, Dialog, Form } from "./dialog";
 
 const MAX_NAME_LENGTH = 40;
 
-/** An IMAP keyword must be ASCII. It resembles the name, so that users recognise it in a mail client. */
 function newKeyword(name: string): string {
-  const base = LABEL_PREFIX + (name.toLowerCase().normalize("NFD").replace(/\p{M}/gu, "").match(/[a-z0-9]+/g)?.join("-") ?? Date.now().toString(36));
+  const base = keywordForName(name);
   let keyword = base;
   for (let number = 2; labelWithKeyword(keyword); number++) keyword = `${base}-${number}`;
   return keyword;
@@ -31,7 +31,10 @@ function saveLabel(label: Label): Promise<boolean> {
 
 /** Adds labels to messages and removes them. Each change takes effect immediately. */
 export function ChooseLabels({ target }: { target: Target }) {
-  const { labels } = usePreferences();
+  const own = usePreferences().labels;
+  // A colleague's label stays in the dialog after it has been removed from its last message.
+  const [initial] = useState(() => labelsIn(target.account));
+  const labels = [...own, ...initial.filter(({ keyword }) => !labelWithKeyword(keyword))];
   const [name, setName] = useState("");
   const [changes, setChanges] = useState<Record<string, boolean>>({});
   /** The state is `undefined` if the messages differ, or if they are too many to be loaded. */
@@ -46,7 +49,7 @@ export function ChooseLabels({ target }: { target: Target }) {
   };
   const add = async (event: FormEvent) => {
     event.preventDefault();
-    const label = labelNamed(name.trim()) ?? { keyword: newKeyword(name), name: name.trim(), colour: nextColour() };
+    const label = labelNamed(name.trim(), labels) ?? { keyword: newKeyword(name), name: name.trim(), colour: nextColour() };
     if (!label.name || !(await saveLabel(label))) return;
     setName((typed) => (typed === name ? "" : typed));
     change(label, true);
@@ -77,7 +80,7 @@ export function EditLabel({ label }: { label: Label }) {
       <TextInput label={t("Name")} dir="auto" required pattern=".*\S.*" maxLength={MAX_NAME_LENGTH} data-autofocus value={name} onChange={(event) => setName(event.currentTarget.value)}
         error={isTaken && t("Another label has this name.")} ref={(input) => input?.setCustomValidity(isTaken ? t("Another label has this name.") : "")} />
       <NativeSelect label={t("Colour")} value={colour} data={colours().map(([value, text]) => ({ value, label: text }))} onChange={(event) => setColour(event.currentTarget.value)} />
-      <Group><Button variant="default" onClick={() => ask({ kind: "delete label", label })}>{t("Delete label…")}</Button></Group>
+      {labelWithKeyword(label.keyword) && <Group><Button variant="default" onClick={() => ask({ kind: "delete label", label })}>{t("Delete label…")}</Button></Group>}
     </Form>
   );
 }

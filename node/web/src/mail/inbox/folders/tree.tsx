@@ -12,6 +12,7 @@ import { ask, dragged } from "../asking";
 import { type Account, accountOf, type Folder, isSnoozedFolder, ROLES } from "../data/account";
 import { loadFolders, loadName } from "../data/headers";
 import { folderListing } from "../data/listing";
+import { labelsIn } from "../labels";
 import { STARRED } from "../listings";
 import { addressOf, type Place } from "../place";
 import { folderName, treeOf } from "../words";
@@ -125,7 +126,9 @@ function KeywordLink({ label, here, onClose }: { label?: Label; here: Place; onC
 /** `isReady`: the first screen stands, so the accounts of others may be asked for. `isOver`: it lies over the list, in a narrow window. */
 export function Folders({ here, isReady, isOver, onClose }: { here: Place; isReady: boolean; isOver: boolean; onClose: () => void }) {
   const session = useJmapSession(isReady);
-  const { labels } = usePreferences();
+  // The list is redrawn when a label is edited.
+  usePreferences();
+  const labels = labelsIn(accountOf(here.accountId));
   const own = accountOf();
   const nav = useRef<HTMLElement>(null);
   useEffect(() => {

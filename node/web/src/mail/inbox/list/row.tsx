@@ -6,7 +6,7 @@ import { usePreferences } from "../../preferences";
 import { Icon, Tool } from "../../shell/icon";
 import { accountOf, type Email, folderOf, isUnread } from "../data/account";
 import type { Listing, Row } from "../data/listing";
-import { labelsOn, labelWithKeyword } from "../labels";
+import { labelFor, labelsOn } from "../labels";
 import { shownOf } from "../reading/shown";
 import { firstNameOf, folderName, isMe, longTime, nameOf, plain, shortTime, subjectOf } from "../words";
 
@@ -74,7 +74,7 @@ export const RowView = memo(function RowView(props: Props) {
   const { index, who, subject, received, count = 0, snippet } = props;
   // The row is redrawn when a label is renamed.
   usePreferences();
-  const labels = props.labelKeywords?.split(" ").flatMap((keyword) => labelWithKeyword(keyword) ?? []) ?? [];
+  const labels = props.labelKeywords?.split(" ").flatMap((keyword) => labelFor(keyword) ?? []) ?? [];
   const common = { id: rowId(index), role: "row", className: "mail-row", "aria-rowindex": index + 1, "data-index": index, style: { top: props.top } };
   if (!received) return <div {...common} data-waiting><div role="gridcell"><span className="unseen">{t("Loading")}</span></div></div>;
   const time = shortTime(received);

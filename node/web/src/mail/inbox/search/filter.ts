@@ -1,7 +1,8 @@
 // Converts search terms to a filter for `Email/query` (RFC 8621 §4.4.1).
 import { start } from "../../../shared/start";
-import type { Account } from "../data/account";
-import { labelNamed } from "../labels";
+import { type Account, accountOf } from "../data/account";
+import { keywordForName } from "../label-keywords";
+import { labelNamed, labelsIn } from "../labels";
 import { folderName, treeOf } from "../words";
 import { ANYWHERE, type Term } from "./terms";
 
@@ -63,6 +64,13 @@ function inFolders(ids: string[], account: Account): Filter {
   return ids.length === 1 ? { inMailbox: ids[0] } : { inMailboxOtherThan: (account.folders ?? []).map(({ id }) => id).filter((id) => !ids.includes(id)) };
 }
 
+function labelCondition(name: string, account: Account): Filter | undefined {
+  const label = labelNamed(name) ?? labelNamed(name, labelsIn(account));
+  if (label) return { hasKeyword: label.keyword };
+  // A colleague's label may be only on messages that have not been loaded.
+  return account === accountOf() ? undefined : { hasKeyword: keywordForName(name) };
+}
+
 function fieldCondition({ field, value, phrase }: Term, account: Account): Filter | undefined {
   const lower = value.toLowerCase();
   const [, comparison, operand] = /^([<>]?=?)(.*)$/s.exec(lower)!;
@@ -77,7 +85,7 @@ function fieldCondition({ field, value, phrase }: Term, account: Account): Filte
       // The term counts as valid until the folders have been loaded.
       return ids.length > 0 || !account.folders ? inFolders(ids, account) : undefined;
     }
-    case "label": return labelNamed(value) && { hasKeyword: labelNamed(value)!.keyword };
+    case "label": return labelCondition(value, account);
     case "list": return { header: ["List-Id", value.replace("@", ".")] };
     case "before": return dateCondition("<", lower);
     case "after": return dateCondition(">=", lower);
