@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { importSource } from "./web-source.js";
 
 const { keywordForName, nameForKeyword } = await importSource("mail/inbox/label-keywords");
+const { moveSwipe, triggeredAction } = await importSource("mail/inbox/list/swipe-gesture");
 const { PendingReads } = await importSource("mail/inbox/pending-reads");
 
 test("displayed messages are marked as read according to the policy", (t) => {
@@ -64,4 +65,28 @@ test("a malformed label keyword is displayed literally", () => {
     ["label-a_06cu", "A_06cu"],
   ];
   for (const [keyword, expected] of cases) assert.equal(nameForKeyword(keyword), expected);
+});
+
+test("only a long horizontal movement triggers a permitted action", () => {
+  const both = ["archive", "remove"];
+  // Each case has the positions of the finger, the permitted actions and the width of the row.
+  const cases = [
+    ["130,0", both, 390, "archive"],
+    ["-130,0", both, 390, "remove"],
+    ["129,0", both, 390, undefined],
+    ["160,0", both, 1200, "archive"],
+    ["1,4 20,4 200,150", both, 390, "archive"],
+    ["5,20 300,20", both, 390, undefined],
+    ["200,150", both, 390, undefined],
+    ["200,0 20,0", both, 390, undefined],
+    ["200,0", ["remove"], 390, undefined],
+    ["200,0 -200,0", ["remove"], 390, "remove"],
+  ];
+  for (const [path, allowed, width, expected] of cases) {
+    const points = path.split(" ").map((point) => point.split(",").map(Number));
+    const swipe = points.reduce((state, [dx, dy]) => moveSwipe(state, dx, dy, allowed), {
+      offset: 0,
+    });
+    assert.equal(triggeredAction(swipe, width), expected, path);
+  }
 });

@@ -7,6 +7,8 @@ import { newUser } from "./new-users.js";
 import { API, letter, reader, URL } from "./reading.js";
 import { defer, expect, scenario } from "./scenario.js";
 
+const PHONE = { viewport: { width: 390, height: 780 }, hasTouch: true, isMobile: true };
+
 let browser;
 
 before(async () => {
@@ -243,4 +245,55 @@ for (const kind of Object.keys(MAILBOXES)) {
       expect(await anna.keywordsOf(invoice)).toEqual([]);
     },
   );
+}
+
+/** Moves a finger sideways over a row, and returns a function that lifts it. */
+async function drag(row, distance) {
+  await expect(row).toHaveCSS("touch-action", "pan-y pinch-zoom");
+  const session = await row.page().context().newCDPSession(row.page());
+  const touch = (type, ...touchPoints) =>
+    session.send("Input.dispatchTouchEvent", { type, touchPoints });
+  const box = await row.boundingBox();
+  const x = box.x + box.width / 2;
+  const y = box.y + box.height / 2;
+  await touch("touchStart", { x, y });
+  for (const part of [0.5, 1]) await touch("touchMove", { x: x + distance * part, y });
+  return () => touch("touchEnd");
+}
+
+for (const kind of Object.keys(MAILBOXES)) {
+  scenario(`a swipe archives or deletes a row in the ${kind} mailbox`, async () => {
+    const anna = await openMailbox(kind, PHONE);
+    const { page } = anna;
+    const other = await anna.add("inbox", { subject: "Invoice" });
+    const id = await anna.add("inbox", { subject: "Order" });
+    await anna.add("trash", { subject: "Obsolete" });
+    await anna.visit();
+    await (
+      await drag(anna.row(/Invoice/), 60)
+    )();
+
+    for (const [distance, role] of [
+      [160, "archive"],
+      [-160, "trash"],
+    ]) {
+      const lift = await drag(anna.row(/Order/), distance);
+      await page.locator(".mail-swipe[data-triggered]").waitFor();
+      await assertAccessible(page);
+      await shot(page, `mailboxes-swipe-${kind}-${role}`);
+      await lift();
+      await expect.poll(() => anna.roleOf(id)).toBe(role);
+      await anna.button("Undo").tap();
+      await expect.poll(() => anna.roleOf(id)).toBe("inbox");
+    }
+    expect(await anna.roleOf(other)).toBe("inbox");
+    await anna.row(/Invoice/).tap();
+    await anna.heading("Invoice").waitFor();
+
+    await anna.visit("trash");
+    await (
+      await drag(anna.row(/Obsolete/), -160)
+    )();
+    await page.getByRole("dialog", { name: "Delete permanently?" }).waitFor();
+  });
 }

@@ -1,4 +1,4 @@
-import { type CSSProperties, type DragEvent, type KeyboardEvent, type MouseEvent, useEffect, useLayoutEffect, useRef, useState } from "react";
+import { type CSSProperties, type DragEvent, type KeyboardEvent, lazy, type MouseEvent, useEffect, useLayoutEffect, useRef, useState } from "react";
 
 import { t } from "../../../shared/language";
 import { complain } from "../../notices";
@@ -10,12 +10,16 @@ import { dragged } from "../asking";
 import type { Commands } from "../commands";
 import type { Listing, Row } from "../data/listing";
 import { caughtUp } from "../data/queue";
+import { Optional } from "../reading/optional";
 import { useSnippets } from "../search/snippets";
 import type { Choice } from "./choice";
 import { useDateGroups } from "./date-groups";
 import { openMenu, pointBelow } from "./open-menu";
 import { factsOf, rowId, RowView } from "./row";
 import { HEADING, useScroll } from "./scroll";
+
+const RowSwipe = lazy(() => import("./swipe"));
+const HAS_TOUCH = navigator.maxTouchPoints > 0;
 
 /** Rows that are drawn beyond each edge. */
 const BEYOND = 4;
@@ -116,6 +120,11 @@ export function List({ listing, label, choice, commands, commandsFor, openKey, i
     event.preventDefault();
   };
 
+  const commandsAt = (index: number) => {
+    const row = listing.at(index);
+    return row?.email && commandsFor(row);
+  };
+
   const grid = total > 0 && {
     role: "grid", "aria-rowcount": total, "aria-multiselectable": true,
     "aria-activedescendant": drawn.some(({ index }) => index === choice.index) ? rowId(choice.index) : undefined,
@@ -133,6 +142,7 @@ export function List({ listing, label, choice, commands, commandsFor, openKey, i
             <RowView key={row?.key ?? index} {...(row && factsOf(listing, row))} index={index} top={scroll.offsetOf(index)} snippet={row && snippets.get(row.id)}
               isTicked={!!row && choice.isTicked(row)} isCursor={index === choice.index} isOpen={!!row && row.key === openKey} hasMenu={!!row && row.key === menuKey} />
           ))}
+          {HAS_TOUCH && choice.count === 0 && <Optional><RowSwipe commandsAt={commandsAt} /></Optional>}
         </div>
       )}
     </div>
