@@ -297,3 +297,21 @@ for (const kind of Object.keys(MAILBOXES)) {
     await page.getByRole("dialog", { name: "Delete permanently?" }).waitFor();
   });
 }
+
+scenario("plain text can be displayed in a fixed-width font", async () => {
+  const anna = await openMailbox("own");
+  await anna.add("inbox", { subject: "Report", text: "Item   Count\nWWW        1\niii       22" });
+  await anna.add("inbox", { subject: "Letter", html: "<p>Dear Anna</p>" });
+  const open = async (subject, text) => {
+    await anna.row(subject).click();
+    return anna.text().getByText(text);
+  };
+  await anna.visit();
+  await expect(await open(/Report/, "Count")).toHaveCSS("font-family", /sans-serif/);
+  await anna.page.getByRole("link", { name: "Settings" }).click();
+  await anna.page.getByRole("switch", { name: "Fixed-width font" }).press("Space");
+  await assertAccessible(anna.page);
+  await anna.page.goBack();
+  await expect(await open(/Report/, "Count")).toHaveCSS("font-family", /monospace/);
+  await expect(await open(/Letter/, "Dear Anna")).toHaveCSS("font-family", /sans-serif/);
+});

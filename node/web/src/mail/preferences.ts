@@ -38,6 +38,8 @@ export interface Preferences {
   keys: boolean;
   /** New messages are plain text. */
   plainText: boolean;
+  /** Plain text messages are displayed in a fixed-width font. */
+  fixedWidthFont: boolean;
   /** Seconds in which sending can be undone; 0: it goes at once. */
   undoSeconds: number;
   /** Senders whose pictures at other servers are always shown. */
@@ -56,7 +58,7 @@ export function preferences(): Preferences {
     secondTimeZone: "", defaultReminder: DEFAULT_REMINDER, reminderNotifications: true, colleagues: [],
     language: "", formats: "", timeZone: "", firstDay: 1, scheme: "auto", conversations: start.appearance.conversations ?? true,
     compactRows: false, readingPane: "right", markRead: 0, markReadInOthers: 0, notifyNewMail: false, labels: [],
-    keys: true, plainText: false, undoSeconds: 15, picturesFrom: [], ...start.preferences,
+    keys: true, plainText: false, fixedWidthFont: false, undoSeconds: 15, picturesFrom: [], ...start.preferences,
   });
 }
 

@@ -26,7 +26,7 @@ export function GeneralPage() {
   // the first of January 2024 was a Monday
   const day = (number: number) => new Date(2024, 0, number).toLocaleDateString(locale, { weekday: "long" });
   const zones = [...new Set([...Intl.supportedValuesOf("timeZone"), "UTC", now.timeZone])].filter(Boolean);
-  const toggle = (name: "conversations" | "compactRows" | "keys" | "plainText", label: string, description: string) => (
+  const toggle = (name: "conversations" | "compactRows" | "keys" | "plainText" | "fixedWidthFont", label: string, description: string) => (
     <Switch label={label} description={description} checked={now[name]} onChange={(e) => void prefer({ [name]: e.currentTarget.checked })} />
   );
   return (
@@ -56,6 +56,7 @@ export function GeneralPage() {
         </SimpleGrid>
         {toggle("conversations", t("Conversations"), t("Group a message with its replies"))}
         {toggle("compactRows", t("Compact rows"), t("The list shows more messages at once"))}
+        {toggle("fixedWidthFont", t("Fixed-width font for plain text"), t("Columns in plain text messages line up"))}
         <NotificationsSwitch name="notifyNewMail" label={t("Desktop notifications for new mail")} />
         {toggle("keys", t("Single-key shortcuts"), t("For example, e archives a message. Press ? for the full list."))}
         {toggle("plainText", t("Compose in plain text"), t("New messages have no formatting"))}

@@ -6,6 +6,7 @@ import { Problem } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import { compose } from "../../compose/open";
 import { complain } from "../../notices";
+import { preferences } from "../../preferences";
 import { ask } from "../asking";
 import { longTime } from "../words";
 
@@ -100,6 +101,10 @@ function viewIn(frame: HTMLIFrameElement): Document | undefined {
   return inner?.documentElement?.dataset.kind && inner.readyState !== "loading" ? inner : undefined;
 }
 
+function applyFontPreference(view: Document): void {
+  if (preferences().fixedWidthFont && view.documentElement.dataset.kind === "plain") view.body.style.font = "14px/1.5 ui-monospace, monospace";
+}
+
 export interface Seen { isCut: boolean; sheet?: string }
 
 interface Props {
@@ -126,6 +131,7 @@ export function Frame({ address, title, prepare, onSeen }: Props) {
       clearInterval(timer);
       setState(inner ? "shown" : "failed");
       if (!inner) return;
+      applyFontPreference(inner);
       prepare(inner);
       detach = attach(holder.current!, element, inner);
       onSeen?.({ isCut: "cut" in inner.documentElement.dataset, sheet: inner.documentElement.dataset.sheet });
@@ -168,6 +174,7 @@ export function print(address: string) {
     const view = viewIn(frame);
     if (!view) return complain(new Problem(0, "view", t("The text of this message cannot be loaded at the moment.")));
     localiseDates(view);
+    applyFontPreference(view);
     frame.contentWindow!.print();
   };
   document.body.append(frame);
