@@ -3,6 +3,7 @@ import { after, before } from "node:test";
 
 import { assertAccessible, launch, shot } from "./browser.js";
 import { api } from "./console.js";
+import { picture } from "./letters.js";
 import { newUser } from "./new-users.js";
 import { API, letter, reader, URL } from "./reading.js";
 import { defer, expect, scenario } from "./scenario.js";
@@ -314,4 +315,41 @@ scenario("plain text can be displayed in a fixed-width font", async () => {
   await anna.page.goBack();
   await expect(await open(/Report/, "Count")).toHaveCSS("font-family", /monospace/);
   await expect(await open(/Letter/, "Dear Anna")).toHaveCSS("font-family", /sans-serif/);
+});
+
+scenario("a 700-pixel message fits a phone at its full text size", async () => {
+  const anna = await openMailbox("own", PHONE);
+  const text =
+    "Please be at the gate forty minutes before departure and show the code below at the security check.";
+  const image = (width, height) =>
+    `<img src="cid:logo" width="${width}" height="${height}" alt="">`;
+  const files = [
+    {
+      name: "logo.png",
+      type: "image/png",
+      cid: "logo",
+      bytes: picture(40, 40, [0, 40, 90], [90, 160, 220]),
+    },
+  ];
+  const layouts = {
+    Block: `<div style="width:700px;min-width:700px;padding:20px">${text}</div>`,
+    Tables: `<table width="700"><tr><td width="700">${image(700, 100)}<table style="width:680px"><tr>
+      <td width="340">${image(340, 60)}</td><td width="340">${image(340, 60)}</td></tr>
+      <tr><td colspan="2">${text}</td></tr></table></td></tr></table>`,
+  };
+  for (const [subject, html] of Object.entries(layouts)) {
+    await anna.add("inbox", { subject, html, files });
+    await anna.visit();
+    await anna.row(subject).tap();
+    await anna.text().getByText(text).waitFor();
+    const measure = () =>
+      anna.shown.locator("iframe").evaluate((frame) => ({
+        scale: frame.getBoundingClientRect().width / frame.offsetWidth,
+        overflow: frame.contentDocument.documentElement.scrollWidth - frame.clientWidth,
+      }));
+    await expect.poll(measure, subject).toEqual({ scale: 1, overflow: 0 });
+    await shot(anna.page, `mailboxes-reflow-${subject}`);
+  }
+  const banner = await anna.text().locator("img").first().boundingBox();
+  expect(banner.width / banner.height).toBeCloseTo(7, 1);
 });

@@ -9,10 +9,13 @@ import { complain } from "../../notices";
 import { preferences } from "../../preferences";
 import { ask } from "../asking";
 import { longTime } from "../words";
+import { reflow, undoReflow } from "./reflow";
 
 const SANDBOX = "allow-same-origin allow-popups allow-popups-to-escape-sandbox";
 /** Mail that is too wide is made smaller down to this, and scrolls sideways beyond. */
 const SMALLEST = 0.6;
+/** Mail that would be scaled below this is reflowed first. */
+const LEGIBLE = 0.75;
 /** The margin that the view has at its far side, which what overflows does not count. */
 const MARGIN = 16;
 /** Mail that is taller scrolls within its frame. */
@@ -28,6 +31,12 @@ function fit(holder: HTMLElement, frame: HTMLIFrameElement, root: HTMLElement, r
   root.style.setProperty("overflow-y", "hidden", "important");
   Object.assign(frame.style, { width: `${room}px`, height: "1px" });
   const wide = () => Math.max(root.scrollWidth, root.ownerDocument.body.scrollWidth);
+  undoReflow(root);
+  if (wide() * LEGIBLE > room) {
+    reflow(root, room);
+    // A table that must scroll anyway is easier to read with its original columns.
+    if (wide() * SMALLEST > room) undoReflow(root);
+  }
   const scale = wide() > room ? Math.max(SMALLEST, room / (wide() + MARGIN)) : 1;
   frame.style.width = `${Math.round(room / scale)}px`;
   const tall = Math.max(root.scrollHeight, root.ownerDocument.body.scrollHeight);
