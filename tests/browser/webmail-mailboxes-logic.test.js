@@ -6,6 +6,7 @@ import { importSource } from "./web-source.js";
 
 const { keywordForName, nameForKeyword } = await importSource("mail/inbox/label-keywords");
 const { moveSwipe, triggeredAction } = await importSource("mail/inbox/list/swipe-gesture");
+const { isOrganisation } = await importSource("mail/inbox/list/organisation");
 const { PendingReads } = await importSource("mail/inbox/pending-reads");
 
 test("displayed messages are marked as read according to the policy", (t) => {
@@ -89,4 +90,17 @@ test("only a long horizontal movement triggers a permitted action", () => {
     });
     assert.equal(triggeredAction(swipe, width), expected, path);
   }
+});
+
+test("organisations are distinguished from people", () => {
+  const cases = [
+    ["Example Support", "care@example.test", true],
+    ["XY Air", "No-Reply@flights.example", true],
+    ["Anna Example", "anna@example.test", false],
+    ["Keller, Carla", "info@paper.example", false],
+    ["Ina Fischer", "infofischer@paper.example", false],
+    [null, "info@paper.example", false],
+  ];
+  for (const [name, email, expected] of cases)
+    assert.equal(isOrganisation({ name, email }), expected, email);
 });

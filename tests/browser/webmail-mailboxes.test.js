@@ -353,3 +353,16 @@ scenario("a 700-pixel message fits a phone at its full text size", async () => {
   const banner = await anna.text().locator("img").first().boundingBox();
   expect(banner.width / banner.height).toBeCloseTo(7, 1);
 });
+
+scenario("a row does not shorten the name of a team", async () => {
+  const anna = await openMailbox("shared");
+  await anna.add("inbox", { subject: "Order", id: "order" });
+  await anna.add("sent", {
+    subject: "Re: Order",
+    answers: "order",
+    name: anna.name,
+    from: "support@example.test",
+  });
+  await anna.visit();
+  await expect(anna.list.locator(".mail-row-who")).toHaveText("Carla, Example Support");
+});

@@ -9,6 +9,7 @@ import type { Listing, Row } from "../data/listing";
 import { labelFor, labelsOn } from "../labels";
 import { shownOf } from "../reading/shown";
 import { firstNameOf, folderName, isMe, longTime, nameOf, plain, shortTime, subjectOf } from "../words";
+import { isOrganisation } from "./organisation";
 
 /** With the words that were found, as the node marks them (RFC 8621 §5). */
 export interface Snippet { subject: string | null; preview: string | null }
@@ -22,10 +23,11 @@ function marked(snippet: string): ReactNode {
 }
 
 /** Several people are listed by their first names, because a full name can itself contain a comma. */
-function people(email: Email, shown: Email[], isOutgoing: boolean): string {
+function people(email: Email, shown: Email[], isOutgoing: boolean, mailboxName: string | undefined): string {
   const all: (Address | undefined)[] = isOutgoing ? [...(email.to ?? []), ...(email.cc ?? [])].slice(0, 5) : shown.map(({ from }) => from?.[0]);
   const distinct = [...new Map(all.map((who) => [who?.email.toLowerCase(), who])).values()];
-  const names = distinct.map((who) => (!isOutgoing && isMe(who) ? t("me") : distinct.length > 1 ? firstNameOf(who) : nameOf(who)));
+  const shortName = (who: Address | undefined) => (who && (who.name === mailboxName || isOrganisation(who)) ? nameOf(who) : firstNameOf(who));
+  const names = distinct.map((who) => (!isOutgoing && isMe(who) ? t("me") : distinct.length > 1 ? shortName(who) : nameOf(who)));
   if (isOutgoing) return t("To: {names}", { names: names.join(", ") || "…" });
   return (names.length > 3 ? [names[0], "…", ...names.slice(-2)] : names).join(", ");
 }
@@ -36,7 +38,7 @@ export function factsOf({ account, source }: Listing, { email, emails }: Row) {
   const folder = account.folder(folderOf(email));
   const shown = source.collapse ? shownOf(account, email) : emails;
   return {
-    who: people(email, shown, folder?.role === "sent" || folder?.role === "drafts"),
+    who: people(email, shown, folder?.role === "sent" || folder?.role === "drafts", account.name),
     subject: subjectOf(email),
     preview: plain(email.preview),
     received: email.receivedAt,
