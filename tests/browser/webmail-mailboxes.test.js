@@ -366,3 +366,23 @@ scenario("a row does not shorten the name of a team", async () => {
   await anna.visit();
   await expect(anna.list.locator(".mail-row-who")).toHaveText("Carla, Example Support");
 });
+
+for (const kind of Object.keys(MAILBOXES)) {
+  scenario(`rows in the ${kind} mailbox have marks`, async () => {
+    const anna = await openMailbox(kind, PHONE);
+    const cases = [
+      [{ subject: "Ordinary" }, {}, []],
+      [{ subject: "Passed on" }, { $forwarded: true }, ["forward"], /Forwarded/],
+    ];
+    for (const [message, keywords] of cases) await anna.add("inbox", message, keywords);
+    await anna.visit();
+    for (const [{ subject }, , icons, name = /./] of cases.reverse()) {
+      const row = anna.row(subject);
+      await expect(row).toHaveAccessibleName(name);
+      const marks = row.locator(".mail-row-text > div > [data-icon]:not([data-icon=clip])");
+      expect(await marks.evaluateAll((all) => all.map((mark) => mark.dataset.icon))).toEqual(icons);
+    }
+    await assertAccessible(anna.page);
+    await shot(anna.page, `mailboxes-marks-${kind}`);
+  });
+}

@@ -47,6 +47,7 @@ export function factsOf({ account, source }: Listing, { email, emails }: Row) {
     isUnread: emails.some(isUnread),
     isStarred: emails.some(({ keywords }) => keywords.$flagged),
     isAnswered: !!email.keywords.$answered,
+    isForwarded: !!email.keywords.$forwarded,
     hasDraft: shown.some(({ keywords }) => keywords.$draft),
     hasAttachment: shown.some((one) => one.hasAttachment),
     folder: !source.folder && folder ? folderName(folder) : undefined,
@@ -83,6 +84,7 @@ export const RowView = memo(function RowView(props: Props) {
   const snoozed = props.snoozedUntil && t("Until {time}", { time: longTime(props.snoozedUntil) });
   const name = [
     props.isUnread && t("unread"), who, subject, time, props.hasAttachment && t("has attachment"), props.isStarred && t("starred"),
+    props.isAnswered && t("Answered"), props.isForwarded && t("Forwarded"),
     count > 1 && plural(count, "{n} message", "{n} messages"), ...labels.map((label) => label.name), snoozed, props.folder,
   ];
   return (
@@ -101,6 +103,7 @@ export const RowView = memo(function RowView(props: Props) {
         </div>
         <div>
           {props.isAnswered && <Icon name="reply" size={14} />}
+          {props.isForwarded && <Icon name="forward" size={14} />}
           <bdi className="mail-row-subject">{snippet?.subject ? marked(snippet.subject) : subject}</bdi>
           <span className="mail-row-gap" />
           {labels.map((label) => <bdi key={label.keyword} className="mail-chip mail-label" style={{ color: label.colour }}><span>{label.name}</span></bdi>)}
