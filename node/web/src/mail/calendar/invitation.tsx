@@ -111,11 +111,15 @@ export default function Invitation(props: Props) {
   };
   const age = stored.data && sent ? (sent.sequence ?? 0) - (stored.data.sequence ?? 0) : 0;
   const remark = isCancelled ? t("This event is cancelled.")
-    : method === "cancel" ? t("The message cancels this event, but your calendar still has it.")
-    : method === "reply" || isCounter || isClosed ? undefined
+    : isClosed ? undefined
+    : method === "cancel" ? (owner ? t("The message cancels this event, but the calendar of {name} still has it.", { name: owner.name })
+      : t("The message cancels this event, but your calendar still has it."))
+    : method === "reply" || isCounter ? undefined
     : method === "declinecounter" ? t("The organiser has declined your proposal of a new time.")
-    : !stored.data && event.recurrenceId ? t("This event belongs to a series that is not in your calendar. Respond to the invitation to the series, or contact the organiser.")
+    : !stored.data && event.recurrenceId ? (owner ? t("This event belongs to a series that is not in the calendar of {name}. Respond to the invitation to the series, or contact the organiser.", { name: owner.name })
+      : t("This event belongs to a series that is not in your calendar. Respond to the invitation to the series, or contact the organiser."))
     : age < 0 ? t("The event has changed since this message was sent. The current version is shown.")
+    : age > 0 && owner ? t("This message contains an update that was not applied to the calendar of {name}. Apply it only if you trust the sender.", { name: owner.name })
     : age > 0 ? t("This message contains an update that was not applied to your calendar. Apply it only if you trust the sender.") : undefined;
   const update = isOpen && method === "request" && age > 0 && guest && isReadable(sent!, zone) ? sent : null;
   return (
