@@ -8,6 +8,7 @@ import { t } from "../../shared/language";
 import { useFolders } from "../groupware/folders";
 import { Failure, useAction } from "../groupware/parts";
 import { changing, create, findAll, FRESH, useFresh } from "../groupware/records";
+import type { Attached } from "../inbox/reading/details";
 import { Optional } from "../inbox/reading/optional";
 import { call } from "../jmap/client";
 import { ownAccount } from "../jmap/session";
@@ -18,12 +19,14 @@ import { type Answer, type CalendarEvent, datesBetween, EVENT, guestIn, identiti
 import { Answers, Fact, Guests, NoteField, WhenAndWhere } from "./facts";
 import { ProposalDecision } from "./proposal-decision";
 import { eventOfCounter } from "./proposals";
+import { furtherCalendarFiles, isPublished, publishedEvents } from "./published";
 import { knownZone, localOf, timesIn } from "./time";
 import { hoursText } from "./words";
 
 const ProposeDialog = lazy(() => import("./propose-dialog"));
+const PublishedList = lazy(() => import("./published-list"));
 
-interface Props { accountId: string; sender: string; invitation: { uid: string; method: string | null; blobId: string } }
+interface Props { accountId: string; sender: string; files: Attached[]; invitation: { uid: string; method: string | null; blobId: string } }
 
 /** So far, in milliseconds, a long event is held against others. */
 const MONTH = 31 * 86_400_000;
@@ -33,9 +36,11 @@ interface Owner { accountId: string; name: string; isResource: boolean }
 interface Parsed { parsed: Record<string, CalendarEvent[]> | null; receivedFor?: Record<string, Owner> }
 
 /** The event as the message has it. */
-async function eventIn({ accountId, invitation: { uid, blobId } }: Props): Promise<{ event: CalendarEvent | null; owner?: Owner }> {
-  const { parsed, receivedFor } = await call<Parsed>("CalendarEvent/parse", { accountId, blobIds: [blobId] });
-  return { event: Object.values(parsed ?? {}).flat().find((event) => event.uid === uid && event.start) ?? null, owner: receivedFor?.[blobId] };
+async function eventIn({ accountId, files, invitation: { uid, method, blobId } }: Props): Promise<{ event: CalendarEvent | null; published: CalendarEvent[]; owner?: Owner }> {
+  const blobIds = [blobId, ...(isPublished(method) ? furtherCalendarFiles(files, blobId) : [])];
+  const { parsed, receivedFor } = await call<Parsed>("CalendarEvent/parse", { accountId, blobIds });
+  const published = isPublished(method) ? publishedEvents(Object.values(parsed ?? {}).flat()) : [];
+  return { event: parsed?.[blobId]?.find((event) => event.uid === uid && event.start) ?? null, published, owner: receivedFor?.[blobId] };
 }
 
 /** The same in the calendar: one date of its series, if the message is about one. */
@@ -63,7 +68,7 @@ export default function Invitation(props: Props) {
   const { history } = useRouter();
   const { folders } = useFolders("Calendar");
   const message = useQuery({ queryKey: ["invitation", props.accountId, blobId, uid], queryFn: () => eventIn(props), staleTime: Infinity });
-  const { event: sent, owner } = message.data ?? {};
+  const { event: sent, published = [], owner } = message.data ?? {};
   // an invitation to a shared mailbox is answered in its calendar
   const accounts = owner ? [owner.accountId] : [props.accountId, ownAccount()];
   const calendar = accounts.flatMap((id) => folders?.filter((one) => one.accountId === id && one.mayWrite) ?? [])[0];
@@ -86,6 +91,10 @@ export default function Invitation(props: Props) {
   const [note, setNote] = useState("");
   const [isProposing, setProposing] = useState(false);
   if (message.isPending || (calendar && stored.isPending)) return <div className="cal-invitation gw-dim" role="status">{t("Loading the invitation…")}</div>;
+  if (published.length > 1) {
+    const events = published.filter((one) => isReadable(one, zone)).sort((a, b) => timesIn(a, zone).from - timesIn(b, zone).from);
+    return <PublishedList events={events} unreadable={published.length - events.length} calendars={folders ?? []} defaultCalendar={calendar} zone={zone} />;
+  }
   if (!event || !times) return <Failure error={message.error && stored.error} again={stored.refetch} />;
 
   const isClosed = !!owner && !!folders && !calendar;

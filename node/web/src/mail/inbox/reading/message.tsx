@@ -137,7 +137,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
         ? <Optional><OneClickUnsubscribe account={account} email={email} url={details.oneClickUnsubscribe} fallback={unsubscribeLinks} /></Optional>
         : unsubscribeLinks)}
       {details?.["header:Disposition-Notification-To:asAddresses"] && isActive && <Optional><ReceiptRequest account={account} email={email} details={details} /></Optional>}
-      {details?.invitation && isActive && <Optional fallback={<p role="status">{t("Loading the invitation…")}</p>}><Invitation accountId={account.id} sender={sender} invitation={details.invitation} /></Optional>}
+      {details?.invitation && isActive && <Optional fallback={<p role="status">{t("Loading the invitation…")}</p>}><Invitation accountId={account.id} sender={sender} files={details.files} invitation={details.invitation} /></Optional>}
       {details && <PartList accountId={account.id} content={details} preview={email.preview} isActive={isActive} />}
       <Frame key={address} address={address} title={t("Text of the message")} prepare={prepare} onSeen={setSeen} />
       {seen?.isCut && !wishes.whole && (
