@@ -50,7 +50,8 @@ scenario("the calendar shows declined rooms, HTML descriptions, a colleague's bu
   const put = await anna.context.request.put(`${URL}/dav/cal/${bob}/calendar/dentist.ics`, { data: dentist.join("\r\n"), headers: { authorization, "Content-Type": "text/calendar" } });
   assert.ok(put.ok(), await put.text());
 
-  await page.getByLabel("Second time zone").selectOption("America/New_York");
+  await page.getByRole("combobox", { name: "Second time zone" }).fill("new york");
+  await page.getByRole("option", { name: "America/New York" }).click();
   await page.getByLabel("Default reminder").selectOption("10 minutes before");
   await becomes(async () => (await anna.jmap("Preferences/get", {})).list[0].defaultReminder, "-PT10M");
   await shot(page, "webmail-settings-calendar");

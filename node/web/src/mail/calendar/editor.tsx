@@ -1,6 +1,6 @@
 import { Checkbox, Group, NativeSelect, Text, Textarea, TextInput } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { useMemo, useState } from "react";
+import { useState } from "react";
 
 import { t } from "../../shared/language";
 import type { Folder } from "../groupware/folders";
@@ -18,7 +18,8 @@ import { GuestEditor } from "./guests";
 import { Moment } from "./moment";
 import { RepeatEditor } from "./repeat";
 import { isBefore, knownZone } from "./time";
-import { REMINDER_OFFSETS, reminderText, zoneText } from "./words";
+import { REMINDER_OFFSETS, reminderText } from "./words";
+import { ZoneSelect } from "./zone-select";
 
 function Reminders({ alerts, onChange }: { alerts: Draft["alerts"]; onChange: (alerts: Draft["alerts"]) => void }) {
   const add = (offset: string) => {
@@ -54,10 +55,6 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   const usual = <T extends { isDefault?: boolean }>(all: T[] = []) => all.find((one) => one.isDefault) ?? all[0];
   const me = usual(useQuery(identitiesOf(accountId)).data);
   const meeting = withOrganiser(draft.participants, event, me);
-  const zones = useMemo(() => {
-    const names = new Set([zone, ...(before.zone ? [before.zone] : []), "Etc/UTC", ...Intl.supportedValuesOf("timeZone")]);
-    return [...(before.zone ? [] : [{ value: "", label: t("Floating (local time)") }]), ...[...names].map((value) => ({ value, label: zoneText(value) }))];
-  }, [zone, before]);
 
   const [isGuest, isOneDate] = [event.isOrigin === false, !!event.baseEventId];
   const times = timesOf(draft);
@@ -85,10 +82,12 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
                 <TextInput label={t("Title")} dir="auto" data-autofocus value={draft.title} onChange={({ target }) => change({ title: target.value })} />
                 <Moment labels={[t("Start"), t("Start time")]} time={draft.start} allDay={draft.allDay} onChange={(start) => setDraft(startingAt(draft, start))} />
                 <Moment labels={[t("End"), t("End time")]} time={draft.end} allDay={draft.allDay} error={isBackwards} onChange={(end) => change({ end })} />
-                <div className="gw-row cal-centred">
-                  <Checkbox label={t("All day")} checked={draft.allDay} disabled={isOneDate} onChange={({ target }) => setAllDay(target.checked)} />
-                  {!draft.allDay && <NativeSelect aria-label={t("Time zone")} data={zones} value={draft.zone ?? ""} onChange={({ target }) => change({ zone: target.value || null })} />}
-                </div>
+                <Checkbox label={t("All day")} checked={draft.allDay} disabled={isOneDate} onChange={({ target }) => setAllDay(target.checked)} />
+                {!draft.allDay && (
+                  <div className="gw-row">
+                    <ZoneSelect label={t("Time zone")} emptyLabel={before.zone ? undefined : t("Floating (local time)")} value={draft.zone ?? ""} onChange={(name) => change({ zone: name || null })} />
+                  </div>
+                )}
                 {!isOneDate && <RepeatEditor repeat={draft.repeat} first={draft.start.toPlainDate()} canKeep={before.repeat === "kept"} onChange={(repeat) => change({ repeat })} />}
                 {event.recurrenceOverrides && (draft.repeat !== before.repeat || !draft.start.toPlainDate().equals(before.start.toPlainDate())) && (
                   <Text size="xs" c="dimmed">{t("If you change the days of the series, changes to single events may be lost.")}</Text>

@@ -11,7 +11,8 @@ import { Icon } from "../shell/icon";
 import { addressOf, type Answer, answerText, bookingWarning, type CalendarEvent, isOrganiser, nameOf, type Participant, placeOf } from "./events";
 import { ruleWords } from "./rule";
 import { knownZone, timesIn } from "./time";
-import { hoursText, whenText, zoneText } from "./words";
+import { hoursText, whenText } from "./words";
+import { zoneText } from "./zones";
 
 export function Fact({ icon, children }: { icon: ComponentProps<typeof Icon>["name"]; children: ReactNode }) {
   return <div className="cal-fact"><Icon name={icon} size={18} /><div>{children}</div></div>;

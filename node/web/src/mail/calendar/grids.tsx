@@ -10,7 +10,8 @@ import { bookingWarning, hasGuests, labelOf, placeOf, type Shown } from "./event
 import type { Actions, Gestures } from "./gestures";
 import { inLanes, sideBySide } from "./layout";
 import { at, type Day, hoursOf, instantOf, isBar, knownZone, lastDay, localOf, minuteOf, MINUTES_A_DAY, partOf, partOn } from "./time";
-import { dayText, hoursText, hourText, timeText, weekdayName, zoneText } from "./words";
+import { dayText, hoursText, hourText, timeText, weekdayName } from "./words";
+import { zoneText } from "./zones";
 
 export interface ViewProps { days: Day[]; day: Day; events: Shown[]; zone: string; actions: Actions; gestures: Gestures }
 

@@ -26,7 +26,6 @@ export const timeText = (time: Local) => dayText(time, TIME);
 export const hourText = (hour: number) => formatOf(formatOf({ hour: "numeric" }).resolvedOptions().hour12 ? { hour: "numeric" } : TIME).format(hour * 3_600_000);
 /** The year 2024 began on a Monday. */
 export const weekdayName = (weekday: number, length: "long" | "short" | "narrow") => formatOf({ weekday: length }).format(Date.UTC(2024, 0, weekday));
-export const zoneText = (zone: string) => zone.replace(/^Etc\//, "").replaceAll("_", " ");
 
 export function hoursText({ start, end }: Times): string {
   const isPlain = start.toPlainDate().equals(end.toPlainDate()) && !isBefore(end, start);

@@ -5,14 +5,14 @@ import { ColleagueCalendars } from "../../shared/account/colleague-calendars";
 import { Rooms } from "../../shared/account/rooms";
 import { t } from "../../shared/language";
 import { Page } from "../../shared/parts/page";
-import { REMINDER_OFFSETS, reminderText, zoneText } from "../calendar/words";
+import { REMINDER_OFFSETS, reminderText } from "../calendar/words";
+import { ZoneSelect } from "../calendar/zone-select";
 import { prefer, usePreferences } from "../preferences";
 import { NotificationsSwitch } from "./notifications-switch";
 
 export default function CalendarSettings(): ReactElement {
   const { defaultReminder, secondTimeZone } = usePreferences();
   const none = { value: "", label: t("None|setting") };
-  const zones = new Set([...Intl.supportedValuesOf("timeZone"), "UTC", secondTimeZone || "UTC"]);
   return (
     <Page title={t("Calendar and reminders")} about={t("Settings apply on all your devices and are saved automatically.")}>
       <Paper withBorder p="md">
@@ -20,8 +20,8 @@ export default function CalendarSettings(): ReactElement {
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <NativeSelect label={t("Default reminder")} description={t("For events that you create or accept in webmail")} value={defaultReminder}
               data={[none, ...REMINDER_OFFSETS.map((value) => ({ value, label: reminderText(value) }))]} onChange={({ target }) => void prefer({ defaultReminder: target.value })} />
-            <NativeSelect label={t("Second time zone")} description={t("Shown beside the hours of a day or week")} value={secondTimeZone}
-              data={[none, ...[...zones].map((value) => ({ value, label: zoneText(value) }))]} onChange={({ target }) => void prefer({ secondTimeZone: target.value })} />
+            <ZoneSelect label={t("Second time zone")} description={t("Shown beside the hours of a day or week")} value={secondTimeZone}
+              emptyLabel={none.label} onChange={(zone) => void prefer({ secondTimeZone: zone })} />
           </SimpleGrid>
           <NotificationsSwitch name="reminderNotifications" label={t("Also show reminders as desktop notifications")} />
         </Stack>

@@ -5,6 +5,7 @@ import type { ReactNode } from "react";
 import { bytes } from "../../shared/format";
 import { LANGUAGES, locale, plural, t } from "../../shared/language";
 import { Page } from "../../shared/parts/page";
+import { ZoneSelect } from "../calendar/zone-select";
 import { call, type Got } from "../jmap/client";
 import { prefer, type Preferences, usePreferences } from "../preferences";
 import { MarkReadSelect } from "./mark-read-select";
@@ -25,7 +26,6 @@ export function GeneralPage() {
   const example = (tag: string) => new Date(EXAMPLE).toLocaleString(tag, { dateStyle: "short", timeStyle: "short", timeZone: "UTC" });
   // the first of January 2024 was a Monday
   const day = (number: number) => new Date(2024, 0, number).toLocaleDateString(locale, { weekday: "long" });
-  const zones = [...new Set([...Intl.supportedValuesOf("timeZone"), "UTC", now.timeZone])].filter(Boolean);
   const toggle = (name: "conversations" | "compactRows" | "keys" | "plainText" | "fixedWidthFont", label: string, description: string) => (
     <Switch label={label} description={description} checked={now[name]} onChange={(e) => void prefer({ [name]: e.currentTarget.checked })} />
   );
@@ -37,8 +37,7 @@ export function GeneralPage() {
             onChange={(e) => void preferAnew({ language: e.currentTarget.value })} />
           <NativeSelect label={t("Dates and numbers")} value={now.formats} data={[browsers, ...FORMATS.map((value) => ({ value, label: `${example(value)} – ${nameOf(value)}` }))]}
             onChange={(e) => void preferAnew({ formats: e.currentTarget.value })} />
-          <NativeSelect label={t("Time zone")} value={now.timeZone} data={[browsers, ...zones.map((value) => ({ value, label: value.replaceAll("_", " ") }))]}
-            onChange={(e) => void prefer({ timeZone: e.currentTarget.value })} />
+          <ZoneSelect label={t("Time zone")} emptyLabel={browsers.label} value={now.timeZone} onChange={(timeZone) => void prefer({ timeZone })} />
           <NativeSelect label={t("First day of the week")} value={now.firstDay} data={[1, 6, 7].map((number) => ({ value: String(number), label: day(number) }))}
             onChange={(e) => void prefer({ firstDay: Number(e.currentTarget.value) })} />
         </SimpleGrid>
