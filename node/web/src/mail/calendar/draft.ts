@@ -20,6 +20,8 @@ export interface Draft {
   end: Local;
   /** `null`: the same time on the clock everywhere. */
   zone: string | null;
+  /** The zone in which the end is typed, if it differs from `zone`. */
+  endZone: string | null;
   /** `kept`: a rule that the editor cannot make. */
   repeat: Repeat | "kept" | undefined;
   place: string;
@@ -36,7 +38,7 @@ export function draftOf({ calendar, event, subject }: Editing, readersZone: stri
   const times = timesIn(event, knownZone(zone) ?? readersZone);
   const rule = event.recurrenceRule;
   return {
-    calendar, title: event.title ?? "", allDay: times.allDay, zone,
+    calendar, title: event.title ?? "", allDay: times.allDay, zone, endZone: (event.timeZone && knownZone(event.endTimeZone)) || null,
     start: times.allDay ? times.start.with({ hour: 9 }) : times.start,
     end: times.allDay ? lastDay(times).toPlainDateTime({ hour: 10 }) : times.end,
     repeat: rule ? (repeatOf(rule, Temporal.PlainDate.from(event.start)) ?? "kept") : undefined,
@@ -79,7 +81,7 @@ function recordOf(draft: Draft, event: Editing["event"], readersZone: string): P
   const place = draft.place.trim();
   return {
     calendarIds: { [draft.calendar.id]: true }, title: draft.title.trim(), description: draft.description || null,
-    ...timingOf(timesOf(draft), knownZone(draft.zone) ?? readersZone, draft.zone),
+    ...timingOf(timesOf(draft), knownZone(draft.zone) ?? readersZone, draft.zone), endTimeZone: draft.allDay ? null : draft.endZone,
     recurrenceRule: draft.repeat === "kept" ? event.recurrenceRule : draft.repeat ? ruleOf(draft.repeat, draft.start.toPlainDate()) : null,
     locations: orNull(Object.fromEntries([...(place ? [[key, { ...first, name: place }]] : []), ...further])),
     alerts: orNull(draft.alerts), privacy: draft.isPrivate ? "private" : "public", freeBusyStatus: draft.isFree ? "free" : "busy",

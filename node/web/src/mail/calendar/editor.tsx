@@ -12,6 +12,7 @@ import { Tool } from "../shell/icon";
 import { AttachmentEditor } from "./attachments";
 import { addEvent, changeEvent } from "./changes";
 import { changesOf, type Draft, draftOf, type Editing, inviting, startingAt, timesOf, withOrganiser } from "./draft";
+import { localEnd, withZones } from "./end-zone";
 import { alertAt, alertText, defaultAlerts, hasGuests, identitiesOf } from "./events";
 import { Availability } from "./availability";
 import { GuestEditor } from "./guests";
@@ -69,7 +70,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   };
   const hasDefaultAlerts = !subject && isSame(draft.alerts, defaultAlerts(draft.calendar, draft.allDay));
   const alertsFor = (calendar: Folder, allDay: boolean): Draft["alerts"] => (hasDefaultAlerts ? defaultAlerts(calendar, allDay) : draft.alerts);
-  const setAllDay = (allDay: boolean): void => change({ allDay, alerts: alertsFor(draft.calendar, allDay), ...(!subject && { isFree: allDay }) });
+  const setAllDay = (allDay: boolean): void => change({ allDay, ...withZones(draft, { endZone: null }), alerts: alertsFor(draft.calendar, allDay), ...(!subject && { isFree: allDay }) });
   const setCalendar = (calendar: Folder): void => change({ calendar, alerts: alertsFor(calendar, draft.allDay) });
   const title = !subject ? t("New event") : isOneDate ? t("Edit this event") : subject.before ? t("Edit this and following events") : event.recurrenceRule ? t("Edit all events") : t("Edit event");
   return (
@@ -81,11 +82,13 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
               <>
                 <TextInput label={t("Title")} dir="auto" data-autofocus value={draft.title} onChange={({ target }) => change({ title: target.value })} />
                 <Moment labels={[t("Start"), t("Start time")]} time={draft.start} allDay={draft.allDay} onChange={(start) => setDraft(startingAt(draft, start))} />
-                <Moment labels={[t("End"), t("End time")]} time={draft.end} allDay={draft.allDay} error={isBackwards} onChange={(end) => change({ end })} />
+                <Moment labels={[t("End"), t("End time")]} time={draft.allDay ? draft.end : localEnd(draft)} allDay={draft.allDay} error={isBackwards}
+                  onChange={(end) => change(draft.allDay ? { end } : withZones(draft, { end }))} />
                 <Checkbox label={t("All day")} checked={draft.allDay} disabled={isOneDate} onChange={({ target }) => setAllDay(target.checked)} />
                 {!draft.allDay && (
                   <div className="gw-row">
-                    <ZoneSelect label={t("Time zone")} emptyLabel={before.zone ? undefined : t("Floating (local time)")} value={draft.zone ?? ""} onChange={(name) => change({ zone: name || null })} />
+                    <ZoneSelect label={t("Time zone")} emptyLabel={before.zone ? undefined : t("Floating (local time)")} value={draft.zone ?? ""} onChange={(name) => change(withZones(draft, { zone: name || null }))} />
+                    {draft.zone && <ZoneSelect label={t("Time zone of the end")} emptyLabel={t("Same as the start")} value={draft.endZone ?? ""} onChange={(name) => change(withZones(draft, { endZone: name || null }))} />}
                   </div>
                 )}
                 {!isOneDate && <RepeatEditor repeat={draft.repeat} first={draft.start.toPlainDate()} canKeep={before.repeat === "kept"} onChange={(repeat) => change({ repeat })} />}

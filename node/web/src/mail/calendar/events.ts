@@ -47,6 +47,7 @@ export interface CalendarEvent extends Timing {
   recurrenceId?: string | null;
   isOrigin?: boolean;
   sequence?: number;
+  endTimeZone?: string | null;
   title?: string | null;
   description?: string | null;
   status?: string;

@@ -11,7 +11,7 @@ import { Icon } from "../shell/icon";
 import { addressOf, type Answer, answerText, bookingWarning, type CalendarEvent, isOrganiser, nameOf, type Participant, placeOf } from "./events";
 import { ruleWords } from "./rule";
 import { knownZone, timesIn } from "./time";
-import { hoursText, whenText } from "./words";
+import { hoursText, timeText, whenText } from "./words";
 import { zoneText } from "./zones";
 
 export function Fact({ icon, children }: { icon: ComponentProps<typeof Icon>["name"]; children: ReactNode }) {
@@ -21,12 +21,14 @@ export function Fact({ icon, children }: { icon: ComponentProps<typeof Icon>["na
 export function WhenAndWhere({ event, series = event, zone }: { event: CalendarEvent; series?: CalendarEvent; zone: string }) {
   const [here, own] = [timesIn(event, zone), knownZone(event.timeZone)];
   const there = own && timesIn(event, own);
+  const endZone = own && knownZone(event.endTimeZone);
   const places = [placeOf(event), ...Object.values(event.virtualLocations ?? {}).map(({ uri }) => uri)].filter((place) => !!place);
   return (
     <>
       <Fact icon="clock">
         {whenText(here)}
-        {there && own !== "Etc/UTC" && !there.start.equals(here.start) && <div className="gw-dim">{hoursText(there)} ({zoneText(own)})</div>}
+        {there && endZone && <div className="gw-dim">{timeText(there.start)} ({zoneText(own)}) – {timeText(timesIn(event, endZone).end)} ({zoneText(endZone)})</div>}
+        {there && !endZone && own !== "Etc/UTC" && !there.start.equals(here.start) && <div className="gw-dim">{hoursText(there)} ({zoneText(own)})</div>}
       </Fact>
       {series.recurrenceRule && <Fact icon="repeat">{ruleWords(series.recurrenceRule, Temporal.PlainDate.from(series.start))}</Fact>}
       {places.length > 0 && <Fact icon="place">{places.map((place, at) => <Linked key={at} text={place!} />)}</Fact>}

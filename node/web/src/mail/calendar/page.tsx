@@ -106,8 +106,8 @@ export default function CalendarPage() {
     const subject = await subjectOf(shown.event, scope);
     setOpen({ what: "editor", editing: { calendar: shown.calendar, event: subject.event, subject } });
   });
-  const copy = ({ calendar, event: { title, description, locations, alerts, privacy, freeBusyStatus, start, duration, timeZone, showWithoutTime } }: Shown) => {
-    const event = { title, description, locations, alerts, privacy, freeBusyStatus, start, duration, timeZone, showWithoutTime };
+  const copy = ({ calendar, event: { title, description, locations, alerts, privacy, freeBusyStatus, start, duration, timeZone, endTimeZone, showWithoutTime } }: Shown) => {
+    const event = { title, description, locations, alerts, privacy, freeBusyStatus, start, duration, timeZone, endTimeZone, showWithoutTime };
     setOpen({ what: "editor", editing: { calendar: calendar.mayWrite ? calendar : usual, event } });
   };
   const nextHour = (): Times => {
