@@ -10,6 +10,7 @@ import { Linked } from "../groupware/parts";
 import { Icon } from "../shell/icon";
 import { addressOf, type Answer, answerText, bookingWarning, type CalendarEvent, isOrganiser, nameOf, type Participant, placeOf } from "./events";
 import { ruleWords } from "./rule";
+import { zoneOfRule } from "./series-zone";
 import { knownZone, timesIn } from "./time";
 import { hoursText, timeText, whenText } from "./words";
 import { zoneText } from "./zones";
@@ -22,6 +23,7 @@ export function WhenAndWhere({ event, series = event, zone }: { event: CalendarE
   const [here, own] = [timesIn(event, zone), knownZone(event.timeZone)];
   const there = own && timesIn(event, own);
   const endZone = own && knownZone(event.endTimeZone);
+  const ruleZone = series.recurrenceRule && zoneOfRule(event, zone);
   const places = [placeOf(event), ...Object.values(event.virtualLocations ?? {}).map(({ uri }) => uri)].filter((place) => !!place);
   return (
     <>
@@ -30,7 +32,7 @@ export function WhenAndWhere({ event, series = event, zone }: { event: CalendarE
         {there && endZone && <div className="gw-dim">{timeText(there.start)} ({zoneText(own)}) – {timeText(timesIn(event, endZone).end)} ({zoneText(endZone)})</div>}
         {there && !endZone && own !== "Etc/UTC" && !there.start.equals(here.start) && <div className="gw-dim">{hoursText(there)} ({zoneText(own)})</div>}
       </Fact>
-      {series.recurrenceRule && <Fact icon="repeat">{ruleWords(series.recurrenceRule, Temporal.PlainDate.from(series.start))}</Fact>}
+      {series.recurrenceRule && <Fact icon="repeat">{ruleWords(series.recurrenceRule, Temporal.PlainDate.from(series.start))}{ruleZone && ` (${zoneText(ruleZone)})`}</Fact>}
       {places.length > 0 && <Fact icon="place">{places.map((place, at) => <Linked key={at} text={place!} />)}</Fact>}
       {bookingWarning(event) && <Fact icon="warning"><b className="cal-conflict">{bookingWarning(event)}</b></Fact>}
     </>
