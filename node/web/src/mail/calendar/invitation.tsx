@@ -15,8 +15,9 @@ import { ownAccount } from "../jmap/session";
 import { timeZone } from "../preferences";
 import { Attachments } from "./attachments";
 import { answer, applyUpdate, removeEvent, seriesOf } from "./changes";
-import { type Answer, type CalendarEvent, datesBetween, EVENT, guestIn, identitiesOf } from "./events";
+import { addressOf, type Answer, type CalendarEvent, datesBetween, EVENT, guestIn, identitiesOf } from "./events";
 import { Answers, Fact, Guests, NoteField, WhenAndWhere } from "./facts";
+import { uninvitedAttendee } from "./forwarded";
 import { ProposalDecision } from "./proposal-decision";
 import { eventOfCounter } from "./proposals";
 import { furtherCalendarFiles, isPublished, publishedEvents } from "./published";
@@ -106,12 +107,13 @@ export default function Invitation(props: Props) {
   const isUnbooked = !!owner?.isResource && !stored.data;
   const needsApproval = !!owner?.isResource && !isCancelled && !!guest && stored.data?.participants?.[guest]?.participationStatus === "tentative";
   const isOpen = !!calendar && !isUnbooked && !isCounter && !isCancelled && !stored.error && (!!stored.data || (["request", "publish", undefined].includes(method) && !event.recurrenceId));
-  const add = async () => {
-    const id = await changing(EVENT, () => create(EVENT, accountId, { ...event, calendarIds: { [calendar.id]: true } }));
+  const uninvited = isOpen && method === "request" && identities && !guest && !stored.data ? uninvitedAttendee(event, identities) : undefined;
+  const add = async (more?: Partial<CalendarEvent>) => {
+    const id = await changing(EVENT, () => create(EVENT, accountId, { ...event, ...more, calendarIds: { [calendar.id]: true } }));
     return seriesOf({ ...event, accountId, id, baseEventId: null });
   };
   const store = async (): Promise<[CalendarEvent, string]> => {
-    const there = stored.data ?? (await add());
+    const there = stored.data ?? (await add(uninvited && { participants: { ...event.participants, uninvited } }));
     return [there, guestIn(there, identities) ?? guest!];
   };
   const reply = async (status: Answer) => {
@@ -154,13 +156,14 @@ export default function Invitation(props: Props) {
         </Fact>
       )}
       {isCounter && !stored.error && !isClosed && <ProposalDecision counter={event} stored={stored.data} calendar={calendar} sender={props.sender} zone={zone} />}
-      {isOpen && guest && <NoteField value={note} onChange={setNote} />}
+      {uninvited && <Text size="sm">{t("{name} is not on the guest list. The organiser receives a response, but decides whether to add the guest.", { name: uninvited.name || addressOf(uninvited.calendarAddress) })}</Text>}
+      {isOpen && (guest || uninvited) && <NoteField value={note} onChange={setNote} />}
       <Failure error={action.error ?? stored.error} />
       <Group gap="xs">
-        {isOpen && guest && <Answers status={stored.data ? event.participants![guest].participationStatus : undefined} onAnswer={(status) => action.run(() => reply(status))} />}
+        {isOpen && (guest || uninvited) && <Answers status={stored.data && guest ? event.participants![guest].participationStatus : undefined} onAnswer={(status) => action.run(() => reply(status))} />}
         {isOpen && guest && !owner?.isResource && !event.recurrenceRule && <Button size="xs" variant="default" onClick={() => setProposing(true)}>{t("Propose a new time")}</Button>}
         {update && <Button size="xs" onClick={() => action.run(() => applyUpdate(event, update, guest!))}>{t("Apply the update")}</Button>}
-        {isOpen && identities && !guest && !stored.data && <Button size="xs" onClick={() => action.run(add)}>{t("Add to the calendar")}</Button>}
+        {isOpen && identities && !guest && !stored.data && <Button size="xs" variant={uninvited && "default"} onClick={() => action.run(add)}>{t("Add to the calendar")}</Button>}
         {stored.data && (isCancelled || method === "cancel") && guest && (
           <Button size="xs" variant="default" onClick={() => action.run(() => removeEvent(stored.data!, "one"))}>{t("Remove from the calendar")}</Button>
         )}

@@ -135,7 +135,7 @@ async function takePieces(draft: Draft, source: MessageBody, accountId: string, 
   const take = async ({ blobId, name, type, size, cid }: Part): Promise<Piece[]> => {
     const isNamed = !!cid && !draft.isPlain && draft.body.includes(`data-cid="${cid}"`);
     if (!isNamed && !withFiles) return [];
-    const piece = { key: randomId(), name: name ?? (type === "message/rfc822" ? `${t("Message")}.eml` : t("attachment")), type, size, cid: isNamed ? cid : undefined, blobId: accountId === draft.accountId ? blobId : undefined };
+    const piece = { key: randomId(), name: name ?? (type === "message/rfc822" ? `${t("Message")}.eml` : type === "text/calendar" ? "invite.ics" : t("attachment")), type, size, cid: isNamed ? cid : undefined, blobId: accountId === draft.accountId ? blobId : undefined };
     if (isNamed || !piece.blobId) {
       const fetched = await (await ask(downloadAddress(accountId, blobId, piece.name, type))).blob();
       // browsers know a picture by its bytes
