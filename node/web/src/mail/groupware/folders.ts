@@ -6,6 +6,7 @@ import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { type Call, type Got, settled } from "../jmap/client";
 import { accountsWith, ownAccount, useJmapSession } from "../jmap/session";
+import { useOwnerNames } from "./owners";
 import { changing, FRESH, type Patch, update, useFresh } from "./records";
 
 export type FolderType = "Calendar" | "TaskList" | "Notebook" | "AddressBook";
@@ -72,10 +73,9 @@ async function foldersOf(client: QueryClient, type: FolderType, accounts: string
   return all;
 }
 
-function titleOf({ name }: Stored): string {
-  const given = new Map([["Calendar", t("Calendar")], ["Tasks", t("Tasks")], ["Notes", t("Notes")], ["Contacts", t("Contacts")], ["Company", t("Company")]]);
-  return given.get(name) ?? name;
-}
+const defaultNames = (): Map<string, string> => new Map([["Calendar", t("Calendar")], ["Tasks", t("Tasks")], ["Notes", t("Notes")], ["Contacts", t("Contacts")], ["Company", t("Company")]]);
+const titleOf = ({ name }: Stored): string => defaultNames().get(name) ?? name;
+export const hasDefaultName = ({ name }: Stored): boolean => defaultNames().has(name);
 
 /** Colours come from other programs, and go into styles. */
 function colourOf({ color, accountId, id, isDefault }: Stored): string {
@@ -89,14 +89,15 @@ export function useFolders(type: FolderType) {
   const accounts = accountsWith(session, type === "AddressBook" ? "contacts" : "calendars");
   const { data, error, refetch } = useQuery({ queryKey: [type, "list", accounts], queryFn: ({ client }) => foldersOf(client, type, accounts), placeholderData: keepPreviousData, ...FRESH });
   useFresh(type);
+  const names = useOwnerNames(accounts);
   const folders = useMemo(() => data?.map((stored): Folder => {
-    const [isOwn, owner, title] = [stored.accountId === ownAccount(), session?.accounts[stored.accountId]?.name ?? "", titleOf(stored)];
+    const [isOwn, owner, title] = [stored.accountId === ownAccount(), names?.[stored.accountId] || (session?.accounts[stored.accountId]?.name ?? ""), titleOf(stored)];
     const { mayRead, mayReadItems, mayWrite, mayWriteAll } = stored.myRights;
     return {
       ...stored, key: keyOf(stored.accountId, stored.id), title, label: isOwn ? title : `${title} (${owner})`, colour: colourOf(stored), isOwn, owner,
       mayRead: !!(mayRead ?? mayReadItems), mayWrite: !!(mayWrite ?? mayWriteAll), maySetReminders: isOwn || !!stored.ownerReminders,
     };
-  }), [data, session]);
+  }), [data, session, names]);
   return { folders, error, refetch };
 }
 

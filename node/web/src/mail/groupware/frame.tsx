@@ -7,7 +7,7 @@ import { t } from "../../shared/language";
 import { ownAccount } from "../jmap/session";
 import { Recoverable } from "../recoverable";
 import { Icon, Tool } from "../shell/icon";
-import { changeFolder, colours, type Folder, type FolderType, keyOf } from "./folders";
+import { changeFolder, colours, type Folder, type FolderType, hasDefaultName, keyOf } from "./folders";
 import { AskToRemove, Dialog, Form, FormEnd, tinted, useAction } from "./parts";
 import { attempt, changing, create, destroy, difference } from "./records";
 import { UnavailableAccounts } from "./unavailable-accounts";
@@ -100,10 +100,12 @@ export function Frame({ type, folders = [], choice, add, side, below, bar, child
 
 function Row({ type, folder, choice, ask }: Pick<Props, "type" | "choice"> & { folder: Folder; ask: (asked: Asked) => void }) {
   const right = !folder.mayRead ? t("free/busy only") : !folder.mayWrite && t("read only");
+  // Every account has a default folder with the same name, so the owner tells them apart.
+  const [title, detail] = !folder.isOwn && hasDefaultName(folder) ? [folder.owner, folder.title] : [folder.title, folder.owner];
   const name = (
     <span className="gw-folder-name">
-      <span dir="auto">{folder.title}</span>
-      {!folder.isOwn && <small><bdi>{folder.owner}</bdi>{right && ` · ${right}`}</small>}
+      <span dir="auto">{title}</span>
+      {!folder.isOwn && <small><bdi>{detail}</bdi>{right && ` · ${right}`}</small>}
     </span>
   );
   return (

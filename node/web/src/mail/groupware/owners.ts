@@ -1,0 +1,25 @@
+// The JMAP session names an account by its address. Its display name is that of its principal.
+import { useQuery } from "@tanstack/react-query";
+
+import { call, type Got, ownAccount } from "../jmap/client";
+
+interface Principal {
+  id: string;
+  name: string;
+}
+
+async function fetchNames(ids: string[]): Promise<Record<string, string>> {
+  const { list } = await call<Got<Principal>>("Principal/get", { ids, properties: ["name"] });
+  return Object.fromEntries(list.map(({ id, name }) => [id, name]));
+}
+
+/** Returns the display names of the owners of other accounts, by account ID, once they are loaded. */
+export function useOwnerNames(accounts: string[]): Record<string, string> | undefined {
+  const ids = accounts.filter((id) => id !== ownAccount());
+  return useQuery({
+    queryKey: ["owner names", ids],
+    queryFn: () => fetchNames(ids),
+    enabled: ids.length > 0,
+    staleTime: 600_000,
+  }).data;
+}
