@@ -3,6 +3,7 @@
 import { createElement, Fragment, type ReactElement, type ReactNode } from "react";
 
 import { Linked } from "../groupware/parts";
+import { linkPhoneNumbers } from "./join";
 
 const IS_HTML = /<(br|p|div|span|b|strong|i|em|u|ul|ol|li|a)(\s[^<>]*)?\/?>/i;
 /** Plain text has angle brackets around addresses and URLs. */
@@ -14,14 +15,14 @@ const BLOCKS = /^(p|div|tr|h[1-6]|pre)$/;
 
 function link(href: string, text: string): ReactNode {
   const url = URL.canParse(href) ? new URL(href) : undefined;
-  if (!url || !["http:", "https:", "mailto:"].includes(url.protocol)) return text;
+  if (!url || !["http:", "https:", "mailto:"].includes(url.protocol)) return linkPhoneNumbers(text);
   // The host is shown because the sender chooses the link text.
   const target = url.host || url.pathname;
   return <><a href={url.href} target="_blank" rel="noopener noreferrer">{text || href}</a>{text && text !== href && text !== target && ` (${target})`}</>;
 }
 
 function rebuild(node: Node): ReactNode {
-  if (node instanceof Text) return node.parentElement?.matches("ul, ol") && !node.data.trim() ? null : <Linked text={node.data} />;
+  if (node instanceof Text) return node.parentElement?.matches("ul, ol") && !node.data.trim() ? null : <Linked text={node.data} renderText={linkPhoneNumbers} />;
   if (!(node instanceof Element) || node.localName === "script") return null;
   const name = node.localName;
   if (name === "br") return <br />;
@@ -31,7 +32,7 @@ function rebuild(node: Node): ReactNode {
 }
 
 export function Description({ text }: { text: string }): ReactElement {
-  if (text.length > MAX_HTML_LENGTH || !IS_HTML.test(text)) return <Linked text={text} />;
+  if (text.length > MAX_HTML_LENGTH || !IS_HTML.test(text)) return <Linked text={text} renderText={linkPhoneNumbers} />;
   // Browsers report inline styles and event handlers as policy violations even in an inert document.
   const unstyled = text.replace(/<style[^]*?(<\/style>|$)/gi, "").replace(/<[^<>]+>/g, (tag) => tag.replace(/\s(style|on\w+)\s*=/gi, " data-$1="));
   const { body } = new DOMParser().parseFromString(unstyled.replace(NOT_A_TAG, "&lt;"), "text/html");

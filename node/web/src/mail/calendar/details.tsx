@@ -12,6 +12,7 @@ import { Description } from "./description";
 import { addressOf, alertText, EVENT, hasGuests, isRoom, type Shown } from "./events";
 import { Answers, Fact, Guests, NoteField, WhenAndWhere } from "./facts";
 import type { Actions } from "./gestures";
+import { JoinMeeting } from "./join";
 import { EventPopover } from "./popover";
 import { moved, stretched, type Times } from "./time";
 
@@ -45,6 +46,7 @@ export default function Details({ shown, anchor, zone, actions, onEdit, onPropos
       <Stack gap="sm">
         {event.status === "cancelled" && <Text fw={600} c="var(--mantine-color-error)">{t("This event is cancelled.")}</Text>}
         <WhenAndWhere event={event} series={series} zone={zone} />
+        <JoinMeeting event={event} />
         <Guests event={event} />
         {event.description && <Fact icon="text"><Description text={event.description} /></Fact>}
         <Attachments accountId={event.accountId} links={event.links} />

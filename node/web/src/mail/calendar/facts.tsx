@@ -9,6 +9,7 @@ import { t } from "../../shared/language";
 import { Linked } from "../groupware/parts";
 import { Icon } from "../shell/icon";
 import { addressOf, type Answer, answerText, bookingWarning, type CalendarEvent, isOrganiser, nameOf, type Participant, placeOf } from "./events";
+import { linkPhoneNumbers } from "./join";
 import { ruleWords } from "./rule";
 import { zoneOfRule } from "./series-zone";
 import { knownZone, timesIn } from "./time";
@@ -33,7 +34,7 @@ export function WhenAndWhere({ event, series = event, zone }: { event: CalendarE
         {there && !endZone && own !== "Etc/UTC" && !there.start.equals(here.start) && <div className="gw-dim">{hoursText(there)} ({zoneText(own)})</div>}
       </Fact>
       {series.recurrenceRule && <Fact icon="repeat">{ruleWords(series.recurrenceRule, Temporal.PlainDate.from(series.start))}{ruleZone && ` (${zoneText(ruleZone)})`}</Fact>}
-      {places.length > 0 && <Fact icon="place">{places.map((place, at) => <Linked key={at} text={place!} />)}</Fact>}
+      {places.length > 0 && <Fact icon="place">{places.map((place, at) => <Linked key={at} text={place!} renderText={linkPhoneNumbers} />)}</Fact>}
       {bookingWarning(event) && <Fact icon="warning"><b className="cal-conflict">{bookingWarning(event)}</b></Fact>}
     </>
   );

@@ -18,6 +18,7 @@ import { answer, applyUpdate, removeEvent, seriesOf } from "./changes";
 import { addressOf, type Answer, type CalendarEvent, datesBetween, EVENT, guestIn, identitiesOf } from "./events";
 import { Answers, Fact, Guests, NoteField, WhenAndWhere } from "./facts";
 import { uninvitedAttendee } from "./forwarded";
+import { JoinMeeting } from "./join";
 import { ProposalDecision } from "./proposal-decision";
 import { eventOfCounter } from "./proposals";
 import { furtherCalendarFiles, isPublished, publishedEvents } from "./published";
@@ -142,6 +143,7 @@ export default function Invitation(props: Props) {
       {remark && <Text size="sm" fw={500} c="var(--mantine-color-error)">{remark}</Text>}
       {isCounter && <Text size="sm" fw={500}>{t("Proposed time:")}</Text>}
       <WhenAndWhere event={event} zone={zone} />
+      {!isCancelled && method !== "reply" && !isCounter && <JoinMeeting event={event} />}
       {update && <><Text size="sm" fw={500}>{t("After the update:")}</Text><WhenAndWhere event={update} zone={zone} /></>}
       {method === "reply" && <Guests event={event} />}
       <Attachments accountId={event === stored.data ? accountId : props.accountId} links={event.links} />

@@ -101,8 +101,8 @@ export function AskToRemove(props: { title: string; remove: () => Promise<unknow
   );
 }
 
-/** Text of anybody. Addresses of the web in it become links, nothing else does, and a link shows where it leads. */
-export function Linked({ text }: { text: string }) {
+/** Text of anybody. Addresses of the web in it become links, and a link shows where it leads. `renderText` renders the text between them. */
+export function Linked({ text, renderText }: { text: string; renderText?: (text: string) => ReactNode }) {
   const parts = text.split(/(\bhttps?:\/\/[^\s<>"]*[^\s<>".,;:!?)'])/i);
-  return <span dir="auto" className="gw-text">{parts.map((part, at) => (at % 2 ? <a key={at} href={part} target="_blank" rel="noopener noreferrer">{part}</a> : part))}</span>;
+  return <span dir="auto" className="gw-text">{parts.map((part, at) => (at % 2 ? <a key={at} href={part} target="_blank" rel="noopener noreferrer">{part}</a> : (renderText?.(part) ?? part)))}</span>;
 }
