@@ -17,6 +17,7 @@ import { moveEvent, removeEvent, type Scope, subjectOf } from "./changes";
 import { Colleagues, useFreeBusy } from "./colleagues";
 import type { Editing } from "./draft";
 import { defaultAlerts, hasGuests, MOST_FOUND, type Shown, useEvents } from "./events";
+import { takePreparedEvent } from "./from-message";
 import { type Actions, useGestures } from "./gestures";
 import { Hours, List, Month } from "./grids";
 import { SmallMonth } from "./small-month";
@@ -115,6 +116,12 @@ export default function CalendarPage() {
     return { start, end: start.add({ hours: 1 }), allDay: false };
   };
   const add = () => actions.make(nextHour());
+  useEffect(() => {
+    const prepared = usual && folders.isComplete && takePreparedEvent();
+    if (!prepared) return;
+    const calendar = writable.find((one) => !one.isOwn && one.accountId === prepared.accountId) ?? usual;
+    setOpen({ what: "editor", editing: { calendar, event: { ...prepared.event, ...timingOf(nextHour(), zone, zone), alerts: defaultAlerts(calendar, false) } } });
+  }, [calendars, folders.isComplete]);
   const turn = (by: number) => () => goTo(view, step(view, day, by));
   useKeys({
     n: add, t: () => goTo(view, today(zone)), j: turn(1), k: turn(-1), "/": focusSearch,

@@ -87,7 +87,7 @@ function colourOf({ color, accountId, id, isDefault }: Stored): string {
 export function useFolders(type: FolderType) {
   const session = useJmapSession();
   const accounts = accountsWith(session, type === "AddressBook" ? "contacts" : "calendars");
-  const { data, error, refetch } = useQuery({ queryKey: [type, "list", accounts], queryFn: ({ client }) => foldersOf(client, type, accounts), placeholderData: keepPreviousData, ...FRESH });
+  const { data, error, refetch, isPlaceholderData } = useQuery({ queryKey: [type, "list", accounts], queryFn: ({ client }) => foldersOf(client, type, accounts), placeholderData: keepPreviousData, ...FRESH });
   useFresh(type);
   const names = useOwnerNames(accounts);
   const folders = useMemo(() => data?.map((stored): Folder => {
@@ -98,7 +98,8 @@ export function useFolders(type: FolderType) {
       mayRead: !!(mayRead ?? mayReadItems), mayWrite: !!(mayWrite ?? mayWriteAll), maySetReminders: isOwn || !!stored.ownerReminders,
     };
   }), [data, session, names]);
-  return { folders, error, refetch };
+  // The user's own folders can arrive before the session names the other accounts.
+  return { folders, error, refetch, isComplete: !!session && !!data && !isPlaceholderData };
 }
 
 export function changeFolder(type: FolderType, { accountId, id }: Folder, patch: Patch) {

@@ -2,6 +2,7 @@
 import { Menu } from "@mantine/core";
 
 import { t } from "../../../shared/language";
+import { createEventFromMessage } from "../../calendar/open";
 import { compose, editAsNew, forwardAsAttachment } from "../../compose/open";
 import { createRuleForSender } from "../../settings/open";
 import { Icon, type IconName } from "../../shell/icon";
@@ -27,6 +28,7 @@ function MessageItems({ account, email }: { account: Account; email: Email }) {
       <Item icon="clip" label={t("Forward as attachment")} run={() => forwardAsAttachment(account.id, email.id)} />
       <Item icon="drafts" label={t("Edit as new")} run={() => editAsNew(account.id, email.id)} />
       <Item icon="tasks" label={t("Create task")} run={() => createTaskFromMessage(account.id, email.id)} />
+      <Item icon="calendar" label={t("Create event")} run={() => createEventFromMessage(account.id, email.id)} />
       <Item icon="filter" label={t("Create rule…")} run={sender ? () => createRuleForSender(sender) : undefined} />
       <Menu.Divider />
     </>

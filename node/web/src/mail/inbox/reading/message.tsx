@@ -2,6 +2,7 @@ import { Menu, useComputedColorScheme } from "@mantine/core";
 import { lazy, useState } from "react";
 
 import { t } from "../../../shared/language";
+import { createEventFromMessage } from "../../calendar/open";
 import { type Address, compose, editAsNew, forwardAsAttachment } from "../../compose/open";
 import { downloadAddress } from "../../jmap/client";
 import { prefer, usePreferences } from "../../preferences";
@@ -117,6 +118,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
               <Menu.Item onClick={() => forwardAsAttachment(account.id, email.id)}>{t("Forward as attachment")}</Menu.Item>
               <Menu.Item onClick={() => editAsNew(account.id, email.id)}>{t("Edit as new")}</Menu.Item>
               <Menu.Item onClick={() => createTaskFromMessage(account.id, email.id)}>{t("Create task")}</Menu.Item>
+              <Menu.Item onClick={() => createEventFromMessage(account.id, email.id)}>{t("Create event")}</Menu.Item>
               <Menu.Divider />
               <Menu.Item onClick={() => print(viewAddress(account.id, email.id, { print: true, whole: true, remote }))}>{t("Print")}</Menu.Item>
               <Menu.Item component="a" href={downloadAddress(account.id, email.blobId, saved, "message/rfc822")} download={saved}>{t("Save as file")}</Menu.Item>
