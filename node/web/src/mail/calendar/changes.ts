@@ -73,7 +73,7 @@ function ending(series: CalendarEvent, date: string): Patch {
 const pattern = (rule?: Rule | null) => rule && { ...rule, until: undefined, count: undefined };
 
 /** Exceptions are known by the date that they replace. They go along with the series, or would be dates of their own. */
-function withExceptions({ event, before }: Subject, changes: Patch): Patch {
+export function withExceptions({ event, before }: Subject, changes: Patch): Patch {
   if (!event.recurrenceOverrides || !("start" in changes || "recurrenceRule" in changes)) return changes;
   const after = { ...event, ...changes } as CalendarEvent;
   if (event.recurrenceRule && !after.recurrenceRule) return { ...changes, recurrenceOverrides: null };

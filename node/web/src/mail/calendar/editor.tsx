@@ -19,6 +19,7 @@ import { GuestEditor } from "./guests";
 import { Moment } from "./moment";
 import { RepeatEditor } from "./repeat";
 import { isBefore, knownZone } from "./time";
+import { canTransfer, transferEvent } from "./transfer";
 import { REMINDER_OFFSETS, reminderText } from "./words";
 import { ZoneSelect } from "./zone-select";
 
@@ -58,6 +59,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
   const meeting = withOrganiser(draft.participants, event, me);
 
   const [isGuest, isOneDate] = [event.isOrigin === false, !!event.baseEventId];
+  const isTransfer = !!subject && accountId !== subject.event.accountId;
   const times = timesOf(draft);
   const isBackwards = isBefore(times.end, times.start) || (draft.allDay && times.end.equals(times.start));
   const save = async () => {
@@ -65,7 +67,7 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
     if (uploading.busy) throw new Error(t("Wait until the files have been uploaded."));
     const organiser = hasGuests(meeting) ? usual(await queries.ensureQueryData(identitiesOf(accountId))) : me;
     const changes = changesOf(draft, subject && before, event, zone, organiser);
-    await (subject ? changeEvent(subject, changes) : addEvent(accountId, { ...changes, uid }));
+    await (isTransfer ? transferEvent(subject.event, changes, draft.calendar) : subject ? changeEvent(subject, changes) : addEvent(accountId, { ...changes, uid }));
     onClose();
   };
   const hasDefaultAlerts = !subject && isSame(draft.alerts, defaultAlerts(draft.calendar, draft.allDay));
@@ -108,7 +110,13 @@ export default function Editor({ editing, calendars, zone, onClose }: { editing:
                 onChoose={(start) => setDraft(startingAt(draft, start))} />
             )}
             {draft.calendar.maySetReminders && <Reminders alerts={draft.alerts} onChange={(alerts) => change({ alerts })} />}
-            {!isOneDate && <FolderChoice label={t("Calendar")} folders={calendars} accountId={subject && accountId} value={draft.calendar} onChange={setCalendar} />}
+            {!isOneDate && <FolderChoice label={t("Calendar")} folders={calendars} accountId={subject && !canTransfer(subject) ? accountId : undefined} value={draft.calendar} onChange={setCalendar} />}
+            {isTransfer && (
+              <Text size="xs" c="dimmed">
+                {t("The event moves to another account. Details that only other clients show are lost.")} {!draft.calendar.maySetReminders && t("Its reminders are removed.")}
+                {draft.isPrivate && !draft.calendar.isOwn && ` ${t("Because it is private, you may no longer be able to read or change it.")}`}
+              </Text>
+            )}
             <Group>
               <Checkbox label={t("Shown as free")} checked={draft.isFree} onChange={({ target }) => change({ isFree: target.checked })} />
               {!isOneDate && <Checkbox label={t("Private")} checked={draft.isPrivate} onChange={({ target }) => change({ isPrivate: target.checked })} />}

@@ -165,7 +165,7 @@ function FolderEditor({ type, folder, count, onMade, onClose }: { type: FolderTy
   );
 }
 
-/** Where a record goes. One that exists stays in its account. */
+/** Where a record goes. With `accountId`, it stays in that account. */
 export function FolderChoice(props: { label: string; folders: Folder[]; accountId?: string; value: Folder; onChange: (folder: Folder) => void }) {
   const open = props.folders.filter((folder) => folder.mayWrite && (props.accountId ?? folder.accountId) === folder.accountId);
   if (open.length < 2) return null;

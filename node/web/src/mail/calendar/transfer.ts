@@ -1,0 +1,52 @@
+// Moves an event to another account. JMAP moves events only within an account, so the event is
+// created in the target before it is deleted from the source.
+import { t } from "../../shared/language";
+import type { Folder } from "../groupware/folders";
+import { changing, create, destroy, type Patch } from "../groupware/records";
+import { isPassing } from "../jmap/client";
+import { notify } from "../notices";
+import { seriesOf, type Subject, withExceptions } from "./changes";
+import { type CalendarEvent, EVENT } from "./events";
+import { saveFiles } from "./saved-files";
+
+const SCHEDULING = { sendSchedulingMessages: true };
+
+/** A meeting stays in its account, because its organiser and attendees cannot be exchanged. */
+export function canTransfer({ event, before }: Subject): boolean {
+  const overridden = Object.values(event.recurrenceOverrides ?? {}).flatMap(Object.keys);
+  const isMeeting =
+    !!event.participants || overridden.some((name) => name.startsWith("participants"));
+  return !before && !event.baseEventId && !isMeeting;
+}
+
+async function transfer(original: CalendarEvent, changes: Patch, target: Folder): Promise<void> {
+  const event = await seriesOf(original);
+  if (!canTransfer({ event }))
+    throw new Error(t("An event with guests cannot be moved to another account."));
+  // As with the rest of a split series, the server cannot move the overrides of an event that it has not stored yet.
+  const changed = { ...event, ...withExceptions({ event, before: event }, changes) };
+  const withFiles = await saveFiles(event.accountId, {
+    ...changed,
+    calendarIds: { [target.id]: true },
+    alerts: target.maySetReminders ? changed.alerts : null,
+  });
+  const id = await create(EVENT, target.accountId, await withFiles(), SCHEDULING);
+  try {
+    await destroy(EVENT, event.accountId, event.id);
+  } catch (error) {
+    // The copy is removed only if the original certainly remains. Otherwise both could be lost.
+    if (!isPassing(error) && (await seriesOf(event)))
+      await destroy(EVENT, target.accountId, id, SCHEDULING);
+    throw error;
+  }
+}
+
+/** Applies the editor's `changes` and moves the event to `target`. */
+export async function transferEvent(
+  event: CalendarEvent,
+  changes: Patch,
+  target: Folder,
+): Promise<void> {
+  await changing(EVENT, () => transfer(event, changes, target));
+  notify({ text: t("Event moved.") });
+}
