@@ -120,13 +120,6 @@ export async function carryOn(writing: Writing): Promise<boolean> {
   return false;
 }
 
-/** `at`: not before this time. */
-export function send(writing: Writing, at?: Date) {
-  writing.tell(null);
-  // saved anew in any case: its date is that of now
-  void writing.note({ sending: { at: at?.toISOString().replace(/\.\d+/, "") }, isSuperseded: false, version: writing.draft.version + 1 });
-}
-
 /** Fails unless nobody gets the message. It is a draft again afterwards. */
 export async function cancel(accountId: string, { id }: Submission) {
   const answer = await insisting(async () => {
