@@ -58,7 +58,7 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
   const isInSent = Object.keys(source.mailboxIds).some((id) => accountOf(accountId).folder(id)?.role === "sent");
   const draft = isDraft ? reopened(source, identity) : isEdited ? copyOf(source, identity) : answer(wish.kind, source, identity, own, isInSent);
   if (source.isPrivate) draft.isPrivate = true;
-  if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId, firstId: wish.emailId });
+  if (isDraft) Object.assign(draft, { accountId, emailId: wish.emailId, firstId: wish.emailId, hasNewSender: false });
   if (!state) draft.answers = { accountId, emailId: wish.emailId };
   if (wish.kind === "attach" && source.bcc?.length) notify({ text: t("The attached message shows its Bcc recipients to everyone who receives it.") });
   const isForward = wish.kind === "forward" || wish.kind === "attach";

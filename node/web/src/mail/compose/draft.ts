@@ -36,6 +36,10 @@ export interface Draft extends Content {
   id: string;
   /** Where it is saved. */
   accountId: string;
+  /** The sender is new, so the next save chooses the mailbox. */
+  hasNewSender?: boolean;
+  /** The version in the previous mailbox, which is destroyed once the draft is stored in this one. */
+  movedFrom?: { accountId: string; emailId: string };
   /** The same in each saved version: by it those are found of which no answer has told. */
   messageId: string;
   inReplyTo?: string[];

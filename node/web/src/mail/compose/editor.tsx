@@ -35,6 +35,7 @@ const TemplateBar = lazy(() => import("./template-bar"));
 /** The signature and the hidden copies go with the identity. */
 async function writeAs(writing: Writing, squire: Squire | null, before: Identity | undefined, next: Identity) {
   const { bcc, body, isPlain } = writing.draft;
+  void writing.note({ hasNewSender: true });
   writing.change({ ...writerOf(next), bcc: distinct([...bcc.filter((one) => !before?.bcc?.some((old) => isSame(old, one))), ...(next.bcc ?? [])]) });
   if (isPlain) {
     const old = before ? signatureText(before) : "";
@@ -88,8 +89,8 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
   const squire = useRef<Squire>(null);
   const session = useJmapSession();
   const all = useQuery(IDENTITIES).data ?? [];
-  // a draft in somebody else's mailbox goes in their name
-  const writers = session?.accounts[draft.accountId]?.isPersonal === false ? all.filter(({ id }) => id === draft.identityId) : all;
+  // a draft that was opened from somebody else's mailbox goes in their name
+  const writers = draft.firstId && session?.accounts[draft.accountId]?.isPersonal === false ? all.filter(({ id }) => id === draft.identityId) : all;
   const [hasRecipients] = useState(draft.to.length > 0);
   const [opened, setOpened] = useState<Field[]>(["to"]);
   const [isLarge, setLarge] = useState(false);

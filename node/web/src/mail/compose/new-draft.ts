@@ -12,7 +12,7 @@ export function blank(identity: Identity, isPlain: boolean, text = ""): Draft {
   const signature = signatureHtml(identity);
   return {
     id: randomId(), accountId: ownAccount(), messageId: `${randomId()}@${identity.email.split("@").at(-1)}`, version: 0, saved: 0,
-    ...writerOf(identity), to: [], cc: [], bcc: identity.bcc ?? [], typed: {}, subject: "", pieces: [], isPlain,
+    ...writerOf(identity), to: [], cc: [], bcc: identity.bcc ?? [], typed: {}, subject: "", pieces: [], isPlain, hasNewSender: !identity.isOwn,
     body: isPlain ? text + signatureText(identity) : linesOf(text) + (signature && `${linesOf("")}<div data-signature="">${signature}</div>`),
   };
 }

@@ -67,10 +67,12 @@ async function outcomeOf(writing: Writing): Promise<Submission | "gone" | undefi
 }
 
 async function submit(writing: Writing): Promise<Submission | undefined> {
-  const { accountId, sending } = writing.draft;
+  const { sending } = writing.draft;
   if (!sending?.submitted) await writing.save();
   // the editor was taken back while it was saved
   if (writing.draft.sending !== sending || !sending) return undefined;
+  // Saving may have moved the draft to another mailbox.
+  const { accountId } = writing.draft;
   const earlier = sending.submitted ? await outcomeOf(writing) : undefined;
   if (earlier === "gone") {
     // The next save would otherwise warn about the missing draft a second time.

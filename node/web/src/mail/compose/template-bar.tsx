@@ -3,6 +3,7 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { type FormEvent, type ReactElement, useState } from "react";
 
 import { t } from "../../shared/language";
+import { ownAccount } from "../jmap/client";
 import { complain, notify } from "../notices";
 import { listTemplates, loadTemplate, saveTemplate, type Template, type TemplateContent } from "./templates";
 import type { Writing } from "./writing";
@@ -10,7 +11,8 @@ import type { Writing } from "./writing";
 interface Props { action: "insert" | "save"; writing: Writing; insert: (content: TemplateContent) => void; done: () => void }
 
 export default function TemplateBar({ action, writing, insert, done }: Props): ReactElement {
-  const { accountId, isPlain, subject } = writing.draft;
+  const accountId = ownAccount();
+  const { isPlain, subject } = writing.draft;
   const { data: templates, error } = useQuery({ queryKey: ["templates", accountId], queryFn: () => listTemplates(accountId), gcTime: 0, networkMode: "always", retry: false });
   const [name, setName] = useState(subject);
   const [chosenId, setChosenId] = useState<string>();

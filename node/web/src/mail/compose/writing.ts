@@ -2,10 +2,11 @@
 // the node knows all.
 import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
-import { call, calls, from, type Got, isPassing, type Queried, set, type SetAnswer, whole } from "../jmap/client";
+import { call, calls, from, type Got, isPassing, ownAccount, type Queried, set, type SetAnswer, whole } from "../jmap/client";
 import { upload } from "../jmap/upload";
 import { beforeSignOff, forgetting } from "../shell/sign-off";
 import { type Content, type Draft, emailOf, following, type Ids, type Piece, randomId, usedPieces } from "./draft";
+import { chooseDraftAccount, downloadPiece, hasLostAccess, ignoreRefusal } from "./draft-location";
 import { forgetDraft, keepBytes, keepDraft } from "./keep";
 import { compose } from "./open";
 
@@ -131,6 +132,7 @@ export class Writing {
       try {
         advance(0);
         const { blobId } = await upload(this.draft.accountId, bytes, advance, stop.signal);
+        if (stop.signal.aborted) return;
         await this.note({ pieces: this.withBlobs((piece) => (piece.key === key ? blobId : piece.blobId)) });
       } catch (error) {
         if (!stop.signal.aborted) throw error;
@@ -159,9 +161,11 @@ export class Writing {
       // discarded in the middle of this save, it is tidied by the next
       const [hadFailed, isDiscarded] = [this.failures > 0, this.draft.end === "discarded"];
       try {
-        await this.checkStored();
-        if (!this.isSaved && this.draft.end !== "discarded") await this.store();
-        if (this.draft.isUntidy || (isDiscarded && this.draft.emailId)) await this.tidy();
+        await this.synchronise(isDiscarded).catch(async (error: unknown) => {
+          if (!hasLostAccess(this.draft, error)) throw error;
+          await this.moveTo(ownAccount());
+          await this.synchronise(isDiscarded);
+        });
       } catch (error) {
         this.failures ||= 1;
         this.tell(error);
@@ -172,6 +176,50 @@ export class Writing {
       this.failures = 0;
       if (hadFailed) this.tell(null);
       if (this.draft.end === "discarded" ? isDiscarded : this.draft.end && this.isSaved) await this.leave();
+    });
+  }
+
+  private async synchronise(isDiscarded: boolean): Promise<void> {
+    await this.checkStored();
+    if (!this.isSaved && this.draft.end !== "discarded") {
+      await this.followSender();
+      await this.store();
+    }
+    if (this.draft.isUntidy || (isDiscarded && this.draft.emailId)) await this.tidy();
+    const { movedFrom } = this.draft;
+    if (!movedFrom) return;
+    await call("Email/set", { accountId: movedFrom.accountId, destroy: [movedFrom.emailId] }, patience()).catch(ignoreRefusal);
+    await this.note({ movedFrom: undefined });
+  }
+
+  /** Moves the draft to the mailbox of its sender, who may be changed again meanwhile. */
+  private async followSender(): Promise<void> {
+    while (this.draft.hasNewSender) {
+      const { identityId } = this.draft;
+      const accountId = await chooseDraftAccount(this.draft, patience());
+      if (accountId !== this.draft.accountId) {
+        if (this.draft.isUntidy) await this.tidy();
+        await this.moveTo(accountId);
+      }
+      if (identityId === this.draft.identityId) await this.note({ hasNewSender: false });
+    }
+  }
+
+  /** Makes the next `store` write the draft and its attachments to another mailbox. */
+  private async moveTo(target: string): Promise<void> {
+    const { accountId, emailId, pieces, movedFrom } = this.draft;
+    for (const piece of pieces.filter(({ key, blobId }) => blobId && !this.bytes.has(key))) {
+      // `bring` names an attachment that can no longer be read.
+      const bytes = await downloadPiece(accountId, piece).catch(ignoreRefusal);
+      if (!bytes) continue;
+      this.bytes.set(piece.key, bytes);
+      await keepBytes(this.draft.id, piece.key, bytes);
+    }
+    this.uploads.forEach(({ stop }) => stop.abort());
+    this.folders = undefined;
+    await this.note({
+      accountId: target, movedFrom: emailId ? { accountId, emailId } : movedFrom, emailId: undefined, firstId: undefined, isUntidy: false,
+      version: this.draft.version + 1, pieces: this.withBlobs(() => undefined),
     });
   }
 
