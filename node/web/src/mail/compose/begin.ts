@@ -13,6 +13,7 @@ import { cleaned, escaped, htmlOf, isPicture, linesOf, loadSanitiser, quotedText
 import { bodyHtml, hasStylesOrImageParts, type MessageBody, type Part, partText } from "./message-body";
 import { blank } from "./new-draft";
 import type { Address, Wish } from "./open";
+import { findOriginal } from "./original";
 import { chooseIdentity, mailboxIdentities, replyRecipients } from "./reply-addresses";
 import { identities, type Identity } from "./writers";
 
@@ -64,7 +65,16 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
   const isForward = wish.kind === "forward" || wish.kind === "attach";
   const keyword = isForward ? "$forwarded" : "$answered";
   if (!isEdited && !source.keywords[keyword]) draft.source = { accountId, emailId: wish.emailId, keyword };
+  if (isDraft) await linkToOriginal(draft);
   return [draft, await takePieces(draft, wish.kind === "attach" ? asAttachment(source) : source, accountId, isEdited || isForward)];
+}
+
+async function linkToOriginal(draft: Draft): Promise<void> {
+  const original = await findOriginal(draft);
+  if (!original) return;
+  const { accountId, id: emailId } = original;
+  const keyword = draft.inReplyTo ? "$answered" : "$forwarded";
+  if (!original.keywords[keyword]) draft.source = { accountId, emailId, keyword };
 }
 
 function asAttachment({ blobId, size, subject }: Source): MessageBody {
