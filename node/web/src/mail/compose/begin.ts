@@ -14,11 +14,13 @@ import { bodyHtml, hasStylesOrImageParts, type MessageBody, type Part, partText 
 import { blank } from "./new-draft";
 import type { Address, Wish } from "./open";
 import { findOriginal } from "./original";
+import { idsOfNonDrafts, loadThread } from "./other-replies";
 import { chooseIdentity, mailboxIdentities, replyRecipients } from "./reply-addresses";
 import { identities, type Identity } from "./writers";
 
 interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Address[] | null>, Ids, MessageBody {
   blobId: string;
+  threadId: string;
   size: number;
   subject: string | null;
   sentAt: string | null;
@@ -33,7 +35,7 @@ interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Addres
   "header:Disposition-Notification-To:asText": string | null;
 }
 
-const PROPERTIES = ("blobId size from to cc bcc replyTo messageId inReplyTo references subject sentAt receivedAt keywords attachments textBody htmlBody bodyValues " +
+const PROPERTIES = ("blobId threadId size from to cc bcc replyTo messageId inReplyTo references subject sentAt receivedAt keywords attachments textBody htmlBody bodyValues " +
   "isPrivate mailboxIds displayedBlobId header:Delivered-To:asText header:Importance:asText header:Disposition-Notification-To:asText").split(" ");
 
 /** A draft, and the bytes of its pieces that had to be fetched. */
@@ -65,16 +67,24 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
   const isForward = wish.kind === "forward" || wish.kind === "attach";
   const keyword = isForward ? "$forwarded" : "$answered";
   if (!isEdited && !source.keywords[keyword]) draft.source = { accountId, emailId: wish.emailId, keyword };
-  if (isDraft) await linkToOriginal(draft);
+  if (wish.kind === "reply" || wish.kind === "all") {
+    const account = accountOf(accountId);
+    const shown = account.threadIds(source.threadId)?.flatMap((id) => account.toldEmail(id) ?? []) ?? (await loadThread(accountId, source.threadId)).emails;
+    draft.repliesTo = { accountId, emailId: wish.emailId, threadId: source.threadId, knownIds: idsOfNonDrafts(shown) };
+  }
+  if (isDraft) await linkToOriginal(draft, source.receivedAt);
   return [draft, await takePieces(draft, wish.kind === "attach" ? asAttachment(source) : source, accountId, isEdited || isForward)];
 }
 
-async function linkToOriginal(draft: Draft): Promise<void> {
+async function linkToOriginal(draft: Draft, savedAt: string): Promise<void> {
   const original = await findOriginal(draft);
   if (!original) return;
-  const { accountId, id: emailId } = original;
+  const { accountId, id: emailId, threadId } = original;
   const keyword = draft.inReplyTo ? "$answered" : "$forwarded";
   if (!original.keywords[keyword]) draft.source = { accountId, emailId, keyword };
+  if (!draft.inReplyTo) return;
+  const earlier = (await loadThread(accountId, threadId)).emails.filter(({ receivedAt }) => receivedAt < savedAt);
+  draft.repliesTo = { accountId, emailId, threadId, knownIds: idsOfNonDrafts(earlier) };
 }
 
 function asAttachment({ blobId, size, subject }: Source): MessageBody {

@@ -27,6 +27,12 @@ export function mistake(draft: Draft): string | undefined {
   return all.length === 0 ? t("Add at least one recipient.") : undefined;
 }
 
+/** Returns why the recipients may already have this message, or another answer. */
+export function duplicateWarning({ isSuperseded, isAnsweredElsewhere }: Draft): string | undefined {
+  if (isSuperseded) return t("This message may have been sent already.");
+  return isAnsweredElsewhere ? t("Another reply to this message was sent while you were writing. Yours has not been sent.") : undefined;
+}
+
 /** What may have been forgotten. */
 export function doubt(draft: Draft): string | undefined {
   const own = draft.isPlain ? draft.body.split(/^(?:-- |----- .* -----)$/m)[0].replace(/^>.*/gm, "") : textOf(draft.body, true);

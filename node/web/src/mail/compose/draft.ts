@@ -1,5 +1,6 @@
 // A message that is being written, and what the node is told of it.
 import type { Address } from "./open";
+import type { RepliedMessage } from "./other-replies";
 import { outgoing, textOf } from "./html";
 
 export type Field = "to" | "cc" | "bcc";
@@ -48,6 +49,9 @@ export interface Draft extends Content {
   source?: { accountId: string; emailId: string; keyword: string };
   /** The message that is answered, if that was begun without the node: its ids are asked for with the first save. */
   answers?: { accountId: string; emailId: string };
+  repliesTo?: RepliedMessage;
+  /** Sending was stopped because of another reply, and needs a confirmation. */
+  isAnsweredElsewhere?: boolean;
   /** Counts changes. */
   version: number;
   /** The one that the node has, and as what. */

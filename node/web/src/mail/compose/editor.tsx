@@ -14,7 +14,7 @@ import { linkTo } from "../shell/address";
 import { Icon, Tool } from "../shell/icon";
 import { distinct, isSame, readAddresses, written } from "./addresses";
 import { Body } from "./body";
-import { doubt, mistake, tooLarge } from "./checks";
+import { doubt, duplicateWarning, mistake, tooLarge } from "./checks";
 import { type Field, FIELDS, filesOf, usedPieces } from "./draft";
 import { isPicture, linesOf, loadSanitiser, textOf } from "./html";
 import { claim } from "./keep";
@@ -105,7 +105,12 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
   const latest = useRef({ done, show });
   latest.current = { done, show };
   useEffect(() => {
-    if (isSending) void carryOn(writing).then((hasGone) => (hasGone ? latest.current.done() : latest.current.show(true)));
+    const at = draft.sending?.at;
+    if (isSending) void carryOn(writing).then((hasGone) => {
+      if (hasGone) return latest.current.done();
+      latest.current.show(true);
+      if (writing.draft.isAnsweredElsewhere) go(at ? new Date(at) : undefined);
+    });
   }, [isSending, writing]);
 
   const take = (files: File[], intoText = false) => {
@@ -142,7 +147,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
   const go = (at?: Date) => {
     if (writing.draft.sending) return;
     takeTyped();
-    const [why, text] = [mistake(writing.draft), writing.draft.isSuperseded ? t("This message may have been sent already.") : doubt(writing.draft)];
+    const [why, text] = [mistake(writing.draft), duplicateWarning(writing.draft) ?? doubt(writing.draft)];
     setComplaint(why);
     setQuestion(!why && text ? { text, yes: t("Send anyway"), run: () => send(writing, at) } : undefined);
     if (!why && !text) send(writing, at);

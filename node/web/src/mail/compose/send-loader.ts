@@ -12,6 +12,7 @@ export function send(writing: Writing, at?: Date): void {
   void writing.note({
     sending: { at: at?.toISOString().replace(/\.\d+/, "") },
     isSuperseded: false,
+    isAnsweredElsewhere: false,
     version: writing.draft.version + 1,
   });
 }

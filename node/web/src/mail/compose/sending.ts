@@ -11,6 +11,7 @@ import { distinct, isSame } from "./addresses";
 import { type Draft, FIELDS } from "./draft";
 import { claim } from "./keep";
 import { compose } from "./open";
+import { hasNewReply, idsOfNonDrafts, loadThread } from "./other-replies";
 import { identities } from "./writers";
 import { foldersOf, mayWorkLater, patience, pause, Writing } from "./writing";
 
@@ -66,9 +67,21 @@ async function outcomeOf(writing: Writing): Promise<Submission | "gone" | undefi
   }
 }
 
+/** Checked at the last moment, because a reply may have waited for a connection. Each other reply stops it once. */
+async function stopIfAnswered(writing: Writing): Promise<void> {
+  const { repliesTo, source, sending } = writing.draft;
+  if (!repliesTo || !sending) return;
+  const thread = await loadThread(repliesTo.accountId, repliesTo.threadId, patience());
+  if (writing.draft.sending !== sending || !hasNewReply(thread, repliesTo, !!source)) return;
+  // Without `source`, undoing this reply leaves the mark of the other one.
+  const isMarked = thread.emails.some(({ id, keywords }) => id === repliesTo.emailId && keywords.$answered);
+  const known = { ...repliesTo, knownIds: idsOfNonDrafts(thread.emails) };
+  await writing.note({ sending: undefined, isAnsweredElsewhere: true, repliesTo: known, source: isMarked ? undefined : source });
+}
+
 async function submit(writing: Writing): Promise<Submission | undefined> {
   const { sending } = writing.draft;
-  if (!sending?.submitted) await writing.save();
+  if (!sending?.submitted) await writing.save().then(() => stopIfAnswered(writing));
   // the editor was taken back while it was saved
   if (writing.draft.sending !== sending || !sending) return undefined;
   // Saving may have moved the draft to another mailbox.
