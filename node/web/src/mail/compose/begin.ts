@@ -5,6 +5,7 @@ import { type Details, viewAddress } from "../inbox/reading/details";
 import { longTime } from "../inbox/words";
 import { ask, call, downloadAddress, type Got, isPassing, problemOf } from "../jmap/client";
 import { notify } from "../notices";
+import { orStoredAfter, WRITING_TIMEOUT } from "../offline/stalled";
 import { preferences } from "../preferences";
 import { queries } from "../queries";
 import { distinct, written } from "./addresses";
@@ -46,7 +47,9 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
   const isEdited = isDraft || wish.kind === "copy";
   const values = { fetchHTMLBodyValues: true, fetchTextBodyValues: isEdited };
   const asked = { accountId: wish.accountId, ids: [wish.emailId], properties: isEdited ? PROPERTIES : [...PROPERTIES, "quotedHtml"], ...values };
-  const got = call<Got<Source>>("Email/get", asked).catch((error: unknown) => (isPassing(error) && /reply|all/.test(wish.kind) ? asKept(wish, error) : Promise.reject(error)));
+  const isReply = wish.kind === "reply" || wish.kind === "all";
+  const response = call<Got<Source>>("Email/get", asked).catch((error: unknown) => (isPassing(error) && isReply ? asKept(wish, error) : Promise.reject(error)));
+  const got = isReply ? orStoredAfter(WRITING_TIMEOUT, response, async () => ((await storedView(wish)) ? asKept(wish, undefined) : undefined)) : response;
   const [{ accountId, list: [source], state }, all] = await Promise.all([got, identities(), loadSanitiser()]);
   if (!source) throw problemOf({ type: "notFound" });
   // The text and the attachments may be inside an S/MIME signature or winmail.dat.
@@ -67,7 +70,7 @@ export async function begin(wish: Extract<Wish, { emailId: string }>): Promise<B
   const isForward = wish.kind === "forward" || wish.kind === "attach";
   const keyword = isForward ? "$forwarded" : "$answered";
   if (!isEdited && !source.keywords[keyword]) draft.source = { accountId, emailId: wish.emailId, keyword };
-  if (wish.kind === "reply" || wish.kind === "all") {
+  if (isReply) {
     const account = accountOf(accountId);
     const shown = account.threadIds(source.threadId)?.flatMap((id) => account.toldEmail(id) ?? []) ?? (await loadThread(accountId, source.threadId)).emails;
     draft.repliesTo = { accountId, emailId: wish.emailId, threadId: source.threadId, knownIds: idsOfNonDrafts(shown) };
@@ -92,12 +95,14 @@ function asAttachment({ blobId, size, subject }: Source): MessageBody {
   return { attachments: [{ partId: "", blobId, size, name, type: "message/rfc822", cid: null }], textBody: [], htmlBody: [] };
 }
 
+const storedView = ({ accountId, emailId }: { accountId: string; emailId: string }) => globalThis.caches?.match(viewAddress(accountId, emailId), { ignoreSearch: true });
+
 /** Without the node, a message is answered as this browser has kept it for reading. */
 async function asKept({ accountId, emailId }: { accountId: string; emailId: string }, error: unknown): Promise<Got<Source>> {
   const header = accountOf(accountId).toldEmail(emailId);
   const details = queries.getQueryData<Details>(["email-details", accountId, emailId]);
   if (!header || !details) throw error;
-  const view = await globalThis.caches?.match(viewAddress(accountId, emailId), { ignoreSearch: true });
+  const view = await storedView({ accountId, emailId });
   const source = { ...header, replyTo: details.replyTo, isPrivate: details.isPrivate, attachments: [], htmlBody: [], quotedHtml: (await view?.text()) ?? "" };
   return { accountId, state: "", list: [source as unknown as Source], notFound: [] };
 }

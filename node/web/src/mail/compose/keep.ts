@@ -3,6 +3,7 @@ import { type IDBPDatabase, openDB } from "idb";
 
 import { ownAccount } from "../jmap/session";
 import { DRAFTS, mayKeep } from "../offline/shelf";
+import { orStoredAfter, WRITING_TIMEOUT } from "../offline/stalled";
 import type { Draft } from "./draft";
 import { KEPT } from "./open";
 
@@ -39,7 +40,7 @@ export const forgetDraft = (id: string) => using((database) => Promise.all([data
 /** What the node says, or without it what it said the last time. */
 export async function remembered<T>(name: string, ask: () => Promise<T>): Promise<T> {
   try {
-    const answer = await ask();
+    const answer = await orStoredAfter(WRITING_TIMEOUT, ask(), () => using<T>((database) => database.get("known", name)));
     void using((database) => database.put("known", answer, name));
     return answer;
   } catch (error) {

@@ -1,5 +1,5 @@
-// The service worker. It answers only with what the node has once answered: the files of the pages, and without a connection
-// the page itself and the texts of messages. It never sees the API. The build puts RELEASE and FILES before this.
+// The service worker. It answers only with what the node has once answered: the files of the pages, the stored texts of messages,
+// and without a working connection the page itself. It never sees the API. The build puts RELEASE and FILES before this.
 /* global RELEASE, FILES */
 const CACHE = `posthouse-files-${RELEASE}`;
 const AREAS = /^\/((mail|calendar|contacts|tasks|notes|settings)(\/|$)|$)/;
@@ -19,12 +19,31 @@ addEventListener("activate", (event) => {
 // The caches are deleted when a session ends, while the sign-in dialog is being loaded from them.
 const kept = (address) => caches.match(address, { ignoreSearch: true, ignoreVary: true }).catch(() => undefined);
 
+/** Milliseconds to wait for the server if there is a stored copy. A stalled connection reports no error. */
+const TIMEOUTS = { page: 2000, darkView: 600, remoteImages: 3000 };
+
+/** Without a `timeout`, the stored copy is used only if the request fails. */
+function fetchOrStored(request, address, timeout) {
+  return new Promise((resolve) => {
+    const timer = timeout && setTimeout(() => kept(address).then((stored) => stored && resolve(stored)), timeout);
+    fetch(request).catch(async () => (await kept(address)) ?? Response.error()).then(resolve).finally(() => clearTimeout(timer));
+  });
+}
+
+/** Only the default view of a message is stored. It can replace any other, unless the user has asked for the complete text. */
+async function messageView(request) {
+  const stored = await caches.match(request.url, { ignoreVary: true }).catch(() => undefined);
+  if (stored) return stored;
+  const { pathname, searchParams } = new URL(request.url);
+  if (searchParams.has("print") || searchParams.has("whole")) return fetchOrStored(request, pathname);
+  return fetchOrStored(request, pathname, searchParams.has("remote") ? TIMEOUTS.remoteImages : TIMEOUTS.darkView);
+}
+
 addEventListener("fetch", (event) => {
   const { request } = event;
   const { origin, pathname } = new URL(request.url);
   if (request.method !== "GET" || origin !== location.origin) return;
-  const orKept = (address) => event.respondWith(fetch(request).catch(async () => (await kept(address)) ?? Response.error()));
   if (FILES.includes(pathname)) event.respondWith(kept(pathname).then((answer) => answer ?? fetch(request)));
-  else if (request.destination === "document" && AREAS.test(pathname)) orKept("/");
-  else if (request.destination === "iframe" && pathname.startsWith("/jmap/view/")) orKept(pathname);
+  else if (request.destination === "document" && AREAS.test(pathname)) event.respondWith(fetchOrStored(request, "/", TIMEOUTS.page));
+  else if (request.destination === "iframe" && pathname.startsWith("/jmap/view/")) event.respondWith(messageView(request));
 });

@@ -1,6 +1,7 @@
 // A list of any length: of its ids only a window around what is seen is in the browser.
 import { Problem } from "../../../shared/api/client";
 import { type Call, from, type Got, isPassing, type Queried, settled } from "../../jmap/client";
+import { READING_TIMEOUT } from "../../offline/stalled";
 import { type Account, changed, type Email, type Folder, folderOf, PORTION, tick, version } from "./account";
 import { BLOCK, folderCall, headerCalls, kept, needHeaders, takeHeaders } from "./headers";
 
@@ -115,6 +116,7 @@ export class Listing {
     this.sight = sight;
     if (this.isBusy) return;
     this.isBusy = true;
+    const stalled = setTimeout(() => this.window || this.restore().then(changed), READING_TIMEOUT);
     try {
       for (let asked; asked !== this.sight || this.isStale; ) {
         asked = this.sight;
@@ -126,13 +128,15 @@ export class Listing {
       if (isPassing(error) && !this.window) await this.restore();
       changed();
     } finally {
+      clearTimeout(stalled);
       this.isBusy = false;
     }
   }
 
   private async restore() {
     if (!this.account.folders) await kept.folders(this.account).catch(() => undefined);
-    this.window = await kept.list(this.account, this.source.key).catch(() => undefined);
+    const stored = await kept.list(this.account, this.source.key).catch(() => undefined);
+    this.window ??= stored;
   }
 
   private async fill() {

@@ -41,7 +41,8 @@ export async function beginMail() {
   for (const source of [version, place]) source.subscribe(() => unread.set(watchedUnreadCount()));
   arrived.subscribe(announce);
   beforeSignOff.add({ finish: work, isLeft: () => waiting.get().length > 0 });
-  await (isMail(location.pathname) ? listingAt(place.get()).look() : loadFolders(accountOf()));
+  // On a stalled connection, changes to the stored mail must be saved although the first response never comes.
+  await Promise.race([isMail(location.pathname) ? listingAt(place.get()).look() : loadFolders(accountOf()), new Promise((resolve) => setTimeout(resolve, 2000))]);
   onNews(["Email", "Mailbox"], (id) => (id ? accounts.has(id) && void catchUp(accountOf(id)) : catchUpAll()));
   onNews(["Preferences"], () => void reloadPreferences().catch(() => undefined));
   reachable.subscribe(() => reachable.get() && catchUpAll());

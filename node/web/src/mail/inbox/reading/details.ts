@@ -4,6 +4,7 @@ import { useQuery } from "@tanstack/react-query";
 import { language } from "../../../shared/language";
 import type { Address } from "../../compose/open";
 import { call, type Got, isPassing, problemOf } from "../../jmap/client";
+import { orStoredAfter, READING_TIMEOUT } from "../../offline/stalled";
 
 export interface Attached { blobId: string; name: string | null; type: string; size: number }
 
@@ -41,20 +42,23 @@ export const DETAILS = [
   "blobId", "oneClickUnsubscribe", "header:List-Id:asText", "header:Disposition-Notification-To:asAddresses",
 ];
 
+const storedDetails = async (accountId: string, id: string) => (await import("../../offline/shelf")).restoreDetails(accountId, id);
+
 async function detailsOf(accountId: string, id: string): Promise<Details> {
   try {
     const [details] = (await call<Got<Details>>("Email/get", { accountId, ids: [id], properties: DETAILS })).list;
     if (!details) throw problemOf({ type: "notFound" });
     return details;
   } catch (error) {
-    const kept = isPassing(error) && (await import("../../offline/shelf").then((shelf) => shelf.restoreDetails(accountId, id)).catch(() => undefined));
+    const kept = isPassing(error) && (await storedDetails(accountId, id).catch(() => undefined));
     if (!kept) throw error;
     return kept;
   }
 }
 
 export const useDetails = (accountId: string, id: string) =>
-  useQuery({ queryKey: ["email-details", accountId, id], queryFn: () => detailsOf(accountId, id), staleTime: Infinity, networkMode: "always", refetchOnReconnect: true });
+  useQuery({ queryKey: ["email-details", accountId, id], queryFn: () => orStoredAfter(READING_TIMEOUT, detailsOf(accountId, id), () => storedDetails(accountId, id)),
+    staleTime: Infinity, networkMode: "always", refetchOnReconnect: true });
 
 /** The address of the sanitised text of a message. */
 export function viewAddress(accountId: string, id: string, options: Record<string, number | boolean> = {}): string {
