@@ -10,6 +10,8 @@ import { Editor } from "./editor";
 import { claim, keptBytes, keptDraft, keptIds } from "./keep";
 import { newDraft } from "./new-draft";
 import { closeEditor, compose, KEPT, useEditors, type Wish } from "./open";
+import { addToOutbox } from "./outbox";
+import { OutboxPanel } from "./outbox-panel";
 import { usePlacement } from "./placement";
 import { Writing, writings } from "./writing";
 
@@ -27,6 +29,7 @@ async function restore() {
     const pairs = await Promise.all(draft.pieces.map(async ({ key }) => [key, await keptBytes(id, key)] as const));
     const writing = new Writing(draft, new Map(pairs.filter((pair): pair is [string, Blob] => !!pair[1])), release);
     writing.isKept = true;
+    addToOutbox(writing);
     if (!draft.end) compose({ kind: "kept", id });
     if (!draft.sending) writing.saveIn(0);
   }
@@ -95,5 +98,5 @@ export default function Desk() {
     setSeen(newest);
     setFront(newest);
   }
-  return <div className="compose-desk">{all.map(({ id, wish }) => <Opening key={id} id={id} wish={wish} isInFront={id === front} show={setFront} />)}</div>;
+  return <div className="compose-desk"><OutboxPanel />{all.map(({ id, wish }) => <Opening key={id} id={id} wish={wish} isInFront={id === front} show={setFront} />)}</div>;
 }

@@ -20,6 +20,7 @@ import { isPicture, linesOf, loadSanitiser, textOf } from "./html";
 import { claim } from "./keep";
 import { compose } from "./open";
 import { OptionsMenu, OptionsSummary } from "./options";
+import { outbox } from "./outbox";
 import { Recipients } from "./recipients";
 import { choose, insertPicture } from "./rich";
 import { carryOn, send } from "./send-loader";
@@ -74,7 +75,7 @@ function discard(writing: Writing) {
 
 function statusOf({ draft, trouble, isSaved, isKept }: Writing): string {
   const isAway = !!trouble && mayWorkLater(trouble);
-  if (draft.sending) return isAway ? t("The server is not responding. The message will be sent when the connection is restored.") : t("Sending…");
+  if (draft.sending) return t("Sending…");
   if (isAway) return isKept ? t("Saved in this browser") : t("Not saved: keep this page open");
   return draft.emailId && isSaved ? t("Saved") : "";
 }
@@ -99,7 +100,12 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
   /** Plain text is drawn anew when something else than typing has changed it. */
   const [round, setRound] = useState(0);
   const isSending = !!draft.sending;
-  const isVisible = isInFront || !!popOut;
+  const isInOutbox = outbox.use().includes(writing);
+  const isVisible = !isInOutbox && (isInFront || !!popOut);
+  useEffect(() => {
+    const focused = document.activeElement;
+    if (isInOutbox && (focused === document.body || focused?.closest(".compose")?.id === id)) document.querySelector("main")?.focus();
+  }, [isInOutbox, id]);
   useEffect(() => void (popOut && document.getElementById(id)?.scrollIntoView({ block: "nearest" })), []);
 
   const latest = useRef({ done, show });
@@ -201,7 +207,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
   const plain = () => (draft.isPlain ? togglePlain(writing) : setQuestion({ text: t("Plain text removes all formatting, and images become attachments."), yes: t("Continue"), run: () => togglePlain(writing) }));
   return (
     <>
-      {!isVisible && <button type="button" className="compose-tab" dir="auto" onClick={() => show(true)}>{title}</button>}
+      {!isVisible && !isInOutbox && <button type="button" className="compose-tab" dir="auto" onClick={() => show(true)}>{title}</button>}
       <section id={id} className="compose" role="dialog" aria-label={title} hidden={!isVisible} data-large={(isLarge && !popOut) || undefined} onKeyDown={onKeyDown} onKeyDownCapture={onKeyDownCapture}>
         <div className="compose-head">
           <h2 dir="auto">{title}</h2>
@@ -282,7 +288,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
           <Tool icon="clip" label={t("Attach files")} disabled={isSending} onClick={() => choose(take)} />
           <OptionsMenu writing={writing} togglePlain={plain} openTemplates={setQuestion} onClose={() => document.activeElement?.closest('[role="menu"]') && textElement()?.focus()} />
           <span role="status">{statusOf(writing)}</span>
-          {isSending && !draft.sending?.submitted && (!!trouble || writing.progress.size > 0) && (
+          {isSending && !draft.sending?.submitted && writing.progress.size > 0 && (
             <button type="button" className="shell-button" onClick={() => void writing.note({ sending: undefined }).then(() => writing.saveIn(0))}>{t("Keep writing")}</button>
           )}
           <Tool icon="trash" label={t("Discard")} disabled={isSending} onClick={() => {

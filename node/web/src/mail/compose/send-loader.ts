@@ -1,4 +1,5 @@
 // Loads the code for sending after the editor has opened, which keeps the editor's download small.
+import { addToOutbox } from "./outbox";
 import { pause, type Writing } from "./writing";
 
 const PRELOAD_DELAY = 1000;
@@ -22,6 +23,7 @@ export async function carryOn(writing: Writing): Promise<boolean> {
   for (let round = 0; writing.draft.sending; round += 1) {
     const sending = await import("./sending").catch(() => undefined);
     if (sending) return sending.carryOn(writing);
+    addToOutbox(writing);
     await pause(round);
   }
   return false;

@@ -12,6 +12,7 @@ import { type Draft, FIELDS } from "./draft";
 import { claim } from "./keep";
 import { compose } from "./open";
 import { hasNewReply, idsOfNonDrafts, loadThread } from "./other-replies";
+import { addToOutbox, removeFromOutbox } from "./outbox";
 import { identities } from "./writers";
 import { foldersOf, mayWorkLater, patience, pause, Writing } from "./writing";
 
@@ -19,6 +20,8 @@ import { foldersOf, mayWorkLater, patience, pause, Writing } from "./writing";
 const SLACK = 5;
 /** How often that is tried which nobody waits for long. */
 const TRIES = 4;
+/** Milliseconds after which a message moves to the Outbox although no request has failed. */
+const OUTBOX_DELAY = 5000;
 
 export interface Submission { id: string; emailId: string; undoStatus: string; sendAt: string }
 
@@ -119,6 +122,15 @@ async function submit(writing: Writing): Promise<Submission | undefined> {
 
 /** Goes on with a draft that has `sending`. Whether it went; if not, it can be edited again. */
 export async function carryOn(writing: Writing): Promise<boolean> {
+  const timer = setTimeout(() => addToOutbox(writing), OUTBOX_DELAY);
+  const isSent = await submitWithRetries(writing);
+  clearTimeout(timer);
+  // The user may have taken it back and sent it again.
+  if (isSent || !writing.draft.sending) removeFromOutbox(writing);
+  return isSent;
+}
+
+async function submitWithRetries(writing: Writing): Promise<boolean> {
   for (let round = 0; writing.draft.sending; round += 1) {
     try {
       const submission = await submit(writing);
@@ -128,6 +140,7 @@ export async function carryOn(writing: Writing): Promise<boolean> {
       return true;
     } catch (error) {
       writing.tell(error);
+      if (mayWorkLater(error)) addToOutbox(writing);
       if (mayWorkLater(error)) await pause(round);
       else await writing.note({ sending: undefined });
     }
