@@ -17,6 +17,7 @@ import type { Address, Wish } from "./open";
 import { findOriginal } from "./original";
 import { idsOfNonDrafts, loadThread } from "./other-replies";
 import { chooseIdentity, mailboxIdentities, replyRecipients } from "./reply-addresses";
+import { quoteFromView } from "./stored-quote";
 import { identities, type Identity } from "./writers";
 
 interface Source extends Record<"from" | "to" | "cc" | "bcc" | "replyTo", Address[] | null>, Ids, MessageBody {
@@ -103,7 +104,8 @@ async function asKept({ accountId, emailId }: { accountId: string; emailId: stri
   const details = queries.getQueryData<Details>(["email-details", accountId, emailId]);
   if (!header || !details) throw error;
   const view = await storedView({ accountId, emailId });
-  const source = { ...header, replyTo: details.replyTo, isPrivate: details.isPrivate, attachments: [], htmlBody: [], quotedHtml: (await view?.text()) ?? "" };
+  await loadSanitiser();
+  const source = { ...header, replyTo: details.replyTo, isPrivate: details.isPrivate, attachments: [], htmlBody: [], quotedHtml: quoteFromView((await view?.text()) ?? "") };
   return { accountId, state: "", list: [source as unknown as Source], notFound: [] };
 }
 
