@@ -13,6 +13,7 @@ import { timeZone } from "../preferences";
 import { linkTo } from "../shell/address";
 import { Icon, Tool } from "../shell/icon";
 import { distinct, isSame, readAddresses, written } from "./addresses";
+import { useCloseOnBack } from "./back-button";
 import { Body } from "./body";
 import { doubt, duplicateWarning, mistake, tooLarge } from "./checks";
 import { type Field, FIELDS, filesOf, usedPieces } from "./draft";
@@ -171,6 +172,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
     });
     done();
   };
+  useCloseOnBack(isVisible, close);
   const textElement = () => document.getElementById(id)?.querySelector<HTMLElement>(".compose-text");
   const answer = (run?: () => void) => {
     setQuestion(undefined);
