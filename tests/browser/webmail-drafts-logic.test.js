@@ -1,0 +1,84 @@
+// Tests the rules for drafts and stalled connections, without a browser.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { importSource } from "./web-source.js";
+
+Object.defineProperty(globalThis, "navigator", {
+  value: { language: "en-US", languages: ["en-US"] },
+});
+// A real channel, which the JMAP session module opens, would keep the process running.
+globalThis.BroadcastChannel = class extends EventTarget {};
+const { mayStoreDrafts } = await importSource("mail/compose/draft-location");
+const { hasNewReply, idsOfNonDrafts } = await importSource("mail/compose/other-replies");
+const { orStoredAfter } = await importSource("mail/offline/stalled");
+
+test("a mailbox stores a draft only if its Drafts and Sent are writable", () => {
+  for (const [rights, expected] of [
+    [{ drafts: true, sent: true }, true],
+    [{ drafts: true, sent: false }, false],
+    [{ drafts: false, sent: true }, false],
+    [{ inbox: true, drafts: true }, false],
+    [{}, false],
+  ]) {
+    const folders = Object.entries(rights).map(([role, mayAddItems]) => ({
+      role,
+      myRights: { mayAddItems },
+    }));
+    assert.equal(mayStoreDrafts(folders), expected, JSON.stringify(rights));
+  }
+});
+
+test("only an unseen reply to the same message stops another", () => {
+  const email = (id, folder, parent, keywords = {}) => ({
+    id,
+    messageId: [`${id}@x`],
+    inReplyTo: parent && [`${parent}@x`],
+    mailboxIds: { [folder]: true },
+    keywords,
+  });
+  const open = email("question", "inbox", null);
+  const answered = email("question", "inbox", null, { $answered: true });
+  const replied = { emailId: "question", knownIds: ["question", "seen"] };
+  for (const [name, emails, wasUnanswered, expected] of [
+    ["no reply", [open], true, false],
+    ["a reply in another mailbox", [answered], true, true],
+    ["a reply that did not set the keyword", [open, email("new", "sent", "question")], true, true],
+    ["a reply that was seen", [answered, email("seen", "sent", "question")], false, false],
+    ["a further reply", [answered, email("new", "sent", "question")], false, true],
+    ["a draft", [open, email("new", "drafts", "question")], true, false],
+    ["the customer's follow-up", [open, email("new", "inbox", "question")], true, false],
+    ["a reply to another message", [open, email("new", "sent", "seen")], true, false],
+    ["a deleted original", [email("new", "sent", "question")], true, false],
+  ]) {
+    assert.equal(
+      hasNewReply({ emails, sentFolderId: "sent" }, replied, wasUnanswered),
+      expected,
+      name,
+    );
+  }
+  assert.deepEqual(idsOfNonDrafts([open, email("new", "drafts", null, { $draft: true })]), [
+    "question",
+  ]);
+});
+
+test("stored data replaces only a response that is late", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  for (const [elapsed, loadStored, expected] of [
+    [99, async () => "stored", "fresh"],
+    [100, async () => "stored", "stored"],
+    [100, async () => undefined, "fresh"],
+    [100, () => Promise.reject(new Error("no database")), "fresh"],
+  ]) {
+    let respond;
+    const result = orStoredAfter(100, new Promise((resolve) => (respond = resolve)), loadStored);
+    t.mock.timers.tick(elapsed);
+    await new Promise(setImmediate);
+    respond("fresh");
+    assert.equal(await result, expected);
+  }
+  await assert.rejects(
+    orStoredAfter(100, Promise.reject(new Error("refused")), async () => "stored"),
+    /refused/,
+  );
+});
