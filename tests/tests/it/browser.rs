@@ -465,6 +465,24 @@ fn webmail_replies_to_the_other_party() -> Result<()> {
 }
 
 #[test]
+fn webmail_shares_drafts_and_works_on_a_poor_connection() -> Result<()> {
+    run(&mut scenarios("webmail-drafts-logic.test.js"), "the logic of drafts")?;
+    run_webmail_scenarios("webmail-drafts.test.js")
+}
+
+#[test]
+fn webmail_covers_shared_and_delegated_mailboxes() -> Result<()> {
+    run(&mut scenarios("webmail-mailboxes-logic.test.js"), "the logic of the list")?;
+    run_webmail_scenarios("webmail-mailboxes.test.js")
+}
+
+#[test]
+fn webmail_supports_an_assistant_with_invitations_and_bookings() -> Result<()> {
+    run(&mut scenarios("webmail-assistant-logic.test.js"), "the logic of invitations")?;
+    run_webmail_scenarios("webmail-assistant.test.js")
+}
+
+#[test]
 fn webmail_editor_keeps_pasted_and_quoted_formatting() -> Result<()> {
     run_webmail_scenarios("webmail-editor.test.js")
 }
