@@ -202,16 +202,27 @@ scenario("a member is asked before a second reply is sent", async () => {
   const anna = await writer("anna", "support");
   const bob = await writer("bob", "support");
   const id = await anna.receive("Refund");
+  // The mailbox receives its copy only after the undo period.
+  for (const member of [anna, bob]) {
+    await member.call("Preferences/set", { update: { singleton: { undoSeconds: 0 } } });
+  }
   await anna.beginReply(id, "Yes.");
   await bob.beginReply(id, "No.");
+  await attach(bob);
+  await bob.save();
   await bob.send();
+  await expect.poll(() => bob.subjectsIn("sent")).toEqual(["Re: Refund"]);
+  expect((await bob.stored("sent", "me")).map(({ attachments }) => attachments[0].size)).toEqual([
+    9,
+  ]);
   await anna.button("Send").click();
   await anna.editor.getByRole("alertdialog").getByText(SECOND_REPLY).waitFor();
   await assertAccessible(anna.page);
   await shot(anna.page, "drafts-second-reply");
   expect(await anna.subjectsIn("sent")).toHaveLength(1);
   await anna.send("Send anyway");
-  expect(await anna.subjectsIn("sent")).toHaveLength(2);
+  await expect.poll(() => anna.subjectsIn("sent")).toHaveLength(2);
+  expect(await anna.subjectsIn("drafts")).toEqual([]);
 });
 
 scenario("on a phone, Back closes the editor, and unsent messages wait in the Outbox", async () => {

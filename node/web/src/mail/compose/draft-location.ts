@@ -42,6 +42,8 @@ export async function accountOfIdentity(
 }
 
 export async function chooseDraftAccount(draft: Draft, init: RequestInit): Promise<string> {
+  // The server files mail that is sent from the user's own Drafts in the Sent folders of both.
+  if (draft.sending) return ownAccount();
   // A private message in another mailbox may be hidden even from the delegate who wrote it.
   const accountId = !draft.isPrivate && (await accountOfIdentity(draft.identityId, init));
   if (!accountId) return ownAccount();
