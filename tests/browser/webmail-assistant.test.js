@@ -196,7 +196,14 @@ scenario(
     await page.keyboard.press("Enter");
     await expect(zone).toHaveValue("Europe/Kyiv");
     await page.keyboard.press("Tab");
-    await page.keyboard.type("calcutta");
+    const endZone = dialog.getByRole("combobox", { name: "Time zone of the end" });
+    await expect(endZone).toBeFocused();
+    await zone.focus();
+    // The text arrives before the timers that opening the list has started.
+    await endZone.evaluate((input) => {
+      input.focus();
+      document.execCommand("insertText", false, "calcutta");
+    });
     await expect(page.getByRole("listbox").getByRole("option")).toHaveText(["Asia/Kolkata"]);
     await assertAccessible(page);
     await page.keyboard.press("Enter");

@@ -19,9 +19,16 @@ const matching: OptionsFilter = ({ options, search }) =>
     hasWords(search, label, formerName(value)),
   );
 
-/** Enter in an open list must not submit the form with the previous zone. */
-function preventSubmit(event: KeyboardEvent<HTMLInputElement>): void {
-  if (event.key === "Enter" && event.currentTarget.ariaExpanded === "true") event.preventDefault();
+/**
+ * Enter in an open list chooses the highlighted zone, and must not submit the form. Mantine forgets
+ * the highlight shortly after the list opens, which affects text that is pasted or typed quickly.
+ */
+function chooseOnEnter(event: KeyboardEvent<HTMLInputElement>): void {
+  const input = event.currentTarget;
+  if (event.key !== "Enter" || input.ariaExpanded !== "true") return;
+  event.preventDefault();
+  const list = document.getElementById(input.getAttribute("aria-controls") ?? "");
+  list?.querySelector<HTMLElement>("[data-combobox-selected]")?.click();
 }
 
 /** A list of time zones that is searched by typing a current or former name. */
@@ -49,7 +56,7 @@ export function ZoneSelect({ emptyLabel, value, onChange, ...labels }: Props): R
       styles={{ options: { maxHeight: "14rem", overflowY: "auto" } }}
       value={value}
       onChange={(zone) => zone !== null && onChange(zone)}
-      onKeyDown={preventSubmit}
+      onKeyDown={chooseOnEnter}
       onFocus={({ target }) => target.select()}
     />
   );
