@@ -37,7 +37,7 @@ export interface Draft extends Content {
   id: string;
   /** Where it is saved. */
   accountId: string;
-  /** The next save chooses the mailbox, because the sender is new or the draft is being sent. */
+  /** The sender is new, so the next save chooses the mailbox. */
   hasNewSender?: boolean;
   /** The version in the previous mailbox, which is destroyed once the draft is stored in this one. */
   movedFrom?: { accountId: string; emailId: string };

@@ -1,5 +1,4 @@
 // Loads the code for sending after the editor has opened, which keeps the editor's download small.
-import { ownAccount } from "../jmap/client";
 import { addToOutbox } from "./outbox";
 import { pause, type Writing } from "./writing";
 
@@ -10,14 +9,11 @@ setTimeout(() => import("./sending").catch(() => undefined), PRELOAD_DELAY);
 
 /** Marks a draft for sending, at `at` or else now. It is saved again so that its date is current. */
 export function send(writing: Writing, at?: Date): void {
-  const { firstId, accountId } = writing.draft;
   writing.tell(null);
   void writing.note({
     sending: { at: at?.toISOString().replace(/\.\d+/, "") },
     isSuperseded: false,
     isAnsweredElsewhere: false,
-    // A draft that was opened from another mailbox is sent from there.
-    hasNewSender: !firstId && accountId !== ownAccount(),
     version: writing.draft.version + 1,
   });
 }

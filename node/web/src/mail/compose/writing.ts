@@ -181,6 +181,9 @@ export class Writing {
 
   private async synchronise(isDiscarded: boolean): Promise<void> {
     await this.checkStored();
+    // Only a draft that was opened from another mailbox is sent from there, without a copy for the user.
+    const { sending, firstId, accountId } = this.draft;
+    if (sending && !sending.submitted && !firstId && accountId !== ownAccount()) await this.moveTo(ownAccount());
     if (!this.isSaved && this.draft.end !== "discarded") {
       await this.followSender();
       await this.store();
