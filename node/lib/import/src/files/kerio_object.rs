@@ -2,11 +2,14 @@
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use posthouse_groupware::{Calendar, Card, attachment};
+use posthouse_groupware::{Calendar, attachment};
 use posthouse_mime::{BodyPart, Header, MessageStructure};
 use posthouse_remote_storage::{RemoteStorage, StorageErrorKind, join};
 
-use super::{MAX_MESSAGE_SIZE, READ_CONCURRENCY, kerio, kerio_note::leaves, read, to_source_error};
+use super::{
+    MAX_MESSAGE_SIZE, READ_CONCURRENCY, kerio, kerio_note::leaves, read, run_blocking,
+    to_source_error,
+};
 use crate::{ImportProblem, SourceError};
 
 /// Returns the object with the attachments to which it refers. The others are added to `notes`.
@@ -38,11 +41,11 @@ pub(super) fn convert(message: &[u8], notes: &mut Vec<ImportProblem>) -> Option<
     Some(object)
 }
 
+/// Looks at lines instead of parsing the card, so that a malformed one cannot pass as public.
 fn is_private_contact(message: &[u8]) -> bool {
-    let Some(text) = kerio::extract_object(message) else { return false };
-    Card::parse(text.as_bytes()).is_ok_and(|card| {
-        ["PRIVATE", "CONFIDENTIAL"].iter().any(|class| card.root().has_value("CLASS", class))
-    })
+    let text = kerio::extract_object(message).unwrap_or_default().to_ascii_uppercase();
+    let classes = text.lines().filter(|line| line.starts_with("CLASS"));
+    classes.map(str::trim_end).any(|it| it.ends_with(":PRIVATE") || it.ends_with(":CONFIDENTIAL"))
 }
 
 /// Returns whether an address book has a contact that Kerio hides from other users.
@@ -53,7 +56,7 @@ pub(super) async fn has_private_contact(
     let messages = join(folder, kerio::MESSAGES_DIR);
     let files = read::files_in(storage, &messages).await?;
     let is_private = async |path: String| match storage.read(&path, MAX_MESSAGE_SIZE as u64).await {
-        Ok(message) => Ok(is_private_contact(&message)),
+        Ok(message) => run_blocking(move || is_private_contact(&message)).await,
         Err(error) if error.kind == StorageErrorKind::NotFound => Ok(false),
         Err(error) => Err(to_source_error(error)),
     };

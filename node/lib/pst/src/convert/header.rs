@@ -28,7 +28,7 @@ pub(super) const BCC: i32 = 3;
 pub(super) const TYPE_MASK: i32 = 0x0f;
 const ADDRESS_FIELDS: [&str; 6] = ["From", "Sender", "Reply-To", "To", "Cc", "Bcc"];
 
-/// Returns whether a field of the original header still applies. The content is built anew, and
+/// Returns whether a field of the original header still applies. The content is rebuilt, and
 /// some versions of Exchange write X.500 addresses or bare names into the address fields.
 fn is_kept(header: &Header<'_>, field: &Field<'_>) -> bool {
     let name = field.name.to_ascii_lowercase();

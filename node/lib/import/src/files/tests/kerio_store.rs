@@ -39,6 +39,7 @@ async fn an_address_book_with_a_private_contact_is_not_shared() {
         ("anna", "PUBLIC", true),
         ("anna", "PRIVATE", false),
         ("anna", "confidential", false),
+        ("anna", "PUBLIC\nEND:VCARD\nBEGIN:VCARD\nCLASS:PRIVATE", false),
         ("#public", "PRIVATE", true),
     ] {
         let card = format!("\nBEGIN:VCARD\nVERSION:3.0\nFN:Ida\nCLASS:{class}\nEND:VCARD\n");
