@@ -75,7 +75,12 @@
 /// 58. Recurring bookings with conflicts, and senders without a disclaimer.
 /// 59. The administrators' quarantine summary.
 /// 60. Migrations from EWS, and of the settings of a mailbox.
-pub const LEVEL: u32 = 60;
+/// 61. Assignments, notes and shared settings of a team inbox.
+/// 62. Subscriptions to Internet calendars.
+/// 63. Working hours and the birthday calendar.
+/// 64. Persistent webmail sessions and options of delegates.
+/// 65. Snoozed and scheduled mail in shared mailboxes.
+pub const LEVEL: u32 = 65;
 
 #[cfg(test)]
 extern crate self as posthouse_cluster;
