@@ -237,13 +237,16 @@ document_spaces! {
     ServiceOverride: "service override", "service configuration", 55, Nothing;
     /// The [`crate::QuarantineSummaryMark`] of a mailbox. Key: account.
     QuarantineSummaryMark: "quarantine summary mark", "quarantine summary position", 59, Account;
-    /// The assignee, state and notes of a conversation in a team inbox. Only stores hold this space
-    /// and the next two. Key: account id, then a hash of a message id, 16 bytes each.
-    Conversation: "conversation", "conversation record", 61, Account;
-    /// The mark of a member who is writing a reply. Key: account id, then a hash, 16 bytes each.
+    /// An internal note in a team inbox. Only stores hold this space and the next three. Key:
+    /// account id, a hash of a message id and the note id, 16 bytes each.
+    ConversationNote: "conversation note", "internal note", 61, Account;
+    /// The member who sent a message from a shared mailbox. Key: account id, then a hash, 16 bytes
+    /// each.
+    MessageAuthor: "message author", "record of an author", 61, Account;
+    /// The mark of a member who is replying. Key: account id, thread id (8 bytes), then member.
     ReplyPresence: "reply presence", "presence mark", 61, Account;
-    /// What the users of a mailbox share in webmail, such as a signature. Key: account.
-    SharedSettings: "shared settings", "shared webmail setting", 61, Account;
+    /// What the members of a team inbox share, such as the signature. Key: account id, then a name.
+    TeamSetting: "team setting", "team inbox setting", 61, Account;
 }
 
 impl DocumentSpace {

@@ -113,6 +113,13 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::Device => vec![json::<posthouse_devices::Device>("")],
         DocumentSpace::DeviceActivity => vec![json::<posthouse_devices::DeviceActivity>("")],
         DocumentSpace::DuplicateRecord => vec![json::<posthouse_mta::queue::DuplicateRecord>("")],
+        DocumentSpace::ConversationNote => vec![json::<posthouse_mailbox::team::Note>("")],
+        DocumentSpace::MessageAuthor => vec![json::<posthouse_mailbox::team::MessageAuthor>("")],
+        DocumentSpace::ReplyPresence => vec![json::<posthouse_mailbox::team::Presence>("")],
+        DocumentSpace::TeamSetting => vec![
+            json::<posthouse_mailbox::team::Revision>("/revision"),
+            json::<posthouse_mailbox::team::TeamSignature>("/signature"),
+        ],
         DocumentSpace::PendingAudit => vec![json::<posthouse_documents::PendingAudit>("")],
         DocumentSpace::DeviceAccess => vec![json::<posthouse_devices::AccessState>("")],
         DocumentSpace::DeviceWipe => vec![json::<posthouse_devices::Wipe>("")],

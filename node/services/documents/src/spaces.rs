@@ -39,6 +39,10 @@ pub(crate) const SPACES: &[SpaceRules] = &[
     rules(DocumentSpace::ClientData, 64 * MIB, Visibility::Silent),
     rules(DocumentSpace::DuplicateRecord, 16 * MIB, Visibility::Silent),
     rules(DocumentSpace::PendingAudit, 4 * MIB, Visibility::Silent),
+    rules(DocumentSpace::ConversationNote, 64 * MIB, Visibility::Announced),
+    rules(DocumentSpace::MessageAuthor, 64 * MIB, Visibility::Announced),
+    rules(DocumentSpace::ReplyPresence, MIB, Visibility::Announced),
+    rules(DocumentSpace::TeamSetting, MIB, Visibility::Announced),
 ];
 
 pub(crate) fn rules_of(space: DocumentSpace) -> Option<SpaceRules> {

@@ -10,6 +10,8 @@ use posthouse_store::{
     SharedMailboxAuditEntry,
 };
 
+use crate::team::CLOSED;
+
 /// The text that an entry lists for a message without a Subject header field.
 const NO_SUBJECT: &str = "(no subject)";
 /// The text that the activity log lists for a private message, since non-members may read the log.
@@ -21,6 +23,9 @@ pub(crate) enum ActivityLogAction<'a> {
     Answered,
     Forwarded,
     Deleted,
+    /// A conversation was assigned to the named member, or to nobody.
+    Assigned(Option<&'a str>),
+    Closed,
     /// Messages were moved to the named folder of the same mailbox.
     MovedTo(&'a str),
     /// Messages were moved to another mailbox.
@@ -38,6 +43,9 @@ impl fmt::Display for ActivityLogAction<'_> {
             Self::Answered => f.write_str("Answered"),
             Self::Forwarded => f.write_str("Forwarded"),
             Self::Deleted => f.write_str("Deleted"),
+            Self::Assigned(Some(name)) => write!(f, "Assigned to {name}"),
+            Self::Assigned(None) => f.write_str("Removed the assignment"),
+            Self::Closed => f.write_str("Closed"),
             Self::MovedTo(folder) => write!(f, "Moved to {folder}"),
             Self::MovedOut => f.write_str("Moved to another mailbox"),
             Self::FolderRenamed { from, to } => write!(f, "Renamed the folder {from} to {to}"),
@@ -49,18 +57,18 @@ impl fmt::Display for ActivityLogAction<'_> {
 impl ActivityLogAction<'_> {
     /// Returns the actions that a client indicates with this flag change.
     pub(crate) fn for_flag_change(change: FlagChange, flags: &Flags) -> Vec<Self> {
-        let all = [Self::Answered, Self::Forwarded, Self::Deleted].into_iter();
+        let all = [Self::Answered, Self::Forwarded, Self::Closed, Self::Deleted].into_iter();
         all.filter(|action| change != FlagChange::Remove && action.is_flagged_in(flags)).collect()
     }
 
     /// Returns whether `flags` contains the flag that indicates this action.
     pub(crate) fn is_flagged_in(self, flags: &Flags) -> bool {
+        let has_keyword = |name| flags.keywords.iter().any(|one| one.eq_ignore_ascii_case(name));
         match self {
             Self::Answered => flags.system & Flags::ANSWERED != 0,
             Self::Deleted => flags.system & Flags::DELETED != 0,
-            Self::Forwarded => {
-                flags.keywords.iter().any(|one| one.eq_ignore_ascii_case("$Forwarded"))
-            }
+            Self::Forwarded => has_keyword("$Forwarded"),
+            Self::Closed => has_keyword(CLOSED),
             _ => false,
         }
     }

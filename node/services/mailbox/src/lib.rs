@@ -9,6 +9,7 @@
 //!
 //! [`news`] presents public mail folders as newsgroups, and [`snooze`] returns snoozed messages to
 //! the INBOX. The [`FolderCache`] lists the folders of a shared mailbox whose store is unreachable.
+//! [`team`] makes a shared mailbox a team inbox.
 #![forbid(unsafe_code)]
 
 mod access_update;
@@ -18,10 +19,12 @@ mod error;
 mod folder_cache;
 mod folder_name;
 mod folder_rights;
+mod labels;
 pub mod news;
 mod private_mail;
 mod shared_store;
 pub mod snooze;
+pub mod team;
 #[cfg(test)]
 mod tests;
 mod view;

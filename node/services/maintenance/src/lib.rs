@@ -9,6 +9,7 @@ mod machine_accounts;
 mod quota_warnings;
 mod scrubber;
 mod snooze;
+mod team_inboxes;
 mod write_back;
 
 use std::sync::Arc;
@@ -39,6 +40,8 @@ pub fn start(
     tasks.spawn_job("write-back", parts, write_back::run);
     tasks.spawn_job("mailbox-documents", parts, documents::run);
     tasks.spawn_job("snooze", parts, snooze::run);
+    tasks.spawn_job("team-assignments", parts, team_inboxes::release_assignments);
+    tasks.spawn_job("team-notes", parts, team_inboxes::erase_notes);
     tasks.spawn_job("folder-cache", parts, move |parts| folder_cache::run(parts, cache.clone()));
     tasks.spawn_job("machine-accounts", parts, machine_accounts::run);
     tasks.spawn_graceful_job("dkim-keys", &context, |it, stop| {

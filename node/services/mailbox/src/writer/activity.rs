@@ -108,8 +108,17 @@ impl MailboxWriter<'_> {
         }
     }
 
+    /// Records an action on the conversation of `email`, which must have its MIME structure.
+    pub(crate) async fn record_conversation(&self, action: ActivityLogAction<'_>, email: Email) {
+        let mut emails = [email];
+        self.withhold_private_subjects(&mut emails).await;
+        let field = emails[0].structure.as_ref().and_then(|one| one.envelope.subject.as_deref());
+        let subjects = vec![activity_log::subject(field)];
+        self.record(SharedMailboxAuditEntry { subjects, count: 1, ..action.entry() }).await;
+    }
+
     /// Writes an entry in the actor's name, if the mailbox has an activity log.
-    pub(super) async fn record(&self, entry: SharedMailboxAuditEntry) {
+    pub(crate) async fn record(&self, entry: SharedMailboxAuditEntry) {
         if activity_log::is_enabled(&self.view.owner)
             && let MailboxBackend::Node { directory, stores } = self.backend
             && let Some(id) = self.actor.account()
