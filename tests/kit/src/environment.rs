@@ -10,7 +10,7 @@ use posthouse_cluster::{
 use tokio_util::task::TaskTracker;
 
 /// The names of the tasks that complete a request after its response, and then exit.
-const FOLLOW_UP_TASKS: &[&str] = &["note-sent"];
+const FOLLOW_UP_TASKS: &[&str] = &["note-sent", "record-author"];
 
 /// A clock with an offset that the test controls. Its timers are real.
 pub(crate) struct TestClock {

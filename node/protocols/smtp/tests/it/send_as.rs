@@ -1,6 +1,6 @@
 //! Tests for sending as a shared mailbox and as a delegate.
 
-use posthouse_directory::{AccountId, AccountState, Change, Delegate};
+use posthouse_directory::{AccountId, AccountState, Change, Delegate, DocumentSpace};
 use posthouse_store::SharedMailboxAuditEntry;
 
 use crate::support::TestServer;
@@ -42,6 +42,9 @@ async fn delegate_sends_as_owner_and_owner_gets_a_sent_copy() {
         audit_log[0].contains("anna@example.test") && audit_log[0].contains("Sent\r\n- offer"),
         "{audit_log:?}"
     );
+    let authors = site.document_texts(ben, DocumentSpace::MessageAuthor).await;
+    assert_eq!(authors.len(), 1, "only a shared mailbox records its authors");
+    assert!(format!("{authors:?}").contains(&anna.0.to_string()), "{authors:?}");
     let private = format!("Sensitivity: Private\r\n{from_ben}");
     let sent = client.mail("ben@example.test", &["anna@example.test"], &private).await;
     assert!(sent.starts_with("250"), "{sent}");

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use posthouse_cluster::GroupId;
 use posthouse_directory::{AccountId, DeliveryTarget};
 use posthouse_filter::reports;
+use posthouse_mailbox::team::SentMessage;
 use posthouse_smtp_proto::{Address, BodyType, Reply};
 use posthouse_store::{
     CallError, CallResult, DeliveryId, Envelope, FolderDelivery, LocalRecipient, MailboxId,
@@ -63,7 +64,11 @@ impl Mta {
             let unfiled =
                 author.as_deref().filter(|author| Some(MailboxId(author.id.0)) != filed_in);
             plan.relay.extend(unfiled.and_then(|author| self.sent_copy(author)));
-            mail.audit_entry = self.audit_entry(user, author.as_deref(), &transaction.message);
+            if let Some((mailbox, member)) = self.sending_member(user, author.as_deref()) {
+                let entry = self.audit_entry(&member, &transaction.message);
+                mail.audit_entry = Some((MailboxId(mailbox.0), entry));
+                mail.sent_message = SentMessage::new(mailbox, &member, &message);
+            }
         }
         let stores = self.stores.with_provenance(|| provenance(Some(peer), user, transaction));
         match mail.submission.as_deref_mut() {

@@ -40,6 +40,8 @@ pub(super) struct InboundMail<'a> {
     pub(super) disclaimer: Option<DisclaimerOutcome>,
     /// The entry for the audit log of a shared mailbox in whose name the user sends.
     pub(super) audit_entry: Option<(MailboxId, SharedMailboxAuditEntry)>,
+    /// The record of the author for the team inbox of that mailbox.
+    pub(super) sent_message: Option<posthouse_mailbox::team::SentMessage>,
 }
 
 impl<'a> InboundMail<'a> {
@@ -65,6 +67,7 @@ impl<'a> InboundMail<'a> {
             rules: RuleEffects::default(),
             disclaimer: None,
             audit_entry: None,
+            sent_message: None,
         }
     }
 

@@ -83,5 +83,8 @@ impl Mta {
         if let Some(audit_entry) = mail.audit_entry.filter(|_| was_sent) {
             self.record_audit_entry(audit_entry);
         }
+        if let Some(sent) = mail.sent_message {
+            self.record_author(sent);
+        }
     }
 }

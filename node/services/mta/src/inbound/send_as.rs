@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use posthouse_directory::{Account, AccountId};
-use posthouse_mailbox::PRIVATE_SUBJECT;
+use posthouse_mailbox::{PRIVATE_SUBJECT, team::SentMessage};
 use posthouse_mime::{Header, MailAddress, parse_addresses, privacy::is_private};
 use posthouse_smtp_proto::{Rejection, Reply};
 use posthouse_store::{MailboxId, RelayRecipient, Request, SharedMailboxAuditEntry};
@@ -72,33 +72,48 @@ impl Mta {
         Some(RelayRecipient { address, original, notify: FLAG_MAILBOX | FLAG_SENT_COPY })
     }
 
-    /// Returns the audit entry for a message that a member sends from a shared mailbox.
-    pub(super) fn audit_entry(
+    /// Returns the shared mailbox from which a message is sent, and the member who sends it.
+    pub(super) fn sending_member(
         &self,
         user: &AuthenticatedUser,
         author: Option<&Account>,
-        message: &[u8],
-    ) -> Option<(MailboxId, SharedMailboxAuditEntry)> {
+    ) -> Option<(AccountId, Arc<Account>)> {
         let (mailbox, person) = match (author, user.acting) {
             (Some(author), _) => (author.id, user.account),
             (None, Some(person)) => (user.account, person),
             (None, None) => return None,
         };
         let is_shared = self.directory.account(mailbox).is_some_and(|one| one.is_shared_mailbox());
-        let person = self.directory.account(person).filter(|_| is_shared)?;
+        Some((mailbox, self.directory.account(person).filter(|_| is_shared)?))
+    }
+
+    /// Returns the audit entry for a message that a member sends from a shared mailbox.
+    pub(super) fn audit_entry(&self, person: &Account, message: &[u8]) -> SharedMailboxAuditEntry {
         let subject = if is_private(message) {
             Some(PRIVATE_SUBJECT.to_owned())
         } else {
             Header::parse(message).subject()
         };
-        let audit_entry = SharedMailboxAuditEntry {
+        SharedMailboxAuditEntry {
             name: person.display_name_or_login().to_owned(),
-            address: self.directory.address_of(&person).unwrap_or_default(),
+            address: self.directory.address_of(person).unwrap_or_default(),
             what: "Sent".to_owned(),
             subjects: subject.into_iter().collect(),
             count: 1,
+        }
+    }
+
+    /// Tells the team inbox in the background who sent a message.
+    pub(super) fn record_author(&self, sent: SentMessage) {
+        let directory = self.directory.clone();
+        let stores = self.stores.clone();
+        let write = async move {
+            if let Err(error) = sent.record(&directory, &stores).await {
+                tracing::warn!(target: "warning", %error,
+                    "the author of a message from a shared mailbox was not recorded");
+            }
         };
-        Some((MailboxId(mailbox.0), audit_entry))
+        self.env.spawner.spawn("record-author", Box::pin(write));
     }
 
     /// Writes the audit entry in the background.
