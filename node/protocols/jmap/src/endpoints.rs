@@ -27,13 +27,14 @@ pub use web_push::run_push;
 use crate::{
     groupware, mail, sending,
     server::{JmapContext, MethodGroup, problem_response},
+    team,
 };
 
 /// The minimum cluster level at which JMAP is served.
 const MIN_LEVEL_JMAP: u32 = 11;
 
-const METHOD_GROUPS: [&MethodGroup; 3] =
-    [&mail::METHOD_GROUP, &sending::METHOD_GROUP, &groupware::METHOD_GROUP];
+const METHOD_GROUPS: [&MethodGroup; 4] =
+    [&mail::METHOD_GROUP, &sending::METHOD_GROUP, &groupware::METHOD_GROUP, &team::METHOD_GROUP];
 
 /// Returns the router for `/jmap/` and `/.well-known/jmap`.
 pub fn router(context: Arc<JmapContext>) -> Router {

@@ -11,6 +11,7 @@ mod groupware;
 mod mail;
 mod sending;
 mod server;
+mod team;
 
 pub use endpoints::{method_names, router, run_push};
 #[doc(hidden)]

@@ -7,7 +7,9 @@ mod memory_query;
 mod preferences;
 mod principal;
 mod quota;
+mod shared_labels;
 pub(crate) mod sieve;
+mod signature;
 mod submission;
 mod submission_set;
 mod vacation;
@@ -16,11 +18,13 @@ use std::sync::Arc;
 
 use posthouse_directory::Change;
 use posthouse_filter::rules::{MAX_SCRIPT_SIZE, MAX_SCRIPTS, extensions};
+use posthouse_mailbox::team::TeamInbox;
 use posthouse_store::{CallError, Refusal};
 use serde_json::{Value, json};
 
 pub(crate) use identity::find as find_identity;
 pub(crate) use sieve::script_blob;
+pub(crate) use signature::check_signatures;
 pub(crate) use submission_set::to_set_error as submission_error;
 
 use crate::{
@@ -39,7 +43,7 @@ const PRINCIPALS: &str = "urn:ietf:params:jmap:principals";
 const OWNER: &str = "urn:ietf:params:jmap:principals:owner";
 pub(crate) const POSTHOUSE: &str = "urn:posthouse:jmap";
 /// The id of a type that has exactly one record.
-const SINGLETON: &str = "singleton";
+pub(crate) const SINGLETON: &str = "singleton";
 
 macro_rules! methods {
     ($($capability:ident $name:literal $run:path,)*) => {
@@ -105,7 +109,10 @@ fn account_capabilities(
     let mut all = vec![
         (
             POSTHOUSE,
-            json!({ "maxAttachmentBytes": submission_set::max_attachment_bytes(context, viewer) }),
+            json!({
+                "maxAttachmentBytes": submission_set::max_attachment_bytes(context, viewer),
+                "isTeamInbox": TeamInbox::check(account, &context.stores).is_ok(),
+            }),
         ),
         (OWNER, json!({ "accountIdForPrincipal": own_id, "principalId": account.id() })),
     ];
@@ -154,8 +161,10 @@ async fn states(
     if account.may_read_quota() && wants("Quota") {
         all.push(("Quota", state_of(&quota::records(context, account).await?)));
     }
-    if account.is_own() && wants("Preferences") {
-        all.push(("Preferences", state_of(&[preferences::record(context, viewer).await?])));
+    if wants("Preferences")
+        && let Some(record) = preferences::record(context, account).await?
+    {
+        all.push(("Preferences", state_of(&[record])));
     }
     if account.is_own() && wants("VacationResponse") {
         all.push(("VacationResponse", state_of(&[vacation::record(context, viewer).await?])));
@@ -167,7 +176,7 @@ async fn states(
 }
 
 /// Returns a state string that is a hash of a small set of records. It is the same on every node.
-fn state_of(records: &[Value]) -> String {
+pub(crate) fn state_of(records: &[Value]) -> String {
     let mut hasher = blake3::Hasher::new();
     for record in records {
         hasher.update(record.to_string().as_bytes());
@@ -176,7 +185,11 @@ fn state_of(records: &[Value]) -> String {
 }
 
 /// Implements `/get` for a type with few records.
-fn get_from_records(arguments: &Object, properties: &[&str], records: Vec<Value>) -> MethodResult {
+pub(crate) fn get_from_records(
+    arguments: &Object,
+    properties: &[&str],
+    records: Vec<Value>,
+) -> MethodResult {
     let get = GetRequest::parse(arguments)?;
     get.check_properties(properties)?;
     Ok(get.response(&state_of(&records), records))
@@ -186,7 +199,7 @@ async fn no_query_changes(_: &mut MethodCall, _: Object) -> MethodResult {
     Err(ChangesRequest::cannot_calculate())
 }
 
-fn singleton_error() -> SetError {
+pub(crate) fn singleton_error() -> SetError {
     SetError::new("singleton", "the object is a singleton and can only be updated")
 }
 
@@ -201,7 +214,7 @@ pub(crate) fn check_properties(properties: &[&str], record: &Object) -> Result<(
 }
 
 /// Returns a string property, or an empty string if the property is absent or null.
-fn string_property<'a>(record: &'a Object, name: &str) -> Result<&'a str, SetError> {
+pub(crate) fn string_property<'a>(record: &'a Object, name: &str) -> Result<&'a str, SetError> {
     match record.get(name) {
         None | Some(Value::Null) => Ok(""),
         Some(value) => value
@@ -213,11 +226,15 @@ fn string_property<'a>(record: &'a Object, name: &str) -> Result<&'a str, SetErr
 /// Changes the viewer's own settings.
 async fn change_settings(call: &MethodCall, change: Change) -> Result<(), SetError> {
     let result = call.context.documents(call.viewer.id()).change(call.viewer.actor(), change).await;
-    result.map_err(|error| match error {
+    result.map_err(settings_error)
+}
+
+fn settings_error(error: CallError) -> SetError {
+    match error {
         CallError::Refused(Refusal::DocumentsFull(_)) => {
             SetError::new("overQuota", error.to_string())
         }
         CallError::Refused(Refusal::Limit(_)) => SetError::forbidden(error.to_string()),
         _ => MethodError::new("serverUnavailable", error.to_string()).into(),
-    })
+    }
 }

@@ -9,15 +9,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use posthouse_directory::{
-    self as directory, AccountId, Change, Directory, Document, DocumentSpace,
-};
+use posthouse_directory::{AccountId, Change, Directory, Document, DocumentSpace};
 use posthouse_smtp_proto::Address;
 use posthouse_store::CallResult;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::{change_settings, check_properties, state_of, string_property};
+use super::{
+    change_settings, check_properties, check_signatures,
+    signature::{Placeholders, team_signatures},
+    state_of, string_property,
+};
 use crate::{
     codec::{ChangesRequest, GetRequest, Object, SetError, SetRequest, apply_patch},
     server::{JmapAccount, JmapContext, MethodCall, MethodResult, Viewer},
@@ -31,8 +33,8 @@ const READ_ONLY_COUNT: usize = 3;
 const MAX_CUSTOM_IDENTITIES: usize = 50;
 const MAX_NAME_LEN: usize = 256;
 const MAX_ADDRESSES: usize = 20;
-const MAX_TEXT_SIGNATURE_LEN: usize = 8 << 10;
-const MAX_HTML_SIGNATURE_LEN: usize = 48 << 10;
+/// The extension properties, which are returned only if they are requested.
+const EXTENSIONS: [&str; 2] = ["isOwn", "hasOwnSignature"];
 
 fn id_of(number: Uuid) -> String {
     format!("i{}", number.simple())
@@ -135,27 +137,6 @@ fn sender_addresses(
     all.filter(|address| seen.insert(address.to_lowercase())).collect()
 }
 
-/// Fills in the domain's signature template. A line is omitted if it has placeholders and all of
-/// them are empty.
-fn render_signature(template: &str, sender: &directory::Account, address: &str) -> String {
-    let person = sender.user().map(|user| user.person.clone()).unwrap_or_default();
-    let fields = [
-        ("{name}", sender.display_name_or_login()),
-        ("{title}", &person.title),
-        ("{phone}", &person.phone),
-        ("{mail}", address),
-        ("{company}", &person.company),
-        ("{department}", &person.department),
-    ];
-    let fill = |line: &str| {
-        let used: Vec<_> = fields.iter().filter(|(field, _)| line.contains(field)).collect();
-        let filled =
-            used.iter().fold(line.to_owned(), |line, (field, value)| line.replace(field, value));
-        (used.is_empty() || used.iter().any(|(_, value)| !value.is_empty())).then_some(filled)
-    };
-    template.lines().filter_map(fill).collect::<Vec<_>>().join("\n")
-}
-
 /// Returns the identities that the viewer can use in an account.
 pub(super) async fn records(
     context: &JmapContext,
@@ -175,17 +156,26 @@ pub(super) async fn records(
     }
     let sender = &viewer.identity.account;
     let template = directory.appearance(sender.domain).signature.unwrap_or_default();
+    let authors = all.iter().filter_map(|(_, _, address, _)| author_of(directory, user, address));
+    let authors = authors.filter(|author| account.is_own() || *author == account.owner.id);
+    let team_signatures = team_signatures(context, authors.collect()).await;
     let record = |(document, id, address, may_delete): (Object, String, String, bool)| {
         let author = author_of(directory, user, &address);
         let author = author.filter(|author| account.is_own() || *author == account.owner.id)?;
-        // A user who has set either signature format does not get the domain's signature.
+        // A user who has set either signature format gets neither the team's nor the domain's.
         let has_own =
             ["textSignature", "htmlSignature"].iter().any(|one| document.contains_key(*one));
+        let values = Placeholders::new(sender, &address);
+        let (text, html) = match team_signatures.get(&author) {
+            _ if has_own => (String::new(), String::new()),
+            Some(team) => (values.fill_text(&team.text), values.fill_html(&team.html)),
+            None => (values.fill_text(&template), String::new()),
+        };
         let mut record = json!({
             "id": id, "email": address, "mayDelete": may_delete, "isOwn": author == user,
-            "replyTo": null, "bcc": null,
-            "name": directory.account(author)?.display_name_or_login(), "htmlSignature": "",
-            "textSignature": if has_own { String::new() } else { render_signature(&template, sender, &address) },
+            "replyTo": null, "bcc": null, "hasOwnSignature": has_own,
+            "name": directory.account(author)?.display_name_or_login(), "htmlSignature": html,
+            "textSignature": text,
         });
         record.as_object_mut()?.extend(document);
         Some(record)
@@ -203,7 +193,7 @@ pub(crate) async fn find(call: &MethodCall, id: &str) -> CallResult<Option<Value
 
 pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let mut get = GetRequest::parse(&arguments)?;
-    get.check_properties(&[&PROPERTIES[..], &["isOwn"]].concat())?;
+    get.check_properties(&[&PROPERTIES[..], &EXTENSIONS].concat())?;
     get.properties.get_or_insert_with(|| PROPERTIES.map(str::to_owned).to_vec());
     let all = records_for_call(call).await?;
     Ok(get.response(&state_of(&all), all))
@@ -275,10 +265,9 @@ async fn create(call: &MethodCall, mut new: Object) -> Result<Value, SetError> {
     let id = id_of(Uuid::from_u128(call.context.env.random.u128()));
     put_document(call, &id, Some(new.clone())).await?;
     let mut record = find(call, &id).await?.ok_or_else(SetError::not_found)?;
-    record
-        .as_object_mut()
-        .into_iter()
-        .for_each(|all| all.retain(|name, _| name != "isOwn" && !new.contains_key(name)));
+    record.as_object_mut().into_iter().for_each(|all| {
+        all.retain(|name, _| !EXTENSIONS.contains(&name.as_str()) && !new.contains_key(name))
+    });
     Ok(record)
 }
 
@@ -327,16 +316,7 @@ fn validate(given: &Object) -> Result<(), SetError> {
             format!("the value must be a single line of at most {MAX_NAME_LEN} bytes"),
         ));
     }
-    for (name, max) in
-        [("textSignature", MAX_TEXT_SIGNATURE_LEN), ("htmlSignature", MAX_HTML_SIGNATURE_LEN)]
-    {
-        if string_property(given, name)?.len() > max {
-            return Err(SetError::invalid_property(
-                name,
-                format!("the value exceeds the limit of {max} bytes"),
-            ));
-        }
-    }
+    check_signatures(given)?;
     let is_email_address = |one: &Value| {
         let has_name = one["name"].is_null() || one["name"].as_str().is_some_and(is_short_line);
         let is_bare =

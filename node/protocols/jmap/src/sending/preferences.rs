@@ -1,66 +1,106 @@
 //! A user's web UI preferences: a singleton record whose properties the client defines.
 
-use posthouse_directory::{Change, DocumentSpace, Preferences};
-use posthouse_store::CallResult;
+use posthouse_directory::{Change, Document, DocumentKey, Preferences};
+use posthouse_documents::{ConditionalWrite, MailboxDocuments};
+use posthouse_store::{CallResult, ModSeq};
 use serde_json::{Value, json};
 
-use super::{SINGLETON, change_settings, singleton_error, state_of};
+use super::{SINGLETON, settings_error, shared_labels, singleton_error, state_of};
 use crate::{
     codec::{GetRequest, MethodError, Object, SetError, SetRequest, apply_patch},
-    server::{JmapContext, MethodCall, MethodResult, Viewer},
+    server::{JmapAccount, JmapContext, MethodCall, MethodResult},
 };
 
 /// The maximum size of the serialised record in bytes.
 const MAX_JSON_SIZE: usize = 64 << 10;
+/// How often a change is tried while others overtake it.
+const MAX_ATTEMPTS: usize = 8;
 
-async fn load(context: &JmapContext, viewer: &Viewer) -> CallResult<Object> {
+/// Returns the preferences and their version.
+async fn load(documents: MailboxDocuments<'_>) -> CallResult<(Object, ModSeq)> {
+    let stored = documents.load(Preferences::SPACE).await?;
+    let version = stored.iter().next().map_or(0, |(_, document)| document.version);
     // The defaults replace unreadable preferences, so that the user can save them again.
-    Ok(context.documents(viewer.id()).get::<Preferences>(viewer.id()).await?.unwrap_or_default().0)
+    let Preferences(record) = stored.get(documents.owner()).ok().flatten().unwrap_or_default();
+    Ok((record, version))
 }
 
-pub(super) async fn record(context: &JmapContext, viewer: &Viewer) -> CallResult<Value> {
-    let mut record = load(context, viewer).await?;
-    record.insert("id".to_owned(), json!(SINGLETON));
-    Ok(record.into())
-}
-
-async fn own_record(call: &MethodCall) -> Result<[Value; 1], MethodError> {
-    match call.account.is_own() {
-        true => Ok([record(&call.context, &call.viewer).await?]),
-        false => Err(MethodError::new("accountNotSupportedByMethod", "")),
+/// Returns `None` if the account has no preferences that the viewer may read.
+pub(super) async fn record(
+    context: &JmapContext,
+    account: &JmapAccount,
+) -> Result<Option<Value>, MethodError> {
+    if !account.is_own() {
+        return shared_labels::record(context, account).await;
     }
+    let (mut record, _) = load(context.documents(account.owner.id)).await?;
+    record.insert("id".to_owned(), json!(SINGLETON));
+    Ok(Some(record.into()))
+}
+
+async fn records(call: &MethodCall) -> Result<[Value; 1], MethodError> {
+    let record = record(&call.context, &call.account).await?;
+    Ok([record.ok_or_else(|| MethodError::new("accountNotSupportedByMethod", ""))?])
 }
 
 pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let get = GetRequest::parse(&arguments)?;
-    let records = own_record(call).await?;
+    let records = records(call).await?;
     Ok(get.response(&state_of(&records), records))
 }
 
 pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let set = SetRequest::parse(&arguments)?;
-    let mut response = set.begin_response(&state_of(&own_record(call).await?))?;
+    let mut response = set.begin_response(&state_of(&records(call).await?))?;
     set.create.keys().for_each(|name| response.created(name, Err(singleton_error())));
     for (id, changes) in &set.update {
         response.updated(id, update(call, id, changes).await);
     }
     set.destroy.iter().for_each(|id| response.destroyed(id, Err(singleton_error())));
-    Ok(response.finish(&state_of(&own_record(call).await?)))
+    Ok(response.finish(&state_of(&records(call).await?)))
 }
 
 async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, SetError> {
     if id != SINGLETON {
         return Err(SetError::not_found());
     }
-    let before = load(&call.context, &call.viewer).await?;
+    if !call.account.is_own() {
+        shared_labels::check_patch(call, changes).await?;
+    }
+    for _ in 0..MAX_ATTEMPTS {
+        if try_update(call, changes).await? {
+            return Ok(Value::Null);
+        }
+    }
+    Err(SetError::new("serverUnavailable", "the preferences are being changed elsewhere"))
+}
+
+/// Returns false if another change came first. A delegate's labels and the owner's other
+/// preferences share one document, and neither must overwrite the other.
+async fn try_update(call: &MethodCall, changes: &Object) -> Result<bool, SetError> {
+    let documents = call.context.documents(call.account.owner.id);
+    let (before, version) = load(documents).await?;
     let mut record = before.clone();
     apply_patch(&mut record, changes)?;
     if record.remove("id").is_some_and(|id| id != SINGLETON) {
         return Err(SetError::invalid_property("id", "the property cannot be changed"));
     }
     if record == before {
-        return Ok(Value::Null);
+        return Ok(true);
     }
+    let value = Some(serialise(record)?);
+    let space = Preferences::SPACE;
+    let key = documents.owner().encode();
+    let written = if documents.is_in_store() {
+        documents.write_if(ConditionalWrite { space, key, version, value, expires: None }).await
+    } else {
+        let change = Change::PutDocument { space, key, value };
+        documents.change(call.viewer.actor(), change).await.map(|()| true)
+    };
+    written.map_err(settings_error)
+}
+
+fn serialise(record: Object) -> Result<String, SetError> {
     let text = Value::from(record).to_string();
     // The result is parsed again, because patches can nest the record more deeply than the JSON
     // parser accepts, which would make the stored preferences unreadable.
@@ -70,11 +110,5 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
             format!("the preferences exceed the limit of {MAX_JSON_SIZE} bytes"),
         ));
     }
-    let key = call.viewer.id().0.as_bytes().to_vec();
-    change_settings(
-        call,
-        Change::PutDocument { space: DocumentSpace::Preferences, key, value: Some(text) },
-    )
-    .await?;
-    Ok(Value::Null)
+    Ok(text)
 }

@@ -15,3 +15,4 @@ mod query_changes;
 mod requests;
 mod sending;
 mod support;
+mod team;
