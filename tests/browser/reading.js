@@ -30,11 +30,11 @@ export function letter({ subject, name = "Carla Weiss", from = "carla@paper.exam
   ].join("\r\n");
 }
 
-/** Delivers a message to anna at POSTHOUSE_SMTP. It takes the arguments of `letter`. */
-export async function deliver(message) {
+/** Delivers a message at POSTHOUSE_SMTP. It takes the arguments of `letter`. */
+export async function deliver(message, recipient = "anna@example.test") {
   const [host, port] = need("POSTHOUSE_SMTP").split(":");
   const socket = connect(Number(port), host);
-  const commands = ["HELO paper.example", `MAIL FROM:<${message.from ?? "carla@paper.example"}>`, "RCPT TO:<anna@example.test>", "DATA", `${letter(message)}.`];
+  const commands = ["HELO paper.example", `MAIL FROM:<${message.from ?? "carla@paper.example"}>`, `RCPT TO:<${recipient}>`, "DATA", `${letter(message)}.`];
   try {
     for await (const reply of createInterface({ input: socket })) {
       assert.match(reply, /^[23]/);
@@ -61,18 +61,18 @@ export const preloaded = (page) => until(() => page.evaluate(() => {
 
 
 /** A tab of somebody who is signed on and has not opened the pages yet. */
-export async function reader(browser, name, { viewport = DESK, isPublic, ...options } = {}) {
-  const tab = await open(browser, URL, viewport, { locale: "en-GB", ...options });
+export async function reader(browser, name, { viewport = DESK, isPublic, url = URL, ...options } = {}) {
+  const tab = await open(browser, url, viewport, { locale: "en-GB", ...options });
   const { page, context } = tab;
   const signOn = async () => {
-    const answer = await context.request.post(`${URL}/api/v1/session`, { headers, data: { name, password: need("POSTHOUSE_PASSWORD"), public: isPublic } });
+    const answer = await context.request.post(`${url}/api/v1/session`, { headers, data: { name, password: need("POSTHOUSE_PASSWORD"), public: isPublic } });
     assert.equal(answer.status(), 200, await answer.text());
   };
   await signOn();
   let clock = Date.now() - 6 * 3600_000;
 
   async function call(method, args) {
-    const answer = await context.request.post(API, { headers, data: { using: USING, methodCalls: [[method, { accountId: "me", ...args }, "0"]] } });
+    const answer = await context.request.post(`${url}/jmap/api`, { headers, data: { using: USING, methodCalls: [[method, { accountId: "me", ...args }, "0"]] } });
     const [kind, result] = (await answer.json()).methodResponses[0];
     assert.ok(kind !== "error" && !result.notCreated && !result.notUpdated && !result.notDestroyed, JSON.stringify(result));
     return result;
@@ -86,7 +86,7 @@ export async function reader(browser, name, { viewport = DESK, isPublic, ...opti
     const id = (await folder(which))?.id ?? (await call("Mailbox/set", { create: { made: { name: which } } })).created.made.id;
     const emails = {};
     for (const [at, { isRead, receivedAt: time, ...one }] of letters.entries()) {
-      const upload = await context.request.post(`${URL}/jmap/upload/me`, { headers: { ...headers, "content-type": "message/rfc822" }, data: Buffer.from(letter(one)) });
+      const upload = await context.request.post(`${url}/jmap/upload/me`, { headers: { ...headers, "content-type": "message/rfc822" }, data: Buffer.from(letter(one)) });
       const receivedAt = new Date(time ?? (clock += 60_000)).toISOString().replace(/\.\d+/, "");
       emails[`k${String(at).padStart(3, "0")}`] = { blobId: (await upload.json()).blobId, mailboxIds: { [id]: true }, keywords: isRead ? { $seen: true } : {}, receivedAt };
     }
@@ -114,7 +114,7 @@ export async function reader(browser, name, { viewport = DESK, isPublic, ...opti
       await until(async () => (await email(id)).mailboxIds[wanted]);
     },
     async visit(which = "inbox") {
-      await page.goto(which === "inbox" ? `${URL}/` : `${URL}/mail/${(await folder(which)).id}`);
+      await page.goto(which === "inbox" ? `${url}/` : `${url}/mail/${(await folder(which)).id}`);
       await list.getByRole("row").first().waitFor();
     },
   };

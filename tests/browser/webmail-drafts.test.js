@@ -10,7 +10,7 @@ import { reader, until, URL } from "./reading.js";
 import { defer, expect, scenario } from "./scenario.js";
 
 const PHONE = { width: 390, height: 780 };
-const SECOND_REPLY = "Another reply to this message was sent while you were writing.";
+const SECOND_REPLY = "Bob Example replied while you were writing.";
 
 let browser;
 

@@ -477,6 +477,20 @@ fn webmail_covers_shared_and_delegated_mailboxes() -> Result<()> {
 }
 
 #[test]
+fn webmail_supports_the_day_of_a_team_on_two_nodes() -> Result<()> {
+    run(&mut scenarios("webmail-team-logic.test.js"), "the logic of the team inbox")?;
+    let cluster = TestCluster::start(2)?;
+    let url = |number| format!("https://{}", cluster.node(number).port("https"));
+    let mut command = scenarios("webmail-team.test.js");
+    command
+        .env("POSTHOUSE_URL", url(1))
+        .env("POSTHOUSE_SECOND_URL", url(2))
+        .env("POSTHOUSE_SMTP", cluster.node(1).port("smtp").to_string())
+        .env("POSTHOUSE_PASSWORD", PASSWORD);
+    run(&mut command, "the day of a team")
+}
+
+#[test]
 fn webmail_supports_an_assistant_with_invitations_and_bookings() -> Result<()> {
     run(&mut scenarios("webmail-assistant-logic.test.js"), "the logic of invitations")?;
     run_webmail_scenarios("webmail-assistant.test.js")

@@ -52,6 +52,8 @@ export interface Draft extends Content {
   repliesTo?: RepliedMessage;
   /** Sending was stopped because of another reply, and needs a confirmation. */
   isAnsweredElsewhere?: boolean;
+  /** The question for that confirmation, if it can name the colleague. */
+  colleagueWarning?: string;
   /** Counts changes. */
   version: number;
   /** The one that the node has, and as what. */

@@ -6,8 +6,9 @@ import type Squire from "squire-rte";
 
 import { Problem } from "../../shared/api/client";
 import { locale, t } from "../../shared/language";
+import { Optional } from "../inbox/reading/optional";
 import { sizeOf } from "../inbox/words";
-import { useJmapSession } from "../jmap/session";
+import { ownAccount, useJmapSession } from "../jmap/session";
 import { complain, notify } from "../notices";
 import { timeZone } from "../preferences";
 import { linkTo } from "../shell/address";
@@ -32,6 +33,7 @@ import { IDENTITIES, type Identity, signatureHtml, signatureText, writerOf } fro
 import { mayWorkLater, Writing } from "./writing";
 
 const Later = lazy(() => import("./later"));
+const Presence = lazy(() => import("../team/editor-presence"));
 const TemplateBar = lazy(() => import("./template-bar"));
 
 /** The signature and the hidden copies go with the identity. */
@@ -258,6 +260,7 @@ export function Editor({ writing, isInFront, popOut, show, done }: Props) {
           <OptionsSummary draft={draft} />
         </fieldset>
         {draft.isSuperseded && <p className="compose-bar" data-wrong role="alert">{t("This draft was changed, sent or deleted elsewhere.")}</p>}
+        {draft.repliesTo && draft.repliesTo.accountId !== ownAccount() && <Optional><Presence writing={writing} /></Optional>}
         {refusal && <p className="compose-bar" data-wrong role="alert">{refusal}</p>}
         <Suspense>
           {question === "later" && <Later done={(at) => answer(at && (() => go(at)))} />}

@@ -12,16 +12,12 @@ import { Page } from "../../shared/parts/page";
 import { set } from "../jmap/client";
 import { complain, notify } from "../notices";
 import { queries } from "../queries";
+import { TeamSignatures } from "../team/signature";
 import { isAddress, readAddresses, written } from "./addresses";
-import { isPicture, loadSanitiser, textOf } from "./html";
-import { insertPicture, Rich } from "./rich";
-import { fittedSignature } from "./signature";
+import { loadSanitiser, textOf } from "./html";
+import { readSignature, SignatureField } from "./signature-field";
 import { IDENTITIES, type Identity, signatureHtml } from "./writers";
 import { useUnsavedWarning } from "../../shared/parts/form";
-
-/** Bytes of a signature that the node takes. */
-const LARGEST = 48 * 1024;
-const MAX_LOGO_WIDTH = 320;
 
 const reload = () => queries.invalidateQueries({ queryKey: IDENTITIES.queryKey });
 
@@ -59,6 +55,7 @@ export default function IdentitiesPage() {
       {all?.[0] && (edited.includes("")
         ? <Paper withBorder p="md"><Form identity={{ ...all[0], id: "" }} done={() => close("")} /></Paper>
         : <Group><Button variant="default" onClick={() => edit("")}>{t("Add a sender")}</Button></Group>)}
+      <TeamSignatures />
     </Page>
   );
 }
@@ -76,11 +73,8 @@ function Form({ identity, done }: { identity: Identity; done: () => void }) {
         if (wrong) throw new Problem(400, "invalid", t("“{text}” is not a valid email address. Correct it or remove it.", { text: wrong.email }));
         return all.length > 0 ? all : null;
       };
-      const html = await fittedSignature(squire.current!.getHTML(), LARGEST);
-      if (new Blob([html]).size > LARGEST) throw new Problem(400, "tooLarge", t("The signature is too large. Remove some text or images."));
-      const textSignature = textOf(html).trim();
       // one that was not touched goes on following the company's
-      const signature = isTouched && { textSignature, htmlSignature: textSignature || html.includes("<img") ? html : "" };
+      const signature = isTouched && (await readSignature(squire.current!));
       const values = { name: form.get("name"), replyTo: people("replyTo"), bcc: people("bcc"), ...signature };
       await set("Identity", identity.id ? { update: { [identity.id]: values } } : { create: { it: { ...values, email: String(form.get("email")).trim() } } });
       await reload();
@@ -100,13 +94,7 @@ function Form({ identity, done }: { identity: Identity; done: () => void }) {
           <TextInput name="replyTo" label={t("Reply-To")} defaultValue={identity.replyTo?.map(written).join(", ")} />
           <TextInput name="bcc" label={t("Always Bcc")} defaultValue={identity.bcc?.map(written).join(", ")} />
         </SimpleGrid>
-        <div>
-          <Text size="sm" fw={600} mb={2} aria-hidden>{t("Signature")}</Text>
-          <div className="compose-signature">
-            <Rich label={t("Signature")} html={signatureHtml(identity)} ready={(editor) => (squire.current = editor)} change={() => setTouched(true)}
-              take={(files) => files.filter(({ type }) => isPicture(type)).forEach((file) => void insertPicture(squire.current!, file, MAX_LOGO_WIDTH))} />
-          </div>
-        </div>
+        <SignatureField html={signatureHtml(identity)} editor={squire} onChange={() => setTouched(true)} />
         {save.error && <Alert color="red">{save.error.message}</Alert>}
         <Group>
           <Button type="submit" loading={save.isPending}>{t("Save")}</Button>

@@ -1,13 +1,13 @@
 // Detects that a message was answered by someone else while a reply to it was being written.
 import { calls, from, type Got } from "../jmap/client";
+import type { Known } from "../team/colleagues";
 import { ignoreRefusal } from "./draft-location";
 
 /** The message that a draft answers, and the messages of its thread that the author has seen. */
-export interface RepliedMessage {
+export interface RepliedMessage extends Known {
   accountId: string;
   emailId: string;
   threadId: string;
-  knownIds: string[];
 }
 
 export interface ThreadEmail {

@@ -2,11 +2,13 @@
 import { Problem } from "../../shared/api/client";
 import { t } from "../../shared/language";
 import { longTime } from "../inbox/words";
-import { call, calls, from, type Got, type Queried, type SetAnswer, whole } from "../jmap/client";
+import { call, calls, from, type Got, ownAccount, type Queried, type SetAnswer, whole } from "../jmap/client";
 import { notify } from "../notices";
 import { preferences } from "../preferences";
 import { queries } from "../queries";
 import { history } from "../shell/address";
+import { colleagueWarning, sendersOf } from "../team/colleagues";
+import { setMark } from "../team/presence";
 import { distinct, isSame } from "./addresses";
 import { type Draft, FIELDS } from "./draft";
 import { claim } from "./keep";
@@ -74,12 +76,16 @@ async function outcomeOf(writing: Writing): Promise<Submission | "gone" | undefi
 async function stopIfAnswered(writing: Writing): Promise<void> {
   const { repliesTo, source, sending } = writing.draft;
   if (!repliesTo || !sending) return;
+  // The mark lasts until the copy in Sent reveals the reply.
+  const seconds = (sending.at ? 0 : preferences().undoSeconds) + 2 * SLACK;
+  const team = repliesTo.accountId === ownAccount() ? undefined : await setMark(repliesTo, { state: "sending", seconds });
   const thread = await loadThread(repliesTo.accountId, repliesTo.threadId, patience());
-  if (writing.draft.sending !== sending || !hasNewReply(thread, repliesTo, !!source)) return;
+  const warning = team && colleagueWarning(team, repliesTo, ownAccount());
+  if (writing.draft.sending !== sending || !(warning || hasNewReply(thread, repliesTo, !!source))) return;
   // Without `source`, undoing this reply leaves the mark of the other one.
   const isMarked = thread.emails.some(({ id, keywords }) => id === repliesTo.emailId && keywords.$answered);
-  const known = { ...repliesTo, knownIds: idsOfNonDrafts(thread.emails) };
-  await writing.note({ sending: undefined, isAnsweredElsewhere: true, repliesTo: known, source: isMarked ? undefined : source });
+  const known = { ...repliesTo, knownIds: idsOfNonDrafts(thread.emails), knownSenders: team && sendersOf(team).map(({ id }) => id) };
+  await writing.note({ sending: undefined, isAnsweredElsewhere: true, colleagueWarning: warning, repliesTo: known, source: isMarked ? undefined : source });
 }
 
 async function submit(writing: Writing): Promise<Submission | undefined> {

@@ -3,26 +3,28 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { type FormEvent, type ReactElement, useState } from "react";
 
 import { t } from "../../shared/language";
-import { ownAccount } from "../jmap/client";
 import { complain, notify } from "../notices";
-import { listTemplates, loadTemplate, saveTemplate, type Template, type TemplateContent } from "./templates";
+import { templateSources } from "./template-sources";
+import { loadTemplate, saveTemplate, type TemplateContent } from "./templates";
 import type { Writing } from "./writing";
 
 interface Props { action: "insert" | "save"; writing: Writing; insert: (content: TemplateContent) => void; done: () => void }
 
 export default function TemplateBar({ action, writing, insert, done }: Props): ReactElement {
-  const accountId = ownAccount();
-  const { isPlain, subject } = writing.draft;
-  const { data: templates, error } = useQuery({ queryKey: ["templates", accountId], queryFn: () => listTemplates(accountId), gcTime: 0, networkMode: "always", retry: false });
+  const { isPlain, subject, identityId } = writing.draft;
+  const { data: sources, error } = useQuery({ queryKey: ["templates", identityId], queryFn: () => templateSources(identityId), gcTime: 0, networkMode: "always", retry: false });
   const [name, setName] = useState(subject);
   const [chosenId, setChosenId] = useState<string>();
-  const chosen = templates?.find(({ id }) => id === chosenId) ?? templates?.[0];
-  const replaced = templates?.find((template) => template.subject === name.trim());
-  const use = async (template: Template): Promise<void> => {
-    insert(await loadTemplate(accountId, template.id, isPlain));
+  const [targetId, setTargetId] = useState<string>();
+  const templates = sources?.flatMap(({ accountId, address, templates }) => templates.map((template) => ({ ...template, accountId, address, key: `${accountId} ${template.id}` })));
+  const chosen = templates?.find(({ key }) => key === chosenId) ?? templates?.[0];
+  const target = sources?.find(({ accountId }) => accountId === targetId) ?? sources?.find(({ isDefault }) => isDefault);
+  const replaced = target?.templates.find((template) => template.subject === name.trim());
+  const use = async (template: NonNullable<typeof chosen>): Promise<void> => {
+    insert(await loadTemplate(template.accountId, template.id, isPlain));
     if (!writing.draft.subject.trim()) writing.change({ subject: template.subject ?? "" });
   };
-  const save = (): Promise<unknown> => saveTemplate(writing, name.trim(), replaced).then(() => notify({ text: t("Template saved.") }));
+  const save = (): Promise<unknown> => saveTemplate(writing, target!.accountId, name.trim(), replaced).then(() => notify({ text: t("Template saved.") }));
   const { mutate, isPending } = useMutation({ mutationFn: () => (action === "save" ? save() : use(chosen!)), networkMode: "always", onSuccess: done, onError: complain });
   const isReady = !isPending && (action === "save" ? !!templates && !!name.trim() : !!chosen);
   const onSubmit = (event: FormEvent): void => {
@@ -32,9 +34,14 @@ export default function TemplateBar({ action, writing, insert, done }: Props): R
   return (
     <form className="compose-bar" onSubmit={onSubmit}>
       {action === "save" && <input aria-label={t("Template name")} placeholder={t("Template name")} autoFocus dir="auto" value={name} onChange={(event) => setName(event.currentTarget.value)} />}
+      {action === "save" && sources && sources.length > 1 && (
+        <select aria-label={t("Save for")} value={target!.accountId} onChange={(event) => setTargetId(event.currentTarget.value)}>
+          {sources.map(({ accountId, address }) => <option key={accountId} value={accountId}>{address ? t("For all users of {address}", { address }) : t("Only for me")}</option>)}
+        </select>
+      )}
       {action === "insert" && chosen && (
-        <select aria-label={t("Template")} autoFocus value={chosen.id} onChange={(event) => setChosenId(event.currentTarget.value)}>
-          {templates?.map((template) => <option key={template.id} value={template.id}>{template.subject || t("(no subject)")}</option>)}
+        <select aria-label={t("Template")} autoFocus value={chosen.key} onChange={(event) => setChosenId(event.currentTarget.value)}>
+          {templates?.map(({ key, subject, address }) => <option key={key} value={key}>{subject || t("(no subject)")}{address && ` (${address})`}</option>)}
         </select>
       )}
       {(error || (action === "insert" && !chosen)) && (

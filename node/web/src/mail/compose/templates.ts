@@ -1,5 +1,5 @@
 // Templates are messages in the folder Templates, so they can have images and attachments and other clients can read them.
-import { ask, call, calls, downloadAddress, from, type Got, ownAccount, problemOf, set } from "../jmap/client";
+import { ask, call, calls, downloadAddress, from, type Got, problemOf, set } from "../jmap/client";
 import { upload } from "../jmap/upload";
 import { type Draft, emailOf, type Piece, randomId, usedPieces } from "./draft";
 import { downloadPiece } from "./draft-location";
@@ -37,20 +37,19 @@ function ownText({ isPlain, body }: Draft): string {
   return htmlOf(fragment);
 }
 
-/** Templates are in the user's own mailbox, wherever the draft is stored. */
-async function piecesInOwnAccount(draft: Draft): Promise<Piece[]> {
-  if (draft.accountId === ownAccount()) return draft.pieces;
+/** A template can be saved in another mailbox than its draft. */
+async function piecesIn(accountId: string, draft: Draft): Promise<Piece[]> {
+  if (draft.accountId === accountId) return draft.pieces;
   const pieces: Piece[] = [];
   for (const piece of usedPieces(draft)) {
-    const { blobId } = await upload(ownAccount(), await downloadPiece(draft.accountId, piece));
+    const { blobId } = await upload(accountId, await downloadPiece(draft.accountId, piece));
     pieces.push({ ...piece, blobId });
   }
   return pieces;
 }
 
 /** Stores the text and the attachments of a draft under `name`. The template `replaced` is deleted once the new one exists. */
-export async function saveTemplate(writing: Writing, name: string, replaced: Template | undefined): Promise<void> {
-  const accountId = ownAccount();
+export async function saveTemplate(writing: Writing, accountId: string, name: string, replaced: Template | undefined): Promise<void> {
   const folder = (await findFolder(accountId)) ?? (await set("Mailbox", { accountId, create: { folder: { name: FOLDER_NAME } } })).created!.folder.id;
   // Saving the draft uploads its attachments. Their blob ids are valid until the next save, which has to wait.
   await writing.save();
@@ -58,7 +57,7 @@ export async function saveTemplate(writing: Writing, name: string, replaced: Tem
     const { draft } = writing;
     const messageId = draft.messageId.replace(/^[^@]*/, randomId());
     const content = { ...draft, to: [], cc: [], bcc: [], subject: name, body: ownText(draft), messageId, inReplyTo: undefined, references: undefined };
-    const pieces = await piecesInOwnAccount(content);
+    const pieces = await piecesIn(accountId, content);
     return set("Email", { accountId, create: { template: { ...emailOf({ ...content, pieces }, folder), keywords: { $seen: true } } } });
   });
   if (replaced) await set("Email", { accountId, destroy: [replaced.id] });

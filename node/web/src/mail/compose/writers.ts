@@ -18,6 +18,8 @@ export interface Identity {
   isOwn: boolean;
 }
 
+export type Signature = Pick<Identity, "textSignature" | "htmlSignature">;
+
 const properties = ["name", "email", "replyTo", "bcc", "textSignature", "htmlSignature", "mayDelete", "isOwn"];
 
 export const IDENTITIES = {
@@ -34,7 +36,7 @@ export async function identities(): Promise<Identity[]> {
   return known.length > 0 ? known : [{ id: "", name, email, replyTo: null, bcc: null, textSignature: "", htmlSignature: "", mayDelete: false, isOwn: true }];
 }
 
-export const signatureHtml = ({ htmlSignature, textSignature }: Identity) => (htmlSignature ? htmlOf(cleaned(htmlSignature)) : textSignature && linesOf(textSignature));
+export const signatureHtml = ({ htmlSignature, textSignature }: Signature) => (htmlSignature ? htmlOf(cleaned(htmlSignature)) : textSignature && linesOf(textSignature));
 
 /** With the line that tells programs where it begins. */
 export function signatureText({ htmlSignature, textSignature }: Identity): string {

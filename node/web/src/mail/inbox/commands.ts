@@ -70,7 +70,7 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
   };
 
   return {
-    close, moveTo, isStarred,
+    close, moveTo, isStarred, target,
     isJunk: isIn("junk"),
     hasUnread: emails?.some(isUnread) ?? true,
     open(index: number) {

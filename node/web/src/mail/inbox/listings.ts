@@ -5,6 +5,7 @@ import { LABEL_PREFIX } from "./label-keywords";
 import type { Place, QuickFilter, SortOrder } from "./place";
 import { type Filter, filterOf, foldersOf } from "./search/filter";
 import { termsOf } from "./search/terms";
+import { teamSource } from "./team-views";
 
 export const STARRED = "starred";
 
@@ -38,17 +39,18 @@ function keywordSource(account: Account, keyword: string): Source {
 /** The rows are single messages, because the newest message of a conversation may not be the one that matches or that decides the order. */
 function refine(source: Source, filter: QuickFilter | undefined, sort: SortOrder | undefined): Source {
   return {
-    ...source, key: `${source.key} ${filter} ${sort}`, collapse: false, needsFolders: true, isFiltered: !!filter,
+    ...source, key: `${source.key} ${filter} ${sort}`, collapse: false, needsFolders: true, isFiltered: !!filter || source.isFiltered,
     isSnapshot: source.isSnapshot || filter === "unread",
     sort: sort && COMPARATORS[sort],
     filter: filter ? () => ({ operator: "AND", conditions: [source.filter(), CONDITIONS[filter]] }) : source.filter,
   };
 }
 
-function sourceAt(account: Account, { folder, words }: Place): Source {
+function sourceAt(account: Account, { folder, words, teamView }: Place): Source {
   if (words !== undefined) return searchSource(account, words);
   if (folder === STARRED || folder.startsWith(LABEL_PREFIX)) return keywordSource(account, folder === STARRED ? "$flagged" : folder);
-  return folderSource(account, folder, preferences().conversations && (account.folder(folder)?.role ?? folder) !== "drafts");
+  const source = folderSource(account, folder, preferences().conversations && (account.folder(folder)?.role ?? folder) !== "drafts");
+  return teamView ? teamSource(account, source, teamView) : source;
 }
 
 /** The list that is shown at a place. */

@@ -27,6 +27,7 @@ import { folderName, roleName } from "./words";
 
 const Dialogs = lazy(() => import("./dialogs/dialogs"));
 const Returned = lazy(() => import("./list/returned"));
+const TeamViews = lazy(() => import("../team/views"));
 /** How often a list is asked for while the node is still reading older mail. */
 const INDEXING = 4000;
 
@@ -39,7 +40,7 @@ export default function InboxPage() {
   const pane = isPhone ? "off" : readingPane;
   const [showsFolders, setShowsFolders] = useState(false);
 
-  const wanted = useMemo(() => listingAt(here), [here.accountId, here.folder, here.words, here.filter, here.sort, conversations]);
+  const wanted = useMemo(() => listingAt(here), [here.accountId, here.folder, here.words, here.filter, here.sort, here.teamView, conversations]);
   useEffect(() => {
     const again = () => {
       wanted.outdate();
@@ -77,7 +78,7 @@ export default function InboxPage() {
   }, [isReading, listing, showsFolders, choice.count === 0]);
 
   const folder = account.folder(listing.source.folder);
-  const viewTitle = here.folder === STARRED ? t("Starred") : (labelFor(here.folder)?.name ?? roleName(here.folder as Role) ?? t("Mail"));
+  const viewTitle = here.teamView === "mine" ? t("Assigned to me") : here.folder === STARRED ? t("Starred") : (labelFor(here.folder, account)?.name ?? roleName(here.folder as Role) ?? t("Mail"));
   const title = listing.source.isSearch ? t("Search results") : folder ? folderName(folder) : viewTitle;
   return (
     <div className="mail" data-pane={pane} data-reading={isReading || undefined} data-folders={showsFolders || undefined}>
@@ -87,6 +88,7 @@ export default function InboxPage() {
         <ListHead listing={listing} here={here} title={title} choice={choice} commands={commands} showFolders={() => setShowsFolders(true)} />
         {account === accountOf() && account.folders && <OutOfOfficeBanner />}
         {here.words !== undefined && <Chips account={account} here={here} />}
+        {account.members && <Optional><TeamViews account={account} here={here} /></Optional>}
         <ViewChips here={here} />
         {listing.window?.isIncomplete && <p className="mail-hint" role="status">{t("Older mail is still being indexed. There may be more.")}</p>}
         {folder?.role === "inbox" && account === accountOf() && account.folders?.some(isSnoozedFolder) && <Optional><Returned account={account} inbox={folder.id} here={here} /></Optional>}

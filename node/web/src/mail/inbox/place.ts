@@ -6,6 +6,8 @@ import { signal } from "../shell/signal";
 
 export const QUICK_FILTERS = ["unread", "starred", "attachments"] as const;
 export const SORT_ORDERS = ["oldest", "from", "to", "subject", "size"] as const;
+export const TEAM_VIEWS = ["open", "mine", "unassigned"] as const;
+export type TeamView = (typeof TEAM_VIEWS)[number];
 export type QuickFilter = (typeof QUICK_FILTERS)[number];
 export type SortOrder = (typeof SORT_ORDERS)[number];
 
@@ -20,6 +22,7 @@ export interface Place {
   filter?: QuickFilter;
   /** The default is newest first. */
   sort?: SortOrder;
+  teamView?: TeamView;
 }
 
 export const isMail = (pathname: string) => /^\/(mail(\/|$)|$)/.test(pathname);
@@ -30,12 +33,13 @@ function read({ pathname, hash }: { pathname: string; hash: string }): Place {
   const [folder = "inbox", emailId] = parts;
   const options = new URLSearchParams(hash.slice(1));
   const words = folder === "search" ? (options.get("q") ?? "") : undefined;
-  return { accountId, folder, emailId, words, filter: QUICK_FILTERS.find((one) => one === options.get("filter")), sort: SORT_ORDERS.find((one) => one === options.get("sort")) };
+  const teamView = TEAM_VIEWS.find((one) => one === options.get("team"));
+  return { accountId, folder, emailId, words, teamView, filter: QUICK_FILTERS.find((one) => one === options.get("filter")), sort: SORT_ORDERS.find((one) => one === options.get("sort")) };
 }
 
-export function addressOf({ accountId, folder, emailId, words, filter, sort }: Place): string {
+export function addressOf({ accountId, folder, emailId, words, filter, sort, teamView }: Place): string {
   const path = ["/mail", accountId === ownAccount() ? undefined : accountId, folder, emailId].filter(Boolean).join("/");
-  const options = String(new URLSearchParams({ ...(words !== undefined && { q: words }), ...(filter && { filter }), ...(sort && { sort }) }));
+  const options = String(new URLSearchParams({ ...(words !== undefined && { q: words }), ...(filter && { filter }), ...(sort && { sort }), ...(teamView && { team: teamView }) }));
   return (path === "/mail/inbox" ? "/" : path) + (options && `#${options}`);
 }
 

@@ -1,7 +1,9 @@
 // What is known of the mail of each account: what the node has said, and over it the changes that are on their way there.
 import type { Address } from "../../compose/open";
 import { ownAccount } from "../../jmap/session";
+import type { Label } from "../../preferences";
 import { signal } from "../../shell/signal";
+import type { Member } from "./shared-settings";
 
 export type Role = "inbox" | "drafts" | "sent" | "archive" | "junk" | "trash";
 export const ROLES: Role[] = ["inbox", "drafts", "sent", "archive", "junk", "trash"];
@@ -88,6 +90,10 @@ export class Account {
   freshSince = 1;
   /** The display name of another user's mailbox or of a shared mailbox. */
   name?: string;
+  /** The labels of such a mailbox, if the user may read them. */
+  labels?: Label[];
+  /** Defined only for a team inbox. */
+  members?: Member[];
   /** Why there are no folders. */
   error?: unknown;
   private told?: { list: Folder[]; asked: number };

@@ -3,6 +3,7 @@ import { Problem } from "../../../shared/api/client";
 import { type Call, call, from, type Got, isPassing, settled } from "../../jmap/client";
 import { type Account, changed, type Email, FOLDER, type Folder, HEADER, portions, type Thread, tick } from "./account";
 import type { Window } from "./listing";
+import { loadSharedSettings } from "./shared-settings";
 
 /** Rows whose headers are asked for at once. */
 export const BLOCK = 50;
@@ -59,6 +60,7 @@ export const folderCall = (accountId: string): Call => ["Mailbox/get", { account
 
 /** The session object names an account only by its address. */
 export async function loadName(account: Account): Promise<void> {
+  loadSharedSettings(account).catch(() => undefined);
   account.name = (await call<Got<{ name: string }>>("Principal/get", { ids: [account.id], properties: ["name"] })).list[0]?.name;
   changed();
 }

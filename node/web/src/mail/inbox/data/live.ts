@@ -2,6 +2,7 @@
 import { plural, t } from "../../../shared/language";
 import { onNews } from "../../jmap/news";
 import { preferences, reloadPreferences } from "../../preferences";
+import { queries } from "../../queries";
 import { followNews } from "../../shell/connection";
 import { beforeSignOff } from "../../shell/sign-off";
 import { announcement, reachable, signedOff, unread } from "../../shell/state";
@@ -13,6 +14,7 @@ import { accountOf, accounts, folderOf, isUnread, version } from "./account";
 import { loadFolders } from "./headers";
 import { listings } from "./listing";
 import { arrived, catchUp, waiting, work } from "./queue";
+import { loadSharedSettings } from "./shared-settings";
 
 function announce() {
   const { account, emails } = arrived.get()!;
@@ -45,6 +47,10 @@ export async function beginMail() {
   await Promise.race([isMail(location.pathname) ? listingAt(place.get()).look() : loadFolders(accountOf()), new Promise((resolve) => setTimeout(resolve, 2000))]);
   onNews(["Email", "Mailbox"], (id) => (id ? accounts.has(id) && void catchUp(accountOf(id)) : catchUpAll()));
   onNews(["Preferences"], () => void reloadPreferences().catch(() => undefined));
+  onNews(["Preferences", "TeamInbox"], (id) => {
+    for (const account of accounts.values()) if (account !== accountOf() && (id ?? account.id) === account.id) loadSharedSettings(account).catch(() => undefined);
+  });
+  onNews(["TeamInbox"], (id) => id && void queries.invalidateQueries({ queryKey: ["identities"] }));
   reachable.subscribe(() => reachable.get() && catchUpAll());
   signedOff.subscribe(() => signedOff.get() || catchUpAll());
   followNews();

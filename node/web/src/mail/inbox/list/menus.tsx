@@ -8,6 +8,7 @@ import { createRuleForSender } from "../../settings/open";
 import { Icon, type IconName } from "../../shell/icon";
 import { type Point, showPopup } from "../../shell/popup";
 import { createTaskFromMessage } from "../../tasks/open";
+import { TeamItems } from "../../team/menu-items";
 import type { Commands } from "../commands";
 import type { Account, Email } from "../data/account";
 import { go, type Place, QUICK_FILTERS, SORT_ORDERS } from "../place";
@@ -40,6 +41,7 @@ export function showActions(at: Point, commands: Commands, message?: { account: 
   showPopup(at, t("Actions"), (
     <>
       {message && !message.email.keywords.$draft && <MessageItems {...message} />}
+      <TeamItems target={commands.target} />
       {commands.hasUnread ? <Item icon="read" label={t("Mark as read")} run={commands.read} /> : <Item icon="mail" label={t("Mark as unread")} run={commands.unread} />}
       <Item icon="star" label={commands.isStarred ? t("Remove star") : t("Add star")} run={commands.star} />
       <Item icon="label" label={t("Labels…")} run={commands.label} />

@@ -2,12 +2,13 @@ import { memo, type ReactNode } from "react";
 
 import { plural, t } from "../../../shared/language";
 import type { Address } from "../../compose/open";
-import { usePreferences } from "../../preferences";
+import type { Label } from "../../preferences";
 import { Icon, Tool } from "../../shell/icon";
 import { accountOf, type Email, folderOf, isUnread } from "../data/account";
 import type { Listing, Row } from "../data/listing";
-import { labelFor, labelsOn } from "../labels";
+import { labelsOn } from "../labels";
 import { shownOf } from "../reading/shown";
+import { teamMark } from "../team-views";
 import { firstNameOf, folderName, isMe, longTime, nameOf, plain, shortTime, subjectOf } from "../words";
 import { isOrganisation } from "./organisation";
 
@@ -51,7 +52,8 @@ export function factsOf({ account, source }: Listing, { email, emails }: Row) {
     hasDraft: shown.some(({ keywords }) => keywords.$draft),
     hasAttachment: shown.some((one) => one.hasAttachment),
     folder: !source.folder && folder ? folderName(folder) : undefined,
-    labelKeywords: labelsOn(emails).map(({ keyword }) => keyword).join(" "),
+    labelsJson: JSON.stringify(labelsOn(emails, account)),
+    teamMark: teamMark(account, email),
     canMove: !!folder?.myRights.mayRemoveItems,
     canArchive: folder?.role !== "archive" && (account.folder("archive")?.myRights.mayAddItems ?? account === accountOf()),
   };
@@ -75,9 +77,7 @@ function HoverActions({ canArchive, isUnread }: Props) {
 /** Clicks and drags are the list's business: it knows the row by `data-index`. */
 export const RowView = memo(function RowView(props: Props) {
   const { index, who, subject, received, count = 0, snippet } = props;
-  // The row is redrawn when a label is renamed.
-  usePreferences();
-  const labels = props.labelKeywords?.split(" ").flatMap((keyword) => labelFor(keyword) ?? []) ?? [];
+  const labels = JSON.parse(props.labelsJson ?? "[]") as Label[];
   const common = { id: rowId(index), role: "row", className: "mail-row", "aria-rowindex": index + 1, "data-index": index, style: { top: props.top } };
   if (!received) return <div {...common} data-waiting><div role="gridcell"><span className="unseen">{t("Loading")}</span></div></div>;
   const time = shortTime(received);
@@ -85,7 +85,7 @@ export const RowView = memo(function RowView(props: Props) {
   const name = [
     props.isUnread && t("unread"), who, subject, time, props.hasAttachment && t("has attachment"), props.isStarred && t("starred"),
     props.isAnswered && t("Answered"), props.isForwarded && t("Forwarded"),
-    count > 1 && plural(count, "{n} message", "{n} messages"), ...labels.map((label) => label.name), snoozed, props.folder,
+    count > 1 && plural(count, "{n} message", "{n} messages"), ...labels.map((label) => label.name), snoozed, props.teamMark, props.folder,
   ];
   return (
     <div {...common} draggable aria-label={name.filter(Boolean).join(", ")} aria-selected={props.isTicked} aria-current={props.isOpen || undefined}
@@ -99,6 +99,7 @@ export const RowView = memo(function RowView(props: Props) {
           <bdi className="mail-row-who">{who}</bdi>
           {count > 1 && <span className="mail-chip">{count}</span>}
           {props.hasDraft && <span className="mail-row-draft">{t("Draft")}</span>}
+          {props.teamMark && <bdi className="mail-chip">{props.teamMark}</bdi>}
           <time dateTime={received}>{time}</time>
         </div>
         <div>

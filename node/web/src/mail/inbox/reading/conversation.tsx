@@ -1,7 +1,7 @@
 import "./reading.css";
 
 import { useWindowEvent } from "@mantine/hooks";
-import { Fragment, memo, useEffect, useLayoutEffect, useRef, useState } from "react";
+import { Fragment, lazy, memo, useEffect, useLayoutEffect, useRef, useState } from "react";
 
 import { plural, t } from "../../../shared/language";
 import { InlineReply } from "../../compose/inline-reply";
@@ -13,8 +13,12 @@ import { subjectOf } from "../words";
 import { viewAddress } from "./details";
 import { print } from "./frame";
 import { Folded, Message } from "./message";
+import { Optional } from "./optional";
 import { replyTarget } from "./reply-target";
 import { useMarkRead } from "./use-mark-read";
+
+const TeamBar = lazy(() => import("../../team/bar").then(({ TeamBar }) => ({ default: TeamBar })));
+const Notes = lazy(() => import("../../team/bar").then(({ Notes }) => ({ default: Notes })));
 
 /** Each message that is unfolded is a frame. Of more unread ones than these the rest stays folded, and unread. */
 const MOST = 10;
@@ -50,6 +54,7 @@ export const Conversation = memo(function Conversation({ account, email, emails,
     setLastExpanded(undefined);
   };
 
+  const isTeam = isActive && !!account.members && emails.some(({ keywords }) => !keywords.$draft);
   const markRead = useMarkRead(account, isActive);
   const noted = useRef(new Set<string>());
   const toNote = isActive ? emails.filter((one) => isUnfolded(one) && !noted.current.has(one.id)) : [];
@@ -110,11 +115,12 @@ export const Conversation = memo(function Conversation({ account, email, emails,
           </>
         )}
       </div>
+      {isTeam && <Optional><TeamBar account={account} email={email} /></Optional>}
       {emails.map((one) => (
         <Fragment key={one.id}>
           {isUnfolded(one)
             ? <Message account={account} email={one} isActive={isActive} fold={emails.length > 1 ? () => unfold(one, false) : undefined} />
-            : <Folded email={one} unfold={() => { unfold(one, true); heading.current!.focus({ preventScroll: true }); }} />}
+            : <Folded accountId={account.id} email={one} unfold={() => { unfold(one, true); heading.current!.focus({ preventScroll: true }); }} />}
           {one === current && (
             <div className="mail-answers">
               <button type="button" className="shell-button" onClick={() => write("reply", one)}><Icon name="reply" size={18} />{t("Reply")}</button>
@@ -124,6 +130,7 @@ export const Conversation = memo(function Conversation({ account, email, emails,
           )}
         </Fragment>
       ))}
+      {isTeam && <Optional><Notes account={account} email={email} /></Optional>}
       {isActive && <InlineReply accountId={account.id} emailIds={emails.map(({ id }) => id)} />}
     </div>
   );

@@ -4,12 +4,13 @@ import { lazy, useState } from "react";
 import { t } from "../../../shared/language";
 import { createEventFromMessage } from "../../calendar/open";
 import { type Address, compose, editAsNew, forwardAsAttachment } from "../../compose/open";
-import { downloadAddress } from "../../jmap/client";
+import { downloadAddress, ownAccount } from "../../jmap/client";
 import { prefer, usePreferences } from "../../preferences";
 import { Avatar } from "../../shell/avatar";
 import { Icon, Tool } from "../../shell/icon";
 import { reachable } from "../../shell/state";
 import { createTaskFromMessage } from "../../tasks/open";
+import { Author } from "../../team/author";
 import { destroy, file, markRead, toggleStar } from "../actions";
 import { ask } from "../asking";
 import { type Account, type Email, folderOf } from "../data/account";
@@ -30,14 +31,17 @@ const OneClickUnsubscribe = lazy(() => import("./one-click-unsubscribe"));
 const ReceiptRequest = lazy(() => import("./receipt-request"));
 
 /** A message of a conversation that is not being read. */
-export function Folded({ email, unfold }: { email: Email; unfold: () => void }) {
+export function Folded({ accountId, email, unfold }: { accountId: string; email: Email; unfold: () => void }) {
   const from = email.from?.[0];
+  // An inline editor hides the drafts that it saves. In another mailbox, one that was there before may be a colleague's.
+  const [isEarlierDraft] = useState(() => accountId !== ownAccount() && !document.querySelector(".mail-conversation .compose"));
   const names = [...(email.to ?? []), ...(email.cc ?? [])].slice(0, 10).map((one) => (isMe(one) ? t("me|recipient") : nameOf(one))).join("; ");
   return (
-    <button type="button" className="mail-folded" data-draft={email.keywords.$draft} aria-expanded={false} onClick={unfold}>
+    <button type="button" className="mail-folded" data-draft={(email.keywords.$draft && !isEarlierDraft) || undefined} aria-expanded={false} onClick={unfold}>
       <Avatar name={from?.name ?? ""} address={from?.email ?? ""} />
       <span>
         <span className="mail-folded-names"><bdi>{nameOf(from)}</bdi>{names && <bdi>{t("To: {names}", { names })}</bdi>}</span>
+        <Author accountId={accountId} email={email} />
         <bdi>{plain(email.preview)}</bdi>
       </span>
       {email.hasAttachment && <span role="img" aria-label={t("has attachment")}><Icon name="clip" size={18} /></span>}
@@ -84,6 +88,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
         <Avatar name={from?.name ?? ""} address={sender} />
         <div className="mail-sender">
           <div>{from ? <SenderMenu accountId={account.id} sender={from} /> : <b>{nameOf(from)}</b>} {from?.name && <bdi className="mail-address">{`<${plain(from.email)}>`}</bdi>}</div>
+          <Author accountId={account.id} email={email} />
           <People label={t("To|recipient")} people={email.to} />
           <People label={t("Cc")} people={email.cc} />
           <People label={t("Bcc")} people={details?.bcc} />

@@ -65,7 +65,7 @@ function inFolders(ids: string[], account: Account): Filter {
 }
 
 function labelCondition(name: string, account: Account): Filter | undefined {
-  const label = labelNamed(name) ?? labelNamed(name, labelsIn(account));
+  const label = labelNamed(name, labelsIn(account));
   if (label) return { hasKeyword: label.keyword };
   // A colleague's label may be only on messages that have not been loaded.
   return account === accountOf() ? undefined : { hasKeyword: keywordForName(name) };
