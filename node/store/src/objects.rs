@@ -54,6 +54,16 @@ impl ObjectFolder {
         named(true).or_else(|| named(false))?.value.as_deref()
     }
 
+    /// Returns whether the server generates the folder's objects, so that no user may change them.
+    pub fn is_managed(&self) -> bool {
+        self.property(Property::MANAGED).is_some()
+    }
+
+    /// Returns whether this is a calendar in which users keep their own events.
+    pub fn is_ordinary_calendar(&self) -> bool {
+        self.purpose == FolderUse::Calendar && !self.is_managed()
+    }
+
     /// Returns the iCalendar component types that the folder accepts. The list is empty for an
     /// address book.
     pub fn components(&self) -> Vec<&str> {
@@ -95,6 +105,8 @@ impl Property {
     pub const NAME: &str = "name";
     /// The comma-separated component types that a calendar accepts.
     pub const COMPONENTS: &str = "components";
+    /// The kind of a calendar whose events the server generates. Clients cannot set it.
+    pub const MANAGED: &str = "managed";
     /// The maximum number of properties per folder.
     pub const MAX: usize = 2000;
     /// The maximum combined length of a name and its value.

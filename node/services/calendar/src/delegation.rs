@@ -251,7 +251,7 @@ impl CalendarService {
     ) -> Result<bool, CalendarError> {
         for view in views {
             // Free/busy access does not disclose UIDs.
-            if view.folder.purpose != FolderUse::Calendar || view.masking_key.is_some() {
+            if !view.folder.is_ordinary_calendar() || view.masking_key.is_some() {
                 continue;
             }
             let which = (ObjectSelector::Uid(uid.to_owned()), false);

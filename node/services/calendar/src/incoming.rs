@@ -20,8 +20,8 @@ use posthouse_groupware::{
     itip::{self, IgnoreReason, ReceiveResult},
 };
 use posthouse_store::{
-    CallError, DeliveryId, FolderUse, MailboxId, Message, Object, ObjectFolder, ObjectMetadata,
-    ObjectPut, ObjectSelector, OutgoingMessage, Precondition, Refusal, Request, Stores,
+    CallError, DeliveryId, MailboxId, Message, Object, ObjectFolder, ObjectMetadata, ObjectPut,
+    ObjectSelector, OutgoingMessage, Precondition, Refusal, Request, Stores,
 };
 
 use crate::{
@@ -345,7 +345,7 @@ impl ItipReceiver {
             Err(CallError::Refused(Refusal::NoSuchMailbox(_))) => return Ok(None),
             found => found?,
         };
-        let calendars = || folders.iter().filter(|folder| folder.purpose == FolderUse::Calendar);
+        let calendars = || folders.iter().filter(|folder| folder.is_ordinary_calendar());
         for folder in calendars() {
             let which = ObjectSelector::Uid(uid.to_owned());
             if let Some(object) = self.objects(mailbox, folder, which).await?.pop() {

@@ -21,6 +21,7 @@ mod free_busy;
 mod future_meetings;
 mod global_address_list;
 mod incoming;
+mod managed;
 mod outgoing;
 mod outlook;
 mod participants;
@@ -56,6 +57,7 @@ pub use global_address_list::{ADDRESS_LIST_NAME, DirectoryCard, GlobalAddressLis
 pub use incoming::{
     BookingResult, Invitation, ItipReceiver, MessageOrigin, MtaHooks, unchanged_note,
 };
+pub use managed::{ManagedChanges, ManagedKind};
 pub use outlook::{CreatedObject, OutlookMail};
 pub use participants::with_addresses_of;
 pub use proposals::ProposalRequest;

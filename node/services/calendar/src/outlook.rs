@@ -11,7 +11,7 @@ use posthouse_groupware::{
     Calendar, extract_metadata, global_object_id,
     itip::{self, outlook},
 };
-use posthouse_store::{FolderUse, Object, ObjectMetadata, ObjectSelector, Precondition, Refusal};
+use posthouse_store::{Object, ObjectMetadata, ObjectSelector, Precondition, Refusal};
 
 pub use self::mail::OutlookMail;
 use crate::{
@@ -199,7 +199,7 @@ impl CalendarService {
             Err(CalendarError::Refused(Refusal::NoSuchMailbox(_))) => return Ok(None),
             views => views?,
         };
-        for view in views.into_iter().filter(|view| view.folder.purpose == FolderUse::Calendar) {
+        for view in views.into_iter().filter(|view| view.folder.is_ordinary_calendar()) {
             if let Some(object) = self.object_with_uid(&view, uid).await? {
                 return Ok(Some((view, object)));
             }

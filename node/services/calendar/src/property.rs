@@ -106,7 +106,8 @@ pub fn from_import(folder: &ObjectFolder, imported: &CalendarProperties) -> Vec<
 
 /// Returns whether a calendar is excluded from free/busy time.
 pub fn is_transparent(folder: &ObjectFolder) -> bool {
-    folder.property(&key(TRANSPARENCY)).is_some_and(|xml| xml.contains("transparent"))
+    folder.is_managed()
+        || folder.property(&key(TRANSPARENCY)).is_some_and(|xml| xml.contains("transparent"))
 }
 
 /// Returns the property value that excludes a calendar from free/busy time.

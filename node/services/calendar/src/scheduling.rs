@@ -150,7 +150,8 @@ impl CalendarService {
             Ok::<_, CalendarError>(if mail.is_empty() { Update::Keep } else { Update::Send(mail) })
         };
         let mut unsent = 0;
-        let mut after = (!view.is_address_book()).then(String::new);
+        let has_meetings = !view.is_address_book() && !view.folder.is_managed();
+        let mut after = has_meetings.then(String::new);
         while let Some(from) = after {
             let mut objects;
             (objects, after) = self.fetch_batch(view, (ObjectSelector::All, true), from).await?;

@@ -138,6 +138,7 @@ impl CalendarService {
         if view.access.is_some() {
             return Err(CalendarError::AccessDenied(ShareAccess::Own));
         }
+        view.check_access(ShareAccess::Write)?;
         view.check_accepts(facts.kind)?;
         self.commit_put(view, &name, PreparedPut::verbatim(text, facts), precondition, None)
             .await

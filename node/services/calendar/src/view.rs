@@ -69,7 +69,7 @@ pub fn granted_access(opened: &MailboxAccess, folder: &ObjectFolder) -> Option<S
 /// Returns whether `folder` is the one that the mailbox started with. If that calendar has been
 /// deleted, invitations arrive in the first one that the store lists.
 fn is_default(folder: &ObjectFolder, all: &[ObjectFolder]) -> bool {
-    let calendars = all.iter().filter(|one| one.purpose == FolderUse::Calendar);
+    let calendars = all.iter().filter(|one| one.is_ordinary_calendar());
     let default_calendar = calendars.min_by_key(|one| !is_initial(one));
     is_initial(folder) || default_calendar.is_some_and(|one| one.id == folder.id)
 }
@@ -77,8 +77,7 @@ fn is_default(folder: &ObjectFolder, all: &[ObjectFolder]) -> bool {
 impl CollectionView {
     /// Returns the owner's view of `folder`. `all` lists all of the owner's folders.
     pub fn for_owner(owner: AccountId, folder: &ObjectFolder, all: &[ObjectFolder]) -> Self {
-        let is_other =
-            |one: &&ObjectFolder| one.purpose == FolderUse::Calendar && one.id != folder.id;
+        let is_other = |one: &&ObjectFolder| one.is_ordinary_calendar() && one.id != folder.id;
         Self {
             owner,
             viewer: owner.0,
@@ -190,9 +189,11 @@ impl CollectionView {
         self.folder.purpose == FolderUse::Contacts
     }
 
-    /// Returns whether the viewer has at least this access.
+    /// Returns whether the viewer has at least this access. Nobody has `Write` access to a managed
+    /// calendar, not even a viewer whose `Own` access permits renaming and sharing it.
     pub fn allows(&self, access: ShareAccess) -> bool {
-        self.access.is_none_or(|own| own >= access)
+        let is_read_only = access == ShareAccess::Write && self.folder.is_managed();
+        !is_read_only && self.access.is_none_or(|own| own >= access)
     }
 
     /// Fails unless the viewer has at least this access.

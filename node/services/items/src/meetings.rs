@@ -227,7 +227,7 @@ async fn find_by_invitation(
     let mailbox = open_mailbox(session, addressee(session, folder, &text).await?.id)?;
     let invitation = Some(text);
     let mut calendars = session.object_folders(&mailbox).await?;
-    calendars.retain(|one| one.class() == Class::Calendar);
+    calendars.retain(|one| one.view.folder.is_ordinary_calendar());
     for calendar in &calendars {
         if let Some(stored) =
             calendar.objects(session, ObjectSelector::Uid(uid.clone()), true).await?.pop()

@@ -48,7 +48,7 @@ impl MailboxClient<'_> {
         let found = self.object_folders(viewer).await?;
         let mut is_complete = true;
         for &(purpose, slug, name) in DEFAULT_OBJECT_FOLDERS.iter() {
-            if found.iter().any(|folder| folder.purpose == purpose) {
+            if found.iter().any(|folder| folder.purpose == purpose && !folder.is_managed()) {
                 continue;
             }
             is_complete = false;

@@ -264,6 +264,7 @@ impl DavContext {
                 let stored =
                     view.folder.property("{urn:ietf:params:xml:ns:caldav}schedule-calendar-transp");
                 match stored {
+                    _ if view.folder.is_managed() => PropertyValue::Names(vec![cal::TRANSPARENT]),
                     Some(xml) => PropertyValue::Raw(xml.into()),
                     // Tasks, notes and shared calendars do not count as the viewer's busy time.
                     None if view.folder.purpose != FolderUse::Calendar || view.access.is_some() => {
@@ -391,6 +392,9 @@ fn privileges(viewer: &Viewer, resource: &DavResource<'_>) -> Vec<StaticName> {
         DavResource::Folder(view) | DavResource::Object(view, _) => {
             all.push(cal::READ_FREE_BUSY);
             let access = view.access.unwrap_or(ShareAccess::Own);
+            if view.folder.is_managed() {
+                return managed_privileges(all, access, matches!(resource, DavResource::Folder(_)));
+            }
             if view.may_send && view.access >= Some(ShareAccess::Write) {
                 all.push(cal::SCHEDULE_SEND);
             }
@@ -431,6 +435,22 @@ fn privileges(viewer: &Viewer, resource: &DavResource<'_>) -> Vec<StaticName> {
     }
     if access == ShareAccess::Own {
         all.extend([dav::WRITE, dav::WRITE_PROPERTIES, dav::READ_ACL, dav::WRITE_ACL]);
+    }
+    all
+}
+
+/// Adjusts the read privileges for a managed calendar or one of its events. Clients treat
+/// `DAV:write`, `DAV:write-content` and `DAV:bind` as permission to change events.
+fn managed_privileges(
+    mut all: Vec<StaticName>,
+    access: ShareAccess,
+    is_collection: bool,
+) -> Vec<StaticName> {
+    if access == ShareAccess::Busy {
+        all.retain(|one| *one != dav::READ);
+    }
+    if access == ShareAccess::Own && is_collection {
+        all.extend([dav::WRITE_PROPERTIES, dav::READ_ACL, dav::WRITE_ACL]);
     }
     all
 }

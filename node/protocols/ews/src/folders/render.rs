@@ -85,7 +85,11 @@ pub(crate) async fn describe(session: &Session, node: &Node, shape: &Shape) -> R
 
 fn effective_rights(folder: &Folder) -> Xml {
     let access = permissions::access(folder);
-    let (may_write, may_manage) = (access >= ShareAccess::Write, access == ShareAccess::Own);
+    let may_manage = access == ShareAccess::Own;
+    let may_write = match folder {
+        Folder::Objects(one) => one.view.allows(ShareAccess::Write),
+        _ => access >= ShareAccess::Write,
+    };
     let (holds_items, may_nest, may_delete, sees_private) = match folder {
         Folder::Mail(one) => (true, may_manage, may_manage, one.view.sees_private()),
         Folder::Objects(one) => {

@@ -1,7 +1,7 @@
 //! Methods for groupware folders: calendars, task lists, notebooks and address books.
 
 use posthouse_calendar::{
-    CalendarError, CollectionView, FolderActor, NewFolder, NotifyScope,
+    CalendarError, CollectionView, FolderActor, ManagedKind, NewFolder, NotifyScope,
     property::{self, PropertyName},
 };
 use posthouse_directory::{Preferences, Share, ShareAccess};
@@ -62,7 +62,7 @@ fn folder_record(
         "isDefault": false,
         "isSubscribed": shared_access.is_none_or(|one| one.is_subscribed(folder.id.0) && one.is_subscribed(Share::ALL)),
         "shareWith": rights::share_with(&context.directory, view, kind),
-        "myRights": rights::rights(kind, view.access),
+        "myRights": rights::of_viewer(kind, view),
     });
     if folder.purpose != kind.folder_use() {
         record["myRights"]["mayDelete"] = json!(false);
@@ -78,6 +78,9 @@ fn folder_record(
             json!(property_text(property::COLOR).and_then(|text| normalise_color(text.trim())));
         record["isVisible"] =
             json!(property_text(property::VISIBLE).is_none_or(|is| is.trim() != "0"));
+        if let Some(managed) = ManagedKind::of(folder) {
+            record["managedKind"] = json!(managed.as_str());
+        }
         record["includeInAvailability"] = json!(if affects_availability { "all" } else { "none" });
         record["timeZone"] = json!(
             has_zone.and_then(|_| context.calendar_service.time_zones(view).default_iana_name())

@@ -39,6 +39,15 @@ pub(super) fn rights(kind: RecordKind, access: Option<ShareAccess>) -> Value {
     rights
 }
 
+/// Returns the viewer's rights to a folder, as the calendar service enforces them.
+pub(super) fn of_viewer(kind: RecordKind, view: &CollectionView) -> Value {
+    let mut all = rights(kind, view.access);
+    for (name, needed) in rights_table(kind) {
+        all[*name] = json!(view.allows(*needed));
+    }
+    all
+}
+
 pub(super) fn share_with(directory: &Directory, view: &CollectionView, kind: RecordKind) -> Value {
     let shares = directory.folder_shares(view.owner, view.folder.id.0).into_iter();
     let shares = shares.filter(|_| view.allows(ShareAccess::Own));
