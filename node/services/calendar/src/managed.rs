@@ -10,7 +10,8 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use posthouse_groupware::{Calendar, TimeZones, canonical_content, extract_metadata};
 use posthouse_store::{
-    FolderUse, Object, ObjectFolder, ObjectMetadata, ObjectSelector, Precondition, Property,
+    CallError, FolderUse, Object, ObjectFolder, ObjectMetadata, ObjectSelector, Precondition,
+    Property, Refusal,
 };
 
 use crate::{CalendarError, CalendarService, CollectionView, NewFolder, write::PreparedPut};
@@ -165,6 +166,10 @@ impl CalendarService {
         name: String,
     ) -> Result<(), CalendarError> {
         let store = self.stores.mailbox(view.mailbox());
-        Ok(store.remove_object(view.folder.id, &name, Precondition::None, Vec::new()).await?)
+        match store.remove_object(view.folder.id, &name, Precondition::None, Vec::new()).await {
+            // A concurrent call has removed it.
+            Err(CallError::Refused(Refusal::NotFound)) => Ok(()),
+            result => Ok(result?),
+        }
     }
 }

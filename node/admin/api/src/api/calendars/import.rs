@@ -182,6 +182,10 @@ async fn import(
     let deadline = Instant::now() + IMPORT_TIME_BUDGET;
     let view = Arc::new(open(context, home, folder).await?);
     let folder = view.folder.clone();
+    if folder.is_managed() {
+        let text = "this calendar is read-only, because the server maintains its events";
+        return Err(Problem::invalid("calendar", text));
+    }
     let target_folder = folder.clone();
     let address = context.directory.address_of(&home.owner).unwrap_or_default();
     let tld = address.rsplit('.').next().unwrap_or_default().to_owned();
