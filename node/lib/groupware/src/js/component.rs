@@ -25,7 +25,7 @@ const MAPPED_PROPERTIES: &[&str] = &[
     "@type", "id", "uid", "created", "updated", "sequence", "method", "prodId", "calendarIds", "taskListId", "notebookId", "baseEventId",
     "isOrigin", "isDraft", "utcStart", "utcEnd", "title", "description", "color", "privacy", "priority", "status", "freeBusyStatus",
     "progress", "percentComplete", "keywords", "locations", "virtualLocations", "links", "alerts", "participants", participants::ORGANIZER,
-    "start", "due", "duration", "timeZone", "showWithoutTime", "recurrenceRule", "recurrenceOverrides", "recurrenceId",
+    "start", "due", "duration", "timeZone", "endTimeZone", "showWithoutTime", "recurrenceRule", "recurrenceOverrides", "recurrenceId",
     "recurrenceIdTimeZone", "excluded",
 ];
 

@@ -229,9 +229,31 @@ pub(super) fn write_jsprops(
             name,
             is_unmapped(name, mapped).then_some(()).ok_or("is not a valid property name"),
         )?;
-        let mut line = IcalLine::text(JSPROP, escape_text(&value.to_string()));
-        set_parameter(&mut line, "JSPTR", name);
-        part.push_line(line);
+        push_jsprop(part, name, value);
     }
     Ok(())
+}
+
+fn push_jsprop(part: &mut IcalCst<'_>, name: &str, value: &Value) {
+    let mut line = IcalLine::text(JSPROP, escape_text(&value.to_string()));
+    set_parameter(&mut line, "JSPTR", name);
+    part.push_line(line);
+}
+
+fn is_jsprop(line: Property<'_>, name: &str) -> bool {
+    line.is(JSPROP) && line.has_parameter("JSPTR", name)
+}
+
+/// Reads the value of a mapped property that iCalendar could not express.
+pub(super) fn read_jsprop(item: Component<'_>, name: &str) -> Option<Value> {
+    serde_json::from_str(&item.properties().find(|line| is_jsprop(*line, name))?.text()).ok()
+}
+
+/// Sets or removes the value that [`read_jsprop`] reads.
+pub(super) fn set_jsprop(part: &mut IcalCst<'_>, name: &str, value: Option<&Value>) {
+    part.items
+        .retain(|item| !matches!(item, IcalItem::Prop(line) if is_jsprop(Property(line), name)));
+    if let Some(value) = value {
+        push_jsprop(part, name, value);
+    }
 }

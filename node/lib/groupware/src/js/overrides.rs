@@ -106,7 +106,7 @@ impl CalendarEntry<'_> {
                     _ if UNPATCHED_PROPERTIES.contains(&name) => {}
                     "participants" | participants::ORGANIZER if inherits_attendees => {}
                     // An override without a start keeps the time of the instance that it replaces.
-                    "start" | "duration" | "timeZone" | "showWithoutTime"
+                    "start" | "duration" | "timeZone" | "endTimeZone" | "showWithoutTime"
                         if date["start"].is_null() => {}
                     "start" => diff(name.to_owned(), &json!(key), &date[name], &mut patch),
                     name => diff(name.to_owned(), &series[name], &date[name], &mut patch),

@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 
 use super::{
     PropertyError, ValueResult,
-    convert::{edit_property, set_non_empty, set_or_remove, set_value, text},
+    convert::{
+        edit_property, read_jsprop, set_jsprop, set_non_empty, set_or_remove, set_value, text,
+    },
     in_property,
 };
 use crate::{
@@ -18,6 +20,7 @@ use crate::{
 };
 
 const UTC: &str = "Etc/UTC";
+const END_ZONE: &str = "endTimeZone";
 /// The IANA zones that are tried as substitutes for a custom zone with the same offsets. JSCalendar
 /// identifies zones by IANA name only.
 const COMMON_ZONES: [&str; 16] = [
@@ -121,17 +124,8 @@ impl TimeFormat {
         let is_midnight = |name| record[name].as_str().is_none_or(|at| at.ends_with("T00:00:00"));
         let is_date =
             record["showWithoutTime"] == true && is_midnight("start") && is_midnight("due");
-        let base = text(&record["timeZone"]).and_then(|name| match name {
-            _ if is_date => Ok(TimeBase::Floating),
-            "" => Ok(TimeBase::Floating),
-            UTC | "UTC" => Ok(TimeBase::Utc),
-            name => {
-                let zone = zones
-                    .by_name(name)
-                    .filter(|zone| zone.is_iana() && zone.display_name() == name);
-                zone.map(TimeBase::Zone).ok_or("is not an IANA time zone")
-            }
-        });
+        let base = text(&record["timeZone"])
+            .and_then(|name| if is_date { Ok(TimeBase::Floating) } else { time_base(name, zones) });
         Ok(Self { base: in_property("timeZone", base)?, is_date })
     }
 
@@ -171,6 +165,19 @@ impl TimeFormat {
     }
 }
 
+/// Resolves the name of a zone in a record. An empty name means floating time.
+fn time_base(name: &str, zones: &TimeZones) -> ValueResult<TimeBase> {
+    match name {
+        "" => Ok(TimeBase::Floating),
+        UTC | "UTC" => Ok(TimeBase::Utc),
+        name => {
+            let zone =
+                zones.by_name(name).filter(|zone| zone.is_iana() && zone.display_name() == name);
+            zone.map(TimeBase::Zone).ok_or("is not an IANA time zone")
+        }
+    }
+}
+
 fn equivalent_zone(zone: &TimeZone, from: i64, zones: &TimeZones) -> TimeBase {
     // The sign of an `Etc/GMT` name is the opposite of its UTC offset.
     let fixed = format!("Etc/GMT{:+}", (from - zone.to_local(from)) / 3600);
@@ -194,9 +201,63 @@ pub(super) fn read(item: Component<'_>, reader: &TimeReader<'_>, record: &mut Va
     } else {
         set_non_empty(record, "start", time(&start));
         set_non_empty(record, "duration", format_duration(length));
+        set_non_empty(record, END_ZONE, read_end_zone(item, reader, &time_format));
     }
     set_non_empty(record, "timeZone", time_format.zone_name());
     set_non_empty(record, "showWithoutTime", time_format.is_date.then_some(true));
+}
+
+/// Returns the zone of an event's end, if it differs from that of its start. A DTEND in UTC names
+/// no zone: some programs write every end that way.
+fn read_end_zone(
+    item: Component<'_>,
+    reader: &TimeReader<'_>,
+    start: &TimeFormat,
+) -> Option<Cow<'static, str>> {
+    let start_zone = start.zone_name()?;
+    let stated = reader.time(item, "DTEND").map(|end| TimeFormat::from_stored(&end, reader.zones));
+    let stated = stated.filter(|end| end.base != TimeBase::Utc).and_then(|end| end.zone_name());
+    stated.filter(|name| *name != start_zone).or_else(|| {
+        let base = time_base(read_jsprop(item, END_ZONE)?.as_str()?, reader.zones).ok()?;
+        TimeFormat { base, is_date: false }.zone_name().filter(|name| *name != start_zone)
+    })
+}
+
+/// Returns the zone that a record gives the end of an event, if it differs from that of its start.
+fn requested_end_zone(
+    record: &Value,
+    start: &TimeFormat,
+    zones: &TimeZones,
+) -> Result<Option<TimeBase>, PropertyError> {
+    let end = text(&record[END_ZONE]).and_then(|name| time_base(name, zones));
+    let end = in_property(END_ZONE, end)?;
+    let is_zoned = start.base != TimeBase::Floating && end != TimeBase::Floating;
+    Ok((is_zoned && end != start.base).then_some(end))
+}
+
+/// Returns the TZID of DTEND if it is the source of the event's end zone.
+fn stated_end_tzid(item: Component<'_>) -> Option<String> {
+    let tzid = item.property("DTEND")?.parameter("TZID")?;
+    read_jsprop(item, END_ZONE).is_none().then(|| tzid.into_owned())
+}
+
+/// Writes the end of an event as a DTEND in a zone of its own. Returns `false` if DTEND cannot
+/// express that end.
+fn write_zoned_end(
+    part: &mut IcalCst<'_>,
+    moment: i64,
+    base: &TimeBase,
+    tzid: Option<String>,
+) -> bool {
+    let TimeBase::Zone(zone) = base else { return false };
+    let local = zone.to_local(moment);
+    if zone.to_utc(local) != moment {
+        return false;
+    }
+    let tzid = tzid.unwrap_or_else(|| zone.display_name());
+    TimeFormat { base: base.clone(), is_date: false }.write_time(part, "DTEND", Some(local), &tzid);
+    part.remove_property("DURATION");
+    true
 }
 
 pub(super) fn write(
@@ -205,8 +266,9 @@ pub(super) fn write(
     zones: &TimeZones,
 ) -> Result<(), PropertyError> {
     let is_task = Component(part).is("VTODO");
-    let names = ["start", "timeZone", "showWithoutTime", if is_task { "due" } else { "duration" }];
-    if names.iter().all(|name| old[*name] == new[*name]) {
+    let end_names: &[&str] = if is_task { &["due"] } else { &["duration", END_ZONE] };
+    let mut names = ["start", "timeZone", "showWithoutTime"].iter().chain(end_names);
+    if names.all(|name| old[*name] == new[*name]) {
         return Ok(());
     }
     let (time_format, start) = (
@@ -248,8 +310,17 @@ pub(super) fn write(
     // in the repeated hour of a daylight saving change. DTEND can express neither.
     let fits_dtend = time_format.is_date || length.days == 0 && clock.to_utc(end, zones) == moment;
     let has_end = fits_dtend && !has_length && length != EventDuration { days: 0, seconds: 0 };
-    time_format.write_time(part, "DTEND", has_end.then_some(end), &zone);
-    set_or_remove(part, "DURATION", &if has_end { String::new() } else { format_duration(length) });
+    let end_zone = requested_end_zone(new, &time_format, zones)?;
+    let end_tzid = stated_end_tzid(Component(part)).filter(|_| old[END_ZONE] == new[END_ZONE]);
+    let is_exact = length.days == 0 && length.seconds > 0;
+    let has_zoned_end = is_exact
+        && end_zone.as_ref().is_some_and(|base| write_zoned_end(part, moment, base, end_tzid));
+    if !has_zoned_end {
+        time_format.write_time(part, "DTEND", has_end.then_some(end), &zone);
+        let duration = if has_end { String::new() } else { format_duration(length) };
+        set_or_remove(part, "DURATION", &duration);
+    }
+    set_jsprop(part, END_ZONE, (end_zone.is_some() && !has_zoned_end).then(|| &new[END_ZONE]));
     if !time_format.is_date && Component(part).has_value("X-MICROSOFT-CDO-ALLDAYEVENT", "TRUE") {
         part.set_property("X-MICROSOFT-CDO-ALLDAYEVENT", "FALSE");
     }

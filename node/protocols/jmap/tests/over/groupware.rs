@@ -3,6 +3,7 @@
 mod attachments;
 mod cards;
 mod default_folder;
+mod end_zone;
 mod events;
 mod proposals;
 mod round_trip;
