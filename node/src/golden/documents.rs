@@ -96,6 +96,7 @@ fn formats(space: DocumentSpace) -> Vec<Format> {
         DocumentSpace::Delegate | DocumentSpace::Identity | DocumentSpace::Preferences => {
             vec![json::<Map<String, Value>>("")]
         }
+        DocumentSpace::WorkingHours => vec![json::<posthouse_calendar::WorkingHoursSetting>("")],
         DocumentSpace::Booking => vec![json::<directory::BookingPolicy>("")],
         DocumentSpace::Publication => vec![json::<directory::Publication>("")],
         DocumentSpace::Appearance => {

@@ -27,6 +27,7 @@ pub use attachments::{
 pub use card::{card_to_json, new_card, update_card};
 pub use entry::{CalendarEntry, EntryInstance, InstanceUpdate, new_entry};
 pub use search::{CardField, CardSearchText, SearchTerms};
+pub(crate) use times::equivalent_zone;
 pub use times::{apply_utc_times, format_local_time, parse_local_time};
 
 /// A property of a record has a value that cannot be stored.

@@ -10,7 +10,7 @@
 //! | Time zones | [`TimeZones`]: one per process, with [`TimeZones::with_default`] for each calendar |
 //! | Recurrence expansion and partial retrieval | [`instances`], [`render_calendar_data`] |
 //! | Queries | [`candidate_range`] for the store, then [`matches()`]; [`card_matches`] |
-//! | Free/busy and resource booking | [`free_busy`], [`booking`] |
+//! | Free/busy, working hours and resource booking | [`free_busy`], [`working_hours`], [`booking`] |
 //! | Scheduling | [`itip`] processes changes and incoming messages; [`imip`] builds the email |
 //! | JSCalendar and JSContact | [`js`] |
 //! | Files that are attached to events | [`attachment`] |
@@ -54,6 +54,7 @@ mod vcard;
 mod vcard_date;
 mod vcard_file;
 mod vcard_version;
+pub mod working_hours;
 
 pub use calendar::{
     Calendar, InvalidObjectError, MAX_ATTENDEES, MAX_COMPONENTS, MAX_INSTANCES, MAX_SIZE,

@@ -25,6 +25,7 @@ mod time_zone;
 mod view;
 mod viewer;
 mod workers;
+mod working_hours;
 
 use std::{ops::Deref, sync::Arc, time::Duration};
 
@@ -50,7 +51,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 /// The value of the `DAV` header (RFC 4791 §5.1, RFC 6352 §6.1, RFC 6638 §2). DAVx5 relies on it
 /// during principal discovery.
 const COMPLIANCE_CLASSES: &str = "1, 3, access-control, calendar-access, calendar-auto-schedule, \
-                       addressbook, extended-mkcol, calendarserver-sharing, calendar-proxy";
+                       addressbook, extended-mkcol, calendarserver-sharing, calendar-proxy, \
+                       calendar-availability, inbox-availability";
 const ALLOWED_METHODS: &str = "OPTIONS, GET, HEAD, PUT, DELETE, POST, COPY, MOVE, PROPFIND, PROPPATCH, \
                        MKCOL, MKCALENDAR, REPORT";
 

@@ -61,7 +61,7 @@ fn parse_element(element: &Element) {
     let _ = (Shape::parse(Some(element)), PropertyPath::parse(element), Query::parse(element));
     let _ = (Edit::of_new(element), Edit::of_updates(element));
     let _ = (element.time_value(), element.base64_value());
-    let _ = working_hours::translate(element);
+    let _ = working_hours::document::read(element);
     let _ = conditions::parse(element).map(|rule| conditions::render(&rule));
     let text = element.text();
     for value in element.attributes.iter().map(|(_, value)| value.as_str()).chain([&*text]) {

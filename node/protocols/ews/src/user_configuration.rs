@@ -6,6 +6,7 @@ use posthouse_store::FolderId;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    availability::working_hours::{Content, WorkHoursObject},
     client_data::{self, Key, Pool, stored_size},
     error::{Error, Result},
     ids::{ChangeKey, FolderRef, ItemRef, Opaque},
@@ -138,7 +139,26 @@ impl Target {
         let key = key_of(folder.reference(), name);
         // Another node may have just written the object.
         session.documents(key.owner).catch_up().await?;
-        Ok(Self { folder, name: name.to_owned(), stored: key.get(session).await?, key })
+        let mut stored: Option<UserConfiguration> = key.get(session).await?;
+        if let Some(object) = WorkHoursObject::new(session, &folder, name) {
+            match object.content().await? {
+                Content::AsStored => {}
+                Content::Generated(data) => {
+                    stored.get_or_insert_default().xml = STANDARD.encode(data)
+                }
+                Content::Removed => stored = None,
+            }
+        }
+        Ok(Self { folder, name: name.to_owned(), stored, key })
+    }
+
+    /// Applies changes to the object, and passes on those that concern other protocols.
+    async fn write(&self, session: &Session, changes: Vec<Change>) -> Result<()> {
+        client_data::write(session, self.key.owner, changes).await?;
+        match WorkHoursObject::new(session, &self.folder, &self.name) {
+            Some(object) => object.publish().await,
+            None => Ok(()),
+        }
     }
 
     /// Returns an id that no item has, because the object is not an item of its folder.
@@ -175,7 +195,7 @@ impl Target {
             return Err(FULL);
         }
         changes.push(Change::put(self.key.bytes.clone(), &new));
-        client_data::write(session, self.key.owner, changes).await
+        self.write(session, changes).await
     }
 
     /// Returns whether the folder of another object has been deleted. Only the owner of the mailbox
@@ -223,11 +243,7 @@ pub(crate) async fn update_user_configuration(session: &Session, request: &Eleme
 pub(crate) async fn delete_user_configuration(session: &Session, request: &Element) -> Result<Xml> {
     let target = Target::look_up(session, request, ShareAccess::Write).await?;
     target.stored.as_ref().ok_or(NOT_FOUND)?;
-    client_data::write(
-        session,
-        target.key.owner,
-        vec![Change::remove::<UserConfiguration>(target.key.bytes)],
-    )
-    .await?;
+    let removal = Change::remove::<UserConfiguration>(target.key.bytes.clone());
+    target.write(session, vec![removal]).await?;
     Ok(response::single("DeleteUserConfiguration", Ok(Vec::new())))
 }

@@ -13,6 +13,7 @@ mod signature;
 mod submission;
 mod submission_set;
 mod vacation;
+mod working_hours;
 
 use std::sync::Arc;
 
@@ -93,6 +94,8 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
         PRINCIPALS "ShareNotification/set" principal::notifications::set,
         PRINCIPALS "ShareNotification/query" principal::notifications::query,
         PRINCIPALS "ShareNotification/queryChanges" no_query_changes,
+        POSTHOUSE "WorkingHours/get" working_hours::get,
+        POSTHOUSE "WorkingHours/set" working_hours::set,
         POSTHOUSE "Preferences/get" preferences::get,
         POSTHOUSE "Preferences/set" preferences::set,
     ],
@@ -157,6 +160,9 @@ async fn states(
     }
     if may_send && wants("EmailSubmission") {
         all.push(("EmailSubmission", submission::state(context, viewer).await?));
+    }
+    if wants("WorkingHours") {
+        all.push(("WorkingHours", state_of(&[working_hours::record(context, account).await?])));
     }
     if account.may_read_quota() && wants("Quota") {
         all.push(("Quota", state_of(&quota::records(context, account).await?)));

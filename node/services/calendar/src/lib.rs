@@ -38,6 +38,7 @@ mod uid;
 mod update;
 mod view;
 mod workers;
+mod working_hours;
 mod write;
 
 use std::sync::Arc;
@@ -68,6 +69,7 @@ pub use transfer::{ImportedObject, OnCollision, Transfer};
 pub use update::{NewContent, PutRequest, Update, WriteTarget};
 pub use view::{CollectionView, SHARED_PREFIX, granted_access};
 pub use workers::{MAX_INLINE_BYTES, are_cheap, is_cheap_data};
+pub use working_hours::{WorkingHoursError, WorkingHoursSetting};
 pub use write::{NotifyScope, PutResult};
 
 /// The calendar service. Each node has one instance.

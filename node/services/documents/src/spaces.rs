@@ -33,6 +33,7 @@ pub(crate) const SPACES: &[SpaceRules] = &[
     rules(DocumentSpace::SenderList, MIB, Visibility::Audited),
     rules(DocumentSpace::Identity, 16 * MIB, Visibility::Audited),
     rules(DocumentSpace::Preferences, MIB, Visibility::Announced),
+    rules(DocumentSpace::WorkingHours, MIB, Visibility::Announced),
     rules(DocumentSpace::PushSubscription, MIB, Visibility::Announced),
     rules(DocumentSpace::DeviceSyncState, 64 * MIB, Visibility::Silent),
     rules(DocumentSpace::DeviceActivity, MIB, Visibility::Silent),

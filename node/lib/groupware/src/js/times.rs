@@ -178,7 +178,8 @@ fn time_base(name: &str, zones: &TimeZones) -> ValueResult<TimeBase> {
     }
 }
 
-fn equivalent_zone(zone: &TimeZone, from: i64, zones: &TimeZones) -> TimeBase {
+/// Returns an IANA zone with the same offsets in the year after `from`, or else UTC.
+pub(crate) fn equivalent_zone(zone: &TimeZone, from: i64, zones: &TimeZones) -> TimeBase {
     // The sign of an `Etc/GMT` name is the opposite of its UTC offset.
     let fixed = format!("Etc/GMT{:+}", (from - zone.to_local(from)) / 3600);
     let is_equivalent = |other: &TimeZone| {

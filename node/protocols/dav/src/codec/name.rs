@@ -93,6 +93,7 @@ pub mod dav {
 pub mod cal {
     names! { CALDAV:
         // Properties.
+        CALENDAR_AVAILABILITY "calendar-availability"
         CALENDAR_DATA "calendar-data"
         CALENDAR_DESCRIPTION "calendar-description"
         CALENDAR_FREE_BUSY_SET "calendar-free-busy-set"
@@ -184,6 +185,7 @@ pub mod card {
 pub mod cs {
     names! { CS:
         ALLOWED_SHARING_MODES "allowed-sharing-modes"
+        CALENDAR_AVAILABILITY "calendar-availability"
         CALENDAR_PROXY_READ "calendar-proxy-read"
         CALENDAR_PROXY_READ_FOR "calendar-proxy-read-for"
         CALENDAR_PROXY_WRITE "calendar-proxy-write"

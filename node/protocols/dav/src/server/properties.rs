@@ -14,6 +14,7 @@ use super::{
     proxies::{ProxyGroup, is_proxy_property, proxy_property},
     view::{CollectionView, DavCollection},
     viewer::Viewer,
+    working_hours::is_availability,
 };
 use crate::codec::{
     Ace, DavPath, Home, HomeKind, PropertyResult, PropertyValue, Propfind, Sharee, XmlName,
@@ -178,6 +179,9 @@ impl DavContext {
                 cal::SUPPORTED_CALENDAR_COMPONENT_SETS if home.kind == HomeKind::Calendars => None,
                 _ => None,
             },
+            DavResource::Inbox(_) if is_availability(name) => {
+                viewer.availability.clone().map(PropertyValue::from)
+            }
             DavResource::Inbox(default_calendar) => inbox_property(*default_calendar, name),
             DavResource::Outbox => match name {
                 dav::RESOURCE_TYPE => {

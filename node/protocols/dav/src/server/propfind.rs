@@ -45,6 +45,12 @@ impl DavContext {
         let DavRequest { mut viewer, path, original_uri, headers, body, .. } = request;
         let requested = self.parse_body(&body, Propfind::parse).await?;
         self.load_quota(&mut viewer, &requested).await?;
+        if let DavPath::Inbox(owner) | DavPath::Home(Home { kind: HomeKind::Calendars, owner }) =
+            path
+        {
+            self.check_home(&viewer, &path).await?;
+            viewer.availability = self.requested_availability(owner, &requested).await?;
+        }
         let is_own_principal = path == DavPath::Principal(viewer.id());
         if let Propfind::Properties(names) | Propfind::All(names) = &requested
             && is_own_principal

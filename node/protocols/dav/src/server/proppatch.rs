@@ -1,9 +1,17 @@
 //! Handles PROPPATCH (RFC 4918 §9.2) for calendars and address books.
 
+use std::sync::Arc;
+
 use axum::response::Response;
 use posthouse_store::Property;
 
-use super::{DavContext, DavRequest, address_list::is_address_list, error::DavError, multistatus};
+use super::{
+    DavContext, DavRequest,
+    address_list::is_address_list,
+    error::DavError,
+    multistatus,
+    working_hours::{AvailabilityChange, is_availability},
+};
 use crate::codec::{
     DavPath, Element, Multistatus, PropertyChange, PropertyValue, Proppatch, XmlName,
     name::{StaticName, cal, card, cs, dav},
@@ -83,7 +91,10 @@ impl DavContext {
     }
 
     /// Handles PROPPATCH. The changes are applied atomically.
-    pub(super) async fn proppatch(&self, request: DavRequest) -> Result<Response, DavError> {
+    pub(super) async fn proppatch(
+        self: &Arc<Self>,
+        request: DavRequest,
+    ) -> Result<Response, DavError> {
         if let DavPath::ProxyGroup(owner, access) = request.path {
             return self.set_proxies(&request, owner, access).await;
         }
@@ -96,14 +107,22 @@ impl DavContext {
             path if path.owner().is_some_and(|owner| owner != request.viewer.id()) => {
                 return Err(DavError::Status(403));
             }
-            // Changes to these resources are reported as successful but are not stored, because
-            // macOS sets arbitrary properties on them and stops if that fails.
+            // Other changes than that of the working hours are reported as successful but are not
+            // stored, because macOS sets arbitrary properties on these and stops if that fails.
             DavPath::Home(_) | DavPath::Principal(_) | DavPath::Inbox(_) | DavPath::Outbox(_) => {
                 None
             }
             _ => return Err(DavError::Status(403)),
         };
+        let availability = match request.path {
+            DavPath::Inbox(_) => self.availability_change(&changes).await?,
+            _ => AvailabilityChange::None,
+        };
+        let is_invalid = matches!(availability, AvailabilityChange::Invalid);
         let violated = |change: &PropertyChange| match change {
+            _ if is_invalid && is_availability(change.name().parts()) => {
+                Some(cal::VALID_CALENDAR_DATA)
+            }
             PropertyChange::Set(property) => self.violated_condition(property),
             PropertyChange::Remove(name) => {
                 is_protected(name).then_some(dav::CANNOT_MODIFY_PROTECTED_PROPERTY)
@@ -119,6 +138,9 @@ impl DavContext {
             let results: Vec<_> =
                 checked.iter().map(|(name, _)| (*name, Ok(PropertyValue::Empty))).collect();
             response.add_properties(&href, &results);
+            if let AvailabilityChange::Set(hours) = availability {
+                self.set_availability(&request.viewer, hours).await?;
+            }
             if let Some(view) = view {
                 let properties = changes.into_iter().map(to_stored_change).collect();
                 self.update_folder(&view, properties).await?;

@@ -96,7 +96,7 @@ impl DavContext {
         };
         let accounts: Vec<Option<AccountId>> = query.attendees.iter().map(resolve).collect();
         let lookup = |account: Option<AccountId>| async move {
-            self.account_free_busy(account.ok_or(INVALID_USER)?, span)
+            self.unavailable_time(account.ok_or(INVALID_USER)?, span)
                 .await
                 .map_err(|_| SERVICE_UNAVAILABLE)
         };

@@ -19,11 +19,19 @@ pub(super) struct Viewer {
     pub(super) uses_proxies: bool,
     /// Those accounts. They are loaded only if a property lists them.
     pub(super) proxy_for: Option<Vec<(Uuid, ProxyAccess)>>,
+    /// The `calendar-availability` of the inbox that a PROPFIND covers, if it is requested.
+    pub(super) availability: Option<String>,
 }
 
 impl Viewer {
     pub(super) fn new(identity: &Identity) -> Self {
-        Self { account: identity.account.clone(), quota: None, uses_proxies: true, proxy_for: None }
+        Self {
+            account: identity.account.clone(),
+            quota: None,
+            uses_proxies: true,
+            proxy_for: None,
+            availability: None,
+        }
     }
 
     pub(super) fn id(&self) -> Uuid {

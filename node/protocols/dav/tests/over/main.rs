@@ -14,3 +14,4 @@ mod scheduling;
 mod sharing;
 mod support;
 mod syncing;
+mod working_hours;

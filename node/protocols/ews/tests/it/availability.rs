@@ -4,6 +4,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_calendar::PutRequest;
 use posthouse_directory::{Account, Change, ResourceKind, SettingChange, Share, ShareAccess, key};
 use posthouse_filter::rules::{OutOfOffice, out_of_office, set_out_of_office};
+use posthouse_groupware::working_hours::{Weekday, WorkingHours, WorkingPeriod};
 use posthouse_items::{Class, folders};
 use posthouse_mailbox::MailboxView;
 use posthouse_net::xml::Element;
@@ -358,4 +359,89 @@ async fn working_hours_that_a_client_has_stored_are_published_with_the_free_busy
     {
         assert!(store("Update", &invalid).await.all("WorkingHours").is_empty());
     }
+}
+
+const WORK_HOURS: &str = "<t:UserConfigurationName Name='WorkHours'>\
+    <t:DistinguishedFolderId Id='calendar'/></t:UserConfigurationName>";
+
+async fn read_work_hours(user: &TestUser) -> String {
+    let found =
+        user.ok(&format!("<GetUserConfiguration>{WORK_HOURS}</GetUserConfiguration>")).await;
+    String::from_utf8(STANDARD.decode(found.texts("XmlData").concat()).unwrap()).unwrap()
+}
+
+async fn write_work_hours(user: &TestUser, verb: &str, document: &str) {
+    let request = format!(
+        "<{verb}UserConfiguration><UserConfiguration>{WORK_HOURS}<t:XmlData>{}</t:XmlData>\
+         </UserConfiguration></{verb}UserConfiguration>",
+        STANDARD.encode(document)
+    );
+    user.ok(&request).await;
+}
+
+#[tokio::test]
+async fn working_hours_are_shared_with_the_other_protocols() {
+    let TestServer { anna, ben, .. } = &TestServer::new().await;
+    let service = &anna.session.service.calendar;
+    let shared = async || service.working_hours(anna.id).await.unwrap();
+    let period = |day, start, end| WorkingPeriod { days: vec![day], start, end };
+    for (zone, bias) in
+        [("Europe/Prague", "-60"), ("Asia/Kolkata", "-330"), ("Australia/Sydney", "-600")]
+    {
+        let hours = |periods| Some(WorkingHours { time_zone: zone.into(), periods });
+        let split =
+            hours(vec![period(Weekday::Sunday, 480, 720), period(Weekday::Sunday, 780, 1440)]);
+        service.set_working_hours(anna.id, anna.id, split.clone()).await.unwrap();
+        let response = ben.ok(&availability("", &["anna"], MORNING, "FreeBusy")).await;
+        let published = response.find("WorkingHours");
+        assert_eq!(published.texts("Bias")[0], bias);
+        assert_eq!(published.texts("EndTimeInMinutes"), ["720", "1440"]);
+
+        // A client that saves what it has read must not join the periods or change the zone.
+        let document = read_work_hours(anna).await;
+        assert!(document.contains("<Start>08:00:00</Start><End>23:59:59</End>"), "{document}");
+        write_work_hours(anna, "Update", &format!("{document}\n")).await;
+        assert_eq!(shared().await, split);
+        assert_eq!(read_work_hours(anna).await, format!("{document}\n"));
+        write_work_hours(anna, "Update", &document.replace("Sunday", "Friday")).await;
+        assert_eq!(shared().await, hours(vec![period(Weekday::Friday, 480, 1440)]));
+    }
+    let document = read_work_hours(anna).await;
+    service.set_working_hours(anna.id, anna.id, None).await.unwrap();
+    let response = ben.ok(&availability("", &["anna"], MORNING, "FreeBusy")).await;
+    assert!(response.all("WorkingHours").is_empty());
+    write_work_hours(anna, "Create", &document).await;
+    let created = shared().await;
+    assert_eq!(created.as_ref().unwrap().time_zone, "Australia/Sydney");
+
+    // An earlier release has stored only the configuration object.
+    let forget = Change::remove::<posthouse_calendar::WorkingHoursSetting>(anna.id);
+    posthouse_items::client_data::write(&anna.session, anna.id, vec![forget]).await.unwrap();
+    assert_eq!(shared().await, None);
+    let response = ben.ok(&availability("", &["anna"], MORNING, "FreeBusy")).await;
+    assert_eq!(response.texts("StartTimeInMinutes"), ["480"]);
+    assert_eq!(shared().await, created);
+
+    anna.ok(&format!("<DeleteUserConfiguration>{WORK_HOURS}</DeleteUserConfiguration>")).await;
+    assert_eq!(shared().await, None);
+}
+
+#[tokio::test]
+async fn working_hours_stay_in_the_configuration_object_until_all_nodes_are_updated() {
+    let TestServer { anna, ben, .. } = &TestServer::at_level(62).await;
+    let half = "<ChangeDate><Time>00:00:00</Time><Date>00/00/00</Date><DayOfWeek>0</DayOfWeek>\
+        </ChangeDate>";
+    let document = format!(
+        "<Root><WorkHoursVersion1><TimeZone><Bias>-540</Bias><Standard>{half}</Standard>\
+         <DaylightSavings>{half}</DaylightSavings></TimeZone><TimeSlot><Start>09:00:00</Start>\
+         <End>17:00:00</End></TimeSlot><WorkDays>WeekendDays</WorkDays></WorkHoursVersion1></Root>"
+    );
+    write_work_hours(anna, "Create", &document).await;
+    assert_eq!(read_work_hours(anna).await, document);
+    let response = ben.ok(&availability("", &["anna"], MORNING, "FreeBusy")).await;
+    assert_eq!(response.find("WorkingPeriod").texts("DayOfWeek"), ["Saturday Sunday"]);
+    let service = &anna.session.service.calendar;
+    assert!(service.working_hours_setting(anna.id).await.unwrap().is_none());
+    let refused = service.set_working_hours(anna.id, anna.id, None).await;
+    assert!(matches!(refused, Err(posthouse_calendar::WorkingHoursError::LevelTooLow)));
 }

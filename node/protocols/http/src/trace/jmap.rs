@@ -14,7 +14,7 @@ const MAX_NAME_PARTS: usize = 4;
 const NAMES: &str = "AddressBook Blob Calendar CalendarEvent ContactCard Core Email \
     EmailSubmission Identity MDN Mailbox Note Notebook ParticipantIdentity Preferences Principal \
     PushSubscription Quota SearchSnippet ShareNotification SieveScript Task TaskList Thread \
-    VacationResponse \
+    VacationResponse WorkingHours \
     changes copy declineProposal echo error get getAvailability import parse proposeTime query \
     queryChanges send set unsubscribe validate \
     #ids $answered $draft $flagged $seen accountId added addressBookIds after alerts anchor \

@@ -44,10 +44,8 @@ pub(super) async fn get_availability(call: &mut MethodCall, arguments: Object) -
     let principal = principal.filter(|principal| {
         matches!(principal.kind, AccountKind::User(_) | AccountKind::Resource(_))
     });
-    let times = match service
-        .account_free_busy(principal.ok_or_else(|| MethodError::new("notFound", ""))?.id, span)
-        .await
-    {
+    let principal = principal.ok_or_else(|| MethodError::new("notFound", ""))?;
+    let times = match service.account_free_busy(principal.id, span).await {
         Err(CalendarError::LimitExceeded) => return Err(too_large()),
         times => times?,
     };
@@ -59,5 +57,9 @@ pub(super) async fn get_availability(call: &mut MethodCall, arguments: Object) -
         };
         json!({ "utcStart": format_utc_date(time.from), "utcEnd": format_utc_date(time.to), "busyStatus": status, "event": null })
     };
-    Ok(json!({ "list": times.into_iter().map(period).collect::<Vec<_>>() }))
+    let mut response = json!({ "list": times.into_iter().map(period).collect::<Vec<_>>() });
+    if let Some(hours) = service.working_hours(principal.id).await? {
+        response["workingHours"] = json!(hours);
+    }
+    Ok(response)
 }

@@ -8,6 +8,7 @@ mod events;
 mod proposals;
 mod round_trip;
 mod sharing;
+mod working_hours;
 
 use posthouse_calendar::SendPolicy;
 use posthouse_groupware::{Calendar, Card, TimeZones, extract_metadata};

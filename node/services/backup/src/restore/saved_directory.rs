@@ -20,12 +20,13 @@ use crate::{
 
 /// The spaces that the restore of a mailbox may read. Credentials and publication tokens are
 /// deliberately absent.
-const SPACES: [DocumentSpace; 5] = [
+const SPACES: [DocumentSpace; 6] = [
     DocumentSpace::Share,
     DocumentSpace::Delegate,
     DocumentSpace::SieveScript,
     DocumentSpace::Identity,
     DocumentSpace::Preferences,
+    DocumentSpace::WorkingHours,
 ];
 /// The version byte that precedes an account in its row.
 const ACCOUNT_ROW_VERSION: u8 = 1;

@@ -31,9 +31,12 @@ pub(super) struct LiveSettings {
 impl LiveSettings {
     pub(super) async fn read(documents: MailboxDocuments<'_>) -> CallResult<Self> {
         let mut live = Self { scripts: user_scripts(documents).await?, used_spaces: Vec::new() };
-        for space in
-            [DocumentSpace::SieveScript, DocumentSpace::Identity, DocumentSpace::Preferences]
-        {
+        for space in [
+            DocumentSpace::SieveScript,
+            DocumentSpace::Identity,
+            DocumentSpace::Preferences,
+            DocumentSpace::WorkingHours,
+        ] {
             if !documents.load(space).await?.is_empty() {
                 live.used_spaces.push(space);
             }
@@ -98,6 +101,7 @@ impl SettingsPlanner<'_> {
                 self.add_scripts(&mut plan);
                 self.add_documents(&mut plan, DocumentSpace::Identity, "identities and signatures");
                 self.add_documents(&mut plan, DocumentSpace::Preferences, "webmail preferences");
+                self.add_documents(&mut plan, DocumentSpace::WorkingHours, "working hours");
             }
         }
         // An account that existed at the time of the backup is not a recreated one, even if it has

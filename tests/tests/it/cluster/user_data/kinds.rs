@@ -320,6 +320,18 @@ pub(crate) const KINDS: &[Kind] = &[
         exists: |user| has_record(user, "Preferences", &["dusk"]),
     },
     Kind {
+        name: "Working hours",
+        since_level: 63,
+        lost_by: CONTENTS_ONLY,
+        create: |user| {
+            let periods = json!([{ "days": ["mo"], "start": 540, "end": 1020 }]);
+            let hours = json!({ "timeZone": "Asia/Tokyo", "periods": periods });
+            let update = json!({ "update": { "singleton": { "hours": hours } } });
+            user.jmap("WorkingHours/set", update).map(drop)
+        },
+        exists: |user| has_record(user, "WorkingHours", &["Asia/Tokyo"]),
+    },
+    Kind {
         name: "App passwords",
         since_level: 6,
         lost_by: NEW_ACCOUNT,
