@@ -6,24 +6,27 @@ import { useState } from "react";
 import { locale, t } from "../../shared/language";
 import { findPage, FRESH, type Keyed } from "../groupware/records";
 import { ownAccount } from "../jmap/session";
-import { addressOf, type BusyPeriod as Busy, busyPeriods, type CalendarEvent, EVENT, nameOf, type Participant } from "./events";
+import { addressOf, type BusyPeriod as Busy, type CalendarEvent, EVENT, type FreeBusyAnswer, freeBusyOf, nameOf, type Participant } from "./events";
 import type { Principal } from "./guests";
 import { firstFree, type Span } from "./layout";
 import { at, type Day, instantOf, type Local, localOf, minuteOf, type Times, timesIn } from "./time";
 import { hoursText, hourText } from "./words";
+import { type Attendee, commonTime, spanOfDays, timeOff } from "./working-hours";
 
-/** Free time is looked for in so many days, between these hours, from Monday to Friday. */
+/** Free time is looked for in so many days. */
 const DAYS = 28;
+/** The strips show at least these hours. */
 const [OPENS, CLOSES] = [8, 18];
 const QUARTER = 15 * 60_000;
+const WEEK = 7 * 86_400_000;
 const MOST_PEOPLE = 30;
 
 /** `null`: nothing is known, as of people outside. */
-async function busyTimes(email: string, day: Day, zone: string, signal: AbortSignal): Promise<Busy[] | null> {
+async function busyTimes(email: string, day: Day, zone: string, signal: AbortSignal): Promise<(FreeBusyAnswer & Attendee) | null> {
   const { list } = await findPage<Principal>("Principal", ownAccount(), { filter: { email }, limit: 20 }, {}, signal);
   const principal = list.find((one) => one.email?.toLowerCase() === email);
   if (!principal || ["other", "group"].includes(principal.type)) return null;
-  return busyPeriods(principal.id, day, day.add({ days: DAYS }), zone, signal);
+  return { ...(await freeBusyOf(principal.id, day, day.add({ days: DAYS }), zone, signal)), isColleague: principal.type === "individual" };
 }
 
 const without = (busy: Busy, own: Span): Busy[] =>
@@ -46,12 +49,13 @@ export function Availability({ participants, times, zone, stored, onChoose }: Pr
   const rows = people.map((one, place) => {
     // the event is not in its own way
     const hasIt = stored && (one.roles?.owner || Object.values(stored.participants ?? {}).some((other) => other.calendarAddress === one.calendarAddress && other.participationStatus !== "declined"));
-    const busy = answers[place].data?.flatMap((span) => (hasIt ? without(span, timesIn(stored, zone)) : [span]));
-    return { one, busy, isTaken: busy?.some(({ from, to }) => from < wanted.to && to > wanted.from), isPending: answers[place].isPending };
+    const busy = answers[place].data?.busy.flatMap((span) => (hasIt ? without(span, timesIn(stored, zone)) : [span]));
+    const { hours, isColleague = false } = answers[place].data ?? {};
+    const isOff = !times.allDay && !!hours && timeOff(hours, { from: wanted.from, to: Math.min(wanted.to, wanted.from + WEEK) }).length > 0;
+    return { one, busy, hours, isColleague, isOff, isTaken: busy?.some(({ from, to }) => from < wanted.to && to > wanted.from), isPending: answers[place].isPending };
   });
   const next = () => {
-    const days = Array.from({ length: DAYS }, (_, days) => day.add({ days })).filter((one) => one.dayOfWeek <= 5);
-    const open = days.map((one) => ({ from: instantOf(at(one, OPENS * 60), zone), to: instantOf(at(one, CLOSES * 60), zone) }));
+    const open = commonTime(rows.filter(({ one }) => !one.roles?.optional), spanOfDays(day, DAYS, zone), zone);
     const taken = rows.flatMap(({ one, busy }) => (one.roles?.optional ? [] : (busy ?? [])));
     const found = firstFree(taken, open, wanted.from + QUARTER, wanted.to - wanted.from, QUARTER);
     if (found === undefined) setSearched(times.start);
@@ -65,9 +69,11 @@ export function Availability({ participants, times, zone, stored, onChoose }: Pr
   const place = ({ from, to }: Span) => ({ insetInlineStart: `${share(from)}%`, inlineSize: `${share(to) - share(from)}%` });
   const inWords = (busy: Busy[]) => busy.map(({ from, to }) => hoursText({ start: localOf(from, zone), end: localOf(to, zone), allDay: false })).join(", ");
   const taken = rows.filter(({ isTaken }) => isTaken).map(({ one }) => nameOf(one));
+  const off = rows.filter(({ isOff }) => isOff).map(({ one }) => nameOf(one));
   const isPending = rows.some((row) => row.isPending);
   const verdict = searched?.equals(times.start) ? t("No time in the next four weeks suits everyone.")
     : taken.length > 0 ? t("Unavailable: {names}", { names: new Intl.ListFormat(locale).format(taken) })
+    : off.length > 0 ? t("Outside the working hours of {names}", { names: new Intl.ListFormat(locale).format(off) })
     : isPending ? "" : rows.every(({ busy }) => busy) && people.length === Object.keys(participants).length ? t("Everyone is available.") : t("No known conflicts.");
   return (
     <div className="cal-availability" role="group" aria-label={t("Availability")}>
@@ -75,12 +81,13 @@ export function Availability({ participants, times, zone, stored, onChoose }: Pr
       <div className="cal-scale" aria-hidden>
         {[8, 11, 14, 17].map((hour) => <span key={hour} style={{ insetInlineStart: `${share(instantOf(at(day, hour * 60), zone))}%` }}>{hourText(hour)}</span>)}
       </div>
-      {rows.map(({ one, busy, isPending }) => {
+      {rows.map(({ one, busy, hours, isPending }) => {
         const shown = busy?.filter(({ from, to }) => from < right && to > left);
         const words = !shown ? t("no information") : shown.length > 0 ? t("busy {times}", { times: inWords(shown) }) : t("free");
         return [
           <span key={one.calendarAddress} className="gw-cut" dir="auto" aria-hidden>{nameOf(one)}</span>,
           <div key={`${one.calendarAddress} `} className="cal-strip" role="img" aria-label={`${nameOf(one)}: ${words}`} title={words}>
+            {hours && timeOff(hours, { from: left, to: right }).map((span) => <div key={span.from} className="cal-off" style={place(span)} />)}
             {shown?.map((span, at) => <span key={at} data-status={span.status} style={place(span)} />)}
             {!busy && !isPending && <small>{words}</small>}
             <i style={place(wanted)} />

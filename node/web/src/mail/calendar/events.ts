@@ -10,6 +10,7 @@ import { DEFAULT_REMINDER, preferences } from "../preferences";
 import type { Rule } from "./rule";
 import { type Day, instantOf, isBar, type Local, localText, type Times, timesIn, type Timing, utcText } from "./time";
 import { reminderText, whenText } from "./words";
+import type { WorkingHours } from "./working-hours";
 
 export const EVENT = "CalendarEvent";
 export const MOST_FOUND = 200;
@@ -159,12 +160,16 @@ export async function datesBetween(accountId: string, after: Local, before: Loca
 
 export interface BusyPeriod { from: number; to: number; status: string }
 
-/** Returns when a user or a resource is busy, from the day `first` up to but excluding the day `end`. */
-export async function busyPeriods(id: string, first: Day, end: Day, zone: string, signal: AbortSignal): Promise<BusyPeriod[]> {
+export interface FreeBusyAnswer { busy: BusyPeriod[]; hours?: WorkingHours }
+
+/** Returns when a user or a resource is busy, from the day `first` up to but excluding the day `end`, and its working hours. */
+export async function freeBusyOf(id: string, first: Day, end: Day, zone: string, signal: AbortSignal): Promise<FreeBusyAnswer> {
   const [utcStart, utcEnd] = [first, end].map((one) => utcText(instantOf(one, zone)));
-  const answer = await call<{ list: { utcStart: string; utcEnd: string; busyStatus: string }[] }>("Principal/getAvailability", { id, utcStart, utcEnd }, { signal });
-  return answer.list.map((busy) => ({ from: Date.parse(busy.utcStart), to: Date.parse(busy.utcEnd), status: busy.busyStatus }));
+  const answer = await call<{ list: { utcStart: string; utcEnd: string; busyStatus: string }[]; workingHours?: WorkingHours }>("Principal/getAvailability", { id, utcStart, utcEnd }, { signal });
+  return { busy: answer.list.map((busy) => ({ from: Date.parse(busy.utcStart), to: Date.parse(busy.utcEnd), status: busy.busyStatus })), hours: answer.workingHours };
 }
+
+export const busyPeriods = async (...request: Parameters<typeof freeBusyOf>): Promise<BusyPeriod[]> => (await freeBusyOf(...request)).busy;
 
 type Wanted = { first: Day; last: Day } | { text: string };
 

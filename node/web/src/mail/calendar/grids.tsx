@@ -1,6 +1,6 @@
 // The views of a day, a week and a month, and the list.
 import { useElementSize } from "@mantine/hooks";
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
+import { type ReactNode, useEffect, useMemo, useRef, useState } from "react";
 
 import { plural, t } from "../../shared/language";
 import { Nothing, tinted } from "../groupware/parts";
@@ -9,7 +9,9 @@ import { Icon } from "../shell/icon";
 import { bookingWarning, hasGuests, labelOf, placeOf, type Shown } from "./events";
 import type { Actions, Gestures } from "./gestures";
 import { inLanes, sideBySide } from "./layout";
+import { OffHours, useScrollToStart } from "./off-hours";
 import { at, type Day, hoursOf, instantOf, isBar, knownZone, lastDay, localOf, minuteOf, MINUTES_A_DAY, partOf, partOn } from "./time";
+import { useWorkingHours } from "./use-working-hours";
 import { dayText, hoursText, hourText, timeText, weekdayName } from "./words";
 import { zoneText } from "./zones";
 
@@ -81,7 +83,7 @@ function Bars({ days, events, most, down, actions, gestures, showsGhost }: Omit<
   );
 }
 
-function Column({ day, events, gestures, minute }: Pick<ViewProps, "day" | "events" | "gestures"> & { minute?: number }) {
+function Column({ day, events, gestures, minute, shading }: Pick<ViewProps, "day" | "events" | "gestures"> & { minute?: number; shading: ReactNode }) {
   const placed = useMemo(() => sideBySide(events.flatMap((one) => [partOn(one, day) ?? []].flat().map((part) => ({ ...part, one }))), LEAST), [day, events]);
   const { ghost } = gestures;
   const part = ghost && !ghost.times.allDay && !ghost.shown?.isBar && partOn(ghost.times, day);
@@ -92,6 +94,7 @@ function Column({ day, events, gestures, minute }: Pick<ViewProps, "day" | "even
   useEffect(() => void (ghost?.byKeys && ghostBox.current?.scrollIntoView({ block: "nearest" })), [ghost]);
   return (
     <div className="cal-column" role="group" aria-label={dayText(day)} data-day={day.toString()} {...gestures.cell(false)}>
+      {shading}
       {placed.map(({ item: { one, from, to }, column, width, columns }) => (
         <button key={one.key} type="button" className="gw-plain cal-event cal-box" data-short={to - from < 50 || undefined} data-long={to - from >= 90 || undefined}
           aria-label={labelOf(one)} {...gestures.event(one, [0, 15])}
@@ -113,11 +116,12 @@ function Column({ day, events, gestures, minute }: Pick<ViewProps, "day" | "even
 }
 
 /** Rows are the hours of the clock, also on days that have 23 or 25: those say so. */
-export function Hours({ days, day: chosen, events, zone, actions, gestures }: ViewProps) {
+export function Hours({ days, day: chosen, events, zone, actions, gestures, owner }: ViewProps & { owner: string }) {
   const second = knownZone(usePreferences().secondTimeZone);
   const now = useNow(zone);
   const scroller = useRef<HTMLDivElement>(null);
-  useLayoutEffect(() => void scroller.current?.scrollTo(0, (scroller.current.scrollHeight / 24) * 6.75), []);
+  const { hours } = useWorkingHours(owner);
+  useScrollToStart(scroller, { hours, day: days[0], zone });
   const [bars, timed] = useMemo(() => [events.filter((one) => one.isBar), events.filter((one) => !one.isBar)], [events]);
   const isToday = (day: Day) => day.equals(now.toPlainDate());
   const { ghost } = gestures;
@@ -147,7 +151,7 @@ export function Hours({ days, day: chosen, events, zone, actions, gestures }: Vi
         <div className="cal-line" data-cells="hours">
           {second && <SecondHours day={chosen} zone={zone} second={second} />}
           <div className="cal-gutter" aria-hidden>{HOURS.map((hour) => <div key={hour}>{hour > 0 && hourText(hour)}</div>)}</div>
-          {days.map((day) => <Column key={day.toString()} day={day} events={timed} gestures={gestures} minute={isToday(day) ? minuteOf(now) : undefined} />)}
+          {days.map((day) => <Column key={day.toString()} day={day} events={timed} gestures={gestures} minute={isToday(day) ? minuteOf(now) : undefined} shading={<OffHours hours={hours} day={day} zone={zone} />} />)}
         </div>
       </div>
     </>

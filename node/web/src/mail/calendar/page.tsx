@@ -10,6 +10,7 @@ import { useFolders } from "../groupware/folders";
 import { focusSearch, Frame, Search } from "../groupware/frame";
 import { Failure, usePath, usePhone } from "../groupware/parts";
 import { attempt } from "../groupware/records";
+import { ownAccount } from "../jmap/session";
 import { timeZone, usePreferences } from "../preferences";
 import { Tool } from "../shell/icon";
 import { useKeys } from "../shell/keys";
@@ -23,6 +24,7 @@ import { Hours, List, Month } from "./grids";
 import { SmallMonth } from "./small-month";
 import { at, type Day, daysOf, knownZone, localOf, parseDay, step, type Times, timingOf, today, type View } from "./time";
 import { daysText, dayText, whenText } from "./words";
+import { shownOwner } from "./working-hours";
 
 const Editor = lazy(() => import("./editor"));
 const Details = lazy(() => import("./details"));
@@ -146,7 +148,7 @@ export default function CalendarPage() {
         )}
     </>
   );
-  const shared = { days, day, events, zone, actions, gestures };
+  const shared = { days, day, events, zone, actions, gestures, owner: shownOwner(calendars ?? [], ownAccount()) };
   const detailed = open?.what === "details" && (events.find(({ key }) => key === open.shown.key) ?? open.shown);
   return (
     <Frame type="Calendar" folders={calendars} bar={bar} add={usual && { label: t("New event"), run: add }}

@@ -9,6 +9,7 @@ import { REMINDER_OFFSETS, reminderText } from "../calendar/words";
 import { ZoneSelect } from "../calendar/zone-select";
 import { prefer, usePreferences } from "../preferences";
 import { NotificationsSwitch } from "./notifications-switch";
+import { WorkingHoursSettings } from "./working-hours";
 
 export default function CalendarSettings(): ReactElement {
   const { defaultReminder, secondTimeZone } = usePreferences();
@@ -26,6 +27,7 @@ export default function CalendarSettings(): ReactElement {
           <NotificationsSwitch name="reminderNotifications" label={t("Also show reminders as desktop notifications")} />
         </Stack>
       </Paper>
+      <WorkingHoursSettings />
       <ColleagueCalendars />
       <Rooms />
     </Page>

@@ -1,0 +1,165 @@
+// Working hours and the arrival zone of a flight.
+import assert from "node:assert/strict";
+import { after, before } from "node:test";
+
+import { assertAccessible, assertFits, DESK, launch, shot } from "./browser.js";
+import { api } from "./console.js";
+import { newUser } from "./new-users.js";
+import { person, URL } from "./planning.js";
+import { defer, expect, scenario } from "./scenario.js";
+
+const BERLIN = "Europe/Berlin";
+const WORK_WEEK = ["mo", "tu", "we", "th", "fr"];
+/** A Monday on which Berlin and Tokyo are eight hours apart. */
+const MONDAY = "2099-01-05";
+
+let browser;
+before(async () => {
+  browser = await launch();
+});
+after(() => browser?.close());
+
+async function newPerson(name) {
+  const id = await newUser(name);
+  const tab = await person(browser, name, BERLIN, { path: null });
+  const { accountId, list } = await tab.jmap("Calendar/get", { ids: null });
+  return { ...tab, id, accountId, calendar: list[0] };
+}
+
+const hoursIn = (timeZone, start, end, days = WORK_WEEK) => ({
+  timeZone,
+  periods: [{ days, start: start * 60, end: end * 60 }],
+});
+const setHours = (who, hours) => who.jmap("WorkingHours/set", { update: { singleton: { hours } } });
+const storedHours = async (who, accountId = who.accountId) =>
+  (await who.jmap("WorkingHours/get", { accountId })).list[0].hours;
+
+/** Returns the shaded hours of a day in the grid, such as "0-8 18-24". */
+const shading = ({ page }, day) =>
+  page
+    .locator(`.cal-column[data-day="${day}"] .cal-off`)
+    .evaluateAll((all) =>
+      all
+        .map(({ offsetTop, offsetHeight, parentElement }) =>
+          [offsetTop, offsetTop + offsetHeight]
+            .map((y) => Math.round((y / parentElement.offsetHeight) * 24))
+            .join("-"),
+        )
+        .join(" "),
+    );
+
+const firstHour = ({ page }) =>
+  page
+    .locator(".cal-hours")
+    .evaluate(({ scrollTop, scrollHeight }) => Math.round((scrollTop / scrollHeight) * 24));
+
+async function checkLayout({ page }, name, subject) {
+  await assertAccessible(page);
+  await subject?.scrollIntoViewIfNeeded();
+  await shot(page, `webmail-${name}`);
+  await page.setViewportSize({ width: 390, height: 800 });
+  await assertFits(page);
+  await subject?.scrollIntoViewIfNeeded();
+  await shot(page, `webmail-${name}-phone`);
+  await page.setViewportSize(DESK);
+}
+
+scenario(
+  "the grid shades the time outside the working hours and opens at their start",
+  async () => {
+    const anna = await newPerson("anna");
+    const { page } = anna;
+    await page.goto(`${URL}/settings/calendar`);
+    await page.getByRole("switch", { name: /^Set working hours/ }).check();
+    const first = page.getByRole("group", { name: "Period 1" });
+    await first.getByLabel("Start time").selectOption("300");
+    await first.getByLabel("End time").selectOption("720");
+    await anna.button("Add a period").click();
+    const second = page.getByRole("group", { name: "Period 2" });
+    await second.getByLabel("Start time").selectOption("780");
+    await second.getByLabel("Fri").press("Space");
+    const periods = [
+      hoursIn(BERLIN, 5, 12),
+      hoursIn(BERLIN, 13, 20, WORK_WEEK.slice(0, 4)),
+    ].flatMap((one) => one.periods);
+    await expect.poll(() => storedHours(anna)).toEqual({ timeZone: BERLIN, periods });
+    await checkLayout(anna, "working-hours-settings", second);
+
+    await page.goto(`${URL}/calendar/week/${MONDAY}`);
+    await expect.poll(() => shading(anna, MONDAY)).toBe("0-5 12-13 20-24");
+    assert.equal(await shading(anna, "2099-01-09"), "0-5 12-24");
+    assert.equal(await shading(anna, "2099-01-10"), "0-24");
+    assert.equal(await firstHour(anna), 5);
+    await checkLayout(anna, "working-hours-week");
+
+    // Another client removes the hours.
+    await setHours(anna, null);
+    await expect(page.locator(".cal-off")).toHaveCount(0);
+  },
+);
+
+scenario("a delegate sets and sees the hours of the owner and of a shared mailbox", async () => {
+  const anna = await newPerson("anna");
+  const bob = await newPerson("bob");
+  const { page } = bob;
+  await anna.jmap("Calendar/set", {
+    update: { [anna.calendar.id]: { shareWith: { [bob.accountId]: { mayWriteAll: true } } } },
+  });
+  const mailbox = await api("POST", "/shared-mailboxes", { name: "support", members: ["bob"] });
+  defer(() => api("DELETE", `/users/${mailbox.id}?remove_mailbox=true`));
+  const support = `a${mailbox.id.replaceAll("-", "")}`;
+  await page.goto(`${URL}/settings/calendar`);
+  await page.getByLabel("Whose working hours").selectOption(support);
+  await page.getByRole("switch", { name: /^Set working hours/ }).check();
+  await expect.poll(() => storedHours(bob, support)).toEqual(hoursIn(BERLIN, 8, 18));
+  assert.equal(await storedHours(bob), null);
+
+  await setHours(anna, hoursIn("Asia/Tokyo", 10, 19));
+  await setHours(bob, hoursIn(BERLIN, 9, 17));
+  await page.goto(`${URL}/calendar/day/${MONDAY}`);
+  await expect.poll(() => shading(bob, MONDAY)).toBe("0-9 17-24");
+  await page.getByRole("checkbox", { name: "Calendar", exact: true }).click();
+  await page.getByRole("checkbox", { name: /^support/i }).click();
+  await expect.poll(() => shading(bob, MONDAY)).toBe("0-2 11-24");
+  assert.equal(await firstHour(bob), 2);
+});
+
+scenario("a suggested time lies within the hours of a colleague in another zone", async () => {
+  const anna = await newPerson("anna");
+  const { page, dialog } = anna;
+  await setHours(await newPerson("bob"), hoursIn("America/New_York", 9, 17, ["tu"]));
+  await page.goto(`${URL}/calendar/day/${MONDAY}`);
+  await anna.button("New event").click();
+  await dialog.getByRole("combobox", { name: "Invite" }).fill("bo");
+  await dialog.getByRole("option", { name: /Bob Example/ }).click();
+  await expect(dialog).toContainText("Outside the working hours of Bob Example");
+  await anna.button("Next free time").click();
+  await expect(dialog).toContainText("Everyone is available.");
+  await expect(dialog.getByLabel("Start time")).toHaveValue("15:00");
+  // The strip runs from 7:00 to 19:00.
+  const shaded = dialog.getByRole("img", { name: /^Bob Example/ }).locator(".cal-off");
+  await expect(shaded).toHaveAttribute("style", /start: 0%; inline-size: 66\.6/);
+  await checkLayout(anna, "working-hours-availability", shaded);
+});
+
+scenario("an imported flight keeps its arrival zone when it is moved", async () => {
+  const anna = await newPerson("anna");
+  await anna.dav("cal", "flight.ics", [
+    "BEGIN:VCALENDAR",
+    "VERSION:2.0",
+    "BEGIN:VEVENT",
+    "UID:flight",
+    "SUMMARY:Flight",
+    "DTSTART;TZID=Europe/Berlin:20990105T100000",
+    "DTEND;TZID=Asia/Tokyo:20990106T060000",
+    "END:VEVENT",
+    "END:VCALENDAR",
+  ]);
+  await anna.page.goto(`${URL}/calendar/day/${MONDAY}`);
+  const flight = anna.page.locator('[data-key][aria-label^="Flight,"]');
+  await flight.press("Shift+ArrowDown");
+  await anna.told("Event moved", () => anna.page.keyboard.press("Enter"));
+  assert.match(await anna.dav("cal", "flight.ics"), /DTEND;TZID=Asia\/Tokyo:20990106T061500/);
+  await flight.click();
+  await expect(anna.dialog).toContainText("6:15 (Asia/Tokyo)");
+});
