@@ -1,11 +1,11 @@
-// Working hours and the arrival zone of a flight.
+// Working hours, the arrival zone of a flight, and the birthday calendar.
 import assert from "node:assert/strict";
 import { after, before } from "node:test";
 
 import { assertAccessible, assertFits, DESK, launch, shot } from "./browser.js";
 import { api } from "./console.js";
 import { newUser } from "./new-users.js";
-import { person, URL } from "./planning.js";
+import { HOSTILE, person, URL } from "./planning.js";
 import { defer, expect, scenario } from "./scenario.js";
 
 const BERLIN = "Europe/Berlin";
@@ -162,4 +162,44 @@ scenario("an imported flight keeps its arrival zone when it is moved", async () 
   assert.match(await anna.dav("cal", "flight.ics"), /DTEND;TZID=Asia\/Tokyo:20990106T061500/);
   await flight.click();
   await expect(anna.dialog).toContainText("6:15 (Asia/Tokyo)");
+});
+
+scenario("the birthday calendar follows the contacts and the user's language", async () => {
+  const anna = await newPerson("anna");
+  const { page } = anna;
+  const card = (name, ...lines) => [
+    "BEGIN:VCARD",
+    "VERSION:3.0",
+    "UID:ida",
+    `FN:${name}`,
+    ...lines,
+    "END:VCARD",
+  ];
+  const titles = async () => (await anna.find("CalendarEvent")).map(({ title }) => title);
+  await anna.dav("card", "ida.vcf", card("Ida Berg", "BDAY:1980-01-06"));
+  await page.goto(`${URL}/settings/calendar`);
+  const birthdays = page.getByRole("switch", { name: /^Show a birthday calendar/ });
+  await birthdays.click();
+  await expect(birthdays).toBeChecked();
+
+  await page.goto(`${URL}/calendar/week/${MONDAY}`);
+  const allDay = page.getByRole("group", { name: "All day" });
+  await allDay.getByRole("button", { name: /^Ida Berg’s birthday \(1980\)/ }).click();
+  await expect(anna.dialog).toContainText("Birthdays");
+  await expect(anna.button("Edit")).toHaveCount(0);
+  await checkLayout(anna, "birthdays");
+  await page.keyboard.press("Escape");
+  await anna.dav("card", "ida.vcf", card(HOSTILE, "X-ANNIVERSARY:--0107"));
+  await expect(allDay.getByRole("button")).toHaveText([`${HOSTILE}’s anniversary`]);
+
+  await page.goto(`${URL}/settings/calendar`);
+  await expect(birthdays).toBeChecked();
+  await birthdays.click();
+  await expect(birthdays).not.toBeChecked();
+  assert.deepEqual(await titles(), []);
+
+  await birthdays.click();
+  await expect.poll(titles).toEqual([`${HOSTILE}’s anniversary`]);
+  await anna.jmap("Preferences/set", { update: { singleton: { language: "de" } } });
+  await expect.poll(titles).toEqual([`${HOSTILE}: Jahrestag`]);
 });

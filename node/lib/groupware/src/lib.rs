@@ -14,12 +14,14 @@
 //! | Scheduling | [`itip`] processes changes and incoming messages; [`imip`] builds the email |
 //! | JSCalendar and JSContact | [`js`] |
 //! | Files that are attached to events | [`attachment`] |
+//! | Events for the dates of contacts | [`birthdays`] |
 //! | Concurrent edits | [`three_way`] |
 //! | Shared calendars | [`sharing`] |
 //! | Import, export and revision comparison | [`ics_file`], [`split_cards`], [`latest_revision()`] |
 #![forbid(unsafe_code)]
 
 pub mod attachment;
+pub mod birthdays;
 pub mod booking;
 mod calendar;
 mod calendar_part;

@@ -11,6 +11,7 @@
 //! - Only DAV moves an object to another account, because the object loses its id.
 #![forbid(unsafe_code)]
 
+mod birthdays;
 mod card_index;
 mod concurrent;
 mod delegation;
@@ -49,6 +50,7 @@ use posthouse_directory::{Account, AccountId, Directory};
 use posthouse_groupware::{Calendar, TimeZones, itip};
 use posthouse_store::Stores;
 
+pub use birthdays::{BirthdayCalendarError, BirthdaySources};
 pub use card_index::CardIndex;
 pub use concurrent::{ClientCopy, OnConflict};
 pub use error::CalendarError;

@@ -9,7 +9,7 @@ use posthouse_store::{
 };
 use uuid::Uuid;
 
-use crate::CalendarError;
+use crate::{CalendarError, ManagedKind};
 
 /// The slug of a shared folder is this prefix followed by the folder ID.
 pub const SHARED_PREFIX: &str = "shared-";
@@ -61,8 +61,12 @@ pub(crate) fn is_open_by_default(opened: &MailboxAccess, folder: &ObjectFolder) 
 }
 
 /// Returns the access to another account's folder that shares and the default calendar permission
-/// grant.
+/// grant. The birthday calendar discloses contacts, so only a share of its own opens it.
 pub fn granted_access(opened: &MailboxAccess, folder: &ObjectFolder) -> Option<ShareAccess> {
+    let is_birthdays = ManagedKind::of(folder) == Some(ManagedKind::Birthdays);
+    if is_birthdays && !opened.has_explicit_share(folder.id.0) {
+        return None;
+    }
     opened.access(folder.id.0).max(is_open_by_default(opened, folder).then_some(ShareAccess::Read))
 }
 

@@ -1,6 +1,7 @@
 //! The periodic upkeep of a node's stores, keys and mailboxes. Each module is one job.
 #![forbid(unsafe_code)]
 
+mod birthdays;
 mod dkim_keys;
 mod documents;
 mod etrn;
@@ -18,6 +19,8 @@ use posthouse_jobs::{NodeState, ServiceTasks, low_priority};
 use posthouse_mailbox::FolderCache;
 use posthouse_mta::{Mta, QueueContext};
 
+pub use birthdays::run_birthday_calendars;
+
 /// The components from which a job is started, and restarted after a panic.
 #[derive(Clone)]
 struct JobContext {
@@ -26,7 +29,7 @@ struct JobContext {
     queue: Arc<QueueContext>,
 }
 
-/// Starts all jobs.
+/// Starts all jobs but [`run_birthday_calendars`], which needs the calendar service.
 pub fn start(
     parts: &NodeState,
     mta: &Arc<Mta>,

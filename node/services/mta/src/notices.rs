@@ -32,7 +32,16 @@ impl Catalogue {
     /// Returns the texts in the language that the user has chosen in webmail, or else in the default
     /// language of the user's domain or of the server.
     pub fn for_account(directory: &Directory, account: AccountId) -> Self {
-        let Preferences(preferences) = directory.get(account).ok().flatten().unwrap_or_default();
+        let preferences = directory.get(account).ok().flatten().unwrap_or_default();
+        Self::for_preferences(directory, account, &preferences)
+    }
+
+    /// Like [`Self::for_account`], for a caller that has read the user's preferences.
+    pub fn for_preferences(
+        directory: &Directory,
+        account: AccountId,
+        Preferences(preferences): &Preferences,
+    ) -> Self {
         let chosen = preferences.get("language").and_then(|language| language.as_str());
         let domain = directory.account(account).map(|account| account.domain);
         let default = domain.and_then(|domain| directory.appearance(domain).language);

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, unreachable_pub)] // Tests fail by panicking.
 
 mod availability;
+mod birthdays;
 mod calendar;
 mod client_data;
 mod client_requests;

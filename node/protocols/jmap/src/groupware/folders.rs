@@ -1,7 +1,8 @@
 //! Methods for groupware folders: calendars, task lists, notebooks and address books.
 
 use posthouse_calendar::{
-    CalendarError, CollectionView, FolderActor, ManagedKind, NewFolder, NotifyScope,
+    BirthdayCalendarError, CalendarError, CollectionView, FolderActor, ManagedKind, NewFolder,
+    NotifyScope,
     property::{self, PropertyName},
 };
 use posthouse_directory::{Preferences, Share, ShareAccess};
@@ -247,14 +248,26 @@ fn changed_properties(
 }
 
 async fn create(call: &MethodCall, kind: RecordKind, requested: Value) -> Result<Value, SetError> {
-    let mut properties =
-        changed_properties(call, kind, None, &json!({ "name": false }), &requested)?;
+    let birthdays = Some(ManagedKind::Birthdays.as_str())
+        .filter(|name| kind == RecordKind::Event && requested["managedKind"] == *name);
+    let initial = json!({ "name": false, "managedKind": birthdays });
+    let mut properties = changed_properties(call, kind, None, &initial, &requested)?;
     properties.retain(|one| one.value.is_some());
     let shares = rights::share_changes(call, kind, &Value::Null, &requested["shareWith"])?;
     let service = &call.context.calendar_service;
     let actor = FolderActor::user(&call.viewer.identity.account);
-    let new = NewFolder::new(kind.folder_use(), properties);
-    let folder = match service.add_folder(&actor, call.account.owner.id, new).await {
+    let owner = call.account.owner.id;
+    let created = match birthdays {
+        Some(_) => match service.add_birthday_calendar(&actor, owner, properties).await {
+            Ok(folder) => Ok(folder),
+            Err(BirthdayCalendarError::Calendar(error)) => Err(error),
+            Err(refusal) => return Err(SetError::forbidden(refusal.to_string())),
+        },
+        None => {
+            service.add_folder(&actor, owner, NewFolder::new(kind.folder_use(), properties)).await
+        }
+    };
+    let folder = match created {
         Err(CalendarError::AccessDenied(_)) => {
             let text = "Only the owner of a mailbox can create folders in it.";
             return Err(SetError::forbidden(text));

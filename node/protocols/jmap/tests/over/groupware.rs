@@ -1,6 +1,7 @@
 //! Tests and helpers for calendars, tasks, notes and contacts.
 
 mod attachments;
+mod birthdays;
 mod cards;
 mod default_folder;
 mod end_zone;

@@ -66,6 +66,9 @@ texts! {
     DsnDelivered "dsn.delivered.text":
         "Your message was delivered to:", "Ihre Nachricht wurde an diese Empfänger zugestellt:";
 
+    BirthdayTitle "calendar.birthday": "{name}’s birthday", "{name}: Geburtstag";
+    AnniversaryTitle "calendar.anniversary": "{name}’s anniversary", "{name}: Jahrestag";
+
     MdnDisplayedSubject "mdn.displayed.subject": "Read: {subject}", "Gelesen: {subject}";
     MdnDisplayed "mdn.displayed.text":
         "Your message to {recipient} has been displayed.\n\nSubject: {subject}",

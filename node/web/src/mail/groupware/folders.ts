@@ -21,6 +21,8 @@ interface Stored {
   sortOrder?: number;
   isDefault?: boolean;
   isVisible?: boolean;
+  /** Present if the server generates the events of a calendar. */
+  managedKind?: string;
   myRights: Rights;
   shareWith?: Record<string, Rights> | null;
   /** Present if the user sets the reminders of another account. The default is null if its owner has not chosen one. */

@@ -8,6 +8,7 @@ import { Page } from "../../shared/parts/page";
 import { REMINDER_OFFSETS, reminderText } from "../calendar/words";
 import { ZoneSelect } from "../calendar/zone-select";
 import { prefer, usePreferences } from "../preferences";
+import { BirthdaysSwitch } from "./birthdays-switch";
 import { NotificationsSwitch } from "./notifications-switch";
 import { WorkingHoursSettings } from "./working-hours";
 
@@ -25,6 +26,7 @@ export default function CalendarSettings(): ReactElement {
               emptyLabel={none.label} onChange={(zone) => void prefer({ secondTimeZone: zone })} />
           </SimpleGrid>
           <NotificationsSwitch name="reminderNotifications" label={t("Also show reminders as desktop notifications")} />
+          <BirthdaysSwitch />
         </Stack>
       </Paper>
       <WorkingHoursSettings />
