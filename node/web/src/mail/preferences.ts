@@ -1,6 +1,7 @@
 import { useSyncExternalStore } from "react";
 
 import { start } from "../shared/start";
+import type { Favourite } from "./inbox/folders/favourites";
 import type { MarkReadPolicy } from "./inbox/pending-reads";
 import { call, type Got, set } from "./jmap/client";
 import { complain } from "./notices";
@@ -27,6 +28,9 @@ export interface Preferences {
   firstDay: number;
   scheme: "auto" | "light" | "dark";
   conversations: boolean;
+  favouriteFolders: Favourite[];
+  /** The parts of the sidebar that the user has expanded or collapsed. A key is an account ID or `favourites`. */
+  expandedSections: Record<string, boolean | undefined>;
   compactRows: boolean;
   readingPane: "right" | "below" | "off";
   markRead: MarkReadPolicy;
@@ -57,6 +61,7 @@ export function preferences(): Preferences {
   return (known ??= {
     secondTimeZone: "", defaultReminder: DEFAULT_REMINDER, reminderNotifications: true, colleagues: [],
     language: "", formats: "", timeZone: "", firstDay: 1, scheme: "auto", conversations: start.appearance.conversations ?? true,
+    favouriteFolders: [], expandedSections: {},
     compactRows: false, readingPane: "right", markRead: 0, markReadInOthers: 0, notifyNewMail: false, labels: [],
     keys: true, plainText: false, fixedWidthFont: false, undoSeconds: 15, picturesFrom: [], ...start.preferences,
   });

@@ -1,5 +1,6 @@
 // Distinguishes the user's own mailbox from shared and delegated ones.
-import { useJmapSession } from "../jmap/session";
+import { start } from "../../shared/start";
+import { type JmapSession, useJmapSession } from "../jmap/session";
 import { preferences } from "../preferences";
 import { type Account, accountOf } from "./data/account";
 import type { MarkReadPolicy } from "./pending-reads";
@@ -22,6 +23,12 @@ export function useMailboxName(account: Account): string | undefined {
   const isOwn = account === accountOf();
   const session = useJmapSession(false);
   return isOwn ? undefined : (account.name ?? session?.accounts[account.id]?.name);
+}
+
+/** Returns the display name of any mailbox, or its address while the name is unknown. */
+export function mailboxName(account: Account, session: JmapSession | undefined): string {
+  if (account === accountOf()) return start.session!.display_name || start.session!.mail;
+  return account.name || (session?.accounts[account.id]?.name ?? "");
 }
 
 export function markReadPolicy(account: Account): MarkReadPolicy {

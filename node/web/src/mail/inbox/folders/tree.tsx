@@ -4,8 +4,9 @@ import { type DragEvent, memo, useEffect, useRef, useState } from "react";
 import { locale, plural, t } from "../../../shared/language";
 import { compose } from "../../compose/open";
 import { accountsWith, ownAccount, useJmapSession } from "../../jmap/session";
-import { type Label, usePreferences } from "../../preferences";
+import { type Label, prefer, usePreferences } from "../../preferences";
 import { linkTo } from "../../shell/address";
+import { focusContent } from "../../shell/focus";
 import { Icon, Tool } from "../../shell/icon";
 import { markRead, setLabel, star } from "../actions";
 import { ask, dragged } from "../asking";
@@ -14,16 +15,27 @@ import { loadFolders, loadName } from "../data/headers";
 import { folderListing } from "../data/listing";
 import { labelsIn } from "../labels";
 import { STARRED } from "../listings";
+import { mailboxName } from "../mailboxes";
 import { addressOf, type Place } from "../place";
 import { folderName, treeOf } from "../words";
+import { isFavourite, resolveFavourites, toggleFavourite } from "./favourites";
+import { Section } from "./section";
 
-function FolderItems({ account, folder }: { account: Account; folder: Folder }) {
+function FolderItems({ account, folder, isInFavourites }: { account: Account; folder: Folder; isInFavourites: boolean }) {
+  const { favouriteFolders } = usePreferences();
+  const favourite = { accountId: account.id, folderId: folder.id };
+  const toggle = () => {
+    void prefer({ favouriteFolders: toggleFavourite(favouriteFolders, favourite) });
+    // The menu's button disappears with the favourite.
+    if (isInFavourites) focusContent();
+  };
   const { myRights: may, role } = folder;
   const item = (kind: "rename" | "move folder" | "remove" | "empty" | "share", label: string) => <Menu.Item onClick={() => ask({ kind, account, folder })}>{label}</Menu.Item>;
   const readAll = () => void markRead({ account, listing: folderListing(account, folder.id, false), except: new Set() }, true);
   return (
     <>
       <Menu.Item disabled={!may.maySetSeen || folder.unreadEmails === 0} onClick={readAll}>{t("Mark all as read")}</Menu.Item>
+      <Menu.Item onClick={toggle}>{isFavourite(favouriteFolders, favourite) ? t("Remove from favourites") : t("Add to favourites")}</Menu.Item>
       {may.mayCreateChild && <Menu.Item onClick={() => ask({ kind: "new folder", account, parent: folder })}>{t("New subfolder…")}</Menu.Item>}
       {may.mayRename && !role && !isSnoozedFolder(folder) && item("rename", t("Rename…"))}
       {may.mayRename && !role && !isSnoozedFolder(folder) && item("move folder", t("Move to…"))}
@@ -41,17 +53,20 @@ interface LeafProps {
   isShown: boolean;
   /** Missing if there are no folders in it. */
   isFolded?: boolean;
-  fold: (key: string) => void;
+  fold?: (key: string) => void;
+  /** Among the favourites, a folder is displayed with the name of its mailbox. */
+  mailbox?: string;
   onClose: () => void;
 }
 
 /** Counters are made anew with each change of anything. */
 const same = (a: LeafProps, b: LeafProps) =>
-  a.isShown === b.isShown && a.isFolded === b.isFolded && a.depth === b.depth && JSON.stringify(a.folder) === JSON.stringify(b.folder);
+  a.isShown === b.isShown && a.isFolded === b.isFolded && a.depth === b.depth && a.mailbox === b.mailbox && JSON.stringify(a.folder) === JSON.stringify(b.folder);
 
-const Leaf = memo(function Leaf({ account, folder, depth, isShown, isFolded, fold, onClose }: LeafProps) {
+const Leaf = memo(function Leaf({ account, folder, depth, isShown, isFolded, fold, mailbox, onClose }: LeafProps) {
   const [isOver, setOver] = useState(false);
   const name = folderName(folder);
+  const label = mailbox ? `${name} (${mailbox})` : name;
   const role = ROLES.find((one) => one === folder.role);
   const count = role === "drafts" ? folder.totalEmails : role === "trash" || role === "sent" ? 0 : folder.unreadEmails;
   const counted = role === "drafts" ? plural(count, "{n} message", "{n} messages") : plural(count, "{n} unread", "{n} unread");
@@ -69,25 +84,29 @@ const Leaf = memo(function Leaf({ account, folder, depth, isShown, isFolded, fol
   return (
     <li className="mail-folder" data-over={isOver || undefined} data-shown={isShown || undefined} onDragOver={onDragOver} onDragLeave={() => setOver(false)} onDrop={onDrop}>
       <a {...linkTo(addressOf({ accountId: account.id, folder: role ?? folder.id }), onClose)} aria-current={isShown ? "page" : undefined} draggable={false}
-        aria-label={count > 0 ? `${name}, ${counted}` : name} style={{ paddingInlineStart: 10 + Math.min(depth, 6) * 14 }}>
-        <Icon name={role ?? (isSnoozedFolder(folder) ? "clock" : "folder")} size={18} /><bdi>{name}</bdi>{count > 0 && <b>{count.toLocaleString(locale)}</b>}
+        aria-label={count > 0 ? `${label}, ${counted}` : label} style={{ paddingInlineStart: 10 + Math.min(depth, 6) * 14 }}>
+        <Icon name={role ?? (isSnoozedFolder(folder) ? "clock" : "folder")} size={18} /><bdi>{name}{mailbox && <small><bdi>{mailbox}</bdi></small>}</bdi>{count > 0 && <b>{count.toLocaleString(locale)}</b>}
       </a>
       {isFolded !== undefined && (
-        <Tool icon={isFolded ? "down" : "up"} label={t("Folders in {name}", { name })} aria-expanded={!isFolded} onClick={() => fold(`${account.id} ${folder.id}`)} />
+        <Tool icon={isFolded ? "down" : "up"} label={t("Folders in {name}", { name })} aria-expanded={!isFolded} onClick={() => fold?.(`${account.id} ${folder.id}`)} />
       )}
       <Menu position="bottom-start" shadow="md" withInitialFocusPlaceholder={false}>
-        <Menu.Target><Tool icon="more" className="mail-folder-more" label={t("More actions for {name}", { name })} tabIndex={isShown ? 0 : -1} /></Menu.Target>
-        <Menu.Dropdown><FolderItems account={account} folder={folder} /></Menu.Dropdown>
+        <Menu.Target><Tool icon="more" className="mail-folder-more" label={t("More actions for {name}", { name: label })} tabIndex={isShown ? 0 : -1} /></Menu.Target>
+        <Menu.Dropdown><FolderItems account={account} folder={folder} isInFavourites={!!mailbox} /></Menu.Dropdown>
       </Menu>
     </li>
   );
 }, same);
 
-function Tree({ account, name, here, onClose }: { account: Account; name?: string; here: Place; onClose: () => void }) {
+const shownFolder = (account: Account, here: Place) => ((here.accountId ?? ownAccount()) === account.id ? account.folder(here.folder) : undefined);
+
+/** `isAlone`: this is the only mailbox besides the user's own. More than one would overflow the sidebar, so they begin collapsed. */
+function Tree({ account, name, isAlone, here, onClose }: { account: Account; name?: string; isAlone?: boolean; here: Place; onClose: () => void }) {
+  const { favouriteFolders } = usePreferences();
   const [folded, setFolded] = useState<string[]>([]);
   const fold = (key: string) => setFolded((all) => (all.includes(key) ? all.filter((one) => one !== key) : [...all, key]));
   const isFolded = (id: string) => folded.includes(`${account.id} ${id}`);
-  const shown = (here.accountId ?? ownAccount()) === account.id ? account.folder(here.folder) : undefined;
+  const shown = shownFolder(account, here);
   useEffect(() => {
     if (name && !account.folders) void loadFolders(account);
     if (name && !account.name) loadName(account).catch(() => undefined);
@@ -101,7 +120,9 @@ function Tree({ account, name, here, onClose }: { account: Account; name?: strin
       ))}
     </ul>
   );
-  return name ? <details open><summary title={name}><bdi>{account.name ?? name}</bdi></summary>{list}</details> : list;
+  if (!name) return list;
+  const isNeeded = !!shown && !isFavourite(favouriteFolders, { accountId: account.id, folderId: shown.id });
+  return <Section id={account.id} title={account.name || name} isExpandedByDefault={!!isAlone || isNeeded} unread={account.folder("inbox")?.unreadEmails}>{list}</Section>;
 }
 
 /** Links to the starred messages of the open mailbox, or to those with a label. Dropping messages on it adds the star or the label. */
@@ -127,12 +148,14 @@ function KeywordLink({ label, here, onClose }: { label?: Label; here: Place; onC
 export function Folders({ here, isReady, isOver, onClose }: { here: Place; isReady: boolean; isOver: boolean; onClose: () => void }) {
   const session = useJmapSession(isReady);
   // The list is redrawn when a label is edited.
-  usePreferences();
+  const { favouriteFolders } = usePreferences();
+  const mailboxes = accountsWith(session, "mail").map((id) => accountOf(id));
+  const favourites = resolveFavourites(favouriteFolders, mailboxes);
   const labels = labelsIn(accountOf(here.accountId));
   const own = accountOf();
   const nav = useRef<HTMLElement>(null);
   useEffect(() => {
-    if (isOver) nav.current!.querySelector<HTMLElement>("[aria-current], a")?.focus();
+    if (isOver) nav.current!.querySelector<HTMLElement>("[open] a, summary:not([hidden])")?.focus();
   }, [isOver]);
   useEffect(() => {
     if (isReady && !own.folders) void loadFolders(own);
@@ -142,12 +165,26 @@ export function Folders({ here, isReady, isOver, onClose }: { here: Place; isRea
       {isOver && <button type="button" className="mail-veil" aria-label={t("Close")} onClick={onClose} />}
       <nav className="mail-folders" aria-label={t("Folders")} ref={nav}>
         <button type="button" className="mail-write" onClick={() => compose({ kind: "new" })}><Icon name="drafts" />{t("New message")}</button>
-        <Tree account={own} here={here} onClose={onClose} />
-        <button type="button" className="mail-add" onClick={() => ask({ kind: "new folder", account: own })}><Icon name="plus" size={18} />{t("New folder")}</button>
+        {favourites.length > 0 && (
+          <Section id="favourites" title={t("Favourites")}>
+            <ul aria-label={t("Favourites")}>
+              {favourites.map(({ account, folder }) => (
+                <Leaf key={`${account.id} ${folder.id}`} account={account} folder={folder} depth={0} isShown={folder.id === shownFolder(account, here)?.id}
+                  mailbox={mailboxName(account, session)} onClose={onClose} />
+              ))}
+            </ul>
+          </Section>
+        )}
+        <Section id={own.id} title={favourites.length > 0 ? mailboxName(own, session) : undefined} unread={own.folder("inbox")?.unreadEmails}>
+          <Tree account={own} here={here} onClose={onClose} />
+          <button type="button" className="mail-add" onClick={() => ask({ kind: "new folder", account: own })}><Icon name="plus" size={18} />{t("New folder")}</button>
+        </Section>
         <ul className="mail-keywords" aria-label={t("Labels")}>
           {[undefined, ...labels].map((label) => <KeywordLink key={label?.keyword ?? STARRED} label={label} here={here} onClose={onClose} />)}
         </ul>
-        {accountsWith(session, "mail").slice(1).map((id) => <Tree key={id} account={accountOf(id)} name={session!.accounts[id].name} here={here} onClose={onClose} />)}
+        {mailboxes.slice(1).map((account) => (
+          <Tree key={account.id} account={account} name={session!.accounts[account.id].name} isAlone={mailboxes.length === 2} here={here} onClose={onClose} />
+        ))}
       </nav>
     </>
   );
