@@ -8,25 +8,33 @@ import { type Account, accountOf, type Email, type Folder, folderOf, isUnread, t
 import type { Listing, Row } from "./data/listing";
 import type { Choice } from "./list/choice";
 import { go, type Place } from "./place";
+import { allMailboxes } from "./search/all-mailboxes";
 
 export const ONE_PANE = "(width < 720px)";
 
-export type Commands = ReturnType<typeof commandsOf>;
+export type Commands = ReturnType<typeof commandsIn>;
 
 /** With `row`, the commands act on that row alone, whatever is selected or open. */
-export function commandsOf(place: Place, listing: Listing, choice: Choice, opened: Email | undefined, row?: Row) {
-  const { account } = listing;
+export function commandsOf(place: Place, listing: Listing, choice: Choice, opened: Email | undefined, row?: Row): Commands {
+  const selections = row ? [] : choice.targets();
+  const inMailbox = (selection?: Target) => commandsIn(place, listing, choice, opened, row, selection);
+  return selections.length > 1 ? allMailboxes.combineCommands!(selections.map(inMailbox)) : inMailbox(selections[0]);
+}
+
+/** The commands for messages of one mailbox. */
+function commandsIn(place: Place, listing: Listing, choice: Choice, opened: Email | undefined, row: Row | undefined, selection: Target | undefined) {
+  const openAccount = opened && listing.locate(place.emailId!)[0].account;
+  const account = (selection ?? row)?.account ?? openAccount ?? (listing.at(choice.index) ?? listing).account;
   // a conversation that a link has opened may be far down the list, or not in it
-  const openEmails = opened && (listing.rowOf(opened.id)?.emails ?? [opened]);
+  const openEmails = opened && (listing.rowOf(place.emailId!)?.emails ?? [opened]);
   const current = row?.emails ?? openEmails ?? listing.at(choice.index)?.emails ?? [];
-  const selection = row ? undefined : choice.target();
   const target: Target | undefined = selection ?? (current.length > 0 ? { account, emails: current } : undefined);
   const emails = target && "emails" in target ? target.emails : undefined;
   const folders = [...new Set(emails?.map(folderOf) ?? [listing.source.folder])].flatMap((name) => account.folder(name) ?? []);
   const may = (right: keyof Rights) => !!target && folders.every((folder) => folder.myRights[right]);
   const isIn = (role: string) => folders.length > 0 && folders.every((folder) => folder.role === role);
-  const mayFile = (role: string) => may("mayRemoveItems") && !isIn(role) && (account.folder(role)?.myRights.mayAddItems ?? !place.accountId);
-  const includesOpen = (what: Target) => !!openEmails && ("emails" in what ? what.emails.some(({ id }) => openEmails.some((one) => one.id === id)) : true);
+  const mayFile = (role: string) => may("mayRemoveItems") && !isIn(role) && (account.folder(role)?.myRights.mayAddItems ?? account === accountOf());
+  const includesOpen = (what: Target) => !!openEmails && what.account === openAccount && ("emails" in what ? what.emails.some(({ id }) => openEmails.some((one) => one.id === id)) : true);
   const hasStar = ({ keywords }: Email) => keywords.$flagged;
   const isStarred = selection ? !!emails?.every(hasStar) : current.some(hasStar);
 
@@ -39,7 +47,8 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
   /** When the open conversation leaves the list, the next one is shown. */
   function leaving(what: Target, run: () => unknown) {
     const isOpenGoing = includesOpen(what);
-    const stays = ({ emails }: { emails: Email[] }) => "emails" in what && emails.length > 0 && !what.emails.some(({ id }) => id === emails[0].id);
+    const stays = (one: Row) => "emails" in what && one.emails.length > 0
+      && (one.account === what.account ? !what.emails.some(({ id }) => id === one.emails[0].id) : !(selection && choice.isTicked(one)));
     const at = choice.index - listing.position;
     const next = listing.rows.slice(at + 1).find(stays) ?? listing.rows.slice(0, Math.max(0, at)).reverse().find(stays);
     if (!row) choice.clear();
@@ -50,7 +59,7 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
 
   const filing = (role: "archive" | "junk" | "trash" | "inbox") => (mayFile(role) ? () => leaving(target!, () => file(target!, role)) : undefined);
   const moveTo = (what: Target, folder: Folder, to: Account) => {
-    if (to !== account || folder.id !== account.folder(listing.source.folder)?.id) leaving(what, () => move(what, folder, to));
+    if (to !== what.account || folder.id !== to.folder(listing.source.folder)?.id) leaving(what, () => move(what, folder, to));
   };
   const forGood = may("mayRemoveItems") ? () => ask({ kind: "destroy", account, count: countOf(target!), run: () => leaving(target!, () => destroy(target!)) }) : undefined;
   const marking = (value: boolean) => (!may("maySetSeen") ? undefined : () => {
@@ -60,8 +69,8 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
   });
   // An open conversation handles these keys itself, because it knows which messages are expanded.
   const answering = (kind: "reply" | "all" | "forward") => (place.emailId ? undefined : () => {
-    const email = listing.at(choice.index)?.email;
-    if (email && !email.keywords.$draft) compose({ kind, accountId: account.id, emailId: email.id });
+    const cursor = listing.at(choice.index);
+    if (cursor?.email && !cursor.email.keywords.$draft) compose({ kind, accountId: cursor.account.id, emailId: cursor.email.id });
   });
   const show = (index: number, replace: boolean) => {
     const emailId = listing.at(index)?.id;
@@ -74,7 +83,7 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
     isJunk: isIn("junk"),
     hasUnread: emails?.some(isUnread) ?? true,
     open(index: number) {
-      const email = listing.at(index)?.email;
+      const { email, account } = listing.at(index) ?? { account: listing.account };
       if (!email?.keywords.$draft || account.folder(folderOf(email))?.role !== "drafts") return show(index, !!place.emailId);
       choice.moveTo(index);
       compose({ kind: "draft", accountId: account.id, emailId: email.id });
@@ -88,6 +97,7 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
     tick: () => choice.toggle(choice.index).catch(complain),
     archive: filing("archive"),
     junk: filing(isIn("junk") ? "inbox" : "junk"),
+    trash: filing("trash"),
     remove: filing("trash") ?? forGood,
     move: may("mayRemoveItems") ? () => ask({ kind: "move", target: target!, choose: (folder, to) => moveTo(target!, folder, to) }) : undefined,
     snooze: may("mayRemoveItems") && account === accountOf() && !isIn("drafts") ? () => ask({ kind: "snooze", target: target!, leave: (run) => leaving(target!, run) }) : undefined,

@@ -3,6 +3,7 @@ import { type Account, accountOf } from "./data/account";
 import { type Comparator, folderSource, type Listing, listingOf, NEWEST_FIRST, type Source } from "./data/listing";
 import { LABEL_PREFIX } from "./label-keywords";
 import type { Place, QuickFilter, SortOrder } from "./place";
+import { allMailboxes } from "./search/all-mailboxes";
 import { type Filter, filterOf, foldersOf } from "./search/filter";
 import { termsOf } from "./search/terms";
 import { teamSource } from "./team-views";
@@ -56,6 +57,7 @@ function sourceAt(account: Account, { folder, words, teamView }: Place): Source 
 /** The list that is shown at a place. */
 export function listingAt(place: Place): Listing {
   const account = accountOf(place.accountId);
-  const source = sourceAt(account, place);
-  return listingOf(account, place.filter || place.sort ? refine(source, place.filter, place.sort) : source);
+  const sort = place.scope ? undefined : place.sort;
+  const sourceIn = (one: Account) => (place.filter || sort ? refine(sourceAt(one, place), place.filter, sort) : sourceAt(one, place));
+  return (place.scope && allMailboxes.listingOf?.(account, sourceIn)) || listingOf(account, sourceIn(account));
 }

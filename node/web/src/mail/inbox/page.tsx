@@ -5,6 +5,7 @@ import { lazy, Suspense, useEffect, useLayoutEffect, useMemo, useRef, useState }
 
 import { t } from "../../shared/language";
 import { compose } from "../compose/open";
+import { accountsWith, useJmapSession } from "../jmap/session";
 import { usePreferences } from "../preferences";
 import { focusContent } from "../shell/focus";
 import { Icon } from "../shell/icon";
@@ -22,25 +23,29 @@ import { OutOfOfficeBanner } from "./out-of-office";
 import { place } from "./place";
 import { Optional } from "./reading/optional";
 import { Reading } from "./reading/pane";
+import { loadScope, useAllMailboxes } from "./search/all-mailboxes";
 import { Chips, SearchBox } from "./search/box";
 import { folderName, roleName } from "./words";
 
 const Dialogs = lazy(() => import("./dialogs/dialogs"));
 const Returned = lazy(() => import("./list/returned"));
 const TeamViews = lazy(() => import("../team/views"));
+const SearchScope = lazy(loadScope);
 /** How often a list is asked for while the node is still reading older mail. */
 const INDEXING = 4000;
 
 export default function InboxPage() {
   version.use();
   const here = place.use();
+  useAllMailboxes(!!here.scope);
   const asked = question.use();
   const { conversations, readingPane } = usePreferences();
   const isPhone = useMediaQuery(ONE_PANE, false, { getInitialValueInEffect: false });
   const pane = isPhone ? "off" : readingPane;
+  const hasOtherMailboxes = accountsWith(useJmapSession(false), "mail").length > 1;
   const [showsFolders, setShowsFolders] = useState(false);
 
-  const wanted = useMemo(() => listingAt(here), [here.accountId, here.folder, here.words, here.filter, here.sort, here.teamView, conversations]);
+  const wanted = useMemo(() => listingAt(here), [here.accountId, here.folder, here.words, here.scope, here.filter, here.sort, here.teamView, conversations]);
   useEffect(() => {
     const again = () => {
       wanted.outdate();
@@ -54,12 +59,13 @@ export default function InboxPage() {
   }, [wanted]);
   // while somebody types, the last results stay until the next are there
   const shown = useRef(wanted);
-  if (!wanted.source.isSearch || wanted.window || wanted.error || !shown.current.source.isSearch) shown.current = wanted;
+  if (!wanted.source.isSearch || wanted.window || wanted.error || !shown.current.source.isSearch || wanted.constructor !== shown.current.constructor) shown.current = wanted;
   const listing = shown.current;
   const { account } = listing;
 
-  const opened = here.emailId ? account.email(here.emailId) : undefined;
-  const openKey = opened && listing.keyOf(opened);
+  const [openPart, emailId] = listing.locate(here.emailId ?? "");
+  const opened = openPart.account.email(emailId);
+  const openKey = opened && (here.scope ? here.emailId : listing.keyOf(opened));
   const choice = useChoice(listing, openKey);
   const commands = commandsOf(here, listing, choice, opened);
   useKeys({
@@ -87,7 +93,8 @@ export default function InboxPage() {
       <section className="mail-list" aria-label={t("Messages")} inert={(pane === "off" && isReading) || showsFolders}>
         <ListHead listing={listing} here={here} title={title} choice={choice} commands={commands} showFolders={() => setShowsFolders(true)} />
         {account === accountOf() && account.folders && <OutOfOfficeBanner />}
-        {here.words !== undefined && <Chips account={account} here={here} />}
+        {here.words !== undefined && (hasOtherMailboxes || here.scope) && <Optional><SearchScope listing={listing} here={here} /></Optional>}
+        {here.words !== undefined && <Chips accounts={listing.parts.map((part) => part.account)} here={here} />}
         {account.members && <Optional><TeamViews account={account} here={here} /></Optional>}
         <ViewChips here={here} />
         {listing.window?.isIncomplete && <p className="mail-hint" role="status">{t("Older mail is still being indexed. There may be more.")}</p>}

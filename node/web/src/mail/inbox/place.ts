@@ -19,6 +19,8 @@ export interface Place {
   emailId?: string;
   /** What is searched for. It stands behind the `#`, which no server sees. */
   words?: string;
+  /** The search covers all mailboxes. `emailId` then names the account too. */
+  scope?: "all";
   filter?: QuickFilter;
   /** The default is newest first. */
   sort?: SortOrder;
@@ -34,12 +36,13 @@ function read({ pathname, hash }: { pathname: string; hash: string }): Place {
   const options = new URLSearchParams(hash.slice(1));
   const words = folder === "search" ? (options.get("q") ?? "") : undefined;
   const teamView = TEAM_VIEWS.find((one) => one === options.get("team"));
-  return { accountId, folder, emailId, words, teamView, filter: QUICK_FILTERS.find((one) => one === options.get("filter")), sort: SORT_ORDERS.find((one) => one === options.get("sort")) };
+  const scope = words !== undefined && options.get("scope") === "all" ? "all" : undefined;
+  return { accountId, folder, emailId, words, teamView, scope, filter: QUICK_FILTERS.find((one) => one === options.get("filter")), sort: SORT_ORDERS.find((one) => one === options.get("sort")) };
 }
 
-export function addressOf({ accountId, folder, emailId, words, filter, sort, teamView }: Place): string {
+export function addressOf({ accountId, folder, emailId, words, scope, filter, sort, teamView }: Place): string {
   const path = ["/mail", accountId === ownAccount() ? undefined : accountId, folder, emailId].filter(Boolean).join("/");
-  const options = String(new URLSearchParams({ ...(words !== undefined && { q: words }), ...(filter && { filter }), ...(sort && { sort }), ...(teamView && { team: teamView }) }));
+  const options = String(new URLSearchParams({ ...(words !== undefined && { q: words }), ...(scope && { scope }), ...(filter && { filter }), ...(sort && { sort }), ...(teamView && { team: teamView }) }));
   return (path === "/mail/inbox" ? "/" : path) + (options && `#${options}`);
 }
 

@@ -11,6 +11,9 @@ export interface Row {
   /** Stays when messages of its conversation come and go. */
   key: string;
   id: string;
+  account: Account;
+  /** The name of the mailbox, in a list that spans several. */
+  mailbox?: string;
   /** The newest of `emails`; missing until its header has come. */
   email?: Email;
   /** What is done to the row is done to these: of a conversation only what is in the folder. */
@@ -49,12 +52,31 @@ export class Listing {
   window?: Window;
   error?: unknown;
   /** Something has changed since the window was asked for. */
-  private isStale = true;
+  protected isStale = true;
   private isBusy = false;
   private sight = { first: 0, last: 20 };
   private made?: { version: number; rows: Row[] };
 
   constructor(readonly account: Account, readonly source: Source) {}
+
+  /** The lists of single mailboxes that this list consists of. */
+  get parts(): Listing[] {
+    return [this];
+  }
+
+  /** Returns the part that a row belongs to, and the ID of its message there. */
+  locate(id: string): [Listing, string] {
+    return [this, id];
+  }
+
+  /** Returns the message IDs of those rows that belong to a part. */
+  idsIn(part: Listing, ids: string[]): string[] {
+    return ids.map((id) => this.locate(id)).flatMap(([owner, id]) => (owner === part ? id : []));
+  }
+
+  async loadHeaders(ids: string[]): Promise<void> {
+    await Promise.all(this.parts.map((part) => needHeaders(part.account, this.idsIn(part, ids))));
+  }
 
   get position() {
     return this.window?.position ?? 0;
@@ -82,13 +104,13 @@ export class Listing {
   /** `undefined` if nothing of it is in the list any more. */
   rowOf(id: string): Row | undefined {
     const known = this.account.email(id);
-    if (!known) return { key: id, id, emails: [] };
+    if (!known) return { key: id, id, account: this.account, emails: [] };
     const emails = (this.source.collapse ? this.account.around(known) : [known]).filter((email) => {
       const folder = folderOf(email);
       return folder && this.source.holds(folder);
     });
     const email = emails.at(-1);
-    return email && { key: this.keyOf(email), id: email.id, email, emails };
+    return email && { key: this.keyOf(email), id: email.id, account: this.account, email, emails };
   }
 
   private makeRows(): Row[] {
@@ -145,12 +167,12 @@ export class Listing {
     const isCovered = this.window && first >= this.position && Math.min(last, this.total - 1) < this.position + this.rows.length;
     if (this.isStale || !isCovered) await this.ask(first, last, !this.window || first > this.position + this.rows.length || last < this.position);
     const near = (from: number, to: number) => this.rows.slice(Math.max(0, from - this.position), Math.max(0, to + 1 - this.position)).map(({ id }) => id);
-    if (near(first, last).every((id) => this.account.isWhole(id))) return;
-    await needHeaders(this.account, near(first - AHEAD, last + AHEAD));
+    if (near(first, last).map((id) => this.locate(id)).every(([part, id]) => part.account.isWhole(id))) return;
+    await this.loadHeaders(near(first - AHEAD, last + AHEAD));
   }
 
   /** One request for the ids, and after a jump for the headers too; the first one also brings the folders. */
-  private async ask(first: number, last: number, withHeaders: boolean): Promise<void> {
+  protected async ask(first: number, last: number, withHeaders: boolean): Promise<void> {
     const { account, source } = this;
     if (source.needsFolders && !account.folders) this.takeFolders((await settled([folderCall(account.id)]))[0], tick());
     const limit = withHeaders ? Math.max(BLOCK, last - first + 1) : PORTION;
@@ -184,9 +206,9 @@ export class Listing {
 const MOST = 12;
 export const listings = new Map<string, Listing>();
 
-export function listingOf(account: Account, source: Source): Listing {
+export function listingOf(account: Account, source: Source, create = () => new Listing(account, source)): Listing {
   const key = `${account.id} ${source.key}`;
-  const listing = listings.get(key) ?? new Listing(account, source);
+  const listing = listings.get(key) ?? create();
   listings.delete(key);
   listings.set(key, listing);
   if (listings.size > MOST) listings.delete(listings.keys().next().value!);

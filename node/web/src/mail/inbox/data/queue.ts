@@ -141,7 +141,7 @@ async function follow(account: Account) {
   account.isSynchronized = !!isTold;
   for (const listing of listings.values()) {
     // a message that is read stays among the results of a search for unread ones
-    if (listing.account === account && (listing.source.isSnapshot ? hasNew : hasAny)) listing.outdate();
+    if (listing.parts.some((part) => part.account === account) && (listing.source.isSnapshot ? hasNew : hasAny)) listing.outdate();
   }
   changed();
   caughtUp.set(caughtUp.get() + 1);

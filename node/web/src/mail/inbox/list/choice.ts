@@ -2,7 +2,6 @@
 import { useState } from "react";
 
 import type { Target } from "../actions";
-import { needHeaders } from "../data/headers";
 import type { Listing, Row } from "../data/listing";
 
 interface Ticks {
@@ -40,6 +39,14 @@ export function useChoice(listing: Listing, openKey: string | undefined) {
     return { ticks: { all: ticks.all, rows: next }, anchor: at, cursor: { ...cursor, index: at, key: listing.at(at)?.key } };
   });
   const isTicked = (row: Row) => ticks.all !== ticks.rows.has(row.key);
+  const targetIn = (part: Listing): Target => {
+    const { account } = part;
+    const listed = rows.filter((row) => row.account === account).flatMap(({ emails }) => emails);
+    if (!ticks.all) return { account, emails: listed };
+    const except = new Set(listed.map(({ id }) => id));
+    const isAllHere = part.rows.length === part.total && part.rows.every(({ id }) => account.isWhole(id));
+    return isAllHere ? { account, emails: part.rows.flatMap(({ emails }) => emails).filter(({ id }) => !except.has(id)) } : { account, listing: part, except };
+  };
 
   return {
     index, count, isTicked, isAll: ticks.all && rows.length === 0,
@@ -56,7 +63,7 @@ export function useChoice(listing: Listing, openKey: string | undefined) {
       if (!stretch) return tick([row], !isTicked(row), at);
       const from = count > 0 || !openKey ? (anchor ?? index) : index;
       const between = () => listing.rows.slice(Math.max(0, Math.min(at, from) - listing.position), Math.max(at, from) + 1 - listing.position);
-      await needHeaders(listing.account, between().map(({ id }) => id));
+      await listing.loadHeaders(between().map(({ id }) => id));
       tick(between(), true, at);
     },
     /** Handles Ctrl-click. The open row looks selected, so a new selection includes it. */
@@ -67,14 +74,7 @@ export function useChoice(listing: Listing, openKey: string | undefined) {
     },
     tickAll: () => update(() => ({ ticks: { all: true, rows: new Map() } })),
     clear: () => update(() => ({ ticks: NONE, anchor: undefined })),
-    /** What is ticked. */
-    target(): Target | undefined {
-      const { account } = listing;
-      if (count === 0) return undefined;
-      if (!ticks.all) return { account, emails: rows.flatMap(({ emails }) => emails) };
-      const isAllHere = listing.rows.length === listing.total && listing.rows.every(({ id }) => account.isWhole(id));
-      if (isAllHere) return { account, emails: listing.rows.filter(isTicked).flatMap(({ emails }) => emails) };
-      return { account, listing, except: new Set(rows.flatMap(({ emails }) => emails.map(({ id }) => id))) };
-    },
+    /** What is ticked, for each mailbox. */
+    targets: (): Target[] => (count === 0 ? [] : listing.parts.map(targetIn).filter((target) => !("emails" in target) || target.emails.length > 0)),
   };
 }

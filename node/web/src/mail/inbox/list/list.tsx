@@ -80,7 +80,7 @@ export function List({ listing, label, choice, commands, commandsFor, openKey, i
     const part = (event.target as Element).closest<HTMLElement>("[data-do]")?.dataset.do;
     if (!row?.email) return;
     scroll.element.current!.focus({ preventScroll: true });
-    if (part === "star") void toggleStar(listing.account, row.emails);
+    if (part === "star") void toggleStar(row.account, row.emails);
     else if (part === "archive" || part === "remove" || part === "read" || part === "unread") commandsFor(row)[part]?.();
     else if (part === "tick" || event.shiftKey) choice.toggle(index, event.shiftKey).catch(complain);
     else if (event.ctrlKey || event.metaKey) choice.extend(index);
@@ -95,14 +95,16 @@ export function List({ listing, label, choice, commands, commandsFor, openKey, i
     event.preventDefault();
     const at = isKeyboard ? pointBelow(document.getElementById(rowId(choice.index)) ?? event.currentTarget) : { x: event.clientX, y: event.clientY };
     const isSelection = choice.count > 0 && (isKeyboard || choice.isTicked(row));
-    const message = isSelection && (choice.count > 1 || !choice.isTicked(row)) ? undefined : { account: listing.account, email };
+    const message = isSelection && (choice.count > 1 || !choice.isTicked(row)) ? undefined : { account: row.account, email };
     setMenuKey(isSelection ? undefined : row.key);
     openMenu(({ showActions }) => showActions(at, isSelection ? commands : commandsFor(row), message));
   };
   const onDragStart = (event: DragEvent) => {
     const row = listing.at(indexAt(event));
     if (!row?.email) return event.preventDefault();
-    const target = (choice.isTicked(row) && choice.target()) || { account: listing.account, emails: row.emails };
+    const [target, other] = choice.isTicked(row) ? choice.targets() : [{ account: row.account, emails: row.emails }];
+    // Messages are moved from one mailbox at a time.
+    if (other) return event.preventDefault();
     event.dataTransfer.setData("application/x-posthouse-mail", row.id);
     event.dataTransfer.effectAllowed = "move";
     dragged.set({ target, drop: (folder, account) => commands.moveTo(target, folder, account) });

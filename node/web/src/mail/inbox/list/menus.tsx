@@ -70,7 +70,7 @@ export function showViewOptions(at: Point, here: Place): void {
       <div role="group" aria-label={t("Sort")}>
         <Menu.Label>{t("Sort")}</Menu.Label>
         {option("sort", undefined, t("Newest first"))}
-        {SORT_ORDERS.map((sort) => option("sort", sort, viewName(sort)))}
+        {!here.scope && SORT_ORDERS.map((sort) => option("sort", sort, viewName(sort)))}
       </div>
     </>
   ));

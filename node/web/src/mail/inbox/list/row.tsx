@@ -34,7 +34,7 @@ function people(email: Email, shown: Email[], isOutgoing: boolean, mailboxName: 
 }
 
 /** What a row shows, as plain values: it is drawn again only if one of them changes. */
-export function factsOf({ account, source }: Listing, { email, emails }: Row) {
+export function factsOf({ source }: Listing, { account, mailbox, email, emails }: Row) {
   if (!email) return undefined;
   const folder = account.folder(folderOf(email));
   const shown = source.collapse ? shownOf(account, email) : emails;
@@ -51,6 +51,7 @@ export function factsOf({ account, source }: Listing, { email, emails }: Row) {
     isForwarded: !!email.keywords.$forwarded,
     hasDraft: shown.some(({ keywords }) => keywords.$draft),
     hasAttachment: shown.some((one) => one.hasAttachment),
+    mailbox,
     folder: !source.folder && folder ? folderName(folder) : undefined,
     labelsJson: JSON.stringify(labelsOn(emails, account)),
     teamMark: teamMark(account, email),
@@ -85,7 +86,7 @@ export const RowView = memo(function RowView(props: Props) {
   const name = [
     props.isUnread && t("unread"), who, subject, time, props.hasAttachment && t("has attachment"), props.isStarred && t("starred"),
     props.isAnswered && t("Answered"), props.isForwarded && t("Forwarded"),
-    count > 1 && plural(count, "{n} message", "{n} messages"), ...labels.map((label) => label.name), snoozed, props.teamMark, props.folder,
+    count > 1 && plural(count, "{n} message", "{n} messages"), ...labels.map((label) => label.name), snoozed, props.teamMark, props.folder, props.mailbox,
   ];
   return (
     <div {...common} draggable aria-label={name.filter(Boolean).join(", ")} aria-selected={props.isTicked} aria-current={props.isOpen || undefined}
@@ -97,6 +98,7 @@ export const RowView = memo(function RowView(props: Props) {
       <div role="gridcell" className="mail-row-text">
         <div>
           <bdi className="mail-row-who">{who}</bdi>
+          {props.mailbox && <bdi className="mail-chip mail-row-mailbox" title={props.mailbox}>{props.mailbox}</bdi>}
           {count > 1 && <span className="mail-chip">{count}</span>}
           {props.hasDraft && <span className="mail-row-draft">{t("Draft")}</span>}
           {props.teamMark && <bdi className="mail-chip">{props.teamMark}</bdi>}

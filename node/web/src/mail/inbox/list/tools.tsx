@@ -71,7 +71,8 @@ interface Props { listing: Listing; here: Place; title: string; choice: Choice; 
 export function ListHead({ listing, here, title, choice, commands, showFolders }: Props) {
   const { account, source, total } = listing;
   const folder = account.folder(source.folder);
-  const mailbox = useMailboxName(account);
+  const ownerName = useMailboxName(account);
+  const mailbox = here.scope ? t("All mailboxes") : ownerName;
   const mayEmpty = (folder?.role === "trash" || folder?.role === "junk") && folder.myRights.mayRemoveItems && total > 0 && !source.isFiltered;
   const length = here.words !== undefined ? plural(total, "{n} result", "{n} results")
     : source.collapse ? plural(total, "{n} conversation", "{n} conversations") : plural(total, "{n} message", "{n} messages");

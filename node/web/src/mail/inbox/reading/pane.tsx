@@ -26,7 +26,8 @@ interface Props { listing: Listing; here: Place; opened: Email | undefined; choi
 
 /** The open conversation, and out of sight those that a key may open next, with their frames loaded. */
 export function Reading({ listing, here, opened, choice, commands }: Props) {
-  const { account } = listing;
+  const [part, emailId] = listing.locate(here.emailId ?? "");
+  const { account } = part;
   const { conversations } = usePreferences();
   const view = useQuery({ ...VIEW, enabled: !!listing.window || !!here.emailId });
   const Conversation = view.data?.Conversation;
@@ -35,10 +36,10 @@ export function Reading({ listing, here, opened, choice, commands }: Props) {
   useEffect(() => {
     const id = here.emailId;
     if (!id) return;
-    needHeaders(account, [id]).then(() => problemOf({ type: "notFound" }), (error: Error) => error).then((error) => account.email(id) || setFailure({ id, error }));
+    needHeaders(account, [emailId]).then(() => problemOf({ type: "notFound" }), (error: Error) => error).then((error) => account.email(emailId) || setFailure({ id, error }));
   }, [account, here.emailId, news]);
 
-  const near = (here.emailId ? [0, 1, -1, 2] : [0, 1]).flatMap((by) => listing.at(choice.index + by)?.email?.id ?? []).join();
+  const near = (here.emailId ? [0, 1, -1, 2] : [0, 1]).map((by) => listing.at(choice.index + by)).flatMap((row) => (row?.account === account && row.email?.id) || []).join();
   const [ready, setReady] = useState({ account, near: "" });
   useEffect(() => {
     const timer = setTimeout(() => setReady({ account, near }), listing.source.folder ? REST : 5 * REST);
@@ -48,7 +49,7 @@ export function Reading({ listing, here, opened, choice, commands }: Props) {
   const keyOf = (email: Email) => `${account.id} ${listing.keyOf(email)}`;
   const wanted = new Map((ready.account === account ? ready.near.split(",") : []).flatMap((id) => account.email(id) ?? []).map((email) => [keyOf(email), email]));
   // when the message that opened it is deleted, the rest of the conversation stays
-  const shown = opened && ((listing.source.holds(folderOf(opened) ?? "") ? undefined : listing.rowOf(opened.id)?.email) ?? opened);
+  const shown = opened && ((part.source.holds(folderOf(opened) ?? "") ? undefined : part.rowOf(opened.id)?.email) ?? opened);
   if (shown) wanted.set(keyOf(shown), shown);
   // a frame that is moved within the document is loaded again: the order stays
   const order = useRef<string[]>([]);

@@ -25,7 +25,7 @@ function search(words: string) {
   const isSearching = here.words !== undefined;
   if (!isSearching) before = { ...here, emailId: undefined };
   if (words.trim() === "") return void (isSearching && go(before ?? { accountId: here.accountId, folder: "inbox" }, true));
-  if (words !== here.words) go({ accountId: here.accountId, folder: "search", words }, isSearching);
+  if (words !== here.words) go({ accountId: here.accountId, folder: "search", words, scope: here.scope }, isSearching);
 }
 
 export function SearchBox({ account, here }: { account: Account; here: Place }) {
@@ -96,12 +96,12 @@ function meaningOf({ field, value, not, group }: Term, isNested = false): string
 }
 
 /** How the search was understood. */
-export function Chips({ account, here }: { account: Account; here: Place }) {
+export function Chips({ accounts, here }: { accounts: Account[]; here: Place }) {
   const terms = termsOf(here.words ?? "");
   return (
     <div className="mail-chips">
       {terms.map((term, at) => {
-        const isUnderstood = !!conditionOf(term, account);
+        const isUnderstood = accounts.some((account) => conditionOf(term, account));
         const text = isUnderstood ? meaningOf(term) : t("Not understood: {what}", { what: textOf([term]) });
         return (
           <button key={at} type="button" data-wrong={!isUnderstood || undefined} aria-label={t("Remove {name}", { name: text })}

@@ -1,6 +1,5 @@
 import { useEffect, useReducer } from "react";
 
-import { call } from "../../jmap/client";
 import type { Listing } from "../data/listing";
 import type { Snippet } from "../list/row";
 
@@ -19,8 +18,7 @@ export function useSnippets(listing: Listing, ids: string[]) {
     const timer = setTimeout(() => {
       const emailIds = lacking.split(",");
       emailIds.forEach((id) => known.set(id, undefined));
-      call<{ list: (Snippet & { emailId: string })[] }>("SearchSnippet/get", { accountId: listing.account.id, filter: listing.source.filter(), emailIds })
-        .then(({ list }) => list.forEach((snippet) => known.set(snippet.emailId, snippet)))
+      import("./load-snippets").then(({ loadSnippets }) => loadSnippets(listing, emailIds, known))
         .then(redraw, () => undefined);
     }, PAUSE);
     return () => clearTimeout(timer);
