@@ -1,6 +1,6 @@
 import { createRootRoute, createRoute, createRouter, lazyRouteComponent, redirect } from "@tanstack/react-router";
 
-import InboxPage from "./inbox/page";
+import { MailRoute } from "./inbox/route";
 import { history } from "./shell/address";
 import { Failed, Missing } from "./shell/astray";
 import { Shell } from "./shell/shell";
@@ -9,7 +9,7 @@ const root = createRootRoute({ component: Shell });
 const getParentRoute = () => root;
 const leads = (path: string, href: string) => createRoute({ getParentRoute, path, beforeLoad: () => { throw redirect({ href, replace: true }); } });
 // one for both paths, so that the list stays as it is when a message is opened
-const mail = createRoute({ getParentRoute, id: "inbox", component: InboxPage });
+const mail = createRoute({ getParentRoute, id: "inbox", component: MailRoute });
 
 // An area finds its way below its own path by itself. Types know only the routes of the administration: use `href` and `useLocation`.
 const routes = [

@@ -21,6 +21,12 @@ export function commandsOf(place: Place, listing: Listing, choice: Choice, opene
   return selections.length > 1 ? allMailboxes.combineCommands!(selections.map(inMailbox)) : inMailbox(selections[0]);
 }
 
+/** The keys that act on messages, in the list and in a message's own window. */
+export const keysFor = (commands: Commands) => ({
+  e: commands.archive, "#": commands.remove, Delete: commands.remove, "!": commands.junk, v: commands.move, b: commands.snooze, s: commands.star, l: commands.label,
+  I: commands.read, U: commands.unread,
+});
+
 /** The commands for messages of one mailbox. */
 function commandsIn(place: Place, listing: Listing, choice: Choice, opened: Email | undefined, row: Row | undefined, selection: Target | undefined) {
   const openAccount = opened && listing.locate(place.emailId!)[0].account;

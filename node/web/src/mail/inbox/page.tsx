@@ -11,7 +11,7 @@ import { focusContent } from "../shell/focus";
 import { Icon } from "../shell/icon";
 import { useKeys } from "../shell/keys";
 import { question } from "./asking";
-import { commandsOf, ONE_PANE } from "./commands";
+import { commandsOf, keysFor, ONE_PANE } from "./commands";
 import { accountOf, isSnoozedFolder, type Role, version } from "./data/account";
 import { Folders } from "./folders/tree";
 import { labelFor } from "./labels";
@@ -70,8 +70,7 @@ export default function InboxPage() {
   const commands = commandsOf(here, listing, choice, opened);
   useKeys({
     j: () => commands.step(choice.index + 1), k: () => commands.step(choice.index - 1), o: () => commands.open(choice.index), u: commands.close,
-    x: commands.tick, e: commands.archive, "#": commands.remove, Delete: commands.remove, "!": commands.junk, v: commands.move, b: commands.snooze, s: commands.star, l: commands.label,
-    I: commands.read, U: commands.unread, r: commands.reply, a: commands.replyAll, f: commands.forward,
+    x: commands.tick, ...keysFor(commands), r: commands.reply, a: commands.replyAll, f: commands.forward,
     Escape: showsFolders ? () => setShowsFolders(false) : choice.count > 0 ? choice.clear : commands.close,
   });
 

@@ -21,6 +21,8 @@ export interface Place {
   words?: string;
   /** The search covers all mailboxes. `emailId` then names the account too. */
   scope?: "all";
+  /** The message is displayed alone, in a window of its own. */
+  view?: "window";
   filter?: QuickFilter;
   /** The default is newest first. */
   sort?: SortOrder;
@@ -37,12 +39,13 @@ function read({ pathname, hash }: { pathname: string; hash: string }): Place {
   const words = folder === "search" ? (options.get("q") ?? "") : undefined;
   const teamView = TEAM_VIEWS.find((one) => one === options.get("team"));
   const scope = words !== undefined && options.get("scope") === "all" ? "all" : undefined;
-  return { accountId, folder, emailId, words, teamView, scope, filter: QUICK_FILTERS.find((one) => one === options.get("filter")), sort: SORT_ORDERS.find((one) => one === options.get("sort")) };
+  const view = emailId && words === undefined && options.get("view") === "window" ? "window" : undefined;
+  return { accountId, folder, emailId, words, teamView, scope, view, filter: QUICK_FILTERS.find((one) => one === options.get("filter")), sort: SORT_ORDERS.find((one) => one === options.get("sort")) };
 }
 
-export function addressOf({ accountId, folder, emailId, words, scope, filter, sort, teamView }: Place): string {
+export function addressOf({ accountId, folder, emailId, words, scope, view, filter, sort, teamView }: Place): string {
   const path = ["/mail", accountId === ownAccount() ? undefined : accountId, folder, emailId].filter(Boolean).join("/");
-  const options = String(new URLSearchParams({ ...(words !== undefined && { q: words }), ...(scope && { scope }), ...(filter && { filter }), ...(sort && { sort }), ...(teamView && { team: teamView }) }));
+  const options = String(new URLSearchParams({ ...(words !== undefined && { q: words }), ...(scope && { scope }), ...(view && { view }), ...(filter && { filter }), ...(sort && { sort }), ...(teamView && { team: teamView }) }));
   return (path === "/mail/inbox" ? "/" : path) + (options && `#${options}`);
 }
 

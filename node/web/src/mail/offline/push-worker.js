@@ -49,7 +49,7 @@ addEventListener("push", (event) => {
 /** An open tab navigates by itself, because reloading it could interrupt the user's typing. */
 async function openPath(path) {
   const tabs = await clients.matchAll({ type: "window" });
-  const tab = tabs.find(({ url, frameType }) => frameType !== "nested" && AREAS.test(new URL(url).pathname));
+  const tab = tabs.find(({ url, frameType }) => frameType !== "nested" && !url.endsWith("#view=window") && AREAS.test(new URL(url).pathname));
   if (!tab) return clients.openWindow(path);
   tab.postMessage({ path });
   return tab.focus();

@@ -8,7 +8,7 @@ import { useFocusBack } from "./focus";
 
 const groups = (): [string, [string, string][]][] => [
   [t("Navigation"), [
-    ["j", t("Next conversation")], ["k", t("Previous conversation")], ["o", t("Open")], ["u", t("Back to the list")], ["/", t("Search")],
+    ["j", t("Next conversation")], ["k", t("Previous conversation")], ["o", t("Open")], ["Shift Enter", t("Open in new window")], ["u", t("Back to the list")], ["/", t("Search")],
     ["g i", t("Inbox")], ["g d", t("Drafts")], ["g t", t("Sent")], ["g s", t("Starred")], ["g a", t("Archive|folder")], ["g c", t("Contacts")], ["g l", t("Calendar")],
     ["g k", t("Tasks")], ["?", t("This list")],
   ]],

@@ -19,7 +19,8 @@ import { loadSharedSettings } from "./shared-settings";
 function announce() {
   const { account, emails } = arrived.get()!;
   const news = emails.filter((email) => watchedAccounts().includes(account) && isUnread(email) && folderOf(email) === account.folder("inbox")?.id);
-  if (news.length === 0) return;
+  // The main window announces new mail, so that a click on a notification does not replace the message in its own window.
+  if (news.length === 0 || place.get().view) return;
   if (preferences().notifyNewMail && globalThis.Notification?.permission === "granted") {
     // Browsers on phones refuse to create notifications outside a service worker.
     import("../desktop-notifications").then(({ notifyOfNewMail }) => notifyOfNewMail(account, news)).catch(() => undefined);

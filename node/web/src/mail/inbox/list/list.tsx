@@ -86,6 +86,7 @@ export function List({ listing, label, choice, commands, commandsFor, openKey, i
     else if (event.ctrlKey || event.metaKey) choice.extend(index);
     else commands.open(index);
   };
+  const showInWindow = (index: number, click?: MouseEvent) => openMenu(({ openRowInWindow }) => openRowInWindow(listing.at(index), click));
   const onContextMenu = (event: MouseEvent) => {
     // The Menu key and Shift+F10 send the event to the list itself.
     const isKeyboard = event.target === event.currentTarget && event.button !== 2;
@@ -115,6 +116,7 @@ export function List({ listing, label, choice, commands, commandsFor, openKey, i
     const to = { ArrowDown: index + 1, ArrowUp: index - 1, PageDown: index + page, PageUp: index - page, Home: 0, End: total - 1 }[event.key];
     if (event.altKey || total === 0) return;
     if (to !== undefined) commands.step(to, false);
+    else if (event.key === "Enter" && event.shiftKey) showInWindow(index);
     else if (event.key === "Enter") commands.open(index);
     else if (event.key === " ") choice.toggle(index, event.shiftKey).catch(complain);
     else if (event.key === "a" && (event.ctrlKey || event.metaKey)) choice.tickAll();
@@ -134,7 +136,7 @@ export function List({ listing, label, choice, commands, commandsFor, openKey, i
   return (
     <div ref={scroll.element} className="mail-rows" role="group" aria-label={label} tabIndex={0} {...grid} onScroll={scroll.onScroll} onScrollEnd={scroll.onScrollEnd}
       data-lines={isWide ? 1 : compactRows ? 2 : 3} data-selecting={choice.count > 0 || undefined} style={{ "--mail-row-height": `${rowHeight}px` } as CSSProperties}
-      onClick={onClick} onContextMenu={onContextMenu} onKeyDown={onKeyDown} onDragStart={onDragStart} onDragEnd={() => dragged.set(undefined)}>
+      onClick={onClick} onDoubleClick={(event) => showInWindow(indexAt(event), event)} onContextMenu={onContextMenu} onKeyDown={onKeyDown} onDragStart={onDragStart} onDragEnd={() => dragged.set(undefined)}>
       {total === 0 ? <Nothing listing={listing} /> : (
         <div role="rowgroup" style={{ height: scroll.height }}>
           {groups.filter(({ index }) => index >= from && index < from + drawn.length).map(({ index, title }) => (

@@ -12,7 +12,10 @@ import { TeamItems } from "../../team/menu-items";
 import type { Commands } from "../commands";
 import type { Account, Email } from "../data/account";
 import { go, type Place, QUICK_FILTERS, SORT_ORDERS } from "../place";
+import { openInWindow } from "../window/open";
 import { viewName } from "../words";
+
+export { openRowInWindow } from "../window/open";
 
 function Item({ icon, label, run }: { icon: IconName; label: string; run: (() => unknown) | undefined }) {
   return <Menu.Item leftSection={<Icon name={icon} size={17} />} disabled={!run} onClick={run}>{label}</Menu.Item>;
@@ -23,6 +26,7 @@ function MessageItems({ account, email }: { account: Account; email: Email }) {
   const sender = email.from?.[0]?.email;
   return (
     <>
+      <Item icon="mail" label={t("Open in new window")} run={() => openInWindow(account, email)} />
       <Item icon="reply" label={t("Reply")} run={write("reply")} />
       <Item icon="all" label={t("Reply all")} run={write("all")} />
       <Item icon="forward" label={t("Forward")} run={write("forward")} />

@@ -14,6 +14,8 @@ import { Author } from "../../team/author";
 import { destroy, file, markRead, toggleStar } from "../actions";
 import { ask } from "../asking";
 import { type Account, type Email, folderOf } from "../data/account";
+import { place } from "../place";
+import { openInWindow } from "../window/open";
 import { isMe, longTime, nameOf, plain, shortTime, subjectOf } from "../words";
 import { adaptToDarkTheme } from "./dark-theme";
 import { useDetails, viewAddress } from "./details";
@@ -120,6 +122,7 @@ export function Message({ account, email, isActive, fold }: { account: Account; 
               )}
               {isTrusted && <Menu.Item onClick={() => void prefer({ picturesFrom: picturesFrom.filter((one) => one !== sender) })}>{t("Block images from this sender")}</Menu.Item>}
               <Menu.Divider />
+              {!place.get().view && <Menu.Item onClick={() => openInWindow(account, email)}>{t("Open in new window")}</Menu.Item>}
               <Menu.Item onClick={() => forwardAsAttachment(account.id, email.id)}>{t("Forward as attachment")}</Menu.Item>
               <Menu.Item onClick={() => editAsNew(account.id, email.id)}>{t("Edit as new")}</Menu.Item>
               <Menu.Item onClick={() => createTaskFromMessage(account.id, email.id)}>{t("Create task")}</Menu.Item>
