@@ -60,19 +60,12 @@ export const preloaded = (page) => until(() => page.evaluate(() => {
 }));
 
 
-/** A tab of somebody who is signed on and has not opened the pages yet. */
-export async function reader(browser, name, { viewport = DESK, isPublic, url = URL, ...options } = {}) {
-  const tab = await open(browser, url, viewport, { locale: "en-GB", ...options });
-  const { page, context } = tab;
-  const signOn = async () => {
-    const answer = await context.request.post(`${url}/api/v1/session`, { headers, data: { name, password: need("POSTHOUSE_PASSWORD"), public: isPublic } });
-    assert.equal(answer.status(), 200, await answer.text());
-  };
-  await signOn();
+/** Reads and fills a mailbox over JMAP, with the session of a browser context. */
+export function mailboxClient(context, accountId = "me", url = URL) {
   let clock = Date.now() - 6 * 3600_000;
 
   async function call(method, args) {
-    const answer = await context.request.post(`${url}/jmap/api`, { headers, data: { using: USING, methodCalls: [[method, { accountId: "me", ...args }, "0"]] } });
+    const answer = await context.request.post(`${url}/jmap/api`, { headers, data: { using: USING, methodCalls: [[method, { accountId, ...args }, "0"]] } });
     const [kind, result] = (await answer.json()).methodResponses[0];
     assert.ok(kind !== "error" && !result.notCreated && !result.notUpdated && !result.notDestroyed, JSON.stringify(result));
     return result;
@@ -86,7 +79,7 @@ export async function reader(browser, name, { viewport = DESK, isPublic, url = U
     const id = (await folder(which))?.id ?? (await call("Mailbox/set", { create: { made: { name: which } } })).created.made.id;
     const emails = {};
     for (const [at, { isRead, receivedAt: time, ...one }] of letters.entries()) {
-      const upload = await context.request.post(`${url}/jmap/upload/me`, { headers: { ...headers, "content-type": "message/rfc822" }, data: Buffer.from(letter(one)) });
+      const upload = await context.request.post(`${url}/jmap/upload/${accountId}`, { headers: { ...headers, "content-type": "message/rfc822" }, data: Buffer.from(letter(one)) });
       const receivedAt = new Date(time ?? (clock += 60_000)).toISOString().replace(/\.\d+/, "");
       emails[`k${String(at).padStart(3, "0")}`] = { blobId: (await upload.json()).blobId, mailboxIds: { [id]: true }, keywords: isRead ? { $seen: true } : {}, receivedAt };
     }
@@ -94,6 +87,19 @@ export async function reader(browser, name, { viewport = DESK, isPublic, url = U
     return Object.keys(emails).map((key) => created[key].id);
   }
   const email = async (id) => (await call("Email/get", { ids: [id], properties: ["mailboxIds", "keywords"] })).list[0];
+  return { call, folder, put, email };
+}
+
+/** A tab of somebody who is signed on and has not opened the pages yet. */
+export async function reader(browser, name, { viewport = DESK, isPublic, url = URL, ...options } = {}) {
+  const tab = await open(browser, url, viewport, { locale: "en-GB", ...options });
+  const { page, context } = tab;
+  const signOn = async () => {
+    const answer = await context.request.post(`${url}/api/v1/session`, { headers, data: { name, password: need("POSTHOUSE_PASSWORD"), public: isPublic } });
+    assert.equal(answer.status(), 200, await answer.text());
+  };
+  await signOn();
+  const { call, folder, put, email } = mailboxClient(context, "me", url);
   const list = page.getByRole("grid");
   const shown = page.locator(".mail-conversation[data-active]");
   return {

@@ -2,11 +2,11 @@
 import { after, before } from "node:test";
 
 import { assertAccessible, launch, shot } from "./browser.js";
-import { api } from "./console.js";
 import { picture } from "./letters.js";
+import { MAILBOXES, recordNotifications } from "./mailboxes.js";
 import { newUser } from "./new-users.js";
 import { API, letter, reader, URL } from "./reading.js";
-import { defer, expect, scenario } from "./scenario.js";
+import { expect, scenario } from "./scenario.js";
 
 const PHONE = { viewport: { width: 390, height: 780 }, hasTouch: true, isMobile: true };
 
@@ -17,29 +17,10 @@ before(async () => {
 });
 after(() => browser?.close());
 
-/** Each function gives anna access to a mailbox, and returns the mailbox's user name and display name. */
-const MAILBOXES = {
-  own: async () => ["anna", "Anna Example"],
-  async delegated() {
-    const owner = await newUser("bob");
-    await api("POST", `/users/${owner}/folders/0/shares`, {
-      who: "anna@example.test",
-      access: "write",
-    });
-    return ["bob", "Bob Example"];
-  },
-  async shared() {
-    const fields = { name: "support", display_name: "Example Support", members: ["anna"] };
-    const { id } = await api("POST", "/shared-mailboxes", fields);
-    defer(() => api("DELETE", `/users/${id}?remove_mailbox=true`));
-    return ["support", "Example Support"];
-  },
-};
-
 /** Signs in a new user anna. The result's helpers act on a mailbox of the given kind. */
 async function openMailbox(kind, options) {
   await newUser("anna");
-  const [user, name] = await MAILBOXES[kind]();
+  const { user, name } = await MAILBOXES[kind]();
   const anna = await reader(browser, "anna", options);
   const { accounts } = await (await anna.context.request.get(`${URL}/jmap/session`)).json();
   const accountId = Object.keys(accounts).find(
@@ -85,18 +66,6 @@ async function enableAutomaticReplies(context) {
     headers: { "x-posthouse-request": "1" },
     data: { using, methodCalls: [["VacationResponse/set", { accountId: "me", update }, "0"]] },
   });
-}
-
-/** A headless browser displays no notifications. */
-function recordNotifications() {
-  globalThis.notifications = [];
-  globalThis.Notification = class {
-    static permission = "granted";
-    constructor(title, { body }) {
-      globalThis.notifications.push(Object.assign(this, { title, body }));
-    }
-    close() {}
-  };
 }
 
 for (const kind of ["delegated", "shared"]) {
