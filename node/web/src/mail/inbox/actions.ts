@@ -1,12 +1,12 @@
 // What can be done to messages. All of it shows at once, and all but deleting from the trash can be undone.
 import { plural, t } from "../../shared/language";
-import { call, type Got, type Queried, set, type SetAnswer, whole } from "../jmap/client";
+import { call, type Got, type Queried, set } from "../jmap/client";
 import { complain, notify } from "../notices";
 import { signal } from "../shell/signal";
 import { type Account, type Edit, type Email, type Folder, folderOf, PORTION, portions, type Role } from "./data/account";
 import { loadFolders } from "./data/headers";
 import { type Listing, NEWEST_FIRST } from "./data/listing";
-import { catchUp, change } from "./data/queue";
+import { change } from "./data/queue";
 import { folderName } from "./words";
 
 type Known = Pick<Email, "id" | "mailboxIds" | "keywords" | "snoozed">;
@@ -67,7 +67,7 @@ async function allIds({ account, source }: Listing, work: ReturnType<typeof prog
 }
 
 /** Hands the messages of a target to `step`, portion by portion, until that says no. */
-async function inTurn(target: Target, step: (emails: Known[]) => Promise<boolean>) {
+export async function inTurn(target: Target, step: (emails: Known[]) => Promise<boolean>) {
   const work = progress();
   try {
     const ids = "emails" in target ? target.emails.map(({ id }) => id) : (await allIds(target.listing, work)).filter((id) => !target.except.has(id));
@@ -129,33 +129,11 @@ export const setLabel = (target: Target, keyword: string, value: boolean) => app
 
 export const destroy = (target: Target) => apply(target, { destroy: true }, (n) => plural(n, "{n} message deleted", "{n} messages deleted"));
 
-const movedTo = (folder: Folder, { name }: Account) => (n: number) =>
+export const movedTo = (folder: Folder, { name }: Account) => (n: number) =>
   plural(n, "{n} message moved to {folder}", "{n} messages moved to {folder}", { folder: name ? `${folderName(folder)} (${name})` : folderName(folder) });
 
-/** Between accounts a message is copied and then removed, and has a new id afterwards. */
-async function carry(fromAccountId: string, accountId: string, moves: { id: string; folder: string }[]): Promise<SetAnswer> {
-  const create = Object.fromEntries(moves.map(({ id, folder }) => [id, { id, mailboxIds: { [folder]: true } }]));
-  return call<SetAnswer>("Email/copy", { fromAccountId, accountId, create, onSuccessDestroyOriginal: true });
-}
-
-async function moveAcross(target: Target, to: Account, folder: Folder) {
-  const back: { id: string; folder: string }[] = [];
-  const settle = () => Promise.all([target.account, to].map(catchUp));
-  await inTurn(target, async (emails) => {
-    const answer = await carry(target.account.id, to.id, emails.map(({ id }) => ({ id, folder: folder.id })));
-    for (const { id, mailboxIds } of emails) if (answer.created?.[id]) back.push({ id: answer.created[id].id, folder: Object.keys(mailboxIds)[0] });
-    return !!whole(answer);
-  });
-  void settle();
-  const undo = async () => {
-    for (const some of portions(back)) whole(await carry(to.id, target.account.id, some));
-    await settle();
-  };
-  if (back.length > 0) notify({ text: movedTo(folder, to)(back.length), undo });
-}
-
 export const move = (target: Target, folder: Folder, to = target.account) =>
-  (to === target.account ? apply(target, { folder: folder.id }, movedTo(folder, to)) : moveAcross(target, to, folder));
+  (to === target.account ? apply(target, { folder: folder.id }, movedTo(folder, to)) : import("./move-across").then(({ moveAcross }) => moveAcross(target, to, folder), complain));
 
 /** To the folder with a role, which is made if there is none. */
 export async function file(target: Target, role: Role) {
