@@ -3,7 +3,7 @@ import { locale, t } from "../../shared/language";
 import { start } from "../../shared/start";
 import type { Address } from "../compose/open";
 import { timeZone } from "../preferences";
-import { type Account, type Email, type Folder, isSnoozedFolder, type Role, ROLES } from "./data/account";
+import { type Account, type Email, type Folder, isActivityLog, isSnoozedFolder, type Role, ROLES } from "./data/account";
 import type { QuickFilter, SortOrder } from "./place";
 
 export function roleName(role: Role): string {
@@ -11,8 +11,7 @@ export function roleName(role: Role): string {
 }
 
 export function folderName(folder: Folder): string {
-  // The server creates this read-only folder in shared mailboxes. It has a fixed name and no role.
-  if (folder.name === "Who did what" && !folder.parentId && !folder.myRights.mayAddItems) return t("Activity log");
+  if (isActivityLog(folder)) return t("Activity log");
   if (folder.name === "Templates" && !folder.parentId) return t("Templates");
   if (isSnoozedFolder(folder)) return t("Snoozed");
   return (folder.role && roleName(folder.role)) || folder.name;

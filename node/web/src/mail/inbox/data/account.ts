@@ -62,6 +62,9 @@ export const PORTION = 500;
 export const SNOOZED = "Snoozed";
 export const isSnoozedFolder = ({ name, parentId }: Folder): boolean => name === SNOOZED && !parentId;
 
+/** The server creates this read-only folder in shared mailboxes. It has a fixed name and no role. */
+export const isActivityLog = ({ name, parentId, myRights }: Folder): boolean => name === "Who did what" && !parentId && !myRights.mayAddItems;
+
 export const folderOf = (email: Email): string | undefined => Object.keys(email.mailboxIds)[0];
 export const isUnread = (email: Email) => !email.keywords.$seen && !email.keywords.$draft;
 export const portions = <T>(all: T[], size = PORTION) => Array.from({ length: Math.ceil(all.length / size) }, (_, at) => all.slice(at * size, (at + 1) * size));
@@ -94,6 +97,8 @@ export class Account {
   labels?: Label[];
   /** Defined only for a team inbox. */
   members?: Member[];
+  /** The address of such a mailbox. */
+  address?: string;
   /** Why there are no folders. */
   error?: unknown;
   private told?: { list: Folder[]; asked: number };

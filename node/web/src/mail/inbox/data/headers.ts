@@ -1,7 +1,7 @@
 // Asking for folders and headers.
 import { Problem } from "../../../shared/api/client";
 import { type Call, call, from, type Got, isPassing, settled } from "../../jmap/client";
-import { type Account, changed, type Email, FOLDER, type Folder, HEADER, portions, type Thread, tick } from "./account";
+import { type Account, accountOf, changed, type Email, FOLDER, type Folder, HEADER, portions, type Thread, tick } from "./account";
 import type { Window } from "./listing";
 import { loadSharedSettings } from "./shared-settings";
 
@@ -61,8 +61,15 @@ export const folderCall = (accountId: string): Call => ["Mailbox/get", { account
 /** The session object names an account only by its address. */
 export async function loadName(account: Account): Promise<void> {
   loadSharedSettings(account).catch(() => undefined);
-  account.name = (await call<Got<{ name: string }>>("Principal/get", { ids: [account.id], properties: ["name"] })).list[0]?.name;
+  const [principal] = (await call<Got<{ name: string; email: string | null }>>("Principal/get", { ids: [account.id], properties: ["name", "email"] })).list;
+  account.name = principal?.name;
+  account.address = principal?.email ?? undefined;
   changed();
+}
+
+/** A search in another mailbox needs its address, but also works without it. */
+export async function needName(account: Account): Promise<void> {
+  if (!account.name && account !== accountOf()) await loadName(account).catch(() => undefined);
 }
 
 export async function loadFolders(account: Account) {

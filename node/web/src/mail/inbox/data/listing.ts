@@ -3,7 +3,7 @@ import { Problem } from "../../../shared/api/client";
 import { type Call, from, type Got, isPassing, type Queried, settled } from "../../jmap/client";
 import { READING_TIMEOUT } from "../../offline/stalled";
 import { type Account, changed, type Email, type Folder, folderOf, PORTION, tick, version } from "./account";
-import { BLOCK, folderCall, headerCalls, kept, needHeaders, takeHeaders } from "./headers";
+import { BLOCK, folderCall, headerCalls, kept, needHeaders, needName, takeHeaders } from "./headers";
 
 export interface Window { position: number; ids: string[]; total: number; asked: number; isIncomplete?: boolean }
 
@@ -175,6 +175,7 @@ export class Listing {
   protected async ask(first: number, last: number, withHeaders: boolean): Promise<void> {
     const { account, source } = this;
     if (source.needsFolders && !account.folders) this.takeFolders((await settled([folderCall(account.id)]))[0], tick());
+    if (source.isSearch) await needName(account);
     const limit = withHeaders ? Math.max(BLOCK, last - first + 1) : PORTION;
     const position = withHeaders ? first : Math.max(0, Math.floor((first + last - PORTION) / 2));
     const query = { accountId: account.id, filter: source.filter(), sort: source.sort ?? NEWEST_FIRST, collapseThreads: source.collapse, position, limit, calculateTotal: true };

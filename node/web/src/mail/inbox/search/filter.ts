@@ -1,6 +1,6 @@
 // Converts search terms to a filter for `Email/query` (RFC 8621 §4.4.1).
 import { start } from "../../../shared/start";
-import { type Account, accountOf } from "../data/account";
+import { type Account, accountOf, isActivityLog } from "../data/account";
 import { keywordForName } from "../label-keywords";
 import { labelNamed, labelsIn } from "../labels";
 import { folderName, treeOf } from "../words";
@@ -56,7 +56,7 @@ function sizeCondition(name: "minSize" | "maxSize", value: string): Filter | und
 function foldersNamed(value: string, account: Account): string[] {
   const name = value.toLowerCase();
   return treeOf(account)
-    .filter(({ folder, path }) => [ANYWHERE, folder.role, folder.role === "junk" ? "spam" : null, folder.name, folderName(folder), path].some((one) => one?.toLowerCase() === name))
+    .filter(({ folder, path }) => [isActivityLog(folder) ? null : ANYWHERE, folder.role, folder.role === "junk" ? "spam" : null, folder.name, folderName(folder), path].some((one) => one?.toLowerCase() === name))
     .map(({ folder }) => folder.id);
 }
 
@@ -77,7 +77,9 @@ function fieldCondition({ field, value, phrase }: Term, account: Account): Filte
   const names = TEXT_CONDITIONS.get(field);
   if (names) {
     const isMe = lower === "me" && !phrase && /^(from|to|b?cc)$/.test(names[0]);
-    return combine("OR", names.map((name) => ({ [name]: isMe ? `"${start.session!.mail}"` : phrase ? `"${value}"` : value })));
+    // In another mailbox, the user also writes and receives under its address.
+    const values = isMe ? [start.session!.mail, account.address ?? []].flat() : [value];
+    return combine("OR", names.flatMap((name) => values.map((one) => ({ [name]: isMe || phrase ? `"${one}"` : one }))));
   }
   switch (field) {
     case "in": {
@@ -107,11 +109,11 @@ export function conditionOf(term: Term, account: Account): Filter | undefined {
   return term.not ? combine("NOT", [condition]) : condition;
 }
 
-/** Returns the ids of the folders that are searched. Trash and Junk are included only if a term names them. */
+/** Returns the ids of the folders that are searched. Trash, Junk and the activity log are included only if a term names them. */
 export function foldersOf(terms: Term[], account: Account): Set<string> {
   const named = (some: Term[], not = false) => some.filter((term) => term.field === "in" && !!term.not === not).flatMap(({ value }) => foldersNamed(value, account));
   const nested = (some: Term[]): Term[] => some.flatMap(({ group, not }) => (group && !not ? [...group.terms, ...nested(group.terms)] : []));
-  const ordinary = (account.folders ?? []).filter(({ role }) => role !== "trash" && role !== "junk").map(({ id }) => id);
+  const ordinary = (account.folders ?? []).filter((folder) => folder.role !== "trash" && folder.role !== "junk" && !isActivityLog(folder)).map(({ id }) => id);
   const [included, excluded] = [named(terms), named(terms, true)];
   return new Set((included.length > 0 ? included : [...ordinary, ...named(nested(terms))]).filter((id) => !excluded.includes(id)));
 }

@@ -4,7 +4,7 @@ import { t } from "../../../shared/language";
 import { calls, from, type Got, type Queried } from "../../jmap/client";
 import { accountsWith, type JmapSession } from "../../jmap/session";
 import { type Account, accountOf, type Folder, PORTION, tick } from "../data/account";
-import { BLOCK, folderCall } from "../data/headers";
+import { BLOCK, folderCall, needName } from "../data/headers";
 import { type Listing, NEWEST_FIRST, type Window } from "../data/listing";
 import { mailboxName } from "../mailboxes";
 import { type Hit, mergedId, mergeResults, type Results } from "./merge";
@@ -39,6 +39,7 @@ class MailboxResults implements Results {
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     try {
       await this.loadFolders(signal);
+      await needName(this.part.account);
       await this.query(signal);
     } catch (error) {
       this.hits = [];

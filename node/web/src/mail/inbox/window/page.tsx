@@ -12,7 +12,7 @@ import { unread } from "../../shell/state";
 import { question } from "../asking";
 import { commandsOf, keysFor } from "../commands";
 import { type Account, accountOf, type Email, folderOf, version } from "../data/account";
-import { loadFolders, loadName, needHeaders } from "../data/headers";
+import { loadFolders, needHeaders, needName } from "../data/headers";
 import { caughtUp } from "../data/queue";
 import { useChoice } from "../list/choice";
 import { Tools } from "../list/tools";
@@ -59,7 +59,7 @@ function useAllFolders(): void {
   useEffect(() => {
     for (const account of accountsWith(session, "mail").map((id) => accountOf(id))) {
       if (!account.folders) void loadFolders(account);
-      if (!account.name && account !== accountOf()) loadName(account).catch(() => undefined);
+      void needName(account);
     }
   }, [session]);
 }
