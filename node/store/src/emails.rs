@@ -19,7 +19,9 @@ pub(crate) use query_changes::Mutability;
 use posthouse_cluster::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{BodyHash, Flags, Folder, FolderId, Message, MessageStructure, ModSeq, Uid};
+use crate::{
+    BodyHash, Flags, Folder, FolderId, Importance, Message, MessageStructure, ModSeq, Uid,
+};
 
 /// Identifies an email within a mailbox. An id is never 0 and is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -94,6 +96,19 @@ impl Email {
     pub const MAX_PER_REQUEST: usize = 500;
     /// The maximum number of emails in a thread. The next email starts a new thread.
     pub const MAX_THREAD_SIZE: usize = 100;
+}
+
+/// An email with the importance of its message.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EmailWithImportance {
+    pub email: Email,
+    /// `None` if the message was stored by a release that did not record it.
+    pub importance: Option<Importance>,
+}
+
+impl EmailWithImportance {
+    /// The minimum cluster level for [`EmailRequest::GetWithImportance`].
+    pub const LEVEL: u32 = 64;
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -200,6 +215,8 @@ pub enum EmailRequest {
         /// that were added after it are omitted.
         up_to: Option<EmailId>,
     },
+    /// Like [`Self::Get`] with structures. It requires [`EmailWithImportance::LEVEL`].
+    GetWithImportance(Vec<EmailId>),
 }
 
 /// The payload of [`crate::Response::Emails`].
@@ -218,6 +235,7 @@ pub enum EmailResponse {
     Created(CreatedEmail),
     Uploaded(BodyHash),
     QueryChanges(EmailQueryChanges),
+    EmailsWithImportance(Vec<EmailWithImportance>),
 }
 
 /// The operations of [`crate::Request::ChangeEmails`].

@@ -69,7 +69,7 @@ pub use full_text::{AttachmentExtractor, FullTextQuery, SearchField};
 pub use moves::*;
 pub use objects::*;
 pub use posthouse_mime::{
-    BodyPart, MailAddress, MailEnvelope, MessageStructure, ObjectKind, ObjectMetadata,
+    BodyPart, Importance, MailAddress, MailEnvelope, MessageStructure, ObjectKind, ObjectMetadata,
 };
 pub use quarantine::*;
 pub use recoverable_items::*;

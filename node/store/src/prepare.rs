@@ -157,7 +157,7 @@ fn check_limits(messages: &[Message]) -> Result<(), Refusal> {
 
 fn describe(bytes: &[u8]) -> Result<NewBody, PrepareError> {
     let structure = MessageStructure::parse(bytes);
-    let encoded = stored_structure::encode(&structure)
+    let encoded = stored_structure::encode(bytes, &structure)
         .map_err(|error| PrepareError::Encoding(error.to_string()))?;
     Ok(NewBody {
         hash: BodyHash(*blake3::hash(bytes).as_bytes()),

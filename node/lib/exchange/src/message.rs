@@ -25,7 +25,7 @@ pub use compose::{NewContent, Origin, complete_header};
 pub use conversation::{ConversationId, conversation_index};
 pub use draft::{DraftPatch, NewAttachment};
 pub use fingerprint::Fingerprint;
-pub use posthouse_mime::html::to_text as html_to_text;
+pub use posthouse_mime::{Importance, html::to_text as html_to_text};
 pub use response::{Response, ResponseKind};
 pub use state::{MessageState, StateChange, StatePatch};
 
@@ -67,14 +67,6 @@ impl Mailbox {
         };
         list.iter().map(format).collect::<Vec<_>>().join(", ")
     }
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Importance {
-    Low,
-    #[default]
-    Normal,
-    High,
 }
 
 /// The kind of a message. Meeting messages are recognised by their calendar part instead.
@@ -181,12 +173,7 @@ impl<'a> Message<'a> {
     }
 
     pub fn importance(&self) -> Importance {
-        let value = self.field("Importance").or_else(|| self.field("X-Priority"));
-        match value.and_then(|value| value.chars().next()) {
-            Some('h' | 'H' | '1' | '2') => Importance::High,
-            Some('l' | 'L' | '4' | '5') => Importance::Low,
-            _ => Importance::Normal,
-        }
+        Importance::from_header(&self.header())
     }
 
     pub fn class(&self) -> MessageClass {

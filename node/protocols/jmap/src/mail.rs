@@ -14,6 +14,7 @@ mod keywords;
 mod mail_account;
 mod mailbox;
 mod mailbox_set;
+mod marks;
 mod mdn;
 mod message;
 mod query;

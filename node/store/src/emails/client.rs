@@ -55,6 +55,24 @@ impl Emails {
         expect!(self.read(EmailRequest::Get { ids, structure }), EmailResponse::Emails(all) => all)
     }
 
+    /// Like [`Self::get`]. The importance is stored with the structure, so it is known only if
+    /// that is requested, and if all nodes support [`EmailRequest::GetWithImportance`].
+    pub async fn get_with_importance(
+        &self,
+        ids: Vec<EmailId>,
+        structure: bool,
+    ) -> EmailResult<Vec<EmailWithImportance>> {
+        if structure && self.stores.level() >= EmailWithImportance::LEVEL {
+            let request = EmailRequest::GetWithImportance(ids);
+            return expect!(self.read(request), EmailResponse::EmailsWithImportance(all) => all);
+        }
+        let unknown = |email| EmailWithImportance { email, importance: None };
+        expect!(
+            self.read(EmailRequest::Get { ids, structure }),
+            EmailResponse::Emails(all) => all.into_iter().map(unknown).collect()
+        )
+    }
+
     /// Sends [`EmailRequest::Items`].
     pub async fn get_by_uid(&self, folder: FolderId, uids: Vec<Uid>) -> EmailResult<Vec<Email>> {
         expect!(self.read(EmailRequest::Items { folder, uids }), EmailResponse::Emails(all) => all)

@@ -19,8 +19,8 @@ use rusqlite::{Connection, OptionalExtension};
 
 use crate::{
     Email, EmailCounters, EmailCounts, EmailFolder, EmailId, EmailRequest, EmailResponse,
-    EmailThread, Folder, FolderId, FolderScope, MailboxId, Refusal, ThreadId, TrackedFolder,
-    WithState,
+    EmailThread, EmailWithImportance, Folder, FolderId, FolderScope, MailboxId, Refusal, ThreadId,
+    TrackedFolder, WithState,
     error::OperationError,
     rows::{
         MailboxRow, body_hash, cached,
@@ -127,16 +127,16 @@ impl<'a> MailboxView<'a> {
                 EmailResponse::Folders(visible.map(counted).collect())
             }
             EmailRequest::Get { ids, structure } => {
-                let rows = check_id_limit(ids)?
-                    .iter()
-                    .map(|id| EmailRow::by_id(self.db, self.mailbox.row, *id));
-                self.emails(rows, *structure)?
+                without_importance(self.emails_by_id(ids, *structure)?)
+            }
+            EmailRequest::GetWithImportance(ids) => {
+                EmailResponse::EmailsWithImportance(self.emails_by_id(ids, true)?)
             }
             EmailRequest::Items { folder, uids } => {
                 let rows = check_id_limit(uids)?
                     .iter()
                     .map(|uid| EmailRow::by_item(self.db, *folder, *uid));
-                self.emails(rows, false)?
+                without_importance(self.emails(rows, false)?)
             }
             EmailRequest::Threads(ids) => self.threads(check_id_limit(ids)?)?,
             EmailRequest::Query(query) => {
@@ -163,16 +163,26 @@ impl<'a> MailboxView<'a> {
         Ok(WithState { value, state, folders_state, complete })
     }
 
+    fn emails_by_id(
+        &self,
+        ids: &[EmailId],
+        with_structure: bool,
+    ) -> Result<Vec<EmailWithImportance>, OperationError> {
+        let row = |id: &EmailId| EmailRow::by_id(self.db, self.mailbox.row, *id);
+        self.emails(check_id_limit(ids)?.iter().map(row), with_structure)
+    }
+
     fn emails(
         &self,
         rows: impl Iterator<Item = rusqlite::Result<Option<EmailRow>>>,
         with_structure: bool,
-    ) -> Result<EmailResponse, OperationError> {
+    ) -> Result<Vec<EmailWithImportance>, OperationError> {
         let mut emails = Vec::new();
         for row in rows {
             let Some(row) = row?.filter(|row| self.is_visible(row)) else { continue };
             let stored = if with_structure { self.structure(row.item.body)? } else { Vec::new() };
-            emails.push(Email {
+            let (structure, importance) = stored_structure::decode(&stored).unzip();
+            let email = Email {
                 id: row.id,
                 thread: row.thread,
                 folder: row.folder,
@@ -183,12 +193,11 @@ impl<'a> MailboxView<'a> {
                 body: body_hash(self.db, row.item.body)?,
                 preview: row.summary(self.db)?.preview,
                 has_attachment: row.has_attachment,
-                structure: stored_structure::is_current(&stored)
-                    .then(|| postcard::from_bytes(&stored).ok())
-                    .flatten(),
-            });
+                structure,
+            };
+            emails.push(EmailWithImportance { email, importance: importance.flatten() });
         }
-        Ok(EmailResponse::Emails(emails))
+        Ok(emails)
     }
 
     fn structure(&self, body: i64) -> Result<Vec<u8>, OperationError> {
@@ -208,6 +217,10 @@ impl<'a> MailboxView<'a> {
         }
         Ok(EmailResponse::Threads(threads))
     }
+}
+
+fn without_importance(emails: Vec<EmailWithImportance>) -> EmailResponse {
+    EmailResponse::Emails(emails.into_iter().map(|one| one.email).collect())
 }
 
 fn check_id_limit<T>(ids: &[T]) -> Result<&[T], Refusal> {

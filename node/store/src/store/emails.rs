@@ -82,8 +82,15 @@ impl Store {
             Ok(None) => return Ok(Response::Refused(Refusal::Moving(mailbox))),
             Err(refusal) => return Ok(Response::Refused(refusal)),
         };
-        if let (true, EmailResponse::Emails(emails)) = (wants_structures, &mut answer.value) {
-            self.add_structures(mailbox, emails).await?;
+        match &mut answer.value {
+            EmailResponse::Emails(emails) if wants_structures => {
+                self.add_structures(mailbox, emails.iter_mut().collect()).await?;
+            }
+            EmailResponse::EmailsWithImportance(all) => {
+                let emails = all.iter_mut().map(|one| &mut one.email).collect();
+                self.add_structures(mailbox, emails).await?;
+            }
+            _ => {}
         }
         Ok(Response::Emails(Box::new(answer)))
     }
@@ -117,9 +124,9 @@ impl Store {
     async fn add_structures(
         &self,
         mailbox: MailboxId,
-        emails: &mut [Email],
+        emails: Vec<&mut Email>,
     ) -> Result<(), StoreError> {
-        for email in emails.iter_mut().filter(|email| email.structure.is_none()) {
+        for email in emails.into_iter().filter(|email| email.structure.is_none()) {
             let reparsed =
                 self.reparse_structures(mailbox, vec![email.body]).await?.pop().flatten();
             email.structure = reparsed.and_then(|bytes| postcard::from_bytes(&bytes).ok());

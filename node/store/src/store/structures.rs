@@ -128,5 +128,5 @@ impl Store {
 /// function blocks.
 fn structure(bodies: &BodyLog, stored: StoredBody) -> Option<Bytes> {
     let message = load_body(bodies, stored).ok()?;
-    stored_structure::encode(&MessageStructure::parse(&message)).ok().map(Bytes::from)
+    stored_structure::encode(&message, &MessageStructure::parse(&message)).ok().map(Bytes::from)
 }

@@ -118,6 +118,7 @@ impl DraftPatch {
                 Importance::Normal => ("", ""),
                 Importance::High => ("high", "1"),
             };
+            Importance::FIELDS.into_iter().for_each(|field| edit.set(field, ""));
             edit.set("Importance", name);
             edit.set("X-Priority", priority);
         }

@@ -3,7 +3,8 @@
 use posthouse_mailbox::snooze;
 use posthouse_mime::Header;
 use posthouse_store::{
-    ChangeSet, Email, EmailFilter, EmailId, EmailQuery, FolderId, QueryStart, ThreadId,
+    ChangeSet, Email, EmailFilter, EmailId, EmailQuery, EmailWithImportance, FolderId, QueryStart,
+    ThreadId,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 use super::{
     MailAccount, blobs,
     blocking::run_blocking,
-    ids, keywords,
+    ids, keywords, marks,
     message::{
         ParsedMessage,
         properties::{EmailGetOptions, EmailPropertyBuilder, ResponseBudget, envelope_property},
@@ -59,11 +60,11 @@ pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {
         Some(all) => all.iter().filter_map(|id| ids::parse_email(id)).collect(),
         None => list_all_ids(&mail, false).await?.into_iter().map(|(id, _)| id).collect(),
     };
-    let found = mail.emails.get(wanted, options.needs_structure()).await?;
-    let has_snoozed = found.value.iter().any(|email| snooze::until(&email.flags).is_some());
+    let found = mail.emails.get_with_importance(wanted, options.needs_structure()).await?;
+    let has_snoozed = found.value.iter().any(|one| snooze::until(&one.email.flags).is_some());
     let snoozed_folder = snoozed::folder(&mail, has_snoozed).await?;
     let (mut records, mut budget) = (Vec::new(), ResponseBudget::default());
-    for email in found.value {
+    for EmailWithImportance { email, importance } in found.value {
         let mut record: Object = options
             .property_names()
             .chain(["id"])
@@ -71,6 +72,11 @@ pub(super) async fn get(call: &mut MethodCall, all: Object) -> MethodResult {
                 Some((name.to_owned(), stored_property(&email, snoozed_folder, name)?))
             })
             .collect();
+        // If the message is read anyway, its header also provides an importance that is not stored.
+        if !options.needs_bytes() && options.property_names().any(|name| name == marks::IMPORTANCE)
+        {
+            record.insert(marks::IMPORTANCE.to_owned(), importance.map(marks::importance).into());
+        }
         // Only address lists count against the response budget here. They can have thousands of
         // recipients, and all other stored properties are small.
         let address_count =
@@ -112,6 +118,9 @@ pub(crate) fn stored_property(
         "preview" => json!(email.preview),
         "hasAttachment" => json!(email.has_attachment),
         snoozed::PROPERTY => snoozed::property(email, snoozed_folder),
+        marks::SCHEDULING_METHOD => {
+            json!(marks::scheduling_method(&email.structure.as_ref()?.root))
+        }
         _ => return envelope_property(&email.structure.as_ref()?.envelope, name),
     })
 }

@@ -9,6 +9,7 @@ mod image_client;
 mod mail;
 mod mail_rules;
 mod mailboxes;
+mod marks;
 mod message_actions;
 mod push;
 mod query_changes;

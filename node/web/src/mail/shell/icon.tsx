@@ -1,6 +1,7 @@
 const TRAY = "M4 13l2.5-8h11L20 13v6H4zM4 13h5l1 2.5h4l1-2.5h5";
 const FOLDER = "M3.5 6h6l2 2.5h9V19h-17z";
 const LETTER = "M3.5 6h17v12.5h-17zM3.5 7l8.5 6.5L20.5 7";
+const CALENDAR = "M4 6h16v14H4zM8.5 3.5v4M15.5 3.5v4";
 const RING = "M12 3.5a8.5 8.5 0 1 0 0 17a8.5 8.5 0 0 0 0-17z";
 
 /** Lines on a square of 24. */
@@ -8,6 +9,9 @@ const LINES = {
   mail: LETTER,
   read: "M3.5 10L12 4l8.5 6v9.5h-17zM3.5 10l8.5 5.5 8.5-5.5",
   calendar: "M4 6h16v14H4zM4 10.5h16M8.5 3.5v4M15.5 3.5v4",
+  cancelled: `${CALENDAR}M9 10.5l6 6M15 10.5l-6 6`,
+  responded: `${CALENDAR}M11 10.5l-3 3 3 3M8 13.5h8`,
+  important: "M12 4v10M12 19v.1",
   contacts: "M12 4.5a3.5 3.5 0 1 0 0 7a3.5 3.5 0 0 0 0-7zM5 20c0-7 14-7 14 0",
   tasks: `${RING}M8.5 12l2.5 2.7 4.5-5.2`,
   notes: "M5 4h14v11l-5 5H5zM19 15h-5v5M8.5 8.5h7M8.5 12h4",

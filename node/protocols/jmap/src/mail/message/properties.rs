@@ -7,7 +7,7 @@ use std::{
 
 use posthouse_filter::verdict_header::{SenderTrust, StoredVerdict};
 use posthouse_groupware::Calendar;
-use posthouse_mime::{BodyPart, Header, MailEnvelope, privacy::is_private};
+use posthouse_mime::{BodyPart, Header, Importance, MailEnvelope, privacy::is_private};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -20,6 +20,7 @@ use super::{
 use crate::{
     codec::{MethodError, Object, limits, parse_arguments},
     mail::{
+        marks,
         smime::SMIME_PROPERTIES,
         snoozed, unsubscribe,
         view::{self, ImageReferences, MessageLocation},
@@ -107,9 +108,10 @@ impl EmailGetOptions {
         if properties.len().max(body_properties.len()) > limits::MAX_PROPERTIES {
             return Err(MethodError::new("requestTooLarge", "too many properties"));
         }
-        let lists: [&[&str]; 7] = [
+        let lists: [&[&str]; 8] = [
             &METADATA_PROPERTIES,
             &ACTION_PROPERTIES,
+            &marks::PROPERTIES,
             &SUMMARY_PROPERTIES,
             &OTHER_DEFAULT_PROPERTIES,
             &OPTIONAL_PROPERTIES,
@@ -153,7 +155,7 @@ impl EmailGetOptions {
 
     pub(crate) fn needs_bytes(&self) -> bool {
         self.property_names()
-            .filter(|name| *name != snoozed::PROPERTY)
+            .filter(|name| *name != snoozed::PROPERTY && !marks::PROPERTIES.contains(name))
             .any(|name| !METADATA_PROPERTIES.contains(&name) && !SUMMARY_PROPERTIES.contains(&name))
     }
 }
@@ -266,6 +268,8 @@ impl<'a> EmailPropertyBuilder<'a> {
             "preview" => {
                 json!(view::single_line_text(self.message).chars().take(256).collect::<String>())
             }
+            marks::IMPORTANCE => marks::importance(Importance::from_header(&header)),
+            marks::SCHEDULING_METHOD => json!(marks::scheduling_method(root)),
             "isPrivate" => json!(is_private(&self.message.bytes)),
             "trust" => sender_trust(&header),
             "rating" => {

@@ -4,6 +4,7 @@ import { ownAccount } from "../../jmap/session";
 import type { Label } from "../../preferences";
 import { signal } from "../../shell/signal";
 import type { Member } from "./shared-settings";
+import type { MarkedEmail } from "../list/marks";
 
 export type Role = "inbox" | "drafts" | "sent" | "archive" | "junk" | "trash";
 export const ROLES: Role[] = ["inbox", "drafts", "sent", "archive", "junk", "trash"];
@@ -24,7 +25,7 @@ export interface Folder {
 export const FOLDER = ["name", "parentId", "role", "totalEmails", "unreadEmails", "myRights"];
 
 /** What a list needs of a message; the node has it without reading the message. */
-export interface Email {
+export interface Email extends MarkedEmail {
   id: string;
   blobId: string;
   threadId: string;
@@ -39,7 +40,7 @@ export interface Email {
   hasAttachment: boolean;
   snoozed?: { until: string } | null;
 }
-export const HEADER = ["blobId", "threadId", "mailboxIds", "keywords", "receivedAt", "from", "to", "cc", "subject", "preview", "hasAttachment", "snoozed"];
+export const HEADER = ["blobId", "threadId", "mailboxIds", "keywords", "receivedAt", "from", "to", "cc", "subject", "preview", "hasAttachment", "snoozed", "importance", "schedulingMethod"];
 
 export interface Thread { id: string; emailIds: string[] }
 

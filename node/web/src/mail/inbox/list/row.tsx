@@ -10,6 +10,8 @@ import { labelsOn } from "../labels";
 import { shownOf } from "../reading/shown";
 import { teamMark } from "../team-views";
 import { firstNameOf, folderName, isMe, longTime, nameOf, plain, shortTime, subjectOf } from "../words";
+import { describeMarks, MarkIcons } from "./mark-icons";
+import { marksOf } from "./marks";
 import { isOrganisation } from "./organisation";
 
 /** With the words that were found, as the node marks them (RFC 8621 §5). */
@@ -52,6 +54,7 @@ export function factsOf({ source }: Listing, { account, mailbox, email, emails }
     hasDraft: shown.some(({ keywords }) => keywords.$draft),
     hasAttachment: shown.some((one) => one.hasAttachment),
     mailbox,
+    ...marksOf(shown),
     folder: !source.folder && folder ? folderName(folder) : undefined,
     labelsJson: JSON.stringify(labelsOn(emails, account)),
     teamMark: teamMark(account, email),
@@ -85,7 +88,7 @@ export const RowView = memo(function RowView(props: Props) {
   const snoozed = props.snoozedUntil && t("Until {time}", { time: longTime(props.snoozedUntil) });
   const name = [
     props.isUnread && t("unread"), who, subject, time, props.hasAttachment && t("has attachment"), props.isStarred && t("starred"),
-    props.isAnswered && t("Answered"), props.isForwarded && t("Forwarded"),
+    props.isAnswered && t("Answered"), props.isForwarded && t("Forwarded"), ...describeMarks(props).map(([, mark]) => mark),
     count > 1 && plural(count, "{n} message", "{n} messages"), ...labels.map((label) => label.name), snoozed, props.teamMark, props.folder, props.mailbox,
   ];
   return (
@@ -105,6 +108,7 @@ export const RowView = memo(function RowView(props: Props) {
           <time dateTime={received}>{time}</time>
         </div>
         <div>
+          <MarkIcons {...props} />
           {props.isAnswered && <Icon name="reply" size={14} />}
           {props.isForwarded && <Icon name="forward" size={14} />}
           <bdi className="mail-row-subject">{snippet?.subject ? marked(snippet.subject) : subject}</bdi>

@@ -28,8 +28,7 @@ export interface Details extends Content {
   trust: { sender: "proven" | "failed" | "unproven" | "unchecked"; domain: string | null; isNamedLikeColleague: boolean; isExternal?: boolean };
   rating: { isJunk: boolean; points: number; by: string; name: string | null; text: string; reasons: { name: string; points: number; text: string }[] } | null;
   remotePictures: "none" | "blocked" | "forbidden";
-  "header:Importance:asText"?: string | null;
-  "header:X-Priority:asText"?: string | null;
+  importance?: "low" | "normal" | "high";
   "header:List-Unsubscribe:asURLs"?: string[] | null;
   "header:List-Id:asText"?: string | null;
   "header:Disposition-Notification-To:asAddresses"?: Address[] | null;
@@ -38,7 +37,7 @@ export interface Details extends Content {
 }
 export const DETAILS = [
   "sender", "replyTo", "bcc", "files", "smimeSignature", "trust", "rating", "remotePictures", "invitation", "isPrivate",
-  "header:Content-Type:asText", "header:Importance:asText", "header:X-Priority:asText", "header:List-Unsubscribe:asURLs",
+  "header:Content-Type:asText", "importance", "header:List-Unsubscribe:asURLs",
   "blobId", "oneClickUnsubscribe", "header:List-Id:asText", "header:Disposition-Notification-To:asAddresses",
 ];
 

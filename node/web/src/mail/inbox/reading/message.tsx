@@ -16,6 +16,8 @@ import { ask } from "../asking";
 import { type Account, type Email, folderOf } from "../data/account";
 import { place } from "../place";
 import { openInWindow } from "../window/open";
+import { MarkIcons } from "../list/mark-icons";
+import { marksOf } from "../list/marks";
 import { isMe, longTime, nameOf, plain, shortTime, subjectOf } from "../words";
 import { adaptToDarkTheme } from "./dark-theme";
 import { useDetails, viewAddress } from "./details";
@@ -46,6 +48,7 @@ export function Folded({ accountId, email, unfold }: { accountId: string; email:
         <Author accountId={accountId} email={email} />
         <bdi>{plain(email.preview)}</bdi>
       </span>
+      <MarkIcons {...marksOf([email])} />
       {email.hasAttachment && <span role="img" aria-label={t("has attachment")}><Icon name="clip" size={18} /></span>}
       <time dateTime={email.receivedAt}>{shortTime(email.receivedAt)}</time>
     </button>

@@ -49,11 +49,9 @@ export function Pictures({ state, show, always }: { state: Details["remotePictur
   );
 }
 
-/** Outlook sets `Importance`; Thunderbird and Apple Mail set `X-Priority`, from 1 (highest) to 5. */
 export function Importance({ details }: { details: Details }): ReactNode {
-  const value = (details["header:Importance:asText"] ?? details["header:X-Priority:asText"] ?? "").trim();
-  if (/^(high|[12]\b)/i.test(value)) return <div className="mail-importance" data-high><span aria-hidden>! </span>{t("High importance")}</div>;
-  return /^(low|[45]\b)/i.test(value) && <div className="mail-importance">{t("Low importance")}</div>;
+  if (details.importance === "high") return <div className="mail-importance" data-high><span aria-hidden>! </span>{t("High importance")}</div>;
+  return details.importance === "low" && <div className="mail-importance">{t("Low importance")}</div>;
 }
 
 /** Offers the first web link and the first address of `List-Unsubscribe` (RFC 2369). Other URL schemes are ignored. */

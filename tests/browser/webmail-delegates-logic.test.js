@@ -1,0 +1,34 @@
+// The logic of list marks and of the delegate form. It needs no browser and no node.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { importSource } from "./web-source.js";
+
+const { marksOf } = await importSource("mail/inbox/list/marks");
+
+test("a conversation has the mark of its latest scheduling message", () => {
+  for (const [methods, meeting] of [
+    [[null, undefined], undefined],
+    [["REQUEST"], "invitation"],
+    [["ADD"], "invitation"],
+    [["REQUEST", null], "invitation"],
+    [["REQUEST", "CANCEL"], "cancellation"],
+    [["CANCEL", "REQUEST"], "invitation"],
+    [["REPLY"], "response"],
+    [["COUNTER"], "response"],
+    [["DECLINECOUNTER"], "response"],
+  ]) {
+    const emails = methods.map((schedulingMethod) => ({ schedulingMethod }));
+    assert.equal(marksOf(emails).meeting, meeting, String(methods));
+  }
+});
+
+test("a conversation is important if one of its messages is", () => {
+  for (const [values, isImportant] of [
+    [["high", "normal"], true],
+    [["low", "normal", null, undefined], false],
+  ]) {
+    const emails = values.map((importance) => ({ importance }));
+    assert.equal(marksOf(emails).isImportant, isImportant, String(values));
+  }
+});
