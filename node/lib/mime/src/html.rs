@@ -4,6 +4,7 @@
 //! then applies the allowlist. The caller supplies the URLs of images through [`ImageResolver`].
 
 pub mod css;
+mod file_share;
 pub mod links;
 pub mod plain;
 mod rewrite;

@@ -8,7 +8,7 @@
 use super::{
     ImageResolver, ImageSource,
     css::{self, CssOptions},
-    links,
+    file_share, links,
     tokenizer::{HtmlToken, HtmlTokenizer, decode_entities, escape_html},
 };
 
@@ -479,7 +479,11 @@ impl<'a, R: ImageResolver> HtmlRewriter<'a, R> {
                 }
                 "href" if tag == "a" && !for_editor && value.starts_with('#') => add(name, value),
                 "href" if tag == "a" => {
-                    links::resolve_target(value).into_iter().for_each(|url| add(name, url.as_str()))
+                    if let Some(url) = links::resolve_target(value) {
+                        add(name, url.as_str());
+                    } else if let Some(path) = file_share::path(value).filter(|_| !for_editor) {
+                        add("data-path", &path);
+                    }
                 }
                 "src" if tag == "img" && for_editor => match self.images.resolve(value) {
                     Some(ImageSource::Part(cid, address)) => {

@@ -19,7 +19,9 @@ impl HtmlSanitiser {
             "id",
             "background",
         ]);
-        builder.add_tag_attributes("a", ["data-real-host"]).link_rel(Some("noopener noreferrer"));
+        builder
+            .add_tag_attributes("a", ["data-real-host", "data-path"])
+            .link_rel(Some("noopener noreferrer"));
         builder.set_tag_attribute_value("a", "target", "_blank");
         Self(builder)
     }

@@ -3,6 +3,7 @@
 
 mod attacks;
 mod displayed_form;
+mod file_shares;
 mod fixtures;
 mod groupware;
 mod image_client;

@@ -142,6 +142,7 @@ export function Frame({ address, title, prepare, onSeen }: Props) {
       if (!inner) return;
       applyFontPreference(inner);
       prepare(inner);
+      if (inner.querySelector("a[data-path]")) import("./file-shares").then(({ showFileSharePaths }) => showFileSharePaths(inner), complain);
       detach = attach(holder.current!, element, inner);
       onSeen?.({ isCut: "cut" in inner.documentElement.dataset, sheet: inner.documentElement.dataset.sheet });
     };
