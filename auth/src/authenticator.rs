@@ -18,7 +18,7 @@ use std::{
 use posthouse_cluster::Environment;
 use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, ChangeRefusedError, Directory, DirectoryUpdate,
-    DocumentSpace, DomainId, PasswordVerifier, key,
+    DocumentSpace, DomainId, PasswordVerifier, Rights, key,
 };
 use tokio::sync::broadcast::{self, error::RecvError};
 use zeroize::Zeroizing;
@@ -242,7 +242,10 @@ impl Authenticator {
                 "web session ended");
         });
         let account = account.ok()?;
-        let rights = inner.directory.rights(account.id);
+        let rights = match self.is_session_extended(token) {
+            true => Rights::None,
+            false => inner.directory.rights(account.id),
+        };
         Some(Identity { account, mechanism: grant.mechanism, rights, grant, proxy_user: None })
     }
 
@@ -257,9 +260,23 @@ impl Authenticator {
         self.inner.sessions.device(token, self.inner.now())
     }
 
+    /// Returns whether a web session has outlasted the ordinary lifetime because the user stays
+    /// signed in. It must then grant no administrative access.
+    pub fn is_session_extended(&self, token: &str) -> bool {
+        self.inner.sessions.is_extended(token, self.inner.now())
+    }
+
+    /// Returns the maximum lifetime of a persistent session, or `None` if a session that is not
+    /// used would last no longer than an ordinary one.
+    pub fn persistent_session_length(&self, domain: Option<DomainId>) -> Option<Duration> {
+        let timeouts = |kind| SessionTimeouts::from_settings(&*self.inner.directory, domain, kind);
+        let SessionTimeouts { length, idle } = timeouts(DeviceKind::Persistent);
+        (length.min(idle.unwrap_or(length)) > timeouts(DeviceKind::Own).length).then_some(length)
+    }
+
     /// Returns the web session timeouts for the users of a domain.
     pub fn session_timeouts(&self, domain: DomainId, computer: DeviceKind) -> SessionTimeouts {
-        SessionTimeouts::from_settings(&*self.inner.directory, domain, computer)
+        SessionTimeouts::from_settings(&*self.inner.directory, Some(domain), computer)
     }
 
     /// Returns whether the access rules allow an account that has authenticated to one service to

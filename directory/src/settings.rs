@@ -708,6 +708,9 @@ settings! {
     ADMIN_NETWORKS = "admin.networks", SettingType::Networks { max: 4096 }, "\"\"", since 13;
     /// Maximum lifetime of a webmail or admin console session, in seconds.
     WEB_SESSION = "http.session_seconds", integer(300, 2_592_000), "43200";
+    /// Maximum lifetime of a webmail session for which the user selects "Stay signed in", in days.
+    /// Administrative rights still end after `http.session_seconds`. 0 removes the option.
+    WEB_PERSISTENT_SESSION = "http.persistent_session_days", integer(0, 365), "0", since 64;
     /// Seconds without keyboard or mouse activity after which a web session ends. 0 disables the
     /// idle timeout.
     WEB_IDLE = "http.idle_seconds", integer(0, 2_592_000), "0", since 11;

@@ -225,6 +225,8 @@ impl<'a> DomainBuilder<'a> {
             key::KERBEROS_AUTOMATIC_NETWORKS,
             "10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 127.0.0.0/8, fc00::/7, ::1",
         );
+        // An update must not allow longer sessions than the administrator has chosen.
+        self.set(key::WEB_PERSISTENT_SESSION, 30);
         if BuiltinResolver::installed().is_some() {
             self.set(key::DNS_RESOLVER, "auto");
         }

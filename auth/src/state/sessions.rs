@@ -88,7 +88,7 @@ impl SessionStore {
         let session = StoredSession { grant: grant.clone(), seat: Some(client), begun: Some(now) };
         let value =
             serde_json::to_vec(&session).map_err(|e| ChangeError::Storage(e.to_string()))?;
-        let expires = now.after(self.max_lifetime());
+        let expires = now.after(self.max_lifetime(&session));
         if let Err(error) =
             self.put((SPACE, &key), Some(value.clone()), expires, grant.account).await
         {
@@ -142,7 +142,7 @@ impl SessionStore {
         let session = self.find_by_hash(key, now)?;
         let domain = self.directory.account(session.grant.account)?.domain;
         let SessionTimeouts { length, idle } =
-            SessionTimeouts::from_settings(&*self.directory, domain, session.device());
+            SessionTimeouts::from_settings(&*self.directory, Some(domain), session.device());
         let is_expired = session.begun.is_some_and(|begun| begun.after(length) <= now);
         let is_idle = idle.is_some_and(|idle| {
             let last = self.last_use(key, &session, now);
@@ -177,7 +177,7 @@ impl SessionStore {
         {
             return;
         }
-        let expires = now.after(self.max_lifetime());
+        let expires = now.after(self.max_lifetime(&session));
         self.used.lock().put(key, now, expires, now);
         let (value, account) = (serde_json::to_vec(&now).ok(), session.grant.account);
         let written = self.put((LAST_USE_SPACE, &key), value, expires, account);
@@ -190,6 +190,16 @@ impl SessionStore {
 
     pub(crate) fn device(&self, token: &str, now: Timestamp) -> DeviceKind {
         self.find(token, now).map(|session| session.device()).unwrap_or_default()
+    }
+
+    /// Returns whether a session is valid only because the user stays signed in. An unknown
+    /// session counts as extended, so that no administrative rights remain.
+    pub(crate) fn is_extended(&self, token: &str, now: Timestamp) -> bool {
+        let ordinary = DeviceKind::Own.max_lifetime(&*self.directory);
+        self.find(token, now).is_none_or(|session| {
+            session.device() == DeviceKind::Persistent
+                && session.begun.is_none_or(|begun| begun.after(ordinary) <= now)
+        })
     }
 
     fn find(&self, token: &str, now: Timestamp) -> Option<StoredSession> {
@@ -234,7 +244,7 @@ impl SessionStore {
             Err(_) => self.pending_revocations.lock().put(
                 key,
                 account,
-                now.after(self.max_lifetime()),
+                now.after(self.max_lifetime(&session)),
                 now,
             ),
         }
@@ -252,8 +262,8 @@ impl SessionStore {
         }
     }
 
-    fn max_lifetime(&self) -> Duration {
-        Duration::from_secs(self.directory.integer(key::WEB_SESSION))
+    fn max_lifetime(&self, session: &StoredSession) -> Duration {
+        session.device().max_lifetime(&*self.directory)
     }
 
     fn put(
@@ -443,6 +453,40 @@ mod tests {
             fake.change(Actor::System("test".to_owned()), own.set(domain)).await.unwrap();
             assert!(is_valid(last) && !is_valid(last + 1), "{own:?}");
         }
+    }
+
+    #[tokio::test]
+    async fn persistent_session_is_extended_only_within_the_administrators_limits() {
+        const DAY: u64 = 86_400;
+        let (fake, [here, there], ordinary, start) = begun(CLIENT).await;
+        fake.set(key::WEB_PERSISTENT_SESSION, 30);
+        let session = here.find(&ordinary, start).unwrap().grant;
+        let client = SessionClient { computer: DeviceKind::Persistent, ..CLIENT };
+        let token = here.create(&session, client, start).await.unwrap();
+        let at = |seconds| start.after(Duration::from_secs(seconds));
+        let is_valid = |seconds| there.valid_grant(&token, CLIENT.address, at(seconds)).is_some();
+        let ends_at = |seconds: u64| is_valid(seconds - 1) && !is_valid(seconds);
+        assert!(ends_at(30 * DAY));
+        assert!(there.valid_grant(&ordinary, CLIENT.address, at(3_600)).is_none());
+        assert!(!there.is_extended(&token, at(3_599)) && there.is_extended(&token, at(3_600)));
+        let listed: Vec<_> = there.list(at(DAY)).iter().map(|(info, _)| info.expires).collect();
+        assert_eq!(listed, [Some(at(30 * DAY))]);
+        for (days, idle, end) in [(2, 0, 2 * DAY), (0, 0, 3_600), (30, 1_000, 1_100)] {
+            fake.set(key::WEB_PERSISTENT_SESSION, days);
+            fake.set(key::WEB_IDLE, idle);
+            assert!(ends_at(end), "{days} {idle}");
+        }
+        fake.set(key::WEB_IDLE, 0);
+        let domain = Some(fake.accounts.lock()[0].domain);
+        let limit = Appearance { session_seconds: Some(DAY), ..Appearance::default() };
+        fake.change(Actor::System("test".to_owned()), limit.set(domain)).await.unwrap();
+        assert!(ends_at(DAY));
+
+        fake.set_down(true);
+        assert!(there.end(&token, start).await.is_err());
+        assert!(!is_valid(DAY - 1), "a pending revocation lasts as long as the session");
+        let local = there.create(&session, client, start).await.unwrap();
+        assert!(there.valid_grant(&local, CLIENT.address, at(DAY - 1)).is_some());
     }
 
     #[tokio::test]

@@ -52,7 +52,7 @@ impl SessionStore {
             let user = session.grant.account;
             let domain = self.directory.account(user)?.domain;
             let timeouts =
-                SessionTimeouts::from_settings(&*self.directory, domain, session.device());
+                SessionTimeouts::from_settings(&*self.directory, Some(domain), session.device());
             let info = WebSessionInfo {
                 id: WebSessionId(key),
                 user,

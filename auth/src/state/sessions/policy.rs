@@ -21,6 +21,21 @@ pub enum DeviceKind {
     Own,
     /// A device that other people also use.
     Public,
+    /// The user's private device, on which the user stays signed in. Older releases cannot read
+    /// such a session, so it is created only while `http.persistent_session_days` is set.
+    Persistent,
+}
+
+impl DeviceKind {
+    /// Returns the maximum lifetime of a session, which a domain can shorten.
+    pub(super) fn max_lifetime(self, directory: &dyn DirectoryAccess) -> Duration {
+        let days = match self {
+            Self::Persistent => directory.integer(key::WEB_PERSISTENT_SESSION),
+            Self::Unknown | Self::Own | Self::Public => 0,
+        };
+        Duration::from_secs(directory.integer(key::WEB_SESSION))
+            .max(Duration::from_hours(days * 24))
+    }
 }
 
 /// The client that starts a web session.
@@ -63,17 +78,17 @@ impl SessionTimeouts {
     /// device.
     pub(crate) fn from_settings(
         directory: &dyn DirectoryAccess,
-        domain: DomainId,
+        domain: Option<DomainId>,
         computer: DeviceKind,
     ) -> Self {
         let configured =
             |scope| directory.get::<Appearance>(scope).ok().flatten().unwrap_or_default();
-        let own = configured(Some(domain)).with_defaults(configured(None));
-        let length =
-            directory.integer(key::WEB_SESSION).min(own.session_seconds.unwrap_or(u64::MAX));
+        let own = configured(domain).with_defaults(configured(None));
+        let domain_limit = own.session_seconds.map_or(Duration::MAX, Duration::from_secs);
+        let length = computer.max_lifetime(directory).min(domain_limit);
         let public = (computer == DeviceKind::Public).then_some(PUBLIC_IDLE_TIMEOUT_SECS);
         let idle = [Some(directory.integer(key::WEB_IDLE)), own.idle_seconds, public];
         let idle = idle.into_iter().flatten().filter(|seconds| *seconds > 0).min();
-        Self { length: Duration::from_secs(length), idle: idle.map(Duration::from_secs) }
+        Self { length, idle: idle.map(Duration::from_secs) }
     }
 }

@@ -80,6 +80,8 @@ pub struct Caller {
     /// Whether the account has administrative or archive search rights that do not apply at this
     /// address.
     pub(crate) outside_admin_networks: bool,
+    /// Whether the account has such rights, but the session has outlasted the ordinary lifetime.
+    pub(crate) admin_rights_expired: bool,
 }
 
 impl Caller {
@@ -94,6 +96,7 @@ impl Caller {
             computer: DeviceKind::Unknown,
             address: None,
             outside_admin_networks: false,
+            admin_rights_expired: false,
         }
     }
 
@@ -117,6 +120,7 @@ impl Caller {
             computer: DeviceKind::Unknown,
             address: Some(address),
             outside_admin_networks: is_outside,
+            admin_rights_expired: false,
         }
     }
 
@@ -138,6 +142,7 @@ impl Caller {
             computer: DeviceKind::Unknown,
             address: Some(address),
             outside_admin_networks: is_outside,
+            admin_rights_expired: false,
         }
     }
 
@@ -153,12 +158,20 @@ impl Caller {
     ) -> Option<Self> {
         let token = session_token(headers)?;
         let identity = context.auth.session(token, peer.address())?;
+        let account = identity.account.id;
+        let admin_rights_expired = context.auth.is_session_extended(token)
+            && (context.directory.rights(account) > Rights::None
+                || SearchRight::for_account(&context.directory, account).is_some());
         let caller = Self::from_identity(context, identity, peer.address());
-        Some(Self { computer: context.auth.session_device(token), ..caller })
+        Some(Self { computer: context.auth.session_device(token), admin_rights_expired, ..caller })
     }
 
-    /// Fails if the caller's rights do not apply at the caller's address.
-    pub(crate) fn check_admin_networks(&self) -> Result<(), Problem> {
+    /// Fails if the caller's rights do not apply in this session or at the caller's address.
+    pub(crate) fn check_rights_apply(&self) -> Result<(), Problem> {
+        if self.admin_rights_expired {
+            let remedy = "Sign in again. Staying signed in does not apply to administration.";
+            return Err(Problem::unauthenticated().remedy(remedy));
+        }
         let (Some(account), Some(address), true) =
             (&self.account, self.address, self.outside_admin_networks)
         else {
@@ -173,7 +186,7 @@ impl Caller {
         if need.is_granted_by(self.rights) {
             return Ok(());
         }
-        self.check_admin_networks()?;
+        self.check_rights_apply()?;
         let actor = self.actor.describe(|id| match &self.account {
             Some(account) => format!("{} ({})", account.name, id.0),
             None => id.0.to_string(),

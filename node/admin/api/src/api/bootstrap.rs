@@ -42,6 +42,8 @@ pub(crate) struct BootstrapData {
     identity_provider: Option<String>,
     /// The host name at which passkeys work.
     passkey_host: String,
+    /// The days for which a user can stay signed in; null if that is not offered.
+    stay_signed_in_days: Option<u64>,
 }
 
 impl BootstrapData {
@@ -57,7 +59,8 @@ impl BootstrapData {
             let host = host?.trim_end_matches('.').to_ascii_lowercase();
             directory.find_appearance(&host, |one| one.hosts.contains(&host))?
         };
-        let appearance = match user.map(|(account, _)| account.domain).or_else(domain_of_host) {
+        let domain = user.map(|(account, _)| account.domain).or_else(domain_of_host);
+        let appearance = match domain {
             Some(domain) => directory.appearance(domain),
             None => directory.configured_appearance(None),
         };
@@ -83,6 +86,8 @@ impl BootstrapData {
                 .filter(|it| it.enabled)
                 .map(|it| it.name),
             passkey_host: passkeys::host(context),
+            stay_signed_in_days: (context.auth.persistent_session_length(domain))
+                .map(|length| length.as_secs().div_ceil(24 * 60 * 60)),
         }
     }
 }

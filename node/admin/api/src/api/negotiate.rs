@@ -17,9 +17,22 @@ use posthouse_http::{
     Peer,
     negotiate::{Negotiator, Outcome},
 };
+use serde::Deserialize;
+use utoipa::IntoParams;
 
-use super::session::{WhoAmI, login_error, start_session};
-use crate::{HttpContext, Problem};
+use super::session::{WhoAmI, login_error, session_client, start_session};
+use crate::{HttpContext, Problem, problem::Params};
+
+/// The kind of session to start.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct SessionOptions {
+    /// Whether this is a public computer, as for a sign-in with a password.
+    public: Option<bool>,
+    /// Whether to stay signed in, as for a sign-in with a password.
+    #[serde(default)]
+    stay_signed_in: bool,
+}
 
 /// Returns whether any scheme is offered to this client.
 pub(super) fn is_offered(context: &HttpContext, peer: &Peer) -> bool {
@@ -44,6 +57,7 @@ pub(crate) async fn negotiate(
     peer: Peer,
     version: Version,
     headers: HeaderMap,
+    Params(options): Params<SessionOptions>,
 ) -> Result<Response, Problem> {
     let negotiator = Negotiator::new(&context.auth, &peer, Service::Http);
     let challenges = negotiator.challenges();
@@ -60,8 +74,8 @@ pub(crate) async fn negotiate(
         )),
         Outcome::Continue(challenge) => Ok(challenge.add_to(unauthenticated())),
         Outcome::Authenticated { identity, final_token, .. } => {
-            let response =
-                start_session(&context, peer.address().into(), &headers, identity).await?;
+            let client = session_client(&context, &peer, options.public, options.stay_signed_in);
+            let response = start_session(&context, client, &headers, identity).await?;
             // A browser would take a token in a 401 response for a further challenge.
             let final_token = final_token.filter(|_| response.status().is_success());
             Ok(with_www_authenticate(response, final_token))

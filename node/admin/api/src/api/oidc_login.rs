@@ -34,6 +34,9 @@ pub(crate) struct OidcStartInput {
     console: bool,
     /// Whether this is a public computer, as for a sign-in with a password.
     public: Option<bool>,
+    /// Whether to stay signed in, as for a sign-in with a password.
+    #[serde(default)]
+    stay_signed_in: bool,
 }
 
 /// Where the browser must go to sign in.
@@ -122,7 +125,7 @@ async fn begin_oidc_sign_in(
     headers: HeaderMap,
     Input(input): Input<OidcStartInput>,
 ) -> Result<Response, Problem> {
-    let device = session_client(&peer, input.public).computer;
+    let device = session_client(&context, &peer, input.public, input.stay_signed_in).computer;
     start(&context, &headers, (input.console, device), None).await
 }
 

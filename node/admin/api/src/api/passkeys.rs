@@ -88,6 +88,9 @@ pub(crate) struct PasskeyLoginInput {
     signature: String,
     /// Whether this is a public computer, as for a sign-in with a password.
     public: Option<bool>,
+    /// Whether to stay signed in, as for a sign-in with a password.
+    #[serde(default)]
+    stay_signed_in: bool,
 }
 
 /// Decodes a field. An invalid one becomes empty, and then fails verification like any wrong value.
@@ -142,7 +145,8 @@ async fn sign_in_with_passkey(
     let remedy =
         "The passkey may have been removed. Sign in another way, or ask your administrator.";
     let identity = identity.map_err(|reason| login_error(&reason).remedy(remedy))?;
-    start_session(&context, session_client(&peer, input.public), &headers, identity).await
+    let client = session_client(&context, &peer, input.public, input.stay_signed_in);
+    start_session(&context, client, &headers, identity).await
 }
 
 /// Starts the registration of a passkey for the caller, whose identity must be confirmed.

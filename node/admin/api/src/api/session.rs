@@ -15,7 +15,7 @@ use posthouse_auth::{
     AuthError, DeviceKind, Identity, PasswordChangeError, PendingLogin, SecondStep, SessionClient,
     WebSessionId,
 };
-use posthouse_directory::{Account, AccountOrigin, Change, ChangeError, Rights};
+use posthouse_directory::{Account, AccountOrigin, Change, ChangeError, Rights, key};
 use posthouse_http::Peer;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -46,6 +46,10 @@ pub(crate) struct LoginInput {
     /// after 15 minutes of inactivity. If false, it survives a browser restart. If omitted, it ends
     /// when the browser closes.
     public: Option<bool>,
+    /// Whether the session lasts for `http.persistent_session_days`. It has no effect if that
+    /// setting is 0, or on a public computer.
+    #[serde(default)]
+    stay_signed_in: bool,
 }
 
 /// The signed-in caller.
@@ -88,6 +92,9 @@ pub(crate) struct WhoAmI {
     /// Whether the account has administrative or archive search rights that do not apply, because
     /// the setting `admin.networks` does not include the caller's IP address.
     outside_admin_networks: bool,
+    /// Whether the account has administrative or archive search rights that do not apply, because
+    /// the user has stayed signed in for longer than `http.session_seconds`.
+    admin_rights_expired: bool,
     /// The time by which the user must set up two-factor authentication, in milliseconds since the
     /// Unix epoch; null if that is not necessary.
     two_factor_due: Option<u64>,
@@ -114,11 +121,13 @@ pub(super) fn view(context: &HttpContext, caller: &Caller) -> WhoAmI {
         idle_seconds: limits.and_then(|limits| limits.idle).map(|idle| idle.as_secs()),
         public: caller.computer == DeviceKind::Public,
         searches_archive: !caller.outside_admin_networks
+            && !caller.admin_rights_expired
             && account.is_some_and(|one| {
                 posthouse_archive::SearchRight::for_account(&context.directory, one.id).is_some()
             }),
         address: caller.address.map(|address| address.to_string()),
         outside_admin_networks: caller.outside_admin_networks,
+        admin_rights_expired: caller.admin_rights_expired,
         two_factor_due: account
             .and_then(|account| two_factor_policy::enrolment_deadline(context, account.id))
             // A session that outlasts the deadline has had a second factor at the identity provider.
@@ -139,7 +148,7 @@ async fn login(
     headers: HeaderMap,
     Input(form): Input<LoginInput>,
 ) -> Result<Response, Problem> {
-    let LoginInput { name, password, code, new_password, public } = &form;
+    let LoginInput { name, password, code, new_password, public, stay_signed_in } = &form;
     let (auth, origin) = (&context.auth, peer.origin());
     // The password alone must not be sufficient to change it if a passkey is required.
     let account = context.directory.user_by_login(&auth.qualify_name(name, &origin));
@@ -160,13 +169,22 @@ async fn login(
         let renewed = auth.change_password(name, password, new_password, Some(code), &origin).await;
         renewed.map_err(|failure| password_change_error(failure, ("password", "new_password")))
     };
-    start_session(&context, session_client(&peer, *public), &headers, identity?).await
+    let client = session_client(&context, &peer, *public, *stay_signed_in);
+    start_session(&context, client, &headers, identity?).await
 }
 
 /// Describes a browser that has declared whether it is on a public computer, or has not.
-pub(super) fn session_client(peer: &Peer, public: Option<bool>) -> SessionClient {
+pub(super) fn session_client(
+    context: &HttpContext,
+    peer: &Peer,
+    public: Option<bool>,
+    stay_signed_in: bool,
+) -> SessionClient {
+    let is_persistent =
+        stay_signed_in && context.directory.integer(key::WEB_PERSISTENT_SESSION) > 0;
     let computer = match public {
         Some(true) => DeviceKind::Public,
+        _ if is_persistent => DeviceKind::Persistent,
         Some(false) => DeviceKind::Own,
         None => DeviceKind::Unknown,
     };
@@ -289,8 +307,8 @@ async fn new_cookie(
 ) -> Result<String, AuthError> {
     let token = context.auth.create_session(identity, seat).await?;
     let length = context.auth.session_timeouts(identity.account.domain, seat.computer).length;
-    Ok(Cookie::SESSION
-        .format(&token, (seat.computer == DeviceKind::Own).then_some(length.as_secs())))
+    let survives_restart = matches!(seat.computer, DeviceKind::Own | DeviceKind::Persistent);
+    Ok(Cookie::SESSION.format(&token, survives_restart.then_some(length.as_secs())))
 }
 
 /// Returns the client address and the computer type (public or private) of the current session, so

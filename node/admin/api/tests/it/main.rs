@@ -24,6 +24,7 @@ mod mail_flow;
 mod mail_settings;
 mod mobile_devices;
 mod outlook;
+mod persistent_sessions;
 mod procedures;
 mod relay;
 mod scripting;

@@ -163,6 +163,7 @@ export const SECTIONS: Section[] = [
   } },
   { at: "/sessions", title: t("Sessions"), settings: {
     "http.session_seconds": [t("Maximum session lifetime"), t("Users must sign in again after this time. A domain can set a shorter lifetime.")],
+    "http.persistent_session_days": [t("Let users stay signed in for"), t("Applies if a user selects “Stay signed in” in webmail. Administrative rights still end after the maximum session lifetime. 0 removes the option.")],
     "http.idle_seconds": [t("Idle session timeout"), t("Users are signed out after this time without keyboard or mouse activity. 0 disables the timeout. A domain can set a shorter one.")],
     "http.same_network": [t("Bind sessions to the client’s network"), t("A session is valid only in the network in which the user signed in (IPv4 /24, IPv6 /56). Phones change networks often.")],
   } },

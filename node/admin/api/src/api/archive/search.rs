@@ -80,7 +80,7 @@ pub(crate) fn authorize_search(
     caller: &Caller,
     by: Option<&str>,
 ) -> Result<ArchiveSearcher, Problem> {
-    caller.check_admin_networks()?;
+    caller.check_rights_apply()?;
     let account = match (&caller.account, by) {
         (Some(account), _) => Some(account.id).filter(|_| !caller.uses_app_password),
         (None, Some(name)) => Some(find_user(context, "by", name)?),
