@@ -71,7 +71,7 @@ pub use bayes::{BayesModel, BayesTable, BayesTotals, TrainingSample};
 pub use booking::BookingPolicy;
 pub use change::*;
 pub use cluster::*;
-pub use delegates::Delegate;
+pub use delegates::{Delegate, DelegateOptions, MeetingDelivery};
 pub use directory::{
     AccountFilter, Directory, DirectoryOptions, PersonQuery, proxies::proxy_services,
 };

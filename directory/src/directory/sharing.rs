@@ -2,8 +2,8 @@
 
 use super::Directory;
 use crate::{
-    Account, AccountId, BookingPolicy, Change, MailboxAccess, Publication, Share, ShareAccess,
-    ShareChange,
+    Account, AccountId, BookingPolicy, Change, Delegate, DelegateOptions, DocumentSpace,
+    MailboxAccess, Publication, Share, ShareAccess, ShareChange,
     shares::{key_prefix, parse_key},
 };
 
@@ -96,6 +96,17 @@ impl Directory {
     /// Returns the users and groups that are configured locally as delegates of `owner`.
     pub fn delegates_of(&self, owner: AccountId) -> Vec<AccountId> {
         self.read(|index| index.delegates(owner))
+    }
+
+    /// Returns the options of exactly this user or group, or `None` if it is not a delegate.
+    pub fn delegate_options(
+        &self,
+        owner: AccountId,
+        delegate: AccountId,
+    ) -> Option<DelegateOptions> {
+        let key = Delegate { owner, delegate }.key();
+        let (_, document) = self.documents(DocumentSpace::Delegate, &key).pop()?;
+        Some(DelegateOptions::from_document(&document))
     }
 
     /// Returns those of [`Self::delegates_of`] that may see private items.

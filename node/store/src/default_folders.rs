@@ -1,6 +1,6 @@
 //! The default folders of a mailbox: its mail folders, calendar, task list and address book.
 
-use crate::{FolderUse, folder_names::INBOX};
+use crate::{FolderUse, ObjectFolder, folder_names::INBOX};
 
 /// The mail folders of a new mailbox. INBOX, the only mandatory one, comes first.
 pub(crate) const DEFAULT_MAIL_FOLDERS: [(&str, FolderUse); 6] = [
@@ -22,3 +22,12 @@ pub const DEFAULT_OBJECT_FOLDERS: &[(FolderUse, &str, &str)] = &[
     (FolderUse::Tasks, "tasks", "Tasks"),
     (FolderUse::Contacts, "contacts", "Contacts"),
 ];
+
+impl ObjectFolder {
+    /// Returns whether this is one of the [`DEFAULT_OBJECT_FOLDERS`].
+    pub fn is_initial(&self) -> bool {
+        DEFAULT_OBJECT_FOLDERS
+            .iter()
+            .any(|(purpose, slug, _)| *purpose == self.purpose && *slug == self.slug)
+    }
+}

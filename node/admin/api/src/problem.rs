@@ -239,7 +239,12 @@ impl From<AccessError> for Problem {
             AccessError::Owner => "",
             AccessError::NotAnAccount => "Specify individual users or groups.",
             AccessError::TooManyShares => "Share it with a group instead of individual users.",
-            AccessError::NeedsUpdate => "Update all nodes first.",
+            AccessError::NeedsUpdate | AccessError::MeetingDeliveryNeedsUpdate => {
+                "Update all nodes first."
+            }
+            AccessError::WholeMailbox => {
+                "Grant at least that access to each folder, or reduce that share first."
+            }
             AccessError::TooManyDelegates => "Add a group instead of individual users.",
         };
         Self::invalid("who", error.to_string()).remedy(remedy)

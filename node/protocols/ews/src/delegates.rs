@@ -4,16 +4,17 @@
 //! response of each operation is itself a response message, which contains one for each delegate.
 
 use posthouse_directory::{
-    AccountId, Actor, Directory, Share,
+    AccountId, Actor, DelegateOptions, Directory,
+    MeetingDelivery::{self, Both, DelegateOnly, OwnerOnly},
     ShareAccess::{self, Read, Write},
 };
 use posthouse_ews_types::permissions::AUTHOR;
-use posthouse_mailbox::{AccessError, AccessUpdate};
+use posthouse_mailbox::{AccessError, DelegateAccess, DelegateChange};
+use posthouse_store::FolderUse;
 
 use crate::{
     error::{Error, Result},
-    folders::{Shares, resolve_user, shares_by_id, user_id},
-    ids::FolderKey,
+    folders::{resolve_user, user_id},
     lookup,
     response::{batch, message},
     session::Session,
@@ -21,12 +22,12 @@ use crate::{
 };
 
 /// The element of each permission level and the folder to which it applies, in schema order.
-const LEVELS: [(&str, &str); 5] = [
-    ("CalendarFolderPermissionLevel", "calendar"),
-    ("TasksFolderPermissionLevel", "tasks"),
-    ("InboxFolderPermissionLevel", "inbox"),
-    ("ContactsFolderPermissionLevel", "contacts"),
-    ("NotesFolderPermissionLevel", "notes"),
+const LEVELS: [(&str, FolderUse); 5] = [
+    ("CalendarFolderPermissionLevel", FolderUse::Calendar),
+    ("TasksFolderPermissionLevel", FolderUse::Tasks),
+    ("InboxFolderPermissionLevel", FolderUse::Inbox),
+    ("ContactsFolderPermissionLevel", FolderUse::Contacts),
+    ("NotesFolderPermissionLevel", FolderUse::Notes),
 ];
 const MESSAGE: &str = "DelegateUserResponseMessageType";
 
@@ -37,14 +38,13 @@ const SELF: Error = Error::of("ErrorDelegateCannotAddOwner", "You cannot be your
 const NO_USER: Error = Error::of("ErrorDelegateNoUser", "A delegate must be a user or a group.");
 const TOO_MANY: Error =
     Error::of("ErrorAddDelegatesFailed", "The limit of delegates or shares has been reached.");
-const COPIES: Error = Error::of(INVALID, "Delegates always receive copies of meeting messages.");
 const WHOLE_MAILBOX: Error = Error::of(
     INVALID,
     "The delegate has more access through a share of all folders. Change that in the webmail.",
 );
 const DELIVERY: Error = Error::of(
     "ErrorDelegateValidationFailed",
-    "Meeting requests are always delivered to both you and your delegates.",
+    "Meeting requests go to both you and your delegates until all servers are updated.",
 );
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -87,6 +87,8 @@ fn refused(error: AccessError) -> Error {
         AccessError::NeedsUpdate => {
             Error::of(INVALID, "Private items cannot be shared until all servers are updated.")
         }
+        AccessError::MeetingDeliveryNeedsUpdate => DELIVERY,
+        AccessError::WholeMailbox => WHOLE_MAILBOX,
         AccessError::NotDelegate => NOT_DELEGATE,
         AccessError::TooManyShares | AccessError::TooManyDelegates => TOO_MANY,
     }
@@ -107,14 +109,23 @@ async fn get(session: &Session, request: &Element) -> Result<Vec<Xml>> {
     let with_levels = request.attribute_named("IncludePermissions").and_then(parse_bool);
     let render = |delegate| mailbox.render(delegate, with_levels != Some(false));
     let messages = selected.into_iter().map(|found| message(MESSAGE, found.and_then(render)));
-    let delivery = m("DeliverMeetingRequests").text("DelegatesAndMe");
+    let delivery = m("DeliverMeetingRequests").text(match mailbox.meeting_delivery() {
+        DelegateOnly => "DelegatesOnly",
+        Both | OwnerOnly => "DelegatesAndMe",
+    });
     Ok(m("ResponseMessages").list(messages).into_iter().chain([delivery]).collect())
 }
 
 async fn change_all(session: &Session, request: &Element, action: Action) -> Result<Vec<Xml>> {
     let known = Mailbox::open(session, request).await?.delegates;
-    let delivery = request.text_of("DeliverMeetingRequests");
-    if matches!(delivery.as_deref(), Some("DelegatesOnly" | "NoForward")) {
+    let delivery = request.text_of("DeliverMeetingRequests").map(|scope| match scope.as_str() {
+        "DelegatesOnly" => DelegateOnly,
+        "NoForward" => OwnerOnly,
+        _ => Both,
+    });
+    if delivery.is_some_and(|delivery| delivery != Both)
+        && !session.service.directory.supports_level(MeetingDelivery::LEVEL)
+    {
         return Err(DELIVERY);
     }
     let resolve = resolve_user(session, known);
@@ -130,25 +141,18 @@ async fn change_all(session: &Session, request: &Element, action: Action) -> Res
         is_stopped |= result.as_ref().is_err_and(Error::is_temporary);
         messages.push(message(MESSAGE, result));
     }
+    if let Some(delivery) = delivery.filter(|_| !is_stopped) {
+        Mailbox::open(session, request).await?.set_meeting_delivery(delivery).await?;
+    }
     Ok(m("ResponseMessages").list(messages).into_iter().collect())
 }
 
-/// A default folder, which has a permission level for each delegate.
-struct DefaultFolder {
-    /// The element of the level.
-    level: &'static str,
-    id: u64,
-    shares: Shares,
-}
-
-/// A snapshot of the delegates and the shares of the user's own mailbox.
+/// The delegates of the user's own mailbox.
 struct Mailbox<'a> {
     directory: &'a Directory,
     owner: AccountId,
     delegates: Vec<AccountId>,
-    folders: Vec<DefaultFolder>,
-    /// The shares of all folders.
-    whole: Shares,
+    access: DelegateAccess<'a>,
 }
 
 impl<'a> Mailbox<'a> {
@@ -158,24 +162,42 @@ impl<'a> Mailbox<'a> {
         if session.account_named(&address) != Some(owner) {
             return Err(Error::DENIED);
         }
-        let (shares, mut folders) = (|id| shares_by_id(directory, owner, id), Vec::new());
-        for (level, name) in LEVELS {
-            let folder = lookup::distinguished(session, session.own_mailbox(), name).await?;
-            if let FolderKey::Mail(id) | FolderKey::Objects(id) = folder.reference().key {
-                folders.push(DefaultFolder { level, id: id.0, shares: shares(id.0) });
-            }
-        }
-        let delegates = directory.delegates_of(owner);
-        Ok(Self { directory, owner, delegates, folders, whole: shares(Share::ALL) })
+        // This creates the only default folder that a mailbox does not start with.
+        lookup::distinguished(session, session.own_mailbox(), "notes").await?;
+        let access = DelegateAccess::load(directory, &session.service.stores, owner).await?;
+        Ok(Self { directory, owner, delegates: directory.delegates_of(owner), access })
     }
 
-    fn access(&self, folder: &DefaultFolder, delegate: AccountId) -> Option<ShareAccess> {
-        folder.shares.get(&delegate).max(self.whole.get(&delegate)).copied()
+    fn options(&self, delegate: AccountId) -> DelegateOptions {
+        self.directory.delegate_options(self.owner, delegate).unwrap_or_default()
+    }
+
+    /// Returns `DeliverMeetingRequests`, which Exchange stores once for all delegates.
+    fn meeting_delivery(&self) -> MeetingDelivery {
+        let has =
+            |value| self.delegates.iter().any(|id| self.options(*id).meeting_delivery == value);
+        if has(DelegateOnly) && !has(Both) { DelegateOnly } else { Both }
+    }
+
+    /// Applies `DeliverMeetingRequests` to the delegates who receive copies.
+    async fn set_meeting_delivery(&self, delivery: MeetingDelivery) -> Result<()> {
+        // Clients repeat the current value, which must not level the choices made in webmail.
+        if delivery == self.meeting_delivery() {
+            return Ok(());
+        }
+        let change = DelegateChange { meeting_delivery: Some(delivery), ..Default::default() };
+        for &delegate in &self.delegates {
+            if self.options(delegate).meeting_delivery != OwnerOnly {
+                let update = self.access.grant(delegate, &change).map_err(refused)?;
+                update.apply(Actor::Account(self.owner), None).await?;
+            }
+        }
+        Ok(())
     }
 
     fn render(&self, delegate: AccountId, with_levels: bool) -> Result<Vec<Xml>> {
-        let level = |folder: &DefaultFolder| {
-            t(folder.level).text(match self.access(folder, delegate) {
+        let level = |(name, folder)| {
+            t(name).text(match self.access.access(delegate, folder) {
                 None => "None",
                 Some(Read) => "Reviewer",
                 Some(Write) => "Editor",
@@ -183,13 +205,13 @@ impl<'a> Mailbox<'a> {
             })
         };
         let journal = t("JournalFolderPermissionLevel").text("None");
-        let levels = || self.folders.iter().map(level).chain([journal]);
-        let sees_private = self.directory.private_item_delegates(self.owner).contains(&delegate);
+        let levels = || LEVELS.into_iter().map(level).chain([journal]);
+        let options = self.options(delegate);
         let user = m("DelegateUser")
             .with(user_id(self.directory, delegate).ok_or(NO_USER)?)
             .with_all(with_levels.then(|| t("DelegatePermissions").with_all(levels())))
-            .with(t("ReceiveCopiesOfMeetingMessages").text(true))
-            .with(t("ViewPrivateItems").text(sees_private));
+            .with(t("ReceiveCopiesOfMeetingMessages").text(options.meeting_delivery != OwnerOnly))
+            .with(t("ViewPrivateItems").text(options.private_items));
         Ok(vec![user])
     }
 
@@ -200,43 +222,44 @@ impl<'a> Mailbox<'a> {
         entry: &Element,
         action: Action,
     ) -> Result<Vec<Xml>> {
-        let mut update = AccessUpdate::new(self.directory, self.owner, delegate);
-        let shares = match (action, self.delegates.contains(&delegate)) {
+        let update = match (action, self.delegates.contains(&delegate)) {
             (Action::Add, true) => return Err(EXISTS),
             (Action::Update, false) => return Err(NOT_DELEGATE),
             (Action::Add | Action::Update, _) => {
-                let sees_private = entry.text_of("ViewPrivateItems");
-                update
-                    .add_delegate(sees_private.as_deref().and_then(parse_bool))
-                    .map_err(refused)?;
-                self.requested_shares(delegate, entry)?
+                self.access.grant(delegate, &self.requested_change(delegate, entry)?)
             }
-            (Action::Remove, _) => {
-                update.remove_delegate().map_err(refused)?;
-                self.folders.iter().map(|folder| (folder.id, None)).collect()
-            }
+            (Action::Remove, _) => self.access.revoke(delegate),
         };
-        for (folder, access) in shares {
-            update.share(folder, access).map_err(refused)?;
-        }
-        update.apply(Actor::Account(self.owner), None).await?;
+        update.map_err(refused)?.apply(Actor::Account(self.owner), None).await?;
         if action == Action::Remove { Ok(Vec::new()) } else { self.render(delegate, false) }
     }
 
-    /// Returns the folders whose share a `DelegateUser` changes, with the new access.
+    /// Reads a `DelegateUser`.
+    fn requested_change(&self, delegate: AccountId, user: &Element) -> Result<DelegateChange> {
+        let flag = |name| user.text_of(name).and_then(|text| parse_bool(&text));
+        let has_copies = self.delegates.contains(&delegate)
+            && self.options(delegate).meeting_delivery != OwnerOnly;
+        let meeting_delivery = match flag("ReceiveCopiesOfMeetingMessages") {
+            Some(false) => Some(OwnerOnly),
+            Some(true) if !has_copies => Some(self.meeting_delivery()),
+            _ => None,
+        };
+        let folders = self.requested_shares(delegate, user)?;
+        Ok(DelegateChange { folders, sees_private: flag("ViewPrivateItems"), meeting_delivery })
+    }
+
+    /// Returns the folders for which a `DelegateUser` names a level, with the new access.
     fn requested_shares(
         &self,
         delegate: AccountId,
         user: &Element,
-    ) -> Result<Vec<(u64, Option<ShareAccess>)>> {
-        let flag = |name| user.text_of(name).and_then(|text| parse_bool(&text));
-        let (mut changes, mut sees_meetings) = (Vec::new(), false);
-        for folder in &self.folders {
-            let name = folder.level;
+    ) -> Result<Vec<(FolderUse, Option<ShareAccess>)>> {
+        let mut changes = Vec::new();
+        for (name, folder) in LEVELS {
             let level = user.child_named("DelegatePermissions").and_then(|all| all.text_of(name));
-            let current = self.access(folder, delegate);
+            let current = self.access.access(delegate, folder);
             let access = match level.as_deref() {
-                None | Some("Custom") => current,
+                None | Some("Custom") => continue,
                 Some("Editor") => Some(Write),
                 // An Author may change only their own items, which a share cannot express.
                 // A change that takes access away is not refused.
@@ -245,18 +268,7 @@ impl<'a> Mailbox<'a> {
                 Some("None") => None,
                 Some(_) => return Err(user.invalid()),
             };
-            let has_meetings = name.starts_with("Calendar") || name.starts_with("Inbox");
-            sees_meetings |= has_meetings && access >= Some(Read);
-            if access < self.whole.get(&delegate).copied() {
-                return Err(WHOLE_MAILBOX);
-            }
-            if access != current {
-                changes.push((folder.id, access));
-            }
-        }
-        // The copies disclose nothing to a delegate who can read the meetings anyway.
-        if flag("ReceiveCopiesOfMeetingMessages") == Some(false) && !sees_meetings {
-            return Err(COPIES);
+            changes.push((folder, access));
         }
         Ok(changes)
     }

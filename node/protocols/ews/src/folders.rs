@@ -9,7 +9,7 @@ mod write;
 
 use std::collections::HashMap;
 
-pub(crate) use permissions::{Shares, resolve_user, shares_by_id, user_id};
+pub(crate) use permissions::{resolve_user, user_id};
 pub(crate) use placeholder::{PLACEHOLDERS, Placeholder};
 pub(crate) use render::describe;
 use tokio::task::coop::consume_budget;

@@ -6,6 +6,7 @@
 
 mod accepted_sender;
 mod addresses;
+mod delegated;
 mod files;
 mod invitation;
 mod refresh;
@@ -14,7 +15,9 @@ mod room_booking;
 use std::{collections::BTreeSet, sync::Arc};
 
 use posthouse_cluster::Environment;
-use posthouse_directory::{AccountId, AccountKind, AccountState, Delegate, Directory};
+use posthouse_directory::{
+    AccountId, AccountKind, AccountState, Delegate, Directory, MeetingDelivery,
+};
 use posthouse_groupware::{
     Calendar, TimeZones, extract_metadata,
     itip::{self, IgnoreReason, ReceiveResult},
@@ -248,9 +251,10 @@ impl ItipReceiver {
         Ok(existing.is_some_and(|object| object.row.facts.flags & ObjectMetadata::PRIVATE != 0))
     }
 
-    /// Returns a user's delegates, including the members of delegate groups.
+    /// Returns a user's delegates who receive copies, including the members of delegate groups.
     fn expand_delegates(&self, owner: AccountId) -> Vec<MailboxId> {
         let mut pending = self.directory.delegates_of(owner);
+        pending.retain(|id| self.meeting_delivery(owner, *id) != MeetingDelivery::OwnerOnly);
         let is_person =
             || self.directory.account(owner).is_some_and(|one| !one.is_shared_mailbox());
         if pending.is_empty() || !is_person() {

@@ -4,8 +4,7 @@ use bytes::Bytes;
 use posthouse_directory::{AccountId, MailboxAccess, ShareAccess};
 use posthouse_groupware::{Calendar, sharing};
 use posthouse_store::{
-    DEFAULT_OBJECT_FOLDERS, FolderId, FolderUse, MailboxId, Object, ObjectFolder, ObjectKind,
-    ObjectMetadata,
+    FolderId, FolderUse, MailboxId, Object, ObjectFolder, ObjectKind, ObjectMetadata,
 };
 use uuid::Uuid;
 
@@ -48,16 +47,10 @@ pub struct CollectionView {
     pub(crate) owner_addresses: Vec<String>,
 }
 
-fn is_initial(folder: &ObjectFolder) -> bool {
-    DEFAULT_OBJECT_FOLDERS
-        .iter()
-        .any(|(purpose, slug, _)| *purpose == folder.purpose && *slug == folder.slug)
-}
-
 /// Returns whether the default calendar permission opens a folder. It applies only to the calendar
 /// that the mailbox started with, so that deleting that calendar discloses no other.
 pub(crate) fn is_open_by_default(opened: &MailboxAccess, folder: &ObjectFolder) -> bool {
-    opened.reads_default_calendar() && folder.purpose == FolderUse::Calendar && is_initial(folder)
+    opened.reads_default_calendar() && folder.purpose == FolderUse::Calendar && folder.is_initial()
 }
 
 /// Returns the access to another account's folder that shares and the default calendar permission
@@ -74,8 +67,8 @@ pub fn granted_access(opened: &MailboxAccess, folder: &ObjectFolder) -> Option<S
 /// deleted, invitations arrive in the first one that the store lists.
 fn is_default(folder: &ObjectFolder, all: &[ObjectFolder]) -> bool {
     let calendars = all.iter().filter(|one| one.is_ordinary_calendar());
-    let default_calendar = calendars.min_by_key(|one| !is_initial(one));
-    is_initial(folder) || default_calendar.is_some_and(|one| one.id == folder.id)
+    let default_calendar = calendars.min_by_key(|one| !one.is_initial());
+    folder.is_initial() || default_calendar.is_some_and(|one| one.id == folder.id)
 }
 
 impl CollectionView {

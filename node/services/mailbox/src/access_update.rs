@@ -2,7 +2,8 @@
 //! delegation.
 
 use posthouse_directory::{
-    AccountId, Actor, Change, ChangeError, Delegate, Directory, Share, ShareAccess,
+    AccountId, Actor, Change, ChangeError, Delegate, DelegateOptions, Directory, MeetingDelivery,
+    Share, ShareAccess,
 };
 use posthouse_store::Request;
 
@@ -20,6 +21,10 @@ pub enum AccessError {
     TooManyDelegates,
     #[error("some nodes run a release that does not support access to private items")]
     NeedsUpdate,
+    #[error("some nodes run a release that always sends meeting messages to delegates and owners")]
+    MeetingDeliveryNeedsUpdate,
+    #[error("the delegate has more access through a share of all folders")]
+    WholeMailbox,
 }
 
 /// Collects changes and applies them in one command. It acts with the owner's rights, so only the
@@ -50,6 +55,15 @@ impl<'a> AccessUpdate<'a> {
     /// Makes the grantee a delegate, or a member of a shared mailbox. Adding an existing delegate
     /// succeeds. `sees_private` sets the permission to see private items, and `None` keeps it.
     pub fn add_delegate(&mut self, sees_private: Option<bool>) -> Result<(), AccessError> {
+        self.add_delegate_with(sees_private, None)
+    }
+
+    /// Like [`Self::add_delegate`], and also sets who receives meeting messages.
+    pub(crate) fn add_delegate_with(
+        &mut self,
+        sees_private: Option<bool>,
+        meeting_delivery: Option<MeetingDelivery>,
+    ) -> Result<(), AccessError> {
         if self.grantee == self.owner {
             return Err(AccessError::Owner);
         }
@@ -66,8 +80,16 @@ impl<'a> AccessUpdate<'a> {
         {
             return Err(AccessError::NeedsUpdate);
         }
-        let current = self.directory.private_item_delegates(self.owner).contains(&self.grantee);
-        self.changes.push(self.delegate().grant(sees_private.unwrap_or(current)));
+        if meeting_delivery.is_some_and(|delivery| delivery != MeetingDelivery::Both)
+            && !self.directory.supports_level(MeetingDelivery::LEVEL)
+        {
+            return Err(AccessError::MeetingDeliveryNeedsUpdate);
+        }
+        let current = self.directory.delegate_options(self.owner, self.grantee).unwrap_or_default();
+        self.changes.push(self.delegate().grant_with(DelegateOptions {
+            private_items: sees_private.unwrap_or(current.private_items),
+            meeting_delivery: meeting_delivery.unwrap_or(current.meeting_delivery),
+        }));
         Ok(())
     }
 

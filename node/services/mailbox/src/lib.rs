@@ -5,7 +5,8 @@
 //! folders. [`FolderRights`] holds its decisions for all folders, for protocols that address
 //! messages by id. A [`MailboxWriter`] changes folders and messages with the rights of a view, and
 //! maintains shares, subscriptions, mail rules and the activity log of a shared mailbox. Decision 47
-//! lists its rules. An [`AccessUpdate`] changes the shares and the delegation of one grantee.
+//! lists its rules. An [`AccessUpdate`] changes the shares and the delegation of one grantee,
+//! and [`DelegateAccess`] builds one for the default folders.
 //!
 //! [`news`] presents public mail folders as newsgroups, and [`snooze`] returns snoozed messages to
 //! the INBOX. The [`FolderCache`] lists the folders of a shared mailbox whose store is unreachable.
@@ -15,6 +16,7 @@
 mod access_update;
 mod activity_log;
 mod backend;
+mod delegate_access;
 mod error;
 mod folder_cache;
 mod folder_name;
@@ -33,6 +35,7 @@ mod writer;
 pub use access_update::{AccessError, AccessUpdate};
 pub use activity_log::PRIVATE_SUBJECT;
 pub use backend::MailboxBackend;
+pub use delegate_access::{DelegateAccess, DelegateChange};
 pub use error::MailboxError;
 pub use folder_cache::{FolderCache, FolderList};
 pub use folder_name::{ancestors, is_descendant};

@@ -1,5 +1,6 @@
 //! Sharing: folders of any kind, delegates, shared mailboxes and public folders.
 
+mod delegate_access;
 mod delegates;
 mod folders;
 mod group_folders;

@@ -216,3 +216,45 @@ async fn user_adds_a_colleagues_calendar_if_the_default_permission_allows_it() {
     send(&mut client, &hide, json!({"subscribed": false}), 204).await;
     assert_eq!(get(&mut client, path).await, json!({"available": true, "items": []}));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn delegate_access_changes_the_delegation_and_its_shares_together() {
+    const PUT: &str = "PUT session/delegate-access";
+    let node = TestNode::start().await;
+    let owner = node.user("anna", Rights::None, node.domain).await;
+    let berta = node.user("berta", Rights::None, node.domain).await;
+    let mut anna = node.login("anna").await;
+    let directory = &node.context.directory;
+    let permissions = |calendar: Value, inbox: Value, meetings: &str| {
+        json!({"calendar": calendar, "inbox": inbox, "contacts": "read", "tasks": null,
+            "private_items": true, "meeting_messages": meetings})
+    };
+    for (wanted, shares) in [
+        (permissions(json!("write"), json!("read"), "delegate_only"), 3),
+        (permissions(json!("busy"), Value::Null, "owner_only"), 2),
+    ] {
+        send(&mut anna, PUT, json!({"who": "berta", "permissions": wanted}), 204).await;
+        // The older operation keeps the options that it does not know.
+        send(&mut anna, "POST session/delegates", json!({"who": "berta"}), 200).await;
+        assert_eq!(get(&mut anna, "session/delegate-access").await[0]["permissions"], wanted);
+        assert_eq!(directory.shares_of(owner).len(), shares);
+        assert!(directory.acts_for(berta, owner) && directory.sees_private_items(berta, owner));
+    }
+
+    node.change(Share::set(owner, Share::ALL, berta, Some(ShareAccess::Read))).await;
+    let before = get(&mut anna, "session/delegate-access").await;
+    assert_eq!(before[0]["permissions"]["tasks"], "read");
+    for (who, inbox) in [("anna", "read"), ("anyone", "read"), ("berta", "busy"), ("berta", "read")]
+    {
+        let wanted = permissions(json!("write"), json!(inbox), "both");
+        send(&mut anna, PUT, json!({"who": who, "permissions": wanted}), 422).await;
+    }
+    assert_eq!(get(&mut anna, "session/delegate-access").await, before);
+
+    let remove = format!("DELETE session/delegate-access/{}", berta.0);
+    send(&mut anna, &remove, Value::Null, 204).await;
+    assert!(!directory.acts_for(berta, owner));
+    let remaining: Vec<_> = directory.shares_of(owner).iter().map(|share| share.folder).collect();
+    assert_eq!(remaining, [Share::ALL]);
+    send(&mut anna, &remove, Value::Null, 404).await;
+}

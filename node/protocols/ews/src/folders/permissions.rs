@@ -29,7 +29,7 @@ pub(super) const NOT_SHAREABLE: Error = Error::of(
 );
 
 /// The access of each grantee of a folder.
-pub(crate) type Shares = BTreeMap<AccountId, ShareAccess>;
+pub(super) type Shares = BTreeMap<AccountId, ShareAccess>;
 
 /// Returns the user's own access to a folder.
 pub(super) fn access(folder: &Folder) -> ShareAccess {
@@ -55,7 +55,7 @@ pub(super) fn shares(session: &Session, folder: &Folder) -> Shares {
     share_key(folder).map(read).unwrap_or_default()
 }
 
-pub(crate) fn shares_by_id(directory: &Directory, owner: AccountId, folder: u64) -> Shares {
+fn shares_by_id(directory: &Directory, owner: AccountId, folder: u64) -> Shares {
     let all = directory.folder_shares(owner, folder);
     all.into_iter().map(|share| (share.grantee, share.access)).collect()
 }

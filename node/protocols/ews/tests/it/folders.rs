@@ -3,7 +3,7 @@
 mod set_up;
 
 use posthouse_directory::{
-    Account, AccountId, AccountKind, AccountState, Change, Share,
+    Account, AccountId, AccountKind, AccountState, Change, MeetingDelivery, Share,
     ShareAccess::{self, Busy, Own, Read, Write},
     User,
 };
@@ -457,7 +457,7 @@ async fn delegates_are_added_changed_and_removed_with_their_shares() {
         (delegate("Add", "@example.test", "None", ""), "ErrorDelegateNoUser"),
         (delegate("Add", "nobody@example.test", "None", ""), "ErrorDelegateNoUser"),
         (delegate("Update", ben, "Editor", private), "NoError"),
-        (delegate("Update", ben, "None", no_copies), "ErrorInvalidDelegatePermission"),
+        (delegate("Update", ben, "None", no_copies), "NoError"),
         (delegate("Update", ben, "Reviewer", no_copies), "NoError"),
         (delegate("Update", ben, "Author", ""), "ErrorInvalidPermissionSettings"),
     ] {
@@ -468,9 +468,30 @@ async fn delegates_are_added_changed_and_removed_with_their_shares() {
     assert_eq!(anna.ok(&delegation("Get", "")).await.get("ViewPrivateItems"), "true");
     anna.ok(&delegate("Update", ben, "Reviewer", &private.replace("true", "false"))).await;
     assert!(!server.directory.sees_private_items(id, anna.id));
-    let only =
-        delegation("Update", "<DeliverMeetingRequests>DelegatesOnly</DeliverMeetingRequests>");
-    assert_eq!(anna.call(&only).await.codes(), ["ErrorDelegateValidationFailed"]);
+    let copies = no_copies.replace("false", "true");
+    let deliver = |scope| {
+        delegation("Update", &format!("<DeliverMeetingRequests>{scope}</DeliverMeetingRequests>"))
+    };
+    for (request, stored, scope) in [
+        (deliver("DelegatesOnly"), MeetingDelivery::OwnerOnly, "DelegatesAndMe"),
+        (delegate("Update", ben, "Editor", &copies), MeetingDelivery::Both, "DelegatesAndMe"),
+        (deliver("DelegatesOnly"), MeetingDelivery::DelegateOnly, "DelegatesOnly"),
+        (
+            delegate("Update", ben, "Editor", &copies),
+            MeetingDelivery::DelegateOnly,
+            "DelegatesOnly",
+        ),
+        (deliver("DelegatesAndSendInformationToMe"), MeetingDelivery::Both, "DelegatesAndMe"),
+        (deliver("NoForward"), MeetingDelivery::OwnerOnly, "DelegatesAndMe"),
+    ] {
+        anna.ok(&request).await;
+        let options = server.directory.delegate_options(anna.id, id).unwrap();
+        assert_eq!(options.meeting_delivery, stored, "{request}");
+        let listed = anna.ok(&delegation("Get", "")).await;
+        assert_eq!(listed.get("DeliverMeetingRequests"), scope, "{request}");
+        let has_copies = stored != MeetingDelivery::OwnerOnly;
+        assert_eq!(listed.get("ReceiveCopiesOfMeetingMessages"), has_copies.to_string());
+    }
     server.change(Share::set(anna.id, Share::ALL, id, Some(Write))).await;
     let lower = anna.call(&delegate("Update", ben, "None", "")).await;
     assert_eq!(lower.codes(), ["NoError", "ErrorInvalidDelegatePermission"]);

@@ -4,7 +4,8 @@
 use std::{sync::LazyLock, time::Duration};
 
 use posthouse_directory::{
-    AccountId, AccountKind, BookingPolicy, Change, Delegate, GroupInfo, ResourceInfo, key, new_id,
+    AccountId, AccountKind, BookingPolicy, Change, Delegate, DelegateOptions, GroupInfo,
+    MeetingDelivery, ResourceInfo, Share, ShareAccess, key, new_id,
 };
 use posthouse_groupware::{Calendar, TimeZones, extract_metadata};
 use posthouse_mta::tracking::{EventKind, TrackingQuery};
@@ -267,6 +268,47 @@ async fn delegate_gets_every_method_and_private_meetings_only_with_permission() 
         let lines = format!("{}\nCLASS:{class}\n{people}", day(3));
         submit(&site, "chen", "anna", &mail("chen@example.test", method, "m", &lines)).await;
         assert_eq!(site.inbox("ben").await.len(), copies, "{method} {class}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn owner_chooses_who_receives_meeting_messages() {
+    use MeetingDelivery::{Both, DelegateOnly, OwnerOnly};
+    use ShareAccess::{Read, Write};
+    let site = TestServer::new().await;
+    add(&site, "chen", None).await;
+    let (anna, ben, dora) = (id(&site, "anna"), id(&site, "ben"), add(&site, "dora", None).await);
+    submit(&site, "chen", "anna", "From: chen@example.test\r\nSubject: Hello\r\n\r\nx\r\n").await;
+    // The last column says whether Anna's Inbox, Anna's Trash and Ben's Inbox get the message.
+    for (uid, of_ben, of_dora, access, class, expected) in [
+        ("both", Both, OwnerOnly, Write, "PUBLIC", [true, false, true]),
+        ("owner", OwnerOnly, OwnerOnly, Write, "PUBLIC", [true, false, false]),
+        ("delegate", DelegateOnly, OwnerOnly, Write, "PUBLIC", [false, true, true]),
+        ("mixed", DelegateOnly, Both, Write, "PUBLIC", [true, false, true]),
+        ("reader", DelegateOnly, OwnerOnly, Read, "PUBLIC", [true, false, true]),
+        ("private", DelegateOnly, OwnerOnly, Write, "PRIVATE", [true, false, false]),
+        ("invited", DelegateOnly, OwnerOnly, Write, "PUBLIC", [true, false, true]),
+    ] {
+        for (delegate, meeting_delivery) in [(ben, of_ben), (dora, of_dora)] {
+            let options = DelegateOptions { meeting_delivery, private_items: false };
+            site.change(Delegate { owner: anna, delegate }.grant_with(options)).await;
+        }
+        site.change(Share::set(anna, Share::ALL, ben, Some(access))).await;
+        let to = ["anna@example.test", "ben@example.test"];
+        let to = if uid == "invited" { &to[..] } else { &to[..1] };
+        let attendees: String = to.iter().map(|one| format!("\nATTENDEE:mailto:{one}")).collect();
+        let lines =
+            format!("{}\nCLASS:{class}\nORGANIZER:mailto:chen@example.test{attendees}", day(3));
+        let message = mail("chen@example.test", "REQUEST", uid, &lines);
+        let mut client = site.authenticated("chen").await;
+        assert!(client.transaction("chen@example.test", to, &message).await.starts_with("250"));
+        site.wait_for_spool(<[_]>::is_empty).await;
+        let folders =
+            [site.inbox("anna").await, site.folder("anna", "Trash").await, site.inbox("ben").await];
+        let subject = format!("Subject: {uid}\r\n");
+        let found = folders.map(|all| all.iter().any(|message| message.contains(&subject)));
+        assert_eq!(found, expected, "{uid}");
+        assert!(stored_event(&site, anna, uid).await.contains("NEEDS-ACTION"), "{uid}");
     }
 }
 

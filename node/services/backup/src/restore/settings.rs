@@ -1,7 +1,8 @@
 //! Decides which saved shares and settings a restore writes.
 
 use posthouse_directory::{
-    Account, AccountId, Change, Delegate, Directory, DocumentSpace, Share, ShareAccess, ShareeScope,
+    Account, AccountId, Change, Delegate, DelegateOptions, Directory, DocumentSpace, Share,
+    ShareAccess, ShareeScope,
 };
 use posthouse_documents::{MailboxDocuments, is_mailbox_space};
 use posthouse_filter::rules::{StoredScript, policy_violation, user_scripts};
@@ -192,8 +193,8 @@ impl SettingsPlanner<'_> {
         };
         for (key, text) in self.documents(DocumentSpace::Delegate) {
             let Ok(delegate) = Uuid::from_slice(key).map(AccountId) else { continue };
-            let sees_private = Delegate::permits_private_items(text);
-            let change = Delegate { owner: self.owner.id, delegate }.grant(sees_private);
+            let options = DelegateOptions::from_document(text);
+            let change = Delegate { owner: self.owner.id, delegate }.grant_with(options);
             let outcome = self.check_grantee(delegate).and(is_allowed.clone());
             let what = format!("the delegate {}", self.name(delegate));
             plan.add(&what, outcome.map(|()| vec![change]));

@@ -64,6 +64,8 @@ struct LocalRoute<'a> {
     delegates: Vec<MailboxId>,
     /// Those of them whose copy must be marked as private.
     private_copies: Vec<MailboxId>,
+    /// Those of `mailboxes` whose owners leave the invitation to their delegates.
+    left_to_delegates: Vec<MailboxId>,
     /// The result to report if the delegates could not be determined.
     delegate_error: Option<DeliveryOutcome>,
     /// The tracking note for a meeting message, if it is known before any calendar is read.
@@ -78,6 +80,17 @@ struct InvitationTargets<'a> {
     attendees: &'a BTreeSet<MailboxId>,
     /// The delegates whose copy must be marked as private.
     private_copies: &'a [MailboxId],
+    /// The attendees who leave the invitation to their delegates.
+    left_to_delegates: &'a [MailboxId],
+}
+
+/// The copies of one attendee's invitation.
+struct DelegateCopies {
+    delegates: Vec<MailboxId>,
+    /// Whether they must be marked as private. A delegate's own mailbox may be shared too.
+    needs_mark: bool,
+    /// Whether the attendee does not need to see the invitation.
+    is_left_to_delegates: bool,
 }
 
 /// Mailboxes grouped by the value of their `Delivered-To` field.
@@ -116,10 +129,13 @@ impl QueueContext {
         let by_store = self.group_by_store(&mut routes, invitation).await;
         let private_copies: Vec<_> =
             routes.iter().flat_map(|route| &route.private_copies).copied().collect();
+        let left_to_delegates: Vec<_> =
+            routes.iter().flat_map(|route| &route.left_to_delegates).copied().collect();
         let targets = invitation.map(|invitation| InvitationTargets {
             invitation,
             attendees: &attendees,
             private_copies: &private_copies,
+            left_to_delegates: &left_to_delegates,
         });
         let (unpacked, note) = unpack(&self.directory, &message.0)
             .await
@@ -189,7 +205,12 @@ impl QueueContext {
                 let mut all = Vec::new();
                 for own in &route.mailboxes {
                     match self.delegate_copies(*own, invitation).await {
-                        Ok((delegates, needs_mark)) => {
+                        Ok(DelegateCopies { delegates, needs_mark, is_left_to_delegates }) => {
+                            // A delegate's only copy may stand for the delegate or another owner.
+                            let is_new = |one| !reached.contains(one) && !all.contains(one);
+                            if is_left_to_delegates && delegates.iter().all(is_new) {
+                                route.left_to_delegates.push(*own);
+                            }
                             if needs_mark {
                                 route.private_copies.extend(&delegates);
                             }
@@ -213,17 +234,17 @@ impl QueueContext {
         by_store
     }
 
-    /// Returns the delegates who receive an invitation, and whether their copies must be marked as
-    /// private. A delegate's own mailbox may be shared too.
     async fn delegate_copies(
         &self,
         owner: MailboxId,
         invitation: &Arc<Invitation>,
-    ) -> Result<(Vec<MailboxId>, bool), CalendarError> {
+    ) -> Result<DelegateCopies, CalendarError> {
         let delegates = self.itip.delegates(owner, invitation).await?;
         let needs_mark = !delegates.is_empty()
             && self.itip.is_private_only_in_calendar(owner, invitation).await?;
-        Ok((delegates, needs_mark))
+        let is_left_to_delegates =
+            self.itip.is_left_to_delegates(owner, invitation, &delegates).await?;
+        Ok(DelegateCopies { delegates, needs_mark, is_left_to_delegates })
     }
 
     /// Delivers to all stores concurrently, with one copy for each `Delivered-To` address.
@@ -305,6 +326,7 @@ impl QueueContext {
             relay,
             delegates,
             private_copies: Vec::new(),
+            left_to_delegates: Vec::new(),
             delegate_error: None,
             note: None,
         };

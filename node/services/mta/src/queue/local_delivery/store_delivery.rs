@@ -9,8 +9,8 @@ use futures_util::{StreamExt, stream};
 use posthouse_calendar::{CalendarError, Invitation};
 use posthouse_cluster::GroupId;
 use posthouse_store::{
-    CallError, DeliveryFolder, FolderDelivery, FolderUse, LocalRecipient, MailboxId, Message,
-    NewDelivery, Refusal,
+    CallError, DeliveryFolder, Flags, FolderDelivery, FolderUse, LocalRecipient, MailboxId,
+    Message, NewDelivery, Refusal,
 };
 
 use super::{
@@ -71,6 +71,7 @@ impl QueueContext {
         delivery.choose_folders(rcpt).await;
         if let Some(invitation) = invitation {
             delivery.update_calendars(invitation).await;
+            invitation.left_to_delegates.iter().for_each(|owner| delivery.file_in_trash(*owner));
         }
         let message = spooled.unpacked.unwrap_or(spooled.message);
         delivery.deliver_pending(message).await;
@@ -144,7 +145,7 @@ impl StoreDelivery<'_> {
 
     /// Applies an invitation to the calendars of its attendees.
     async fn update_calendars(&mut self, targets: InvitationTargets<'_>) {
-        let InvitationTargets { invitation, attendees, private_copies } = targets;
+        let InvitationTargets { invitation, attendees, private_copies, .. } = targets;
         for delegate in private_copies.iter().filter(|mailbox| !attendees.contains(mailbox)) {
             self.private.extend(self.pending.remove_entry(delegate));
         }
@@ -174,6 +175,22 @@ impl StoreDelivery<'_> {
                 }
             };
             self.outcomes.insert(mailbox, outcome);
+        }
+    }
+
+    /// Keeps a scheduling message that delegates handle out of its owner's Inbox. It is not
+    /// discarded, because a delegate's rules or quota can prevent the delivery of the copy.
+    fn file_in_trash(&mut self, owner: MailboxId) {
+        let inbox = DeliveryFolder::SpecialUse(FolderUse::Inbox);
+        let mut placements = self.placements.get_mut(&owner).into_iter().flatten();
+        let Some(placed) = placements.find(|placed| placed.destination == inbox) else { return };
+        placed.destination = DeliveryFolder::SpecialUse(FolderUse::Trash);
+        placed.flags.system |= Flags::SEEN;
+        if let Some(DeliveryOutcome::Delivered(note)) = self.outcomes.get_mut(&owner) {
+            let reason =
+                "The message is in Trash, because only delegates receive meeting messages.";
+            *note =
+                Some(note.as_ref().map_or(reason.to_owned(), |note| format!("{note} {reason}")));
         }
     }
 
