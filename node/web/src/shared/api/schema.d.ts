@@ -4747,6 +4747,41 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/session/delegate-access": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the caller's delegates with their permissions. */
+        get: operations["list_delegate_access"];
+        /** Adds or changes one of the caller's delegates, together with the shares of the default folders. */
+        put: operations["set_delegate_access"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/session/delegate-access/{who}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /** Removes one of the caller's delegates, together with the shares of the default folders. */
+        delete: operations["remove_delegate_access"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/session/delegates": {
         parameters: {
             query?: never;
@@ -10034,6 +10069,31 @@ export interface components {
          * @enum {string}
          */
         Decision: "take" | "junk" | "refuse" | "rate" | "hold" | "remove" | "copy" | "redirect";
+        /** @description A delegate to add or change. */
+        DelegateAccessInput: {
+            /** @description The permissions, which replace the current ones. */
+            permissions: components["schemas"]["DelegatePermissions"];
+            /** @description The address, name or ID of a user or group. */
+            who: string;
+        };
+        /** @description A delegate with all permissions. */
+        DelegateAccessView: {
+            /** @description The permissions, including those from a share of all folders. */
+            permissions: components["schemas"]["DelegatePermissions"];
+            /** @description The user or group. */
+            who: components["schemas"]["ColleagueView"];
+        };
+        /** @description What a delegate may do, besides sending on the owner's behalf. */
+        DelegatePermissions: {
+            calendar?: components["schemas"]["AccessLevel"] | null;
+            contacts?: components["schemas"]["AccessLevel"] | null;
+            inbox?: components["schemas"]["AccessLevel"] | null;
+            /** @description Who receives meeting messages. */
+            meeting_messages: components["schemas"]["MeetingRecipients"];
+            /** @description Whether the delegate can see private items in the shared folders. */
+            private_items: boolean;
+            tasks?: components["schemas"]["AccessLevel"] | null;
+        };
         /** @description A deleted group, mailing list or alias, as it would be restored. */
         DeletedGroup: {
             /** @description The members or targets that are left out, because they have been deleted too. */
@@ -12032,6 +12092,11 @@ export interface components {
             /** @description The reason why the stored mapping is unusable; empty if it is valid. */
             problem: string;
         };
+        /**
+         * @description Who receives invitations and other meeting messages.
+         * @enum {string}
+         */
+        MeetingRecipients: "both" | "delegate_only" | "owner_only";
         /** @description A member of a group. */
         Member: {
             /** @description The display name. */
@@ -13415,6 +13480,8 @@ export interface components {
             console?: boolean;
             /** @description Whether this is a public computer, as for a sign-in with a password. */
             public?: boolean | null;
+            /** @description Whether to stay signed in, as for a sign-in with a password. */
+            stay_signed_in?: boolean;
         };
         /** @description The outcome of a trial sign-in. */
         OidcTrialView: {
@@ -13610,6 +13677,8 @@ export interface components {
             response: components["schemas"]["AuthenticatorInput"];
             /** @description The signature. */
             signature: string;
+            /** @description Whether to stay signed in, as for a sign-in with a password. */
+            stay_signed_in?: boolean;
             /** @description The user handle. */
             user_handle: string;
         };
@@ -15210,6 +15279,11 @@ export interface components {
              *     when the browser closes.
              */
             public?: boolean | null;
+            /**
+             * @description Whether the session lasts for `http.persistent_session_days`. It has no effect if that
+             *     setting is 0, or on a public computer.
+             */
+            stay_signed_in?: boolean;
         };
         /** @description The certificate that a CA issued for the pending request. */
         SignedCertificateInput: {
@@ -15606,6 +15680,11 @@ export interface components {
             /** @description The server version; empty for unauthenticated clients. */
             release: string;
             session?: components["schemas"]["WhoAmI"] | null;
+            /**
+             * Format: int64
+             * @description The days for which a user can stay signed in; null if that is not offered.
+             */
+            stay_signed_in_days?: number | null;
             /** @description Whether single sign-on is available to this client. */
             tickets: boolean;
         };
@@ -16563,6 +16642,11 @@ export interface components {
         WhoAmI: {
             /** @description The caller's IP address as the node sees it; null for the local command line. */
             address?: string | null;
+            /**
+             * @description Whether the account has administrative or archive search rights that do not apply, because
+             *     the user has stayed signed in for longer than `http.session_seconds`.
+             */
+            admin_rights_expired: boolean;
             /** @description Whether the password can be changed here, wherever it is stored. */
             can_change_password: boolean;
             /** @description The host name that users enter in their clients: the client host name, or else `host`. */
@@ -27518,6 +27602,94 @@ export interface operations {
             };
         };
     };
+    list_delegate_access: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DelegateAccessView"][];
+                };
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    set_delegate_access: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DelegateAccessInput"];
+            };
+        };
+        responses: {
+            /** @description Saved */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    remove_delegate_access: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                who: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Removed */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The request failed. The problem document gives the cause and the remedy. */
+            default: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     add_own_delegate: {
         parameters: {
             query?: never;
@@ -27976,7 +28148,12 @@ export interface operations {
     };
     negotiate: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description Whether this is a public computer, as for a sign-in with a password. */
+                public?: boolean;
+                /** @description Whether to stay signed in, as for a sign-in with a password. */
+                stay_signed_in?: boolean;
+            };
             header?: never;
             path?: never;
             cookie?: never;
