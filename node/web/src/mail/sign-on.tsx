@@ -28,12 +28,12 @@ export default function SignOn({ again, done }: { again?: boolean; done?: () => 
     });
   }, []);
   if (trying) return again ? null : <Center mih="100vh" role="status" aria-label={t("Signing in")}><Loader /></Center>;
-  if (!again) return <First><SignOnForm tickets={tickets} refusal={refusal} asksWhere done={signedOn} /></First>;
+  if (!again) return <First><SignOnForm tickets={tickets} refusal={refusal} stayDays={start.stay_signed_in_days} asksWhere done={signedOn} /></First>;
   return (
     <Modal opened centered zIndex={1000} title={t("Sign in again")} onClose={() => undefined} withCloseButton={false} overlayProps={{ blur: 16 }}>
       <Stack>
         <Text size="sm">{t("Your session has expired. Your unsent text has been kept.")}</Text>
-        <SignOnForm tickets={tickets} refusal={refusal} name={start.session?.mail || start.session?.name} done={signedOn} />
+        <SignOnForm tickets={tickets} refusal={refusal} stayDays={start.stay_signed_in_days} name={start.session?.mail || start.session?.name} done={signedOn} />
       </Stack>
     </Modal>
   );

@@ -1,6 +1,7 @@
 // Sign-in at the identity provider, which sends the browser back to the start page with a code.
 
 import { api, Problem, type Schemas } from "./api/client";
+import type { DeviceOptions } from "./session";
 
 /** The key under which a tab remembers where to continue. */
 const DEPARTURE = "posthouse-oidc";
@@ -19,8 +20,8 @@ function leave(url: string, isTrial: boolean): void {
   location.assign(url);
 }
 
-export async function startOidc(isPublic: boolean | undefined): Promise<void> {
-  const body = { console: /^\/admin(\/|$)/.test(location.pathname), public: isPublic };
+export async function startOidc(device: DeviceOptions): Promise<void> {
+  const body = { console: /^\/admin(\/|$)/.test(location.pathname), ...device };
   leave((await api("post", "/session/oidc", { body })).url, false);
 }
 

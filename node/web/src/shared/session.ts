@@ -5,13 +5,18 @@ import { t } from "./language";
 
 export type WhoAmI = Schemas["WhoAmI"];
 
+/** What the user has said about the device at sign-in. */
+export interface DeviceOptions { public?: boolean; stay_signed_in: boolean }
+
 /** Who is signed on; `null` if nobody is. */
 export function useSession() {
   return useQuery({
     queryKey: ["session"],
     queryFn: async (): Promise<WhoAmI | null> => {
       try {
-        return await api("get", "/session");
+        const who = await api("get", "/session");
+        // Staying signed in applies only to webmail, so the admin console asks an administrator to sign in again.
+        return who.admin_rights_expired && /^\/admin(\/|$)/.test(location.pathname) ? null : who;
       } catch (error) {
         if (error instanceof Problem && error.status === 401) return null;
         throw error;

@@ -28,6 +28,8 @@ export interface Start {
   identity_provider?: string | null;
   /** The host name at which passkeys work. */
   passkey_host?: string;
+  /** The days for which a user can stay signed in, if that is offered. */
+  stay_signed_in_days?: number | null;
 }
 
 function written(): Partial<Start> {

@@ -1,6 +1,7 @@
 // Single sign-on with Kerberos. A browser without a ticket may open its own password dialog, so automatic attempts are limited to the
 // configured networks and pause after a failure. They also stop after signing out, which they would undo.
 import { api, Problem } from "./api/client";
+import type { DeviceOptions } from "./session";
 import { start } from "./start";
 
 const FAILED = "posthouse-no-ticket";
@@ -18,9 +19,9 @@ export const stayOff = () => sessionStorage.setItem(LEFT, "1");
 /** Returns whether a sign-in was valid but does not satisfy the two-factor policy yet. */
 export const needsSecondStep = (error: unknown): error is Problem => error instanceof Problem && error.code.startsWith("second_step_");
 
-export async function byTicket() {
+export async function byTicket(device?: DeviceOptions) {
   try {
-    const who = await api("get", "/session/negotiate");
+    const who = await api("get", "/session/negotiate", { query: device });
     localStorage.removeItem(FAILED);
     sessionStorage.removeItem(LEFT);
     return who;

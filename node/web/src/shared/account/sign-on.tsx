@@ -3,12 +3,12 @@ import { useMutation } from "@tanstack/react-query";
 import { type FormEvent, lazy, Suspense, useEffect, useState } from "react";
 
 import { api, Problem } from "../api/client";
-import { said, t } from "../language";
+import { plural, said, t } from "../language";
 import { oidcOutcome, startOidc } from "../oidc";
 import { fieldError, ProblemAlert } from "../parts/feedback";
 import { NewPasswordFields, noNewPassword } from "../parts/new-password";
 import { canUsePasskeys, signInWithPasskey } from "../passkey";
-import type { WhoAmI } from "../session";
+import type { DeviceOptions, WhoAmI } from "../session";
 import { start } from "../start";
 import { byTicket, needsSecondStep } from "../ticket";
 import { useSignInMethods } from "./sign-in-methods";
@@ -22,13 +22,15 @@ function providerError(): Problem | undefined {
 }
 
 /** Name and password with all that may follow, or the computer's ticket. */
-export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boolean; name?: string; asksWhere?: boolean; refusal?: unknown }) {
+export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boolean; name?: string; asksWhere?: boolean; stayDays?: number | null; refusal?: unknown }) {
   const methods = useSignInMethods();
   // The error of a sign-in without a password, or of one that needs a second step.
   const [refusal, setRefusal] = useState<unknown>(() => props.refusal ?? providerError());
   useEffect(() => void delete oidcOutcome.error, []);
   const [name, setName] = useState(props.name ?? "");
   const [isPublic, setPublic] = useState(start.session?.public ?? false);
+  const [stays, setStays] = useState(false);
+  const device: DeviceOptions = { public: props.asksWhere || isPublic ? isPublic : undefined, stay_signed_in: stays && !isPublic };
   const [password, setPassword] = useState("");
   const [code, setCode] = useState("");
   const [asksForCode, setAsksForCode] = useState(false);
@@ -36,7 +38,7 @@ export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boo
   const [expired, setExpired] = useState<string | null>(null);
   const [renewed, setRenewed] = useState(noNewPassword);
   const form = useMutation({
-    mutationFn: () => api("post", "/session", { body: { name: name.trim(), password, code: code.trim(), ...((props.asksWhere || isPublic) && { public: isPublic }), new_password: expired === null ? "" : renewed.next } }),
+    mutationFn: () => api("post", "/session", { body: { name: name.trim(), password, code: code.trim(), ...device, new_password: expired === null ? "" : renewed.next } }),
     onSuccess: props.done,
     onError: (error) => {
       setCode("");
@@ -52,10 +54,9 @@ export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boo
       }
     },
   });
-  const ticket = useMutation({ mutationFn: byTicket, onSuccess: props.done, onError: (error) => needsSecondStep(error) && setRefusal(error) });
-  const where = props.asksWhere || isPublic ? isPublic : undefined;
-  const passkey = useMutation({ mutationFn: () => signInWithPasskey(where), onSuccess: props.done, onError: setRefusal });
-  const provider = useMutation({ mutationFn: () => startOidc(where), onError: setRefusal });
+  const ticket = useMutation({ mutationFn: () => byTicket(device), onSuccess: props.done, onError: (error) => needsSecondStep(error) && setRefusal(error) });
+  const passkey = useMutation({ mutationFn: () => signInWithPasskey(device), onSuccess: props.done, onError: setRefusal });
+  const provider = useMutation({ mutationFn: () => startOidc(device), onError: setRefusal });
   const offersPasskey = canUsePasskeys(methods.passkey_host);
   const reset = () => {
     form.reset();
@@ -88,6 +89,10 @@ export function SignOnForm(props: { done: (who: WhoAmI) => unknown; tickets: boo
           {asksForCode && (
             <TextInput label={t("Verification code or recovery code")} value={code} onChange={(e) => setCode(e.currentTarget.value)}
               autoComplete="one-time-code" autoCapitalize="none" spellCheck={false} required withAsterisk={false} autoFocus />
+          )}
+          {!!props.stayDays && (
+            <Checkbox label={t("Stay signed in")} description={plural(props.stayDays, "For up to {n} day, on your own device only", "For up to {n} days, on your own device only")}
+              checked={device.stay_signed_in} disabled={isPublic} onChange={(e) => setStays(e.currentTarget.checked)} />
           )}
           {props.asksWhere && (
             <Checkbox label={t("This is a public computer")} description={t("No mail is stored in this browser")} checked={isPublic} onChange={(e) => setPublic(e.currentTarget.checked)} />
