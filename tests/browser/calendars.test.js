@@ -100,9 +100,10 @@ scenario("a folder of mail is shared and a deputy named, on a telephone", async 
   const tab = await account("anna", PHONE);
   const { page } = tab;
   await page.getByRole("link", { name: "Sharing and delegates" }).click();
+  await page.getByRole("button", { name: "Add delegate" }).click();
   await page.getByLabel("New delegate").fill("bob");
   await page.keyboard.press("Enter");
-  await page.getByRole("list", { name: "Delegates" }).getByText("bob@").waitFor();
+  await page.getByRole("list", { name: "Delegates" }).getByText("Bob Example").waitFor();
   await page.getByRole("button", { name: "INBOX" }).click();
   const dialog = page.getByRole("dialog", { name: "INBOX" });
   await dialog.getByLabel("Share with").fill("bob");

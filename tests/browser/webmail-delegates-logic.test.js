@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { importSource } from "./web-source.js";
 
 const { marksOf } = await importSource("mail/inbox/list/marks");
+const { effectivePermissions } = await importSource("shared/parts/sharing/delegate-permissions");
 
 test("a conversation has the mark of its latest scheduling message", () => {
   for (const [methods, meeting] of [
@@ -30,5 +31,19 @@ test("a conversation is important if one of its messages is", () => {
   ]) {
     const emails = values.map((importance) => ({ importance }));
     assert.equal(marksOf(emails).isImportant, isImportant, String(values));
+  }
+});
+
+test("invitations are left only to a delegate who can edit the calendar", () => {
+  for (const [calendar, chosen, effective] of [
+    ["write", "delegate_only", "delegate_only"],
+    ["own", "delegate_only", "delegate_only"],
+    ["read", "delegate_only", "both"],
+    ["busy", "delegate_only", "both"],
+    [null, "delegate_only", "both"],
+    [null, "owner_only", "owner_only"],
+  ]) {
+    const permissions = effectivePermissions({ calendar, meeting_messages: chosen });
+    assert.equal(permissions.meeting_messages, effective, `${calendar} ${chosen}`);
   }
 });

@@ -7,7 +7,8 @@ import { Editor } from "../editor";
 import { fieldError, Loaded } from "../feedback";
 import { Listing } from "../listing";
 import { RemoveButton } from "../remove";
-import { type Home, sharedWith, useChange, useMailFolders } from "./home";
+import { Delegates } from "./delegates";
+import { type Home, OWN, sharedWith, useChange, useMailFolders } from "./home";
 import { Deputies, Shares } from "./shares";
 
 type Folder = Schemas["MailFolderView"];
@@ -24,7 +25,8 @@ export function MailFolders({ home, kind }: { home: Home; kind: "person" | "shar
         const open = found.items.find((one) => one.id === opened);
         return (
           <Stack gap="lg">
-            {kind !== "public" && <Paper withBorder p="md"><Deputies home={home} deputies={found.deputies} seePrivate={found.private_item_delegates ?? []} members={kind === "shared"} /></Paper>}
+            {home === OWN && <Paper withBorder p="md"><Delegates /></Paper>}
+            {home !== OWN && kind !== "public" && <Paper withBorder p="md"><Deputies home={home} deputies={found.deputies} seePrivate={found.private_item_delegates ?? []} members={kind === "shared"} /></Paper>}
             <Paper withBorder p="md">
               <Shares home={home} folder="0" shares={found.all} events title={t("Access to all folders, calendars and address books")} />
               {kind === "person" && <Text size="xs" c="dimmed" mt="xs">{t("To grant Full Access to the mailbox, select “can manage”.")}</Text>}
