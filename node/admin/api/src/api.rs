@@ -48,6 +48,7 @@ mod logs;
 mod mail_rules;
 mod mail_statistics;
 mod mailing_lists;
+mod managed_mailboxes;
 mod mapping;
 mod message_removals;
 mod message_tracking;

@@ -17,7 +17,7 @@ mod working_hours;
 
 use std::sync::Arc;
 
-use posthouse_directory::Change;
+use posthouse_directory::{Actor, Change};
 use posthouse_filter::rules::{MAX_SCRIPT_SIZE, MAX_SCRIPTS, extensions};
 use posthouse_mailbox::team::TeamInbox;
 use posthouse_store::{CallError, Refusal};
@@ -131,14 +131,16 @@ fn account_capabilities(
     if account.may_read_quota() {
         all.push((QUOTA, json!({})));
     }
-    if account.is_own() {
+    if account.may_manage_mailbox() {
         let sieve = json!({
             "maxSizeScriptName": 512, "maxSizeScript": MAX_SCRIPT_SIZE, "maxNumberScripts": MAX_SCRIPTS,
             "maxNumberRedirects": 5, "notificationMethods": null, "externalLists": null,
             "sieveExtensions": extensions().split(' ').collect::<Vec<_>>(),
         });
-        let principals = json!({ "currentUserPrincipalId": own_id });
-        all.extend([(VACATION, json!({})), (SIEVE, sieve), (PRINCIPALS, principals)]);
+        all.extend([(VACATION, json!({})), (SIEVE, sieve)]);
+    }
+    if account.is_own() {
+        all.push((PRINCIPALS, json!({ "currentUserPrincipalId": own_id })));
     }
     all
 }
@@ -172,11 +174,11 @@ async fn states(
     {
         all.push(("Preferences", state_of(&[record])));
     }
-    if account.is_own() && wants("VacationResponse") {
-        all.push(("VacationResponse", state_of(&[vacation::record(context, viewer).await?])));
+    if account.may_manage_mailbox() && wants("VacationResponse") {
+        all.push(("VacationResponse", state_of(&[vacation::record(context, account).await?])));
     }
-    if account.is_own() && wants("SieveScript") {
-        all.push(("SieveScript", state_of(&sieve::records(context, viewer).await?)));
+    if account.may_manage_mailbox() && wants("SieveScript") {
+        all.push(("SieveScript", state_of(&sieve::records(context, account).await?)));
     }
     Ok(all)
 }
@@ -232,6 +234,13 @@ pub(crate) fn string_property<'a>(record: &'a Object, name: &str) -> Result<&'a 
 /// Changes the viewer's own settings.
 async fn change_settings(call: &MethodCall, change: Change) -> Result<(), SetError> {
     let result = call.context.documents(call.viewer.id()).change(call.viewer.actor(), change).await;
+    result.map_err(settings_error)
+}
+
+/// Changes the scripts of the call's account, in the name of the person who has signed in.
+async fn change_scripts(call: &MethodCall, change: Change) -> Result<(), SetError> {
+    let actor = Actor::Account(call.viewer.identity.authenticated_user().id);
+    let result = call.context.documents(call.account.owner.id).change(actor, change).await;
     result.map_err(settings_error)
 }
 

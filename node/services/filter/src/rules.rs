@@ -34,7 +34,9 @@ pub use mail_rules::{
     set_mail_rules,
 };
 pub use out_of_office::{OutOfOfficeError, out_of_office, set_out_of_office};
-pub use policy::{external_forwards, forwards, is_external, policy_violation, reaches_external};
+pub use policy::{
+    added_forwards, external_forwards, forwards, is_external, policy_violation, reaches_external,
+};
 pub use script_store::{
     MAX_SCRIPTS, StoredScript, WEB_UI_SCRIPT, activate_script, active_script, admin_scripts,
     has_rules, user_scripts,

@@ -19,7 +19,7 @@ pub struct MailboxView {
     pub owner: Arc<Account>,
     /// The access that has been granted to the viewer, or `None` if the viewer is the owner.
     pub shared_access: Option<MailboxAccess>,
-    viewer: AccountId,
+    pub(crate) viewer: AccountId,
 }
 
 impl MailboxView {

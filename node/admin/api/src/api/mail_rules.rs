@@ -13,6 +13,7 @@ use posthouse_filter::{
         self, MAX_RULES, MAX_SCRIPTS, MailRule, SenderList, StoredScript, UserRules, WEB_UI_SCRIPT,
     },
 };
+use posthouse_mailbox::MailboxView;
 use posthouse_smtp_proto::Address;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -61,7 +62,7 @@ async fn set_senders(
     Ok(Json(list))
 }
 
-fn caller_account(caller: &Caller) -> Result<&Account, Problem> {
+pub(super) fn caller_account(caller: &Caller) -> Result<&Account, Problem> {
     caller.account.as_deref().ok_or_else(|| Problem::forbidden("the command line has no mailbox"))
 }
 
@@ -111,9 +112,15 @@ async fn own_senders(
     State(context): State<Arc<HttpContext>>,
     caller: Caller,
 ) -> Result<Json<SenderList>, Problem> {
-    let owner = caller_account(&caller)?.id;
-    let stored = context.documents(owner).load(DocumentSpace::SenderList).await?;
-    Ok(Json(stored.get(owner.0)?.unwrap_or_default()))
+    user_senders(&context, caller_account(&caller)?).await
+}
+
+pub(super) async fn user_senders(
+    context: &HttpContext,
+    account: &Account,
+) -> Result<Json<SenderList>, Problem> {
+    let stored = context.documents(account.id).load(DocumentSpace::SenderList).await?;
+    Ok(Json(stored.get(account.id.0)?.unwrap_or_default()))
 }
 
 /// Sets the caller's allow and block lists.
@@ -123,10 +130,18 @@ async fn put_own_senders(
     caller: Caller,
     Input(list): Input<SenderList>,
 ) -> Result<Json<SenderList>, Problem> {
-    let account = caller_account(&caller)?;
-    let suffix = (account.id.0, format!(" of {}", accounts::qualified_name(&context, account)));
-    let (list, change) = senders_change(&context, suffix, list)?;
-    context.documents(account.id).change(caller.actor.clone(), change).await?;
+    set_user_senders(&context, caller.actor.clone(), caller_account(&caller)?, list).await
+}
+
+pub(super) async fn set_user_senders(
+    context: &HttpContext,
+    actor: Actor,
+    account: &Account,
+    list: SenderList,
+) -> Result<Json<SenderList>, Problem> {
+    let suffix = (account.id.0, format!(" of {}", accounts::qualified_name(context, account)));
+    let (list, change) = senders_change(context, suffix, list)?;
+    context.documents(account.id).change(actor, change).await?;
     Ok(Json(list))
 }
 
@@ -232,7 +247,7 @@ fn rule_address(context: &HttpContext, text: &str) -> Result<String, Problem> {
     Ok(address)
 }
 
-async fn rules_view(
+pub(super) async fn rules_view(
     context: &HttpContext,
     account: &Account,
 ) -> Result<Json<UserRulesView>, Problem> {
@@ -254,14 +269,26 @@ async fn rules_view(
     Ok(Json(UserRulesView { rules, by_hand, text, away_html, away_starts_at, away_ends_at }))
 }
 
-/// Generates the web UI's Sieve script and activates it. A hand-written script is deactivated but
-/// kept.
+/// Calls [`set_mailbox_rules`] with the rights of the owner.
 pub(super) async fn set_user_rules(
     context: &HttpContext,
     actor: Actor,
     account: &Account,
+    wanted: UserRules,
+) -> Result<Json<UserRulesView>, Problem> {
+    let mailbox = MailboxView::for_owner(Arc::new(account.clone()));
+    set_mailbox_rules(context, actor, &mailbox, wanted).await
+}
+
+/// Generates the web UI's Sieve script and activates it. A hand-written script is deactivated but
+/// kept.
+pub(super) async fn set_mailbox_rules(
+    context: &HttpContext,
+    actor: Actor,
+    mailbox: &MailboxView,
     mut wanted: UserRules,
 ) -> Result<Json<UserRulesView>, Problem> {
+    let account = &*mailbox.owner;
     let documents = context.documents(account.id);
     let all = rules::user_scripts(documents).await?;
     let stored = rules::out_of_office(&all);
@@ -270,6 +297,10 @@ pub(super) async fn set_user_rules(
     let owner = account.id.0;
     let is_empty = wanted == UserRules::default();
     let text = wanted.to_script().map_err(|error| Problem::invalid("rules", &error))?;
+    mailbox
+        .check_rules(&all, &wanted)
+        .and_then(|()| mailbox.check_forwards(&context.directory, &all, &text))
+        .map_err(|error| Problem::invalid("rules", error.to_string()))?;
     if let Some(reason) = rules::policy_violation(&context.directory, account.id, &all, &text) {
         return Err(Problem::invalid("rules", reason));
     }

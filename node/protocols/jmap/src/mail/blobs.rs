@@ -54,8 +54,8 @@ pub(crate) async fn read(mail: &MailAccount, id: &str) -> Result<Option<Bytes>, 
             Some(email) => mail.message_bytes(&email).await?,
             None => None,
         },
-        Some(("s", _)) if mail.account.is_own() => {
-            crate::sending::script_blob(&mail.context, &mail.viewer, id).await?.map(Bytes::from)
+        Some(("s", _)) if mail.account.may_manage_mailbox() => {
+            crate::sending::script_blob(&mail.context, &mail.account, id).await?.map(Bytes::from)
         }
         Some(("u", hash)) => match blake3::Hash::from_hex(hash) {
             Ok(hash) => {

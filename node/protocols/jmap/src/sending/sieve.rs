@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::{get_from_records, memory_query, state_of};
 use crate::{
     codec::{ChangesRequest, Object, QueryRequest},
-    server::{JmapContext, MethodCall, MethodResult, Viewer},
+    server::{JmapAccount, JmapContext, MethodCall, MethodResult},
 };
 
 const PROPERTIES: [&str; 4] = ["id", "name", "blobId", "isActive"];
@@ -42,8 +42,8 @@ impl ScriptDocument {
         json!({ "id": self.id, "name": name, "blobId": self.blob_id(), "isActive": active })
     }
 
-    fn put(&self, viewer: &Viewer) -> Change {
-        let mut change = self.script.put(viewer.id().0);
+    fn put(&self, account: &JmapAccount) -> Change {
+        let mut change = self.script.put(account.owner.id.0);
         if let Change::PutDocument { value, .. } = &mut change {
             *value = serde_json::to_string(self).ok();
         }
@@ -51,8 +51,11 @@ impl ScriptDocument {
     }
 }
 
-async fn load_scripts(context: &JmapContext, viewer: &Viewer) -> CallResult<Vec<ScriptDocument>> {
-    let stored = context.documents(viewer.id()).load(ScriptDocument::SPACE).await?;
+async fn load_scripts(
+    context: &JmapContext,
+    account: &JmapAccount,
+) -> CallResult<Vec<ScriptDocument>> {
+    let stored = context.documents(account.owner.id).load(ScriptDocument::SPACE).await?;
     let documents = stored.get_all::<ScriptDocument>();
     let mut all: Vec<_> = documents.into_iter().map(|(_, script)| script).collect();
     all.sort_by(|one, other| one.script.name.cmp(&other.script.name));
@@ -68,26 +71,29 @@ async fn load_scripts(context: &JmapContext, viewer: &Viewer) -> CallResult<Vec<
     Ok(all)
 }
 
-pub(super) async fn records(context: &JmapContext, viewer: &Viewer) -> CallResult<Vec<Value>> {
-    Ok(load_scripts(context, viewer).await?.iter().map(ScriptDocument::record).collect())
+pub(super) async fn records(
+    context: &JmapContext,
+    account: &JmapAccount,
+) -> CallResult<Vec<Value>> {
+    Ok(load_scripts(context, account).await?.iter().map(ScriptDocument::record).collect())
 }
 
-/// Returns the text of the viewer's script that has the given blob id.
+/// Returns the text of the account's script that has the given blob id.
 pub(crate) async fn script_blob(
     context: &JmapContext,
-    viewer: &Viewer,
+    account: &JmapAccount,
     id: &str,
 ) -> CallResult<Option<String>> {
-    let all = if id.starts_with('s') { load_scripts(context, viewer).await? } else { Vec::new() };
+    let all = if id.starts_with('s') { load_scripts(context, account).await? } else { Vec::new() };
     Ok(all.into_iter().find(|one| one.blob_id() == id).map(|one| one.script.text))
 }
 
 async fn state(call: &MethodCall) -> CallResult<String> {
-    Ok(state_of(&records(&call.context, &call.viewer).await?))
+    Ok(state_of(&records(&call.context, &call.account).await?))
 }
 
 pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    get_from_records(&arguments, &PROPERTIES, records(&call.context, &call.viewer).await?)
+    get_from_records(&arguments, &PROPERTIES, records(&call.context, &call.account).await?)
 }
 
 pub(super) async fn changes(call: &mut MethodCall, arguments: Object) -> MethodResult {
@@ -104,6 +110,6 @@ fn evaluate_condition(name: &str, value: &Value, record: &Value) -> Option<bool>
 
 pub(super) async fn query(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let (query, all) =
-        (QueryRequest::parse(&arguments)?, records(&call.context, &call.viewer).await?);
+        (QueryRequest::parse(&arguments)?, records(&call.context, &call.account).await?);
     memory_query::run(&query, evaluate_condition, &["name", "isActive"], &state_of(&all), all)
 }

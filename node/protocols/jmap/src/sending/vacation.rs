@@ -8,19 +8,19 @@ use posthouse_store::CallResult;
 use serde_json::{Value, json};
 
 use super::{
-    SINGLETON, change_settings, check_properties, get_from_records, singleton_error, state_of,
+    SINGLETON, change_scripts, check_properties, get_from_records, singleton_error, state_of,
     string_property,
 };
 use crate::{
     codec::{Object, SetError, SetRequest, apply_patch, format_utc_date, parse_date},
-    server::{JmapContext, MethodCall, MethodResult, Viewer},
+    server::{JmapAccount, JmapContext, MethodCall, MethodResult},
 };
 
 const PROPERTIES: [&str; 7] =
     ["id", "isEnabled", "fromDate", "toDate", "subject", "textBody", "htmlBody"];
 
-pub(super) async fn record(context: &JmapContext, viewer: &Viewer) -> CallResult<Value> {
-    Ok(to_record(out_of_office(&user_scripts(context.documents(viewer.id())).await?)))
+pub(super) async fn record(context: &JmapContext, account: &JmapAccount) -> CallResult<Value> {
+    Ok(to_record(out_of_office(&user_scripts(context.documents(account.owner.id)).await?)))
 }
 
 fn to_record(reply: OutOfOffice) -> Value {
@@ -35,19 +35,19 @@ fn to_record(reply: OutOfOffice) -> Value {
 }
 
 pub(super) async fn get(call: &mut MethodCall, arguments: Object) -> MethodResult {
-    get_from_records(&arguments, &PROPERTIES, vec![record(&call.context, &call.viewer).await?])
+    get_from_records(&arguments, &PROPERTIES, vec![record(&call.context, &call.account).await?])
 }
 
 pub(super) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
     let set = SetRequest::parse(&arguments)?;
     let mut response =
-        set.begin_response(&state_of(&[record(&call.context, &call.viewer).await?]))?;
+        set.begin_response(&state_of(&[record(&call.context, &call.account).await?]))?;
     set.create.keys().for_each(|name| response.created(name, Err(singleton_error())));
     for (id, changes) in &set.update {
         response.updated(id, update(call, id, changes).await);
     }
     set.destroy.iter().for_each(|id| response.destroyed(id, Err(singleton_error())));
-    Ok(response.finish(&state_of(&[record(&call.context, &call.viewer).await?])))
+    Ok(response.finish(&state_of(&[record(&call.context, &call.account).await?])))
 }
 
 /// Returns the time in the property `name`, or `None` if the property is not set.
@@ -79,7 +79,7 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
         return Err(SetError::not_found());
     }
     check_properties(&PROPERTIES, changes)?;
-    let (directory, owner) = (&call.context.directory, call.viewer.id());
+    let (directory, owner) = (&call.context.directory, call.account.owner.id);
     let scripts = user_scripts(call.context.documents(owner)).await?;
     let mut requested = to_record(out_of_office(&scripts)).as_object().cloned().unwrap_or_default();
     apply_patch(&mut requested, changes)?;
@@ -99,10 +99,10 @@ async fn update(call: &MethodCall, id: &str, changes: &Object) -> Result<Value, 
     };
     reply.check_html_size().map_err(|reason| SetError::invalid_property("htmlBody", reason))?;
     reply.set_period(parse_time(&requested, "fromDate")?, parse_time(&requested, "toDate")?);
-    change_settings(call, set_out_of_office(directory, owner, &scripts, reply).map_err(set_error)?)
+    change_scripts(call, set_out_of_office(directory, owner, &scripts, reply).map_err(set_error)?)
         .await?;
     let mut now =
-        record(&call.context, &call.viewer).await?.as_object().cloned().unwrap_or_default();
+        record(&call.context, &call.account).await?.as_object().cloned().unwrap_or_default();
     now.retain(|name, value| requested.get(name).unwrap_or(&Value::Null) != value);
     Ok(if now.is_empty() { Value::Null } else { now.into() })
 }

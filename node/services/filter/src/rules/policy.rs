@@ -88,6 +88,18 @@ pub fn policy_violation(
     ))
 }
 
+/// Returns the addresses to which `script` can forward mail and none of the `stored` scripts can, or
+/// `None` if it computes an address.
+pub fn added_forwards(stored: &[StoredScript], script: &str) -> Option<Vec<String>> {
+    let syntax = Syntax::parse(script).ok()?;
+    let redirects = syntax.calls().filter(|call| call.name == "redirect");
+    if redirects.flat_map(|call| call.positional(0)).any(|to| !syntax.is_constant(to)) {
+        return None;
+    }
+    let existing: Vec<_> = stored.iter().flat_map(|one| constant_redirects(&one.text)).collect();
+    Some(constant_redirects(script).into_iter().filter(|to| !existing.contains(to)).collect())
+}
+
 /// Returns the addresses to which a script can redirect mail, except those that it computes.
 fn constant_redirects(script: &str) -> Vec<String> {
     let syntax = Syntax::parse(script).unwrap_or_default();

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 
 use super::{ScriptDocument, load_scripts, state};
 use crate::{
-    codec::{Object, SetError, SetRequest, SetResponse, parse_arguments},
+    codec::{MethodError, Object, SetError, SetRequest, SetResponse, parse_arguments},
     mail::{MailAccount, blobs},
-    sending::{change_settings, check_properties, string_property},
+    sending::{change_scripts, check_properties, string_property},
     server::{MethodCall, MethodResult},
 };
 
@@ -30,8 +30,10 @@ async fn read_valid_script(call: &MethodCall, blob: &str) -> Result<String, SetE
     let text = String::from_utf8(bytes.to_vec())
         .map_err(|_| invalid("the script is not valid UTF-8".into()))?;
     SieveScript::compile(&text).map_err(invalid)?;
-    let scripts = user_scripts(call.context.documents(call.viewer.id())).await?;
-    match policy_violation(&call.context.directory, call.viewer.id(), &scripts, &text) {
+    let scripts = user_scripts(call.context.documents(call.account.owner.id)).await?;
+    let allowed = call.account.check_forwards(&call.context.directory, &scripts, &text);
+    allowed.map_err(|error| invalid(error.to_string()))?;
+    match policy_violation(&call.context.directory, call.account.owner.id, &scripts, &text) {
         Some(reason) => Err(invalid(reason)),
         None => Ok(text),
     }
@@ -55,6 +57,8 @@ struct ActivationArguments {
 }
 
 pub(crate) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResult {
+    let access = call.account.check_script_access();
+    access.map_err(|error| MethodError::new("forbidden", error.to_string()))?;
     let (set, activation): (_, ActivationArguments) =
         (SetRequest::parse(&arguments)?, parse_arguments(&arguments)?);
     let mut response = set.begin_response(&state(call).await?)?;
@@ -80,7 +84,7 @@ pub(crate) async fn set(call: &mut MethodCall, arguments: Object) -> MethodResul
     let toggled = if has_failed {
         Vec::new()
     } else {
-        let all = load_scripts(&call.context, &call.viewer).await?;
+        let all = load_scripts(&call.context, &call.account).await?;
         apply_activation(call, all, &activation, &mut response).await
     };
     for (id, is_active) in toggled {
@@ -111,7 +115,7 @@ async fn apply_activation(
     }
     all.retain(|one| one.script.active != (Some(one.id.as_str()) == next));
     all.iter_mut().for_each(|one| one.script.active = !one.script.active);
-    match change_settings(call, Change::All(all.iter().map(|one| one.put(&call.viewer)).collect()))
+    match change_scripts(call, Change::All(all.iter().map(|one| one.put(&call.account)).collect()))
         .await
     {
         Ok(()) => all.into_iter().map(|one| (one.id, one.script.active)).collect(),
@@ -128,7 +132,7 @@ async fn save_script(
     id: Option<&str>,
     given: &Object,
 ) -> Result<Value, SetError> {
-    let (all, owner) = (load_scripts(&call.context, &call.viewer).await?, call.viewer.id());
+    let (all, owner) = (load_scripts(&call.context, &call.account).await?, call.account.owner.id);
     let before = id.map(|id| all.iter().find(|one| one.id == id).ok_or_else(SetError::not_found));
     let before = before.transpose()?;
     if before.is_none() && all.len() >= MAX_SCRIPTS {
@@ -164,20 +168,21 @@ async fn save_script(
     }
     let renamed = before.filter(|one| one.script.name != new.script.name);
     let changes = renamed.map(|one| one.script.remove(owner.0)).into_iter();
-    change_settings(call, Change::All(changes.chain([new.put(&call.viewer)]).collect())).await?;
+    change_scripts(call, Change::All(changes.chain([new.put(&call.account)]).collect())).await?;
     if new.script.text.to_ascii_lowercase().contains("redirect") {
         let address = call.viewer.client;
-        tracing::info!(target: "security", account = ?owner.0, %address, "new mail rule forwards mail");
+        let actor = &call.viewer.identity.authenticated_user().name;
+        tracing::info!(target: "security", account = ?owner.0, %actor, %address, "new mail rule forwards mail");
     }
     Ok(new.record())
 }
 
 async fn destroy(call: &MethodCall, id: &str) -> Result<(), SetError> {
-    let all = load_scripts(&call.context, &call.viewer).await?;
+    let all = load_scripts(&call.context, &call.account).await?;
     match all.iter().find(|one| one.id == id).ok_or_else(SetError::not_found)? {
         one if one.script.active => {
             Err(SetError::new("sieveIsActive", "the active script cannot be deleted"))
         }
-        one => change_settings(call, one.script.remove(call.viewer.id().0)).await,
+        one => change_scripts(call, one.script.remove(call.account.owner.id.0)).await,
     }
 }
