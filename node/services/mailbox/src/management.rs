@@ -33,8 +33,7 @@ impl MailboxView {
     /// Returns whether the viewer may read and change the automatic reply, the rules and the sender
     /// lists.
     pub fn may_manage_mailbox(&self) -> bool {
-        self.is_own()
-            || (self.has_full_access() && self.owner.user().is_some() && !self.owner.is_public())
+        self.is_own() || (self.has_full_access() && self.has_inbox())
     }
 
     /// Checks that a manager of the mailbox may change Sieve scripts directly.

@@ -60,6 +60,11 @@ impl MailboxView {
         self.owner.user().is_some() || self.owner.is_public()
     }
 
+    /// Returns whether the mailbox belongs to a user or is shared, unlike rooms and public folders.
+    pub fn has_inbox(&self) -> bool {
+        self.owner.user().is_some() && !self.owner.is_public()
+    }
+
     /// Returns the handle for reading the mailbox; see [`shared_store`].
     pub(crate) fn stores(&self, stores: &Stores) -> Stores {
         if self.is_own() { stores.clone() } else { shared_store(stores, self.mailbox()) }
@@ -145,6 +150,12 @@ impl MailboxView {
         // The parent need not be visible, because the root of the public folders never is.
         self.granted_access(parent.id) == Some(ShareAccess::Own)
             && !self.is_activity_log_folder(&parent.name)
+    }
+
+    /// Returns whether the viewer may create the folder for snoozed messages. Editing all folders is
+    /// enough, because snoozing is only a move.
+    pub(crate) fn may_create_snooze_folder(&self) -> bool {
+        self.has_inbox() && self.granted_access(FolderId(Share::ALL)) >= Some(ShareAccess::Write)
     }
 
     /// Returns whether the viewer manages a folder and its descendants, which a rename moves too.

@@ -9,12 +9,12 @@ use crate::codec::{MethodError, SetError, format_utc_date};
 
 pub(super) const PROPERTY: &str = "snoozed";
 
-/// Returns the Snoozed folder if it `is_needed`. Users can snooze only in their own account.
+/// Returns the Snoozed folder if it `is_needed`.
 pub(super) async fn folder(
     mail: &MailAccount,
     is_needed: bool,
 ) -> Result<Option<FolderId>, MethodError> {
-    if !is_needed || !mail.account.is_own() {
+    if !is_needed {
         return Ok(None);
     }
     let folder = snooze::folder(&mail.context.stores, mail.account.mailbox()).await?;
@@ -41,7 +41,7 @@ pub(super) fn flag_changes(
     let until = until.and_then(parse_timestamp);
     let until = until.ok_or_else(|| invalid("the value must contain only the date `until`"))?;
     if snoozed_folder != Some(to.unwrap_or(email.folder)) {
-        return Err(invalid("a snoozed message must be in the Snoozed folder of your own mailbox"));
+        return Err(invalid("a snoozed message must be in the folder Snoozed"));
     }
     Ok(snooze::set_until(&email.flags, Some(until)))
 }

@@ -13,7 +13,7 @@ use crate::{
     activity_log::ActivityLogAction,
     ancestors,
     error::{Result, require},
-    is_descendant,
+    is_descendant, snooze,
 };
 
 /// The maximum number of ancestors that are looked up. The store refuses names with more levels.
@@ -65,7 +65,11 @@ impl MailboxWriter<'_> {
         new: NewFolder,
     ) -> BoxFuture<'a, Result<CreatedFolder>> {
         Box::pin(async move {
-            let placement = self.place(name).await?;
+            let is_snooze_folder = name == snooze::FOLDER && new.shares.is_empty();
+            let placement = match is_snooze_folder && self.view.may_create_snooze_folder() {
+                true => Placement { parent: None, missing: Vec::new() },
+                false => self.place(name).await?,
+            };
             let may_assign = self.view.may_assign_special_use();
             let purpose = if may_assign { new.purpose } else { FolderUse::None };
             let folder = self.client().create_folder(name, purpose).await?;
