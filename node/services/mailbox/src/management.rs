@@ -31,9 +31,14 @@ pub enum RuleError {
 
 impl MailboxView {
     /// Returns whether the viewer may read and change the automatic reply, the rules and the sender
-    /// lists.
+    /// lists, and may recover deleted items.
     pub fn may_manage_mailbox(&self) -> bool {
         self.is_own() || (self.has_full_access() && self.has_inbox())
+    }
+
+    /// Returns whether a manager of the mailbox may recover items into the folder with this name.
+    pub fn may_recover_into(&self, folder: &str) -> bool {
+        !self.is_activity_log_folder(folder)
     }
 
     /// Checks that a manager of the mailbox may change Sieve scripts directly.

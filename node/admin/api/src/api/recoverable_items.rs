@@ -2,6 +2,7 @@
 //! deletions.
 
 mod operations;
+mod privacy;
 mod types;
 
 use std::sync::Arc;
@@ -70,6 +71,48 @@ async fn own_mailbox_audit_log(
     Params(query): Params<MailboxAuditParams>,
 ) -> Result<Json<MailboxAuditList>, Problem> {
     Ok(Json(RecoverableItems::for_owner(&context, &caller, &peer)?.audit_log(query).await?))
+}
+
+/// Lists the recoverable items in a mailbox that the caller manages. Private items are omitted
+/// unless the caller may see them.
+#[operation(GET "/session/mailboxes/{id}/recoverable-items", Authenticated, tag = "session")]
+async fn managed_recoverable_items(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    peer: Peer,
+    PathParams(id): PathParams<Uuid>,
+    Params(query): Params<RecoverableItemQuery>,
+) -> Result<Json<RecoverableItemList>, Problem> {
+    let items = RecoverableItems::for_manager(&context, &caller, &peer, id)?;
+    Ok(Json(items.items(query).await?))
+}
+
+/// Lists the folders that have recoverable items in a mailbox that the caller manages. The list is
+/// empty unless the caller may see private items.
+#[operation(GET "/session/mailboxes/{id}/recoverable-items/folders", Authenticated, tag = "session")]
+async fn managed_recoverable_folders(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    peer: Peer,
+    PathParams(id): PathParams<Uuid>,
+) -> Result<Json<RecoverableFolderList>, Problem> {
+    let items = RecoverableItems::for_manager(&context, &caller, &peer, id)?;
+    Ok(Json(items.folders().await?))
+}
+
+/// Recovers deleted items in a mailbox that the caller manages. A caller who may not see private
+/// items must select them by ID.
+#[operation(POST "/session/mailboxes/{id}/recoverable-items/recover", Authenticated, without_quorum,
+    tag = "session")]
+async fn recover_managed_items(
+    State(context): State<Arc<HttpContext>>,
+    caller: Caller,
+    peer: Peer,
+    PathParams(id): PathParams<Uuid>,
+    Input(selection): Input<ItemSelectionInput>,
+) -> Result<Json<RecoveryResultView>, Problem> {
+    let items = RecoverableItems::for_manager(&context, &caller, &peer, id)?;
+    Ok(Json(items.recover(selection).await?))
 }
 
 /// Lists the recoverable items in a mailbox. The access is recorded in the audit log.

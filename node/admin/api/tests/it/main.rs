@@ -22,6 +22,7 @@ mod jobs;
 mod limits;
 mod mail_flow;
 mod mail_settings;
+mod managed_mailboxes;
 mod mobile_devices;
 mod outlook;
 mod persistent_sessions;

@@ -1,5 +1,5 @@
-//! Lists, recovers and erases recoverable items and reads the mailbox audit log, for the owner or
-//! an administrator.
+//! Lists, recovers and erases recoverable items and reads the mailbox audit log, for the owner, a
+//! manager of the mailbox or an administrator.
 
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use posthouse_cluster::Timestamp;
 use posthouse_directory::{AccountId, AccountKind, Change};
 use posthouse_groupware::{Calendar, Card};
 use posthouse_http::Peer;
+use posthouse_mailbox::MailboxView;
 use posthouse_mime::utc;
 use posthouse_store::{
     AuditLogQuery, FolderUse, MailboxId, RecoverableChange, RecoverableFilter, RecoverableItem,
@@ -22,13 +23,14 @@ use posthouse_store::{
 };
 use uuid::Uuid;
 
+use super::privacy;
 use super::types::{
     MailboxAuditParams, RecoverableItemQuery, audit_entry_view, folder_view, original_folder_view,
     result_view,
 };
 use crate::{
     Caller, HttpContext, Problem,
-    api::{accounts, retained_mailboxes},
+    api::{accounts, managed_mailboxes, retained_mailboxes},
     validate,
 };
 
@@ -62,8 +64,10 @@ impl From<RecoverableItemsError> for Problem {
 pub(super) struct RecoverableItems<'a> {
     context: &'a HttpContext,
     mailbox: MailboxId,
-    /// The calling administrator and the name of the mailbox, or `None` if the caller is the owner.
+    /// The calling administrator and the name of the mailbox, or `None` if the caller is a user.
     administrator: Option<(&'a Caller, String)>,
+    /// The caller's view, if the caller manages the mailbox as a delegate or member.
+    manager: Option<MailboxView>,
 }
 
 impl<'a> RecoverableItems<'a> {
@@ -87,7 +91,23 @@ impl<'a> RecoverableItems<'a> {
             let reason = "an access rule does not allow you to read mail from this network";
             return Err(Problem::forbidden(reason));
         }
-        Ok(Self { context, mailbox: MailboxId(id.0), administrator: None })
+        Ok(Self { context, mailbox: MailboxId(id.0), administrator: None, manager: None })
+    }
+
+    /// Opens the recoverable items of another mailbox to which the caller has full access.
+    pub(super) fn for_manager(
+        context: &'a HttpContext,
+        caller: &Caller,
+        peer: &Peer,
+        id: Uuid,
+    ) -> Result<Self, Problem> {
+        let view = managed_mailboxes::open(context, caller, peer, id)?;
+        let own = Self::for_owner(context, caller, peer)?;
+        Ok(Self { mailbox: view.mailbox(), manager: Some(view), ..own })
+    }
+
+    fn hides_private(&self) -> bool {
+        self.manager.as_ref().is_some_and(|view| !view.sees_private())
     }
 
     /// Opens the recoverable items of a user, a room or a retained mailbox. Fails if the owner has
@@ -110,7 +130,8 @@ impl<'a> RecoverableItems<'a> {
                 )
             }
         };
-        Ok(Self { context, mailbox: MailboxId(id), administrator: Some((caller, owner_name)) })
+        let administrator = Some((caller, owner_name));
+        Ok(Self { context, mailbox: MailboxId(id), administrator, manager: None })
     }
 
     /// Records an administrator's action in the audit log before it is carried out, so that no
@@ -140,8 +161,12 @@ impl<'a> RecoverableItems<'a> {
             RecoverableFilter { items: None, folder, since, include_replaced: query.replaced };
         self.audit(&format!("viewed the recoverable items{}", describe_search(&search))).await?;
         let stores = &self.context.stores;
-        let page =
-            stores.recoverable_items(self.mailbox, (filter, search), after, query.limit).await?;
+        let page = if self.hides_private() {
+            privacy::visible_page(self.context, self.mailbox, (filter, search), after, query.limit)
+                .await?
+        } else {
+            stores.recoverable_items(self.mailbox, (filter, search), after, query.limit).await?
+        };
         let days = self.retention_days();
         let items = stream::iter(page.items)
             .map(|item| self.view(item, days))
@@ -183,7 +208,11 @@ impl<'a> RecoverableItems<'a> {
     }
 
     pub(super) async fn folders(&self) -> Result<RecoverableFolderList, Problem> {
-        let folders = self.context.stores.recoverable_folders(self.mailbox).await?;
+        // The totals of a folder include its private items.
+        let folders = match self.hides_private() {
+            true => Vec::new(),
+            false => self.context.stores.recoverable_folders(self.mailbox).await?,
+        };
         Ok(RecoverableFolderList {
             items: folders.into_iter().map(folder_view).collect(),
             days: self.retention_days(),
@@ -209,8 +238,16 @@ impl<'a> RecoverableItems<'a> {
         &self,
         mut selection: ItemSelectionInput,
     ) -> Result<RecoveryResultView, Problem> {
-        let (to, filter) =
+        let (to, mut filter) =
             (validate_folder_name("to", selection.to.take())?, parse_selection(selection)?);
+        if let (Some(view), Some(to)) = (&self.manager, &to)
+            && !view.may_recover_into(to)
+        {
+            return Err(Problem::invalid("to", "the folder is read-only"));
+        }
+        if self.hides_private() {
+            filter.items = Some(privacy::visible_ids(self.context, self.mailbox, &filter).await?);
+        }
         self.audit(&format!(
             "requested the recovery of recoverable items: {}",
             describe_selection(&filter)
