@@ -172,6 +172,15 @@ pub struct Submissions {
     pub is_incomplete: bool,
 }
 
+/// The held submissions of all users.
+#[derive(Default)]
+pub struct ScheduledListing {
+    /// The messages with their stores, in the order of their send times.
+    pub messages: Vec<(GroupId, HeldSubmission)>,
+    /// Whether all stores were read.
+    pub is_complete: bool,
+}
+
 /// An envelope address with its decoded SMTP parameters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EnvelopeAddress {
@@ -236,4 +245,12 @@ pub trait SubmissionService: Send + Sync {
 
     /// Records for administrators that the owner has cancelled a submission.
     fn record_cancellation(&self, submission: &Submission);
+
+    /// Records that another user has cancelled a submission, and notifies its owner. The submission
+    /// must include its note.
+    fn report_cancellation_by<'a>(
+        &'a self,
+        submission: &'a Submission,
+        user: MailboxId,
+    ) -> BoxFuture<'a, ()>;
 }

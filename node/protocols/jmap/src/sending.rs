@@ -8,6 +8,7 @@ mod preferences;
 mod principal;
 mod quota;
 mod shared_labels;
+mod scheduled;
 pub(crate) mod sieve;
 mod signature;
 mod submission;
@@ -72,6 +73,8 @@ pub(crate) const METHOD_GROUP: MethodGroup = MethodGroup {
         SUBMISSION "EmailSubmission/query" submission::query,
         SUBMISSION "EmailSubmission/queryChanges" no_query_changes,
         SUBMISSION "EmailSubmission/set" submission_set::set,
+        POSTHOUSE "ScheduledEmail/get" scheduled::get,
+        POSTHOUSE "ScheduledEmail/cancel" scheduled::cancel,
         VACATION "VacationResponse/get" vacation::get,
         VACATION "VacationResponse/set" vacation::set,
         SIEVE "SieveScript/get" sieve::get,
@@ -115,6 +118,7 @@ fn account_capabilities(
             json!({
                 "maxAttachmentBytes": submission_set::max_attachment_bytes(context, viewer),
                 "isTeamInbox": TeamInbox::check(account, &context.stores).is_ok(),
+                "mayManageScheduled": account.may_manage_scheduled(),
             }),
         ),
         (OWNER, json!({ "accountIdForPrincipal": own_id, "principalId": account.id() })),

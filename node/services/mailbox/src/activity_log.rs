@@ -35,6 +35,8 @@ pub(crate) enum ActivityLogAction<'a> {
         to: &'a str,
     },
     FolderDeleted(&'a str),
+    /// A message that another user had scheduled was cancelled.
+    SendCancelled,
 }
 
 impl fmt::Display for ActivityLogAction<'_> {
@@ -50,6 +52,7 @@ impl fmt::Display for ActivityLogAction<'_> {
             Self::MovedOut => f.write_str("Moved to another mailbox"),
             Self::FolderRenamed { from, to } => write!(f, "Renamed the folder {from} to {to}"),
             Self::FolderDeleted(name) => write!(f, "Deleted the folder {name}"),
+            Self::SendCancelled => f.write_str("Cancelled a scheduled message"),
         }
     }
 }

@@ -7,6 +7,7 @@ mod activity;
 mod emails;
 mod folders;
 mod messages;
+mod scheduled;
 mod sharing;
 mod transfer;
 

@@ -1,4 +1,4 @@
-//! Lists a user's submissions from all stores.
+//! Lists submissions from all stores.
 
 use std::time::Duration;
 
@@ -7,13 +7,44 @@ use posthouse_cluster::GroupId;
 
 use crate::{
     MailboxId, Request, Response, StoreError, Stores,
-    submissions::{SubmissionQuery, Submissions},
+    submissions::{HeldSubmission, ScheduledListing, Submission, SubmissionQuery, Submissions},
 };
 
 /// The timeout for stores other than the mailbox's current one.
 const OTHER_STORE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The timeout for each request of [`Stores::scheduled_messages`].
+const LISTING_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Stores {
+    /// Returns the held submissions of all stores that respond.
+    pub async fn scheduled_messages(&self) -> ScheduledListing {
+        if self.level() < Submission::BACKUP_LEVEL {
+            return ScheduledListing::default();
+        }
+        let mut listing = ScheduledListing { messages: Vec::new(), is_complete: true };
+        for store in self.all() {
+            match self.scheduled_in(store).await {
+                Some(all) => listing.messages.extend(all.into_iter().map(|held| (store, held))),
+                None => listing.is_complete = false,
+            }
+        }
+        listing.messages.sort_by_key(|(_, held)| held.submission.send_at);
+        listing
+    }
+
+    async fn scheduled_in(&self, store: GroupId) -> Option<Vec<HeldSubmission>> {
+        let stores = self.with_timeout(LISTING_TIMEOUT);
+        let mut all: Vec<HeldSubmission> = Vec::new();
+        loop {
+            let after = all.last().map_or(0, |held| held.submission.created);
+            let batch = stores.in_store(store).held_submissions(after).await.ok()?;
+            if batch.is_empty() {
+                return Some(all);
+            }
+            all.extend(batch);
+        }
+    }
+
     /// Returns an owner's submissions from all stores. Fails if the mailbox's current store does
     /// not respond.
     pub async fn submissions(

@@ -71,6 +71,14 @@ impl SubmissionService for Spooler {
     }
 
     fn record_cancellation(&self, _: &Submission) {}
+
+    fn report_cancellation_by<'a>(
+        &'a self,
+        _: &'a Submission,
+        _: posthouse_store::MailboxId,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async {})
+    }
 }
 
 /// Places every mailbox in the node's store, and reports this cluster level.

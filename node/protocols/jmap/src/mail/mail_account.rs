@@ -22,7 +22,7 @@ pub(crate) struct MailAccount {
     pub(crate) account: JmapAccount,
     /// The emails in the folders that the viewer may read.
     pub(crate) emails: Emails,
-    pub(super) rights: FolderRights,
+    pub(crate) rights: FolderRights,
 }
 
 impl From<MailboxError> for MethodError {
@@ -96,7 +96,7 @@ impl MailAccount {
         Ok(Self { context, viewer, account, emails, rights })
     }
 
-    pub(super) fn writer(&self) -> MailboxWriter<'_> {
+    pub(crate) fn writer(&self) -> MailboxWriter<'_> {
         let context = &self.context;
         let backend =
             MailboxBackend::Node { directory: &context.directory, stores: &context.stores };

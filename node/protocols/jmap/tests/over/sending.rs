@@ -58,6 +58,14 @@ impl SubmissionService for MockSubmissionService {
     }
 
     fn record_cancellation(&self, _: &Submission) {}
+
+    fn report_cancellation_by<'a>(
+        &'a self,
+        _: &'a Submission,
+        _: posthouse_store::MailboxId,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async {})
+    }
 }
 
 /// Returns the recipients of each spool entry.

@@ -49,7 +49,7 @@ impl MailboxWriter<'_> {
         })
     }
 
-    fn emails(&self, rights: &FolderRights) -> Result<Emails> {
+    pub(super) fn emails(&self, rights: &FolderRights) -> Result<Emails> {
         let MailboxBackend::Node { stores, .. } = self.backend else {
             return Err(StoreError::Unreachable("the store has no email ids".into()).into());
         };

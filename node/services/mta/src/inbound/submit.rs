@@ -14,8 +14,8 @@ use posthouse_smtp_proto::{
     Reply, encode_xtext,
 };
 use posthouse_store::{
-    CallError, EnvelopeAddress, Refusal, Stores, Submission, SubmissionChange, SubmissionError,
-    SubmissionRequest, SubmissionService,
+    CallError, EnvelopeAddress, MailboxId, Refusal, Stores, Submission, SubmissionChange,
+    SubmissionError, SubmissionRequest, SubmissionService,
 };
 
 use super::{
@@ -26,6 +26,7 @@ use super::{
 };
 use crate::{
     message::date_time,
+    queue::UnsentReason,
     tracking::TrackingEvent,
     transaction::{AuthenticatedUser, Channel, EarlyRejection, Peer, Recipient, Transaction},
 };
@@ -44,6 +45,20 @@ impl SubmissionService for Mta {
     fn record_cancellation(&self, submission: &Submission) {
         let reason = "its sender has called it back";
         self.record(TrackingEvent::cancelled(submission, self.env.clock.now(), reason));
+    }
+
+    fn report_cancellation_by<'a>(
+        &'a self,
+        submission: &'a Submission,
+        user: MailboxId,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let user = AccountId(user.0);
+            let address = self.directory.addresses_of(user).into_iter().next();
+            let name = address.unwrap_or_else(|| user.0.to_string());
+            let text = format!("scheduled message cancelled by {name}");
+            self.report_cancelled(submission, &text, UnsentReason::CancelledBy(user)).await;
+        })
     }
 }
 

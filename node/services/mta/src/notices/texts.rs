@@ -108,6 +108,11 @@ texts! {
         "An administrator cancelled your scheduled message. It was not sent to any recipient.",
         "Ein Administrator hat den Versand Ihrer geplanten Nachricht abgebrochen. Sie wurde an \
          keinen Empfänger gesendet.";
+    CancelledByColleague "scheduled.cancelled_by_colleague.text":
+        "{name} cancelled your scheduled message. It was not sent to any recipient. It is now a \
+         draft in the mailbox of the sender address.",
+        "{name} hat den Versand Ihrer geplanten Nachricht abgebrochen. Sie wurde an keinen \
+         Empfänger gesendet. Sie liegt jetzt als Entwurf im Postfach der Absenderadresse.";
     NotRestoredSubject "scheduled.not_restored.subject":
         "A scheduled message may not have been sent",
         "Eine geplante Nachricht wurde möglicherweise nicht gesendet";

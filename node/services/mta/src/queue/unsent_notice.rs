@@ -21,6 +21,8 @@ pub enum UnsentReason {
     NotRestored,
     /// An administrator cancelled the message.
     Cancelled,
+    /// This user, who manages the mailbox of the sender address, cancelled the message.
+    CancelledBy(AccountId),
 }
 
 impl UnsentReason {
@@ -29,6 +31,7 @@ impl UnsentReason {
         match self {
             Self::NotPermitted => (Text::NotPermittedSubject, Text::NotPermitted),
             Self::Cancelled => (Text::NotPermittedSubject, Text::ScheduledCancelled),
+            Self::CancelledBy(_) => (Text::NotPermittedSubject, Text::CancelledByColleague),
             Self::NotRestored => (Text::NotRestoredSubject, Text::NotRestored),
         }
     }
@@ -51,7 +54,13 @@ pub fn unsent_notice(
     let (subject, explanation) = reason.texts();
     let texts = Catalogue::for_account(directory, AccountId(held.owner.0));
     let subject = texts.get(subject);
-    let text = format!("{}\n\n{}", texts.get(explanation), describe(held, &texts));
+    let user = match reason {
+        UnsentReason::CancelledBy(id) => directory.account(id),
+        _ => None,
+    };
+    let name = user.as_ref().map_or("", |user| user.display_name_or_login());
+    let explanation = texts.format(explanation, &[("name", name)]);
+    let text = format!("{explanation}\n\n{}", describe(held, &texts));
     let notice =
         Notification { host, id: delivery.0, at, from: &from, to: &to, subject, text: &text };
     // The notice quotes the subject, and `held` does not say whether the message is private.
