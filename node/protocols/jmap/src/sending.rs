@@ -119,6 +119,7 @@ fn account_capabilities(
                 "maxAttachmentBytes": submission_set::max_attachment_bytes(context, viewer),
                 "isTeamInbox": TeamInbox::check(account, &context.stores).is_ok(),
                 "mayManageScheduled": account.may_manage_scheduled(),
+                "mayPushNewEmail": context.push_service.can_announce(account),
             }),
         ),
         (OWNER, json!({ "accountIdForPrincipal": own_id, "principalId": account.id() })),

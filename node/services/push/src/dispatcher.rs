@@ -24,12 +24,13 @@ const LEADERSHIP_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const UPDATE_DELAY: Duration = Duration::from_millis(250);
 /// The documents of a user on which a subscription or a state string depends, as far as they are in
 /// the directory.
-const SPACES: [DocumentSpace; 5] = [
+const SPACES: [DocumentSpace; 6] = [
     DocumentSpace::PushSubscription,
     DocumentSpace::Identity,
     DocumentSpace::SieveScript,
     DocumentSpace::Preferences,
     DocumentSpace::Share,
+    DocumentSpace::Delegate,
 ];
 
 /// The directory data of one user. An update does not identify the owner of a changed document, so

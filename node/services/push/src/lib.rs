@@ -25,7 +25,7 @@ use hyper::{Request, Response};
 use posthouse_auth::{Authenticator, Identity};
 use posthouse_calendar::CalendarService;
 use posthouse_cluster::Timestamp;
-use posthouse_directory::{AccountId, Directory, key};
+use posthouse_directory::{Account, AccountId, Directory, key};
 use tokio::sync::Semaphore;
 
 pub use encryption::ClientKeys;
@@ -42,6 +42,8 @@ pub const NEW_EMAIL: &str = "NewEmail";
 pub const CALENDAR_ALERT: &str = "CalendarAlert";
 pub const TASK_ALERT: &str = "TaskAlert";
 
+/// The minimum cluster level for [`SubscriptionOptions::mail_accounts`].
+const OTHER_MAILBOXES_LEVEL: u32 = 65;
 /// The maximum number of subscriptions that one node serves at the same time.
 const MAX_CONCURRENT: usize = 64;
 
@@ -53,7 +55,8 @@ pub enum PushMessage<'a> {
     /// The code with which the client proves that it receives messages at its URL.
     Verification(&'a str),
     StateChange(AccountId, &'a TypeStates),
-    NewMail(&'a NewMail),
+    /// Mail that has arrived in the mailbox of this account.
+    NewMail(&'a Account, &'a NewMail),
     Reminder(&'a Reminder),
 }
 

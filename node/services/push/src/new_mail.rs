@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use posthouse_cluster::Timestamp;
-use posthouse_store::{CallError, ChangeCursor, Email, EmailId, Emails, Flags, FolderUse, Refusal};
+use posthouse_mailbox::{FolderRights, MailboxError, MailboxView};
+use posthouse_store::{
+    CallError, ChangeCursor, Email, EmailId, Emails, Flags, FolderUse, Refusal, Stores,
+};
 
 /// The maximum number of emails that one notification describes.
 const MAX_LISTED: usize = 3;
@@ -18,9 +21,25 @@ pub struct NewMail {
     pub emails: Vec<Email>,
 }
 
+/// Returns the new mail that the viewer may read, as [`since`] does. Without a cursor, it only
+/// returns the current position.
+pub(crate) async fn read(
+    view: &MailboxView,
+    stores: &Stores,
+    cursor: Option<ChangeCursor>,
+    now: Timestamp,
+) -> Result<(NewMail, ChangeCursor), MailboxError> {
+    let rights = FolderRights::load(view, stores).await?;
+    let emails = view.emails(stores, rights.read_scope().clone());
+    Ok(match cursor {
+        Some(cursor) => since(&emails, cursor, now).await?,
+        None => (NewMail::default(), emails.state().await?.state.into()),
+    })
+}
+
 /// Returns the new mail after `cursor`, and the cursor for the next call. A move keeps the id of an
 /// email, so it does not count as an arrival.
-pub(crate) async fn since(
+async fn since(
     emails: &Emails,
     mut cursor: ChangeCursor,
     now: Timestamp,

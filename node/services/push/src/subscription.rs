@@ -1,6 +1,6 @@
 //! Creates, updates and removes push subscriptions.
 
-use std::{net::IpAddr, time::Duration};
+use std::{collections::BTreeSet, net::IpAddr, time::Duration};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use posthouse_auth::{Identity, Service, StoredLogin, WebSessionId};
@@ -9,11 +9,12 @@ use posthouse_directory::{
     AccountId, Actor, Change, ChangeError, Directory, Document, DocumentSpace, new_id,
 };
 use posthouse_documents::MailboxDocuments;
+use posthouse_mailbox::MailboxView;
 use posthouse_store::{CallError, CallResult, Stores};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{Endpoint, PushService};
+use crate::{Endpoint, OTHER_MAILBOXES_LEVEL, PushService};
 
 const MAX_PER_USER: usize = 16;
 const MAX_LIFETIME_SECONDS: u64 = 14 * 86_400;
@@ -67,6 +68,9 @@ pub struct SubscriptionOptions {
     pub include_details: bool,
     /// The time zone of all-day and floating times. The default is that of each calendar.
     pub time_zone: Option<String>,
+    /// The shared and delegated mailboxes whose new mail is announced besides the user's own.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub mail_accounts: BTreeSet<AccountId>,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -135,6 +139,7 @@ impl PushService {
             return Err(PushError::Invalid("deviceClientId", "the id must have 1 to 255 bytes"));
         }
         endpoint.validate()?;
+        self.check_mail_accounts(subscriber, &BTreeSet::new(), &options.mail_accounts)?;
         let json = serde_json::to_vec(&endpoint).unwrap_or_default();
         let subscription = Subscription {
             device_client_id,
@@ -165,6 +170,7 @@ impl PushService {
         if code.as_ref().is_some_and(|code| *code != old.verification_code) {
             return Err(PushError::Invalid("verificationCode", "the verification code is wrong"));
         }
+        self.check_mail_accounts(subscriber, &old.options.mail_accounts, &options.mail_accounts)?;
         let endpoint = self.endpoint(&old).ok_or(PushError::NotFound)?;
         let new = Subscription {
             options: self.check_options(options, &endpoint)?,
@@ -220,6 +226,34 @@ impl PushService {
         let all = stored.get_all::<Subscription>().into_iter();
         let valid = all.filter(|(_, subscription)| self.identity(subscription).is_some());
         Ok(valid.map(|((_, id), subscription)| (id, subscription)).collect())
+    }
+
+    /// Returns whether a subscription can announce the new mail of another mailbox.
+    pub fn can_announce(&self, mailbox: &MailboxView) -> bool {
+        !mailbox.is_own()
+            && mailbox.has_inbox()
+            && self.directory.supports_level(OTHER_MAILBOXES_LEVEL)
+    }
+
+    /// Checks only the added mailboxes, so that a withdrawn share does not prevent a renewal.
+    fn check_mail_accounts(
+        &self,
+        subscriber: &Subscriber,
+        old: &BTreeSet<AccountId>,
+        new: &BTreeSet<AccountId>,
+    ) -> Result<(), PushError> {
+        let user = subscriber.identity.account.id;
+        let is_available = |owner: &AccountId| {
+            MailboxView::shared(&self.directory, user, *owner).is_some_and(|view| view.has_inbox())
+        };
+        let invalid = |reason| Err(PushError::Invalid("mailAccountIds", reason));
+        if !new.is_subset(old) && !self.directory.supports_level(OTHER_MAILBOXES_LEVEL) {
+            return invalid("some nodes cannot announce other mailboxes: update all nodes first");
+        }
+        if !new.difference(old).all(is_available) {
+            return invalid("each account must be a mailbox that is shared with you");
+        }
+        Ok(())
     }
 
     fn check_options(

@@ -6,7 +6,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use posthouse_auth::Identity;
 use posthouse_cluster::{Backoff, Timestamp};
 use posthouse_directory::AccountId;
-use posthouse_store::{CallError, ChangeCursor, FolderScope, MailboxId, Refusal};
+use posthouse_mailbox::MailboxView;
+use posthouse_store::{CallError, ChangeCursor, Refusal};
 use tokio::{
     sync::Notify,
     time::{sleep, timeout},
@@ -20,6 +21,7 @@ use crate::{
 /// The delay that combines a burst of changes into one message. It also limits the rate of
 /// verification messages, because a subscription that is destroyed earlier sends none.
 const COALESCE_DELAY: Duration = Duration::from_millis(500);
+const MAILBOX_RETRY_DELAY: Duration = Duration::from_secs(60);
 const BACKOFF: Backoff = Backoff::from_secs(5, 15 * 60);
 /// The maximum time in seconds for which a push service stores a message for an offline device.
 const MAX_TTL: i64 = 86_400;
@@ -31,7 +33,10 @@ pub(crate) struct Watcher {
     is_started: bool,
     /// The states that need not be sent.
     states: BTreeMap<AccountId, TypeStates>,
-    mail_cursor: Option<ChangeCursor>,
+    /// The position up to which the new mail of each mailbox has been announced.
+    mail_cursors: BTreeMap<AccountId, ChangeCursor>,
+    /// Whether the last attempt to read another mailbox failed.
+    has_unavailable_mailbox: bool,
     schedule: Schedule,
 }
 
@@ -42,7 +47,16 @@ impl Watcher {
         key: SubscriptionKey,
     ) -> Self {
         let (schedule, states) = (Schedule::new(service.calendar.now()), BTreeMap::new());
-        Self { service, protocol, key, is_started: false, states, mail_cursor: None, schedule }
+        Self {
+            service,
+            protocol,
+            key,
+            is_started: false,
+            states,
+            mail_cursors: BTreeMap::new(),
+            has_unavailable_mailbox: false,
+            schedule,
+        }
     }
 
     /// Runs until the dispatcher aborts the task, or the mailbox is removed.
@@ -87,8 +101,11 @@ impl Watcher {
         if !self.is_started {
             self.start(&subscription, &identity).await?;
         } else if subscription.is_verified {
-            self.push_new_mail(&subscription).await?;
+            self.push_new_mail(&subscription, &identity).await?;
             self.push_states(&subscription, &identity).await?;
+        }
+        if self.has_unavailable_mailbox {
+            next = next.min(service.now().after(MAILBOX_RETRY_DELAY));
         }
         let has_alerts = subscription.lists(CALENDAR_ALERT) || subscription.lists(TASK_ALERT);
         if subscription.is_verified && has_alerts {
@@ -102,7 +119,7 @@ impl Watcher {
     async fn start(&mut self, subscription: &Subscription, user: &Identity) -> Result<(), Failure> {
         self.states = self.protocol.states(user, subscription).await;
         // Without a cursor, this call only records the position.
-        self.push_new_mail(subscription).await?;
+        self.push_new_mail(subscription, user).await?;
         self.is_started = true;
         if subscription.is_verified {
             return Ok(());
@@ -110,22 +127,42 @@ impl Watcher {
         self.send(subscription, PushMessage::Verification(&subscription.verification_code)).await
     }
 
-    async fn push_new_mail(&mut self, subscription: &Subscription) -> Result<(), Failure> {
+    /// Announces the new mail of the user's own mailbox and of the chosen other ones. The rights are
+    /// read each time, so the messages end with the access.
+    async fn push_new_mail(
+        &mut self,
+        subscription: &Subscription,
+        user: &Identity,
+    ) -> Result<(), Failure> {
+        let chosen = subscription.options.mail_accounts.iter();
+        let shared =
+            |id: &AccountId| MailboxView::shared(&self.service.directory, user.account.id, *id);
+        let mut views = vec![MailboxView::for_owner(user.account.clone())];
+        views.extend(chosen.filter_map(shared));
         if !subscription.lists(NEW_EMAIL) {
-            self.mail_cursor = None;
-            return Ok(());
+            views.clear();
         }
-        let emails = self.service.calendar.stores.emails(MailboxId(self.key.0), FolderScope::All);
-        let Some(cursor) = self.mail_cursor else {
-            self.mail_cursor = Some(emails.state().await.map_err(Failure::temporary)?.state.into());
-            return Ok(());
-        };
-        let found = new_mail::since(&emails, cursor, self.service.now()).await;
-        let (mail, cursor) = found.map_err(Failure::temporary)?;
-        if !mail.emails.is_empty() {
-            self.send(subscription, PushMessage::NewMail(&mail)).await?;
+        self.mail_cursors.retain(|id, _| views.iter().any(|view| view.owner.id == *id));
+        self.has_unavailable_mailbox = false;
+        for view in views {
+            let known = self.mail_cursors.get(&view.owner.id).copied();
+            let stores = &self.service.calendar.stores;
+            let (mail, cursor) =
+                match new_mail::read(&view, stores, known, self.service.now()).await {
+                    Ok(found) => found,
+                    Err(error) if view.is_own() => return Err(Failure::temporary(error)),
+                    // Another mailbox must not delay the user's own mail and reminders.
+                    Err(error) => {
+                        self.warn("cannot read a shared mailbox for Web Push", &error.to_string());
+                        self.has_unavailable_mailbox = true;
+                        continue;
+                    }
+                };
+            if !mail.emails.is_empty() {
+                self.send(subscription, PushMessage::NewMail(&view.owner, &mail)).await?;
+            }
+            self.mail_cursors.insert(view.owner.id, cursor);
         }
-        self.mail_cursor = Some(cursor);
         Ok(())
     }
 
@@ -173,7 +210,7 @@ impl Watcher {
     ) -> Result<(), Failure> {
         let (ttl, urgency) = match message {
             PushMessage::StateChange(..) => (MAX_TTL, "normal"),
-            PushMessage::Verification(_) | PushMessage::NewMail(_) => (MAX_TTL, "high"),
+            PushMessage::Verification(_) | PushMessage::NewMail(..) => (MAX_TTL, "high"),
             PushMessage::Reminder(reminder) => {
                 let remaining = reminder.trigger.expires - self.service.calendar.now();
                 (remaining.clamp(0, MAX_TTL), "high")

@@ -13,15 +13,24 @@ use crate::{
         parse_date,
     },
     sending::check_properties,
-    server::{MethodCall, MethodResult},
+    server::{JmapAccount, MethodCall, MethodResult},
 };
 
-const READABLE: &[&str] =
-    &["id", "deviceClientId", "verificationCode", "expires", "types", "includeDetails", "timeZone"];
-const UPDATABLE: &[&str] = &["verificationCode", "expires", "types", "includeDetails", "timeZone"];
+const READABLE: &[&str] = &[
+    "id",
+    "deviceClientId",
+    "verificationCode",
+    "expires",
+    "types",
+    "includeDetails",
+    "timeZone",
+    "mailAccountIds",
+];
+const UPDATABLE: &[&str] =
+    &["verificationCode", "expires", "types", "includeDetails", "timeZone", "mailAccountIds"];
 const IMMUTABLE: &[&str] = &["deviceClientId", "url", "keys"];
 /// The properties of `urn:posthouse:jmap`, which are returned only when requested by name.
-const EXTENSIONS: &[&str] = &["includeDetails", "timeZone"];
+const EXTENSIONS: &[&str] = &["includeDetails", "timeZone", "mailAccountIds"];
 
 pub(super) fn format_id(id: Uuid) -> String {
     format!("p{}", id.simple())
@@ -49,6 +58,8 @@ fn format_time(time: Timestamp) -> String {
 fn record(id: Uuid, subscription: &Subscription) -> Object {
     let options = &subscription.options;
     let code = subscription.is_verified.then_some(&subscription.verification_code);
+    let accounts =
+        Vec::from_iter(options.mail_accounts.iter().copied().map(JmapAccount::format_id));
     let properties = [
         ("id", json!(format_id(id))),
         ("deviceClientId", json!(subscription.device_client_id)),
@@ -57,6 +68,7 @@ fn record(id: Uuid, subscription: &Subscription) -> Object {
         ("types", json!(options.types)),
         ("includeDetails", json!(options.include_details)),
         ("timeZone", json!(options.time_zone)),
+        ("mailAccountIds", json!(accounts)),
     ];
     properties.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
@@ -138,11 +150,15 @@ fn parse_options(record: &Object) -> Result<SubscriptionOptions, SetError> {
             parse_date(&text).ok_or_else(invalid)?.max(0).unsigned_abs().saturating_mul(1000)
         }
     };
+    let accounts: Vec<String> = property(record, "mailAccountIds")?.unwrap_or_default();
+    let accounts: Option<_> = accounts.iter().map(|id| JmapAccount::parse_id(id)).collect();
+    let invalid = || SetError::invalid_property("mailAccountIds", "an account id is invalid");
     Ok(SubscriptionOptions {
         types: property(record, "types")?,
         expires: Timestamp(expires),
         include_details: property(record, "includeDetails")?.unwrap_or(false),
         time_zone: property(record, "timeZone")?,
+        mail_accounts: accounts.ok_or_else(invalid)?,
     })
 }
 

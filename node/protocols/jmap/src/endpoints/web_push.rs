@@ -60,10 +60,17 @@ impl PushProtocol for JmapPush {
                 let changed = BTreeMap::from([(JmapAccount::format_id(*account), states)]);
                 json!({ "@type": "StateChange", "changed": changed })
             }
-            PushMessage::NewMail(mail) => {
+            PushMessage::NewMail(account, mail) => {
                 let emails: Vec<Value> =
                     mail.emails.iter().map(|email| email_object(email, include_details)).collect();
-                json!({ "@type": NEW_EMAIL, "accountId": own_account, "count": mail.count, "emails": emails })
+                let mut object = json!({
+                    "@type": NEW_EMAIL, "accountId": JmapAccount::format_id(account.id),
+                    "count": mail.count, "emails": emails,
+                });
+                if include_details && account.id.0 != key.0 {
+                    object["accountName"] = json!(excerpt(account.display_name_or_login()));
+                }
+                object
             }
             PushMessage::Reminder(reminder) => {
                 alert_object(&own_account, reminder, include_details)
