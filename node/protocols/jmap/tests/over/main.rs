@@ -12,6 +12,7 @@ mod mail_rules;
 mod mailboxes;
 mod marks;
 mod message_actions;
+mod other_mailboxes;
 mod push;
 mod query_changes;
 mod requests;

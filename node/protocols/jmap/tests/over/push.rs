@@ -11,7 +11,8 @@ use futures_util::future::BoxFuture;
 use posthouse_auth::WebSessionId;
 use posthouse_cluster::{Environment, Timestamp};
 use posthouse_directory::{
-    Account, AccountKind, AccountState, Actor, Change, DocumentSpace, SettingChange, key,
+    Account, AccountKind, AccountState, Actor, Change, Delegate, DocumentSpace, SettingChange,
+    Share, ShareAccess, key,
 };
 use posthouse_jmap::{RemoteImageClient, codec::format_utc_date};
 use ring::{aead, agreement, hmac, signature};
@@ -24,6 +25,7 @@ use tokio::{
 use crate::{
     fixtures::text,
     image_client::MockImageClient,
+    other_mailboxes::{Role, account_id, grant},
     support::{TestServer, TestUser},
 };
 
@@ -330,4 +332,56 @@ async fn subscription_ends_when_its_user_is_disabled_expired_or_removed() {
         wait_until_none_is_stored(&server).await;
         assert!(server.push_client.1.lock().await.is_empty());
     }
+}
+
+#[tokio::test]
+async fn new_mail_of_a_chosen_mailbox_is_pushed_while_the_access_lasts() {
+    let server = TestServer::new().await;
+    let (ben, device) = (&server.ben, Device::new());
+    enable(&server).await;
+    tokio::spawn(posthouse_jmap::run_push(server.context.clone()));
+    let keys =
+        json!({ "p256dh": BASE64.encode(device.public_key()), "auth": BASE64.encode(device.auth) });
+    let mut record =
+        json!({ "url": URL, "keys": keys, "types": ["NewEmail"], "includeDetails": true });
+    record["mailAccountIds"] = json!([server.anna.account_id()]);
+    assert_eq!(create(ben, record.clone()).await["properties"], json!(["mailAccountIds"]));
+
+    let anna = grant(&server, Role::Delegate(ShareAccess::Read)).await;
+    let info = grant(&server, Role::Member).await;
+    let id = text(&create(ben, record).await["id"]);
+    verify(ben, &device.receive(&server).await).await;
+    let deliver = async |owner, subject: &str| {
+        server.append_message(owner, "INBOX", &format!("Subject: {subject}\r\n\r\nx")).await;
+    };
+    let next = async || {
+        let message = device.receive(&server).await;
+        assert_eq!(message["count"], 1, "{message}");
+        json!([message["accountId"], message["accountName"], message["emails"][0]["subject"]])
+    };
+    // The second message is found only after the watcher has read all mailboxes for the first.
+    let assert_only_own_mail_is_pushed = async || {
+        for subject in ["First", "Second"] {
+            deliver(ben.id, subject).await;
+            assert_eq!(next().await, json!([ben.account_id(), null, subject]));
+        }
+    };
+    deliver(info, "Not chosen").await;
+    deliver(anna, "Secret\r\nSensitivity: Private").await;
+    deliver(anna, "Offer").await;
+    assert_eq!(next().await, json!([account_id(anna), "ANNA", "Offer"]));
+    assert_only_own_mail_is_pushed().await;
+
+    server.change(Share::set(anna, Share::ALL, ben.id, None)).await;
+    let patch = json!({ "mailAccountIds": [account_id(anna), account_id(info)] });
+    let response = call(ben, "set", json!({ "update": { &id: patch } })).await;
+    assert!(response["updated"].get(&id).is_some(), "{response}");
+    deliver(anna, "Withdrawn").await;
+    assert_only_own_mail_is_pushed().await;
+    deliver(info, "Order").await;
+    assert_eq!(next().await, json!([account_id(info), "INFO", "Order"]));
+
+    server.change(Delegate { owner: info, delegate: ben.id }.set(false)).await;
+    deliver(info, "Removed").await;
+    assert_only_own_mail_is_pushed().await;
 }
