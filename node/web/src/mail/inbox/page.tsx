@@ -91,7 +91,7 @@ export default function InboxPage() {
       <Folders here={here} isReady={!!listing.window || !!listing.error} isOver={showsFolders} onClose={() => setShowsFolders(false)} />
       <section className="mail-list" aria-label={t("Messages")} inert={(pane === "off" && isReading) || showsFolders}>
         <ListHead listing={listing} here={here} title={title} choice={choice} commands={commands} showFolders={() => setShowsFolders(true)} />
-        {account === accountOf() && account.folders && <OutOfOfficeBanner />}
+        {account.folders && <OutOfOfficeBanner account={account} />}
         {here.words !== undefined && (hasOtherMailboxes || here.scope) && <Optional><SearchScope listing={listing} here={here} /></Optional>}
         {here.words !== undefined && <Chips accounts={listing.parts.map((part) => part.account)} here={here} />}
         {account.members && <Optional><TeamViews account={account} here={here} /></Optional>}

@@ -22,6 +22,12 @@ export function accountsWith(session: JmapSession | undefined, capability: strin
   return [ownAccount(), ...others.map(([id]) => id)];
 }
 
+/** Returns the accounts to which the user has full access. The server offers automatic replies in exactly these. */
+export const managedAccounts = (session: JmapSession | undefined): string[] => accountsWith(session, "vacationresponse");
+
+/** Returns whether the user has full access to a mailbox. The own one needs no session object. */
+export const useManagesMailbox = (accountId: string): boolean => managedAccounts(useJmapSession(accountId !== ownAccount())).includes(accountId);
+
 // news of an account that is not known: somebody has shared something
 onNews(["Mailbox", "Calendar", "AddressBook", "TaskList", "Notebook"], (id) => {
   const known = queries.getQueryData<JmapSession>(QUERY.queryKey);

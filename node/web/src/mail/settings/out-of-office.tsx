@@ -8,14 +8,17 @@ import { Page } from "../../shared/parts/page";
 import { knownZone } from "../calendar/time";
 import { DateInput, TimeInput } from "../groupware/date-input";
 import { timeZone } from "../preferences";
+import { MailboxSelect, useChosenHome } from "./mailbox-select";
 import { ReplyEditor } from "./reply-editor";
 
 export default function OutOfOfficePage(): ReactElement {
-  const { sorting, save } = useOwnRules();
+  const home = useChosenHome();
+  const { sorting, save } = useOwnRules(home);
   const periodInputs = { zone: knownZone(timeZone()) ?? "UTC", DateField: DateInput, TimeField: TimeInput };
   return (
     <Page title={t("Automatic replies")} about={t("The server sends the replies, even when your computer is off.")}>
-      <Loaded query={sorting}>
+      <MailboxSelect />
+      <Loaded key={home} query={sorting}>
         {(found) => (
           <>
             <CustomScriptAlert view={found} />

@@ -1,8 +1,8 @@
 import { Alert, Badge, Button, Checkbox, CloseButton, Code, Group, Paper, Select, Stack, Switch, Text, Textarea, TextInput, Title } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import { type ComponentType, type ReactElement, useState } from "react";
+import { type ComponentType, type ReactElement, type ReactNode, useState } from "react";
 
-import { api, type Schemas } from "../api/client";
+import { request, type Schemas } from "../api/client";
 import { appearance } from "../appearance";
 import { t } from "../language";
 import { folderTitle } from "../parts/bin/common";
@@ -32,34 +32,39 @@ const ACTIONS: { value: Action["do"]; label: string; asks?: string }[] = [
   { value: "delete", label: t("Delete the message") },
 ];
 
-export function useOwnRules() {
+export function useOwnRules(home: Home = OWN) {
   const queries = useQueryClient();
-  const sorting = useQuery({ queryKey: ["own-rules"], queryFn: () => api("get", "/session/rules"), staleTime: 0 });
+  const sorting = useQuery({ queryKey: ["own-rules", home], queryFn: () => request<Schemas["SortingView"]>("get", `${home}/rules`), staleTime: 0 });
   const save = useMutation({
-    mutationFn: (body: Rules) => api("put", "/session/rules", { body }),
-    onSuccess: (saved) => queries.setQueryData(["own-rules"], saved),
+    mutationFn: (body: Rules) => request<Schemas["SortingView"]>("put", `${home}/rules`, body),
+    onSuccess: (saved) => queries.setQueryData(["own-rules", home], saved),
   });
   return { sorting, save };
 }
 
 /** `sender` opens the editor with a new rule for this address. */
-export function SortingPage({ rulesOnly, sender, ScriptAlert = CustomScriptAlert }: { rulesOnly?: boolean; sender?: string; ScriptAlert?: ComponentType<{ view: Schemas["SortingView"] }> }) {
-  const { sorting, save } = useOwnRules();
+export function SortingPage({ rulesOnly, sender, home = OWN, mailboxSelect, ScriptAlert = CustomScriptAlert }: {
+  rulesOnly?: boolean; sender?: string; home?: Home; mailboxSelect?: ReactNode; ScriptAlert?: ComponentType<{ view: Schemas["SortingView"] }>;
+}) {
+  const { sorting, save } = useOwnRules(home);
   return (
     <Page title={t("Mail rules")} about={t("Rules run on the server, even when your computer is off.")}>
-      <Loaded query={sorting}>
+      {mailboxSelect}
+      <Loaded key={home} query={sorting}>
         {(found) => (
           <Stack gap="lg">
             <ScriptAlert view={found} />
             {!rulesOnly && <AwayForm before={awayOf(found)} busy={save.isPending} save={(away) => save.mutateAsync({ ...found.rules, away })} />}
             {appearance().allow?.rules !== false && (
-              <RuleList home={OWN} sender={sender} rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
+              <RuleList home={home} sender={sender} rules={found.rules.rules ?? []} busy={save.isPending} error={save.error} reset={save.reset} save={(rules) => save.mutateAsync({ ...found.rules, rules })} />
             )}
           </Stack>
         )}
       </Loaded>
-      <Senders of="own" load={() => api("get", "/session/senders")} save={(body) => api("put", "/session/senders", { body })}
-        text={t("These lists apply only to you. Mail from blocked senders goes to Junk, and mail from safe senders does not. Moving a message into or out of Junk also trains the spam filter.")} />
+      <Senders key={`${home}/senders`} of={home} load={() => request("get", `${home}/senders`)} save={(body) => request("put", `${home}/senders`, body)}
+        text={home === OWN
+          ? t("These lists apply only to you. Mail from blocked senders goes to Junk, and mail from safe senders does not. Moving a message into or out of Junk also trains the spam filter.")
+          : t("These lists apply to the selected mailbox. Mail from blocked senders goes to Junk, and mail from safe senders does not.")} />
     </Page>
   );
 }

@@ -34,7 +34,7 @@ function SendersForm(props: { of: string; save: (lists: Lists) => Promise<Lists>
   const changed = (allowChanged || blockChanged) && !save.isSuccess;
   const inDialog = useSection(changed, save.mutateAsync);
   useUnsavedWarning(changed && !inDialog);
-  const isOwn = props.of === "own";
+  const isOwn = props.of.startsWith("/session");
   const field = { autosize: true, minRows: 3, maxRows: 12, readOnly: props.readOnly, autoCapitalize: "none", spellCheck: false } as const;
   return (
     <Stack>

@@ -4,6 +4,7 @@ import { Menu } from "@mantine/core";
 import { t } from "../../../shared/language";
 import { createEventFromMessage } from "../../calendar/open";
 import { compose, editAsNew, forwardAsAttachment } from "../../compose/open";
+import { useManagesMailbox } from "../../jmap/session";
 import { createRuleForSender } from "../../settings/open";
 import { Icon, type IconName } from "../../shell/icon";
 import { type Point, showPopup } from "../../shell/popup";
@@ -24,6 +25,7 @@ function Item({ icon, label, run }: { icon: IconName; label: string; run: (() =>
 function MessageItems({ account, email }: { account: Account; email: Email }) {
   const write = (kind: "reply" | "all" | "forward") => () => compose({ kind, accountId: account.id, emailId: email.id });
   const sender = email.from?.[0]?.email;
+  const mayManage = useManagesMailbox(account.id);
   return (
     <>
       <Item icon="mail" label={t("Open in new window")} run={() => openInWindow(account, email)} />
@@ -34,7 +36,7 @@ function MessageItems({ account, email }: { account: Account; email: Email }) {
       <Item icon="drafts" label={t("Edit as new")} run={() => editAsNew(account.id, email.id)} />
       <Item icon="tasks" label={t("Create task")} run={() => createTaskFromMessage(account.id, email.id)} />
       <Item icon="calendar" label={t("Create event")} run={() => createEventFromMessage(account.id, email.id)} />
-      <Item icon="filter" label={t("Create rule…")} run={sender ? () => createRuleForSender(sender) : undefined} />
+      <Item icon="filter" label={t("Create rule…")} run={sender && mayManage ? () => createRuleForSender(account.id, sender) : undefined} />
       <Menu.Divider />
     </>
   );

@@ -1,5 +1,5 @@
-// Actions on the sender of a message that change the user's contacts or block list.
-import { api, type Schemas } from "../../../shared/api/client";
+// Actions on the sender of a message that change the user's contacts or the mailbox's block list.
+import { request, type Schemas } from "../../../shared/api/client";
 import { t } from "../../../shared/language";
 import type { Address } from "../../compose/open";
 import { addressesOf, BRIEF, CARD, type Card } from "../../contacts/cards";
@@ -8,7 +8,9 @@ import { changing, create, destroy, findAll } from "../../groupware/records";
 import { call, type Got, ownAccount } from "../../jmap/client";
 import { notify } from "../../notices";
 import { queries } from "../../queries";
+import { homeOf } from "../../settings/mailbox-choice";
 import { history } from "../../shell/address";
+import { accountOf } from "../data/account";
 import { nameOf, plain } from "../words";
 
 type SenderList = Schemas["SenderList"];
@@ -36,16 +38,19 @@ export async function addToContacts(sender: Address): Promise<void> {
 }
 
 /** Puts an address on the given lists, removes it from the other ones, and returns the lists that it was on before. */
-async function setListed(address: string, wanted: (keyof SenderList)[]): Promise<(keyof SenderList)[]> {
-  const before = await api("get", "/session/senders");
+async function setListed(accountId: string, address: string, wanted: (keyof SenderList)[]): Promise<(keyof SenderList)[]> {
+  const home = homeOf(accountId, ownAccount());
+  const before = await request<SenderList>("get", `${home}/senders`);
   const isSame = (entry: string) => entry.toLowerCase() === address;
   const changed = (list: keyof SenderList) => [...before[list].filter((entry) => !isSame(entry)), ...(wanted.includes(list) ? [address] : [])];
-  queries.setQueryData(["senders", "own"], await api("put", "/session/senders", { body: { allow: changed("allow"), block: changed("block") } }));
+  queries.setQueryData(["senders", home], await request("put", `${home}/senders`, { allow: changed("allow"), block: changed("block") }));
   return (["allow", "block"] as const).filter((list) => before[list].some(isSame));
 }
 
-export async function blockSender({ email }: Address): Promise<void> {
+export async function blockSender({ email }: Address, accountId: string): Promise<void> {
   const address = email.toLowerCase();
-  const before = await setListed(address, ["block"]);
-  notify({ text: t("New mail from {address} will go to Junk.", { address: plain(address) }), undo: () => setListed(address, before) });
+  const before = await setListed(accountId, address, ["block"]);
+  const text = t("New mail from {address} will go to Junk.", { address: plain(address) });
+  const mailbox = accountOf(accountId).name;
+  notify({ text: mailbox ? `${mailbox}: ${text}` : text, undo: () => setListed(accountId, address, before) });
 }

@@ -2,8 +2,8 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 
 import { request, type Schemas } from "../../api/client";
 
-/** Whose folders: the own ones, or, for an administrator, those of a user. Both have the same operations below this path. */
-export type Home = "/session" | `/users/${string}`;
+/** Whose folders: the own ones, or, for an administrator, those of a user. Both have the same operations below this path. A mailbox that the user manages has some of them. */
+export type Home = "/session" | `/session/mailboxes/${string}` | `/users/${string}`;
 
 export const OWN: Home = "/session";
 
