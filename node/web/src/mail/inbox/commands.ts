@@ -4,7 +4,7 @@ import { complain } from "../notices";
 import { preferences } from "../preferences";
 import { countOf, destroy, file, markRead, move, star, type Target, toggleStar } from "./actions";
 import { ask } from "./asking";
-import { type Account, accountOf, type Email, type Folder, folderOf, isUnread, type Rights } from "./data/account";
+import { type Account, type Email, type Folder, folderOf, isUnread, type Rights } from "./data/account";
 import type { Listing, Row } from "./data/listing";
 import type { Choice } from "./list/choice";
 import { go, type Place } from "./place";
@@ -106,7 +106,7 @@ function commandsIn(place: Place, listing: Listing, choice: Choice, opened: Emai
     trash: filing("trash"),
     remove: filing("trash") ?? forGood,
     move: may("mayRemoveItems") ? () => ask({ kind: "move", target: target!, choose: (folder, to) => moveTo(target!, folder, to) }) : undefined,
-    snooze: may("mayRemoveItems") && account === accountOf() && !isIn("drafts") ? () => ask({ kind: "snooze", target: target!, leave: (run) => leaving(target!, run) }) : undefined,
+    snooze: may("mayRemoveItems") && account.folder("inbox")?.myRights.mayAddItems && !isIn("drafts") ? () => ask({ kind: "snooze", target: target!, leave: (run) => leaving(target!, run) }) : undefined,
     read: marking(true),
     unread: marking(false),
     star: may("maySetKeywords") ? () => (selection ? star(selection, !isStarred) : toggleStar(account, current)) : undefined,

@@ -12,7 +12,7 @@ import { Icon } from "../shell/icon";
 import { useKeys } from "../shell/keys";
 import { question } from "./asking";
 import { commandsOf, keysFor, ONE_PANE } from "./commands";
-import { accountOf, isSnoozedFolder, type Role, version } from "./data/account";
+import { isSnoozedFolder, type Role, version } from "./data/account";
 import { Folders } from "./folders/tree";
 import { labelFor } from "./labels";
 import { useChoice } from "./list/choice";
@@ -97,7 +97,7 @@ export default function InboxPage() {
         {account.members && <Optional><TeamViews account={account} here={here} /></Optional>}
         <ViewChips here={here} />
         {listing.window?.isIncomplete && <p className="mail-hint" role="status">{t("Older mail is still being indexed. There may be more.")}</p>}
-        {folder?.role === "inbox" && account === accountOf() && account.folders?.some(isSnoozedFolder) && <Optional><Returned account={account} inbox={folder.id} here={here} /></Optional>}
+        {folder?.role === "inbox" && account.folders?.some(isSnoozedFolder) && <Optional><Returned account={account} inbox={folder.id} here={here} /></Optional>}
         <List key={`${account.id} ${listing.source.key}`} listing={listing} label={title} choice={choice} commands={commands} openKey={openKey}
           commandsFor={(row) => commandsOf(here, listing, choice, opened, row)} isWide={!isPhone && pane !== "right"} />
         <button type="button" className="mail-write mail-write-floating" onClick={() => compose({ kind: "new" })}><Icon name="drafts" />{t("New message")}</button>

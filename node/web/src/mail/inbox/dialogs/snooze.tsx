@@ -20,12 +20,16 @@ const LATER_HOURS = 3;
 
 async function snooze(target: Target, until: string): Promise<void> {
   const { account } = target;
+  const denied = new Problem(403, "forbidden", t("You cannot snooze messages in this mailbox."), t("Ask its owner to let you edit all folders."));
   if (!account.folders?.some(isSnoozedFolder)) {
-    await set("Mailbox", { accountId: account.id, create: { snoozed: { name: SNOOZED } } });
+    await set("Mailbox", { accountId: account.id, create: { snoozed: { name: SNOOZED } } }).catch((error: Problem) => {
+      throw error.code === "forbidden" ? denied : error;
+    });
     await loadFolders(account);
   }
   const folder = account.folders?.find(isSnoozedFolder);
   if (!folder) throw account.error;
+  if (!folder.myRights.mayAddItems) throw denied;
   await apply(target, { folder: folder.id, snoozed: { until } }, (n) => plural(n, "{n} message snoozed until {time}", "{n} messages snoozed until {time}", { time: longTime(until) }));
 }
 
