@@ -110,7 +110,7 @@ for (const kind of ["delegated", "shared"]) {
     await shot(page, `mailboxes-heading-${kind}`);
     await anna.button("Empty").click();
     await expect(page.getByRole("dialog")).toContainText(
-      "You cannot recover items from this mailbox",
+      kind === "shared" ? "can be recovered for" : "You cannot recover items from this mailbox",
     );
     await anna.button("Cancel").click();
 

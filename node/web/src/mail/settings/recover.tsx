@@ -3,16 +3,19 @@ import { List, Text } from "@mantine/core";
 import { plural, t } from "../../shared/language";
 import { Bin } from "../../shared/parts/bin/bin";
 import { folderTitle } from "../../shared/parts/bin/common";
+import { Items } from "../../shared/parts/bin/items";
 import { Page } from "../../shared/parts/page";
 import { OWN } from "../../shared/parts/sharing/home";
 import { useKeeping } from "../recoverable";
+import { MailboxSelect, useChosenHome } from "./mailbox-select";
 
 export default function RecoverPage() {
+  const home = useChosenHome();
   return (
     <Page title={t("Recover deleted items")} about={t("This covers mail, folders, events, contacts, tasks and notes deleted with any client. They do not count towards your quota.")}>
-      <Text size="sm">{t("Only your own mailbox is shown. For another mailbox, ask its owner or an administrator.")}</Text>
-      <CleanOut />
-      <Bin home={OWN} />
+      <MailboxSelect fallback={<Text size="sm">{t("Only your own mailbox is shown. For another mailbox, ask its owner or an administrator.")}</Text>} />
+      {home === OWN && <CleanOut />}
+      {home === OWN ? <Bin home={OWN} /> : <Items key={home} home={home} />}
     </Page>
   );
 }

@@ -1,6 +1,7 @@
 import { plural, t } from "../../../shared/language";
 import { compose } from "../../compose/open";
-import { ownAccount } from "../../jmap/session";
+import { ownAccount, useManagesMailbox } from "../../jmap/session";
+import { settingsAddress } from "../../settings/open";
 import { history } from "../../shell/address";
 import { Icon, Tool } from "../../shell/icon";
 import { ask } from "../asking";
@@ -73,6 +74,7 @@ export function ListHead({ listing, here, title, choice, commands, showFolders }
   const folder = account.folder(source.folder);
   const ownerName = useMailboxName(account);
   const mailbox = here.scope ? t("All mailboxes") : ownerName;
+  const mayRecover = useManagesMailbox(account.id);
   const mayEmpty = (folder?.role === "trash" || folder?.role === "junk") && folder.myRights.mayRemoveItems && total > 0 && !source.isFiltered;
   const length = here.words !== undefined ? plural(total, "{n} result", "{n} results")
     : source.collapse ? plural(total, "{n} conversation", "{n} conversations") : plural(total, "{n} message", "{n} messages");
@@ -86,8 +88,8 @@ export function ListHead({ listing, here, title, choice, commands, showFolders }
         {choice.count > 0 ? plural(choice.count, "{n} selected", "{n} selected") : total > 0 && length}
       </span>
       {choice.count > 0 && <Tools commands={commands} />}
-      {choice.count === 0 && folder?.role === "trash" && account.id === ownAccount() && (
-        <button type="button" className="shell-button" title={t("Recover deleted items")} onClick={() => history.push("/settings/recover")}>{t("Recover…")}</button>
+      {choice.count === 0 && folder?.role === "trash" && mayRecover && (
+        <button type="button" className="shell-button" title={t("Recover deleted items")} onClick={() => history.push(settingsAddress("/settings/recover", account.id))}>{t("Recover…")}</button>
       )}
       {choice.count === 0 && folder?.role === "junk" && account.id === ownAccount() && (
         <button type="button" className="shell-button" onClick={() => history.push("/settings/quarantine")}>{t("Quarantine")}</button>

@@ -8,7 +8,7 @@ import { plural, t } from "../../language";
 import { Empty, Loaded, ProblemAlert } from "../feedback";
 import { Listing } from "../listing";
 import { RemoveButton } from "../remove";
-import { type Home, OWN } from "../sharing/home";
+import type { Home } from "../sharing/home";
 import { folderTitle, Lines, moment, staysOnEnter, usePages, who } from "./common";
 
 type Item = Schemas["BinItem"];
@@ -51,12 +51,12 @@ export function Items({ home }: { home: Home }) {
   const [folder, setFolder] = useState("");
   const [to, setTo] = useState("");
   const [ticked, setTicked] = useState(new Set<string>());
-  const folders = useQuery({ queryKey: ["bin", home, "folders"], queryFn: () => request<Schemas["BinFolderList"]>("get", `${home}/bin/folders`), gcTime: 0, staleTime: Infinity }).data;
-  const { query, rows, more } = usePages<Schemas["BinItemList"]>(`${home}/bin`, { search: words, folder });
+  const folders = useQuery({ queryKey: ["bin", home, "folders"], queryFn: () => request<Schemas["BinFolderList"]>("get", `${home}/recoverable-items/folders`), gcTime: 0, staleTime: Infinity }).data;
+  const { query, rows, more } = usePages<Schemas["BinItemList"]>(`${home}/recoverable-items`, { search: words, folder });
   // what a search hides is not chosen
   const chosen = rows.map(({ id }) => id).filter((id) => ticked.has(id));
   const recover = useMutation({
-    mutationFn: (choices: Choice[]) => take(`${home}/bin/recover`, choices.map((choice) => ({ ...choice, to: to.trim() || undefined }))),
+    mutationFn: (choices: Choice[]) => take(`${home}/recoverable-items/recover`, choices.map((choice) => ({ ...choice, to: to.trim() || undefined }))),
     onSuccess: (_, [choice]) => choice.folder && setFolder(""),
     // also after a failure: some may be back
     onSettled: () => queries.invalidateQueries({ queryKey: ["bin"] }),
@@ -83,9 +83,9 @@ export function Items({ home }: { home: Home }) {
       <Group>
         <Button disabled={chosen.length === 0} loading={recover.isPending} onClick={() => recover.mutate(portions(chosen))}>{t("Recover selected")}</Button>
         {folder && !words && <Button variant="default" disabled={recover.isPending} onClick={() => recover.mutate([{ folder }])}>{t("Recover the whole folder")}</Button>}
-        {home !== OWN && chosen.length > 0 && (
+        {home.startsWith("/users/") && chosen.length > 0 && (
           <RemoveButton label={t("Purge")} what="" title={plural(chosen.length, "Purge {n} item?", "Purge {n} items?")} consequence={t("This cannot be undone.")}
-            remove={() => take(`${home}/bin/erase`, portions(chosen))} onRemoved={recover.reset} />
+            remove={() => take(`${home}/recoverable-items/purge`, portions(chosen))} onRemoved={recover.reset} />
         )}
       </Group>
       <ProblemAlert error={recover.error} />
