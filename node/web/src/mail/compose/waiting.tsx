@@ -10,7 +10,7 @@ import { useNews } from "../jmap/news";
 import { accountsWith, jmapSession } from "../jmap/session";
 import { complain } from "../notices";
 import { queries } from "../queries";
-import { compose } from "./open";
+import { reopenCancelled, ScheduledByOthers } from "../settings/scheduled-by-others";
 import { cancel, type Submission } from "./sending";
 
 type Waiting = Submission & { accountId: string; subject: string; envelope: { rcptTo: { email: string }[] } };
@@ -32,13 +32,12 @@ export default function WaitingPage() {
   useNews(["EmailSubmission"], () => void queries.invalidateQueries({ queryKey: ["waiting"] }));
   const callBack = useMutation({
     mutationFn: (one: Waiting) => cancel(one.accountId, one),
-    onSuccess: (_, { accountId, emailId }) => compose({ kind: "draft", accountId, emailId }),
+    onSuccess: (_, { accountId, emailId }) => reopenCancelled(accountId, emailId),
     onError: complain,
   });
   return (
     <Page title={t("Scheduled messages")} about={t("The server sends these messages on schedule, even when this computer is off. Deleting one from Sent does not cancel it.")}>
       {error && <Alert color="red">{error.message}</Alert>}
-      {all?.length === 0 && <Text c="dimmed">{t("No messages are scheduled.")}</Text>}
       {all?.map((one) => (
         <Paper key={one.id} withBorder p="md">
           <Group justify="space-between">
@@ -50,6 +49,7 @@ export default function WaitingPage() {
           </Group>
         </Paper>
       ))}
+      <ScheduledByOthers fallback={all?.length === 0 && <Text c="dimmed">{t("No messages are scheduled.")}</Text>} />
     </Page>
   );
 }

@@ -22,6 +22,10 @@ export function accountsWith(session: JmapSession | undefined, capability: strin
   return [ownAccount(), ...others.map(([id]) => id)];
 }
 
+/** Returns the accounts in which a flag of the capability `urn:posthouse:jmap` is set. */
+export const accountsOffering = ({ accounts }: JmapSession, flag: string): string[] =>
+  Object.keys(accounts).filter((id) => accounts[id].accountCapabilities["urn:posthouse:jmap"]?.[flag]);
+
 /** Returns the accounts to which the user has full access. The server offers automatic replies in exactly these. */
 export const managedAccounts = (session: JmapSession | undefined): string[] => accountsWith(session, "vacationresponse");
 

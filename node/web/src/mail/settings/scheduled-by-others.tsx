@@ -1,0 +1,143 @@
+// Lists the messages that colleagues have scheduled from the user's mailbox or from one that the user manages.
+import { Alert, Button, Group, Paper, Stack, Text, Title } from "@mantine/core";
+import { useMutation, useQuery } from "@tanstack/react-query";
+import type { ReactElement, ReactNode } from "react";
+
+import { t } from "../../shared/language";
+import { compose } from "../compose/open";
+import { loadThread } from "../compose/other-replies";
+import { longTime } from "../inbox/words";
+import { call, type Got, set } from "../jmap/client";
+import { useNews } from "../jmap/news";
+import { accountsOffering, jmapSession } from "../jmap/session";
+import { complain } from "../notices";
+import { queries } from "../queries";
+import { unansweredOriginal } from "./cancelled-reply";
+
+interface ScheduledEmail {
+  id: string;
+  sendAt: string;
+  subject: string;
+  envelope: { rcptTo: { email: string }[] };
+  scheduledBy: { name: string } | null;
+}
+
+interface Listing {
+  list: ScheduledEmail[];
+  isComplete: boolean;
+}
+
+interface MailboxListing extends Listing {
+  accountId: string;
+  address: string;
+}
+
+const QUERY_KEY = ["scheduled by others"];
+
+const refresh = (): void => void queries.invalidateQueries({ queryKey: QUERY_KEY });
+
+async function loadListings(): Promise<MailboxListing[]> {
+  const session = await jmapSession();
+  const listings: MailboxListing[] = [];
+  // One request at a time stays within the server's limit on concurrent requests.
+  for (const accountId of accountsOffering(session, "mayManageScheduled")) {
+    const listing = await call<Listing>("ScheduledEmail/get", { accountId });
+    listings.push({ ...listing, accountId, address: session.accounts[accountId].name });
+  }
+  return listings;
+}
+
+/** The team would otherwise take the original for answered. */
+async function clearAnsweredMark(accountId: string, draftId: string): Promise<void> {
+  const request = { accountId, ids: [draftId], properties: ["threadId"] };
+  const [draft] = (await call<Got<{ threadId: string }>>("Email/get", request)).list;
+  const original =
+    draft && unansweredOriginal(await loadThread(accountId, draft.threadId), draftId);
+  if (original)
+    await set("Email", { accountId, update: { [original]: { "keywords/$answered": null } } });
+}
+
+/** Opens a message whose sending was cancelled. */
+export async function reopenCancelled(accountId: string, emailId: string): Promise<void> {
+  await clearAnsweredMark(accountId, emailId).catch(complain);
+  compose({ kind: "draft", accountId, emailId });
+}
+
+function Row({
+  mailbox,
+  message,
+}: {
+  mailbox: MailboxListing;
+  message: ScheduledEmail;
+}): ReactElement {
+  const { accountId, address } = mailbox;
+  const cancel = useMutation({
+    mutationFn: () =>
+      call<{ emailId: string }>("ScheduledEmail/cancel", { accountId, id: message.id }),
+    onSuccess: ({ emailId }) => reopenCancelled(accountId, emailId),
+    onError: complain,
+    onSettled: refresh,
+  });
+  const subject = message.subject || t("(no subject)");
+  const recipients = message.envelope.rcptTo.map(({ email }) => email).join(", ");
+  const name = message.scheduledBy?.name ?? t("(no name)");
+  return (
+    <Paper withBorder p="md">
+      <Group justify="space-between">
+        <div className="wrap">
+          <Text fw={600} dir="auto">
+            {subject}
+          </Text>
+          <Text size="sm" c="dimmed">
+            {[longTime(message.sendAt), recipients].filter(Boolean).join(" · ")}
+          </Text>
+          <Text size="sm">{t("Scheduled by {name} from {address}", { name, address })}</Text>
+        </div>
+        <Button
+          variant="default"
+          size="xs"
+          aria-description={subject}
+          disabled={cancel.isPending}
+          onClick={() => cancel.mutate()}
+        >
+          {t("Cancel send")}
+        </Button>
+      </Group>
+    </Paper>
+  );
+}
+
+/** `fallback` is shown if colleagues have scheduled nothing. */
+export function ScheduledByOthers({ fallback }: { fallback: ReactNode }): ReactNode {
+  const { data: mailboxes, error } = useQuery({
+    queryKey: QUERY_KEY,
+    queryFn: loadListings,
+    staleTime: 0,
+  });
+  // Another user's submission causes no event, but filing the message or marking its original does.
+  useNews(["Email"], refresh);
+  if (error) return <Alert color="red">{error.message}</Alert>;
+  if (!mailboxes) return null;
+  const isComplete = mailboxes.every((mailbox) => mailbox.isComplete);
+  if (isComplete && mailboxes.every(({ list }) => list.length === 0)) return fallback;
+  return (
+    <Stack component="section" aria-label={t("Scheduled by colleagues")}>
+      <Title order={2} size="h4">
+        {t("Scheduled by colleagues")}
+      </Title>
+      <Text size="sm">
+        {t(
+          "If you cancel a message, it becomes a draft in the mailbox and its author is notified.",
+        )}
+      </Text>
+      {!isComplete && (
+        <Alert color="yellow">
+          {t("Part of the server is unavailable, so messages may be missing. Try again later.")}
+        </Alert>
+      )}
+      {mailboxes.flatMap((mailbox) =>
+        mailbox.list.map((message) => <Row key={message.id} mailbox={mailbox} message={message} />),
+      )}
+    </Stack>
+  );
+}
