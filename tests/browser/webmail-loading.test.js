@@ -226,10 +226,11 @@ scenario("the service worker shows push messages for new mail and reminders", as
   const time = "2026-03-02T09:00:00Z";
   for (const message of [
     { "@type": "NewEmail", count: 1, emails: [{ id: "e7", sender: "Carla", subject: "Offer" }] },
+    { "@type": "NewEmail", accountId: "a2", accountName: "Support", count: 1, emails: [{ id: "e7", sender: "Erik", subject: "Order" }] },
     { "@type": "TaskAlert", accountId: "a1", taskId: "o3", details: { id: "o3", folderId: "f2", title: "Order paper", utcStart: null, triggeredAt: time } },
   ]) await devtools.send("ServiceWorker.deliverPushMessage", { origin: scopeURL, registrationId, data: JSON.stringify(message) });
-  await until(() => worker.evaluate(() => globalThis.shown.length === 2));
-  assert.deepEqual((await worker.evaluate(() => globalThis.shown)).sort(), ["Carla /mail/inbox/e7", "Order paper /tasks/a1-f2/o3"]);
+  await until(() => worker.evaluate(() => globalThis.shown.length === 3));
+  assert.deepEqual((await worker.evaluate(() => globalThis.shown)).sort(), ["Carla /mail/inbox/e7", "Order paper /tasks/a1-f2/o3", "Support: Erik /mail/a2/inbox/e7"]);
 });
 
 scenario("a message that arrives between a list and its headers is shown", async () => {

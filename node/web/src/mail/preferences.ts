@@ -37,6 +37,8 @@ export interface Preferences {
   /** Applies to shared and delegated mailboxes. */
   markReadInOthers: MarkReadPolicy;
   notifyNewMail: boolean;
+  /** The shared and delegated accounts whose new mail Web Push announces. */
+  pushMailboxes: string[];
   labels: Label[];
   /** Keys of one letter (WCAG 2.1.4). */
   keys: boolean;
@@ -62,7 +64,7 @@ export function preferences(): Preferences {
     secondTimeZone: "", defaultReminder: DEFAULT_REMINDER, reminderNotifications: true, colleagues: [],
     language: "", formats: "", timeZone: "", firstDay: 1, scheme: "auto", conversations: start.appearance.conversations ?? true,
     favouriteFolders: [], expandedSections: {},
-    compactRows: false, readingPane: "right", markRead: 0, markReadInOthers: 0, notifyNewMail: false, labels: [],
+    compactRows: false, readingPane: "right", markRead: 0, markReadInOthers: 0, notifyNewMail: false, pushMailboxes: [], labels: [],
     keys: true, plainText: false, fixedWidthFont: false, undoSeconds: 15, picturesFrom: [], ...start.preferences,
   });
 }

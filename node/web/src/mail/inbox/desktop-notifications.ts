@@ -23,7 +23,7 @@ function show(account: Account, summary: string, body: string, emailId?: string)
   const accountId = account === accountOf() ? undefined : account.id;
   const title = account.name ? `${account.name}: ${summary}` : summary;
   const target = { accountId, folder: "inbox", emailId };
-  // Message IDs are unique only within an account. Web Push uses the same tags for the user's own mail.
+  // Message IDs are unique only within an account. Web Push uses the same tags.
   const options = { body, icon: "/icon-192.png", tag: ["mail", accountId, emailId].filter(Boolean).join(" "), data: addressOf(target) };
   if (pushWorker?.active) return void pushWorker.showNotification(title, options).catch(() => undefined);
   const notification = new Notification(title, { body, icon: options.icon });

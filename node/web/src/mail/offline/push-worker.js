@@ -19,11 +19,16 @@ async function verify({ pushSubscriptionId, verificationCode }, { texts }) {
 }
 
 // An open tab uses the same tags, so its notification and this one replace each other.
-function showMail({ count, emails }, { texts }) {
+function showMail({ accountId, accountName, count, emails }, { texts }) {
+  // Only the messages for a shared or delegated mailbox have a name.
+  const scope = accountName === undefined ? ["mail"] : ["mail", accountId];
+  const tag = scope.join(" ");
+  const inbox = `/${scope.join("/")}/inbox`;
+  const titled = (text) => [accountName, text].filter(Boolean).join(": ");
   if (count > emails.length) {
-    return show(texts.newMessages?.replace("{n}", count), { body: [...new Set(emails.map(({ sender }) => sender))].join("; "), tag: "mail", data: "/" });
+    return show(titled(texts.newMessages?.replace("{n}", count)), { body: [...new Set(emails.map(({ sender }) => sender))].join("; "), tag, data: accountName === undefined ? "/" : inbox });
   }
-  return Promise.all(emails.map(({ id, sender, subject }) => show(sender, { body: subject || texts.noSubject, tag: `mail ${id}`, data: `/mail/inbox/${id}` })));
+  return Promise.all(emails.map(({ id, sender, subject }) => show(titled(sender), { body: subject || texts.noSubject, tag: `${tag} ${id}`, data: `${inbox}/${id}` })));
 }
 
 function showReminder({ accountId, taskId, details }, { texts, locale, timeZone }) {

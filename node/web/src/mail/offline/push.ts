@@ -2,7 +2,7 @@
 import { locale, t } from "../../shared/language";
 import { PUSH_CACHE } from "../../shared/worker";
 import { call, type Got, ownAccount, set } from "../jmap/client";
-import { type JmapSession, jmapSession } from "../jmap/session";
+import { accountsOffering, type JmapSession, jmapSession } from "../jmap/session";
 import { preferences, timeZone } from "../preferences";
 import { history } from "../shell/address";
 import { signedOff } from "../shell/state";
@@ -51,7 +51,9 @@ async function storeSettings(owner: Owner): Promise<void> {
 }
 
 async function register(subscription: PushSubscription, types: string[], known: Subscription | undefined): Promise<void> {
-  const options = { types, timeZone: timeZone(), includeDetails: true };
+  const offered = accountsOffering(await jmapSession(), "mayPushNewEmail");
+  const mailAccountIds = preferences().pushMailboxes.filter((id) => offered.includes(id));
+  const options = { types, timeZone: timeZone(), includeDetails: true, mailAccountIds };
   if (known) {
     // Even an update that changes nothing binds the subscription to the current session, so that signing out ends it.
     const renewal = Date.parse(known.expires) - Date.now() < RENEW_BEFORE_MS ? { expires: null } : {};

@@ -10,6 +10,7 @@ import { call, type Got } from "../jmap/client";
 import { prefer, type Preferences, usePreferences } from "../preferences";
 import { MarkReadSelect } from "./mark-read-select";
 import { NotificationsSwitch } from "./notifications-switch";
+import { PushMailboxes } from "./push-mailboxes";
 
 const FORMATS = ["en-GB", "en-US", "de-DE", "de-AT", "de-CH", "fr-FR", "es-ES", "it-IT", "nl-NL", "pl-PL", "cs-CZ", "sv-SE"];
 const UNDO = [0, 5, 15, 30];
@@ -57,6 +58,7 @@ export function GeneralPage() {
         {toggle("compactRows", t("Compact rows"), t("The list shows more messages at once"))}
         {toggle("fixedWidthFont", t("Fixed-width font for plain text"), t("Columns in plain text messages line up"))}
         <NotificationsSwitch name="notifyNewMail" label={t("Desktop notifications for new mail")} />
+        <PushMailboxes />
         {toggle("keys", t("Single-key shortcuts"), t("For example, e archives a message. Press ? for the full list."))}
         {toggle("plainText", t("Compose in plain text"), t("New messages have no formatting"))}
       </Part>
