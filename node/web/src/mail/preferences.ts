@@ -24,6 +24,8 @@ export interface Preferences {
   reminderNotifications: boolean;
   /** The principals whose free/busy times the calendar shows. */
   colleagues: { id: string; name: string }[];
+  /** The day and week views have a column for each person. */
+  sideBySide: boolean;
   /** 1 is Monday, 7 is Sunday. */
   firstDay: number;
   scheme: "auto" | "light" | "dark";
@@ -63,7 +65,7 @@ export function preferences(): Preferences {
   return (known ??= {
     secondTimeZone: "", defaultReminder: DEFAULT_REMINDER, reminderNotifications: true, colleagues: [],
     language: "", formats: "", timeZone: "", firstDay: 1, scheme: "auto", conversations: start.appearance.conversations ?? true,
-    favouriteFolders: [], expandedSections: {},
+    favouriteFolders: [], expandedSections: {}, sideBySide: false,
     compactRows: false, readingPane: "right", markRead: 0, markReadInOthers: 0, notifyNewMail: false, pushMailboxes: [], labels: [],
     keys: true, plainText: false, fixedWidthFont: false, undoSeconds: 15, picturesFrom: [], ...start.preferences,
   });

@@ -9,7 +9,8 @@ const STEP = 15;
 const SLACK = 5;
 
 export interface Actions {
-  make: (times: Times) => void;
+  /** `accountId` is that of the column, if people are shown side by side. */
+  make: (times: Times, accountId?: string) => void;
   open: (shown: Shown, anchor: Element) => void;
   move: (shown: Shown, times: Times) => void;
   remove: (shown: Shown) => void;
@@ -17,7 +18,7 @@ export interface Actions {
 }
 
 /** Where an event would be if the gesture ended now. Without `shown` it is a new one. */
-export interface Ghost { shown?: Shown; times: Times; byKeys?: boolean }
+export interface Ghost { shown?: Shown; times: Times; byKeys?: boolean; accountId?: string }
 
 interface Point { clientX: number; clientY: number }
 interface Spot { day: Day; minute: number }
@@ -41,7 +42,7 @@ export function useGestures(actions: Actions) {
   const [ghost, setGhost] = useState<Ghost>();
   const wasDragged = useRef(false);
 
-  function drag(down: PointerEvent, shown: Shown | undefined, timesOf: (from: Spot, to: Spot) => Times) {
+  function drag(down: PointerEvent, shown: Shown | undefined, timesOf: (from: Spot, to: Spot) => Times, accountId?: string) {
     wasDragged.current = false;
     // a finger scrolls
     if (down.button !== 0 || down.pointerType === "touch") return;
@@ -55,12 +56,12 @@ export function useGestures(actions: Actions) {
       if (!times && Math.hypot(event.clientX - down.clientX, event.clientY - down.clientY) < SLACK) return;
       wasDragged.current = true;
       const next = timesOf(from, spotIn(cells, event));
-      if (!times?.start.equals(next.start) || !times.end.equals(next.end)) setGhost({ shown, times: next });
+      if (!times?.start.equals(next.start) || !times.end.equals(next.end)) setGhost({ shown, times: next, accountId });
       times = next;
     }, { signal });
     addEventListener("pointerup", () => {
       end();
-      if (times && !shown) actions.make(times);
+      if (times && !shown) actions.make(times, accountId);
       else if (times && shown) actions.move(shown, times);
     }, { signal });
     addEventListener("pointercancel", end, { signal });
@@ -70,13 +71,13 @@ export function useGestures(actions: Actions) {
   /** The click that ends a drag is none. One by the keyboard has no `detail`. */
   const isClick = (event: MouseEvent) => event.detail === 0 || !wasDragged.current;
 
-  const cell = (allDay: boolean) => ({
-    onPointerDown: (event: PointerEvent) => event.target === event.currentTarget && drag(event, undefined, (from, to) => between(from, to, allDay)),
+  const cell = (allDay: boolean, accountId?: string) => ({
+    onPointerDown: (event: PointerEvent) => event.target === event.currentTarget && drag(event, undefined, (from, to) => between(from, to, allDay), accountId),
     onClick(event: MouseEvent) {
       if (event.target !== event.currentTarget || !isClick(event)) return;
       const spot = spotIn(event.currentTarget.closest("[data-cells]")!, event);
       const start = at(spot.day, Math.floor(spot.minute / 30) * 30);
-      actions.make(allDay ? between(spot, spot, true) : { start, end: start.add({ hours: 1 }), allDay });
+      actions.make(allDay ? between(spot, spot, true) : { start, end: start.add({ hours: 1 }), allDay }, accountId);
     },
   });
 

@@ -11,6 +11,7 @@ import { focusSearch, Frame, Search } from "../groupware/frame";
 import { Failure, usePath, usePhone } from "../groupware/parts";
 import { attempt } from "../groupware/records";
 import { ownAccount } from "../jmap/session";
+import { notify } from "../notices";
 import { timeZone, usePreferences } from "../preferences";
 import { Tool } from "../shell/icon";
 import { useKeys } from "../shell/keys";
@@ -21,6 +22,8 @@ import { defaultAlerts, hasGuests, MOST_FOUND, type Shown, useEvents } from "./e
 import { takePreparedEvent } from "./from-message";
 import { type Actions, useGestures } from "./gestures";
 import { Hours, List, Month } from "./grids";
+import { peopleOf } from "./people";
+import { SideBySideSwitch } from "./side-by-side-switch";
 import { SmallMonth } from "./small-month";
 import { at, type Day, daysOf, knownZone, localOf, parseDay, step, type Times, timingOf, today, type View } from "./time";
 import { daysText, dayText, whenText } from "./words";
@@ -29,6 +32,7 @@ import { shownOwner } from "./working-hours";
 const Editor = lazy(() => import("./editor"));
 const Details = lazy(() => import("./details"));
 const ProposeDialog = lazy(() => import("./propose-dialog"));
+const SideBySide = lazy(() => import("./side-by-side"));
 const Which = lazy(() => import("./details").then(({ Which }) => ({ default: Which })));
 
 type Open =
@@ -57,7 +61,7 @@ function useFocusOn(isFree: boolean, events: Shown[]) {
 }
 
 export default function CalendarPage() {
-  const { firstDay } = usePreferences();
+  const { firstDay, colleagues, sideBySide } = usePreferences();
   const zone = knownZone(timeZone()) ?? "UTC";
   const isPhone = usePhone();
   const [[viewPart, dayPart], go] = usePath("calendar");
@@ -86,16 +90,20 @@ export default function CalendarPage() {
 
   const writable = calendars?.filter((calendar) => calendar.mayWrite) ?? [];
   const usual = writable.find((calendar) => calendar.isOwn && calendar.isVisible !== false) ?? writable[0];
+  const people = peopleOf(calendars ?? [], colleagues);
   const withScope = (shown: Shown, then: (scope: Scope) => Promise<unknown>, removes?: boolean) => {
     follow(shown);
     if (shown.event.baseEventId || (removes && (hasGuests(shown.event) || shown.event.recurrenceRule))) setOpen({ what: "which", shown, then, removes });
     else attempt(then("one"));
   };
   const actions: Actions = {
-    make(times) {
+    make(times, accountId) {
       follow();
+      const person = people.find((one) => one.accountId === accountId);
+      const calendar = person ? person.target : usual;
       if (open?.what === "details") close();
-      else if (usual) setOpen({ what: "editor", editing: { calendar: usual, event: { ...timingOf(times, zone, zone), alerts: defaultAlerts(usual, times.allDay) } } });
+      else if (calendar) setOpen({ what: "editor", editing: { calendar, event: { ...timingOf(times, zone, zone), alerts: defaultAlerts(calendar, times.allDay) } } });
+      else if (person) notify({ text: t("You cannot edit any calendar in this column. Create the event in another one, and invite whom you need.") });
     },
     open: (shown, anchor) => { follow(shown); setOpen({ what: "details", shown, anchor: anchor.getBoundingClientRect() }); },
     move(shown, times) {
@@ -152,13 +160,15 @@ export default function CalendarPage() {
   const detailed = open?.what === "details" && (events.find(({ key }) => key === open.shown.key) ?? open.shown);
   return (
     <Frame type="Calendar" folders={calendars} bar={bar} add={usual && { label: t("New event"), run: add }}
-      side={<SmallMonth day={day} today={today(zone)} firstDay={firstDay} onChoose={(date) => goTo(view, date)} />} below={<Colleagues />}>
+      side={<SmallMonth day={day} today={today(zone)} firstDay={firstDay} onChoose={(date) => goTo(view, date)} />} below={<><Colleagues />{people.length > 1 && <SideBySideSwitch />}</>}>
       <Failure error={folders.error ?? error} again={folders.error ? folders.refetch : refetch} />
       <Failure error={freeBusy.failed.length > 0 && t("The free/busy times of {names} could not be loaded.", { names: freeBusy.failed.join(", ") })} />
       <div ref={area} className="cal-area" role="region" aria-label={t("Events")} aria-busy={isLoading} tabIndex={-1}>
         {text ? <List events={isLoading ? [] : events} actions={actions} empty={isLoading ? undefined : t("No events match your search.")} />
           : view === "list" ? <List days={days} events={events} actions={actions} empty={isLoading ? undefined : t("No events in this period.")} />
-          : view === "month" ? <Month {...shared} /> : <Hours {...shared} />}
+          : view === "month" ? <Month {...shared} />
+          : sideBySide && people.length > 1 ? <Suspense><SideBySide {...shared} people={people} onAdd={(accountId) => actions.make(nextHour(), accountId)} /></Suspense>
+          : <Hours {...shared} />}
         {isLoading && <div className="cal-loading" role="status">{t("Loading events…")}</div>}
         {text && events.length >= MOST_FOUND && <p className="cal-foot">{t("Only the latest results are shown. Refine your search to find earlier ones.")}</p>}
         <div role="status" className={gestures.ghost?.byKeys ? "cal-going" : "unseen"}>
